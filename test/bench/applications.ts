@@ -7,7 +7,7 @@ import { KEY_PREFIX, type Load, newBoard, preload } from "../../cli/prove/bench/
 import { open } from "../../runtime/client.js";
 import { counterRows } from "./counters.js";
 import { directRates } from "./direct.js";
-import { blindRate, functionRate, type HotKey, hotKey } from "./functions.js";
+import { blindRate, functionRate, type HotKey, hotKey, severalHotKeys } from "./functions.js";
 import { median } from "./median.js";
 import { type Watched, watched } from "./watching.js";
 
@@ -45,6 +45,7 @@ export async function applicationRows(rounds: number, forMs: number): Promise<Ro
     const watches = await watched(cluster, rounds, forMs);
     const counters = await counterRows(cluster, rounds, forMs);
     const hot = await hotKey(cluster, "hot", Math.max(5000, forMs));
+    const several = await severalHotKeys(cluster, Math.max(5000, forMs));
     await cluster.close();
     return [
       ratio("get / bare get", direct.get, direct.bareGet, 0.3),
@@ -53,6 +54,7 @@ export async function applicationRows(rounds: number, forMs: number): Promise<Ro
       watchRow(watches),
       ...counters,
       ...hotRows(hot),
+      atMost("functions on 3 of 6 keys: p99 / median", several.p99Ms, several.medianMs, 5),
     ];
   } finally {
     rmSync(data, { recursive: true });
@@ -72,6 +74,13 @@ export function ratio(name: string, ours: number, bare: number, least: number): 
   const value = ours / bare;
   const of = `${Math.round(ours)}/s of ${Math.round(bare)}/s`;
   return { name, value, bound: `>= ${Number(least.toFixed(2))}`, holds: value >= least, of };
+}
+
+/** Milliseconds beside others, and how many times as long they may be. */
+export function atMost(name: string, ours: number, others: number, most: number): Row {
+  const value = ours / others;
+  const of = `${ours.toFixed(2)} ms beside ${others.toFixed(2)} ms`;
+  return { name, value, bound: `<= ${most}`, holds: value <= most, of };
 }
 
 function watchRow({ withWatchers, without, eventsPerSecond }: Watched): Row {

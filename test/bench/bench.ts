@@ -1,12 +1,13 @@
 /**
  * `npm run bench`: the engine beside the raw disk and the raw thread, and what programs build on beside what that is made
- * of, interleaved in one run, as ratios of medians. `--part engine`, `applications`, `files`, `seeing`, `databases` or `jobs`
- * measures one of them. Others are measured only when they are named:
+ * of, interleaved in one run, as ratios of medians. `--part orders`, `alone`, `applications`, `files`, `seeing`, `databases`,
+ * `jobs` or `engine` measures one of them. Others are measured only when they are named:
  * - `memory` sends a file of 2 GiB through a cluster, which takes minutes
  * - `floods` looks how others fare while a server is flooded
  * - `commits` measures the commit path, with `--beside FOLDER` beside the build in another checkout, and with `--peers` beside
  *   PostgreSQL, etcd and Redis
  * - `machines` measures a put on several machines beside the same on one
+ * - `opening` opens stores of up to a million keys
  * - `waiting` measures what a job costs while 100,000 others wait
  */
 
@@ -14,6 +15,7 @@ import { parseArgs } from "node:util";
 import { drive, type Load, newBoard, preload } from "../../cli/prove/bench/load.js";
 import type { Cluster } from "../../runtime/api/api.js";
 import { open } from "../../runtime/client.js";
+import { aloneRows } from "./alone.js";
 import { applicationRows, LOAD, type Row } from "./applications.js";
 import { besideRows } from "./beside-rows.js";
 import { chainRate } from "./chain.js";
@@ -26,6 +28,7 @@ import { waitingRows } from "./jobs-waiting.js";
 import { machineRows } from "./machines.js";
 import { median } from "./median.js";
 import { memoryRows } from "./memory.js";
+import { openingRows } from "./opening.js";
 import { orderRows } from "./orders.js";
 import { seeingRows } from "./seeing.js";
 import { storeRows } from "./stores.js";
@@ -127,49 +130,33 @@ function lineOf({ name, value, bound, holds, of }: Row): string {
   return `${name.padEnd(48)} ${format(value).padStart(6)}  ${verdict.padEnd(13)}  ${of}`;
 }
 
-const wants = (part: string) => values.part === "all" || values.part === part;
-const engine = wants("engine") ? await measureEngine() : {};
-const applications = wants("applications") ? await applicationRows(ROUNDS, FOR_MS) : [];
-const files = wants("files") ? await fileRows(ROUNDS, FOR_MS) : [];
-const seeing = wants("seeing") ? await seeingRows(ROUNDS, FOR_MS) : [];
-const databases = wants("databases")
-  ? [...(await storeRows(ROUNDS, FOR_MS)), ...(await orderRows(ROUNDS, FOR_MS)), ...(await besideRows(ROUNDS, FOR_MS))]
-  : [];
-const memory = values.part === "memory" ? await memoryRows(LARGE_MB) : [];
-const commits = values.part === "commits" ? await commitRows(ROUNDS, FOR_MS, values.beside, values.peers) : [];
-const jobs = wants("jobs") ? await jobRows(ROUNDS) : [];
-const waiting = values.part === "waiting" ? await waitingRows() : [];
-const machines = values.part === "machines" ? await machineRows(ROUNDS) : [];
-const floods = values.part === "floods" ? await floodRows(FOR_MS) : [];
-if (values.json)
-  console.log(
-    JSON.stringify({
-      ...engine,
-      applications,
-      files,
-      seeing,
-      databases,
-      jobs,
-      waiting,
-      commits,
-      machines,
-      memory,
-      floods,
-    }),
-  );
-else {
-  for (const [name, value] of Object.entries(engine)) console.log(`${name.padEnd(28)} ${format(value)}`);
-  for (const row of [
-    ...applications,
-    ...files,
-    ...seeing,
-    ...databases,
-    ...jobs,
-    ...waiting,
-    ...commits,
-    ...machines,
-    ...memory,
-    ...floods,
-  ])
-    console.log(lineOf(row));
+/** In the order in which they are shown. */
+const USUAL: Record<string, () => Promise<Row[]>> = {
+  orders: () => orderRows(ROUNDS, FOR_MS),
+  alone: () => aloneRows(ROUNDS, FOR_MS),
+  applications: () => applicationRows(ROUNDS, FOR_MS),
+  files: () => fileRows(ROUNDS, FOR_MS),
+  seeing: () => seeingRows(ROUNDS, FOR_MS),
+  databases: async () => [...(await besideRows(ROUNDS, FOR_MS)), ...(await storeRows(ROUNDS, FOR_MS))],
+  jobs: () => jobRows(ROUNDS),
+};
+const NAMED: typeof USUAL = {
+  waiting: waitingRows,
+  commits: () => commitRows(ROUNDS, FOR_MS, values.beside, values.peers),
+  machines: () => machineRows(ROUNDS),
+  opening: () => openingRows(ROUNDS),
+  memory: () => memoryRows(LARGE_MB),
+  floods: () => floodRows(FOR_MS),
+};
+
+const known = ["all", "engine", ...Object.keys({ ...USUAL, ...NAMED })];
+if (!known.includes(values.part)) throw new Error(`there is no part ${values.part}; there are: ${known.join(", ")}`);
+const wants = (part: string) => values.part === part || (values.part === "all" && !(part in NAMED));
+const parts: Record<string, Row[]> = {};
+for (const [part, rows] of Object.entries({ ...USUAL, ...NAMED })) {
+  parts[part] = wants(part) ? await rows() : [];
+  if (!values.json) for (const row of parts[part]) console.log(lineOf(row));
 }
+const engine = wants("engine") ? await measureEngine() : {};
+if (values.json) console.log(JSON.stringify({ ...engine, ...parts }));
+else for (const [name, value] of Object.entries(engine)) console.log(`${name.padEnd(28)} ${format(value)}`);

@@ -1,6 +1,7 @@
 /** Transaction functions beside blind writes, and many clients that all want the same key. */
 
 import type { Cluster, Operation } from "../../runtime/api/api.js";
+import { type Measured, measure } from "./in-turn.js";
 
 export type Keys = { prefix: string; keys: number };
 
@@ -55,6 +56,18 @@ export async function hotKey(cluster: Cluster, key: string, forMs: number): Prom
     return outcome === "committed";
   });
   return { commitsPerSecond, fewestInASecond: Math.min(...perSecond), mostAttempts, starved };
+}
+
+/** Each of 32 callers reads and changes three of six keys. */
+export function severalHotKeys(cluster: Cluster, forMs: number): Promise<Measured> {
+  const change = async () => {
+    const keys = someOf({ prefix: "hot/", keys: 6 }, 3);
+    const ended = await cluster.transaction(async (t) => {
+      for (const key of keys) t.put(key, ((await t.get<number>(key)).value ?? 0) + 1);
+    });
+    if (ended.outcome !== "committed") throw new Error(`a function has starved: ${ended.why.code}`);
+  };
+  return measure(change, CLIENTS / 2, forMs);
 }
 
 /** How often per second this comes out true, for as many clients as are needed to keep a cluster busy. */

@@ -1,61 +1,126 @@
 /**
- * An order: a row in PostgreSQL, a key and a small file. With the default settings the database decides; with prepared
- * transactions the cluster does. Beside them the row alone, and the row with one more in an outbox table, in one transaction
- * written by hand.
+ * The path of an order, eight at once: a row, a key, a counter and a job that is sent, and where there is a cluster a small file.
+ * Beside them the same by hand, in one PostgreSQL with its default settings and an outbox table.
  */
 
-import { Pool } from "pg";
-import { open, postgres } from "../../runtime/client.js";
-import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join as joinPath } from "node:path";
+import type { PoolClient } from "pg";
+import { connect, join, mysql, open, postgres, type Transaction } from "../../runtime/client.js";
+import { startAyes } from "../cli/ayes.js";
+import { freePorts } from "../contract/ports.js";
 import { type Row, ratio } from "./applications.js";
-import { median } from "./median.js";
-import { rateAlone } from "./stores.js";
+import { byHand, COUNT, INSERT, type Pools, PUT, SEND, withDatabases } from "./databases.js";
+import { costOf, inTurn, type Work } from "./in-turn.js";
 
-/** Each kind runs this long before the next one takes its turn. */
-const TURN_MS = 1500;
-const WARM_UP = 300;
-const INSERT = "insert into entries (text) values ('tea')";
+const AT_ONCE = 8;
+const WARM_UP = 4000;
+const PRODUCTS = 100;
+const WANTED = [
+  ["join", "join, one database", 0.8],
+  ["two", "join, two databases", 0.4],
+  ["open", "open, with a file", 0.3],
+  ["connect", "connect, with a file", 0.2],
+] as const;
 
-export async function orderRows(rounds: number, forMs: number): Promise<Row[]> {
-  if (NO_POSTGRES) return [];
-  const server = await PostgresServer.start({ fsync: "on" });
-  const pool = new Pool(server.options);
-  await pool.query("create table entries (id serial primary key, text text)");
-  await pool.query("create table outbox (id serial primary key, text text)");
-  const clusters = await Promise.all(
-    [postgres(pool, { decides: true }), postgres(pool)].map((orders) =>
-      open({ temporary: true, aborts: "throw", stores: { orders } }),
-    ),
-  );
-  const [deciding, promising] = clusters.map((cluster) => async (count: number) => {
-    await cluster.transaction(async (t) => {
-      await (await t.join("orders")).query(INSERT);
-      t.put(["sold", count], "tea");
-      await t.files.write(`invoices/${count % 1000}.txt`, "1 x tea");
+export function orderRows(rounds: number, forMs: number): Promise<Row[]> {
+  return withDatabases(0, async (pools) => {
+    const trips = new RoundTrips(pools);
+    const { works, close } = await worksIn(pools);
+    const measured = await inTurn(trips.counting(works), { atOnce: AT_ONCE, rounds, forMs, warmUp: WARM_UP });
+    await close();
+    const cost = (kind: keyof typeof works) => `${costOf(measured[kind])}, ${trips.of(kind)} round trips to databases`;
+    const rows = WANTED.map(([kind, name, least]) => {
+      const row = ratio(`an order: ${name} / by hand`, measured[kind].rate, measured.hand.rate, least);
+      return { ...row, of: `${row.of}; ${cost(kind)}` };
     });
+    return [{ name: "orders/s by hand", value: measured.hand.rate, bound: "", holds: true, of: cost("hand") }, ...rows];
   });
-  const kinds = { alone: () => pool.query(INSERT), outbox: () => withOutbox(pool), deciding, promising };
-  const rates = Object.entries(kinds).map(([name, work]) => ({ name, work, seen: [] as number[] }));
-  for (const { work } of rates) for (let count = 0; count < WARM_UP; count += 1) await work?.(count);
-  for (let round = 0; round < rounds; round += 1) {
-    for (const { work, seen } of rates) seen.push(await rateAlone(Math.min(forMs, TURN_MS), async (at) => work?.(at)));
-  }
-  for (const cluster of clusters) await cluster.close();
-  await pool.end();
-  await server.stop();
-  const of = (kind: keyof typeof kinds) => median(rates.find(({ name }) => name === kind)?.seen ?? []);
-  return [
-    ratio("row, key and file: PostgreSQL decides / it promises", of("deciding"), of("promising"), 1),
-    ratio("row, key and file / a row and an outbox by hand", of("deciding"), of("outbox"), 0.3),
-    ratio("row, key and file / the row alone", of("deciding"), of("alone"), 0.2),
-  ];
 }
 
-async function withOutbox(pool: Pool): Promise<void> {
-  const client = await pool.connect();
-  await client.query("begin");
-  await client.query(INSERT);
-  await client.query("insert into outbox (text) values ('tea')");
-  await client.query("commit");
-  client.release();
+async function worksIn({ pg, maria }: Pools) {
+  const folder = mkdtempSync(joinPath(tmpdir(), "ayes-orders-"));
+  const [port] = await freePorts(1);
+  const server = await startAyes(folder, ["up", "--data", "data", "--port", String(port)]);
+  const how = { aborts: "throw" } as const;
+  const one = await join({ orders: postgres(pg) }, how);
+  const two = await join({ orders: postgres(pg), stock: mysql(maria) }, how);
+  const opened = await open({ temporary: true, stores: { orders: postgres(pg) }, ...how });
+  const connected = await connect(`http://127.0.0.1:${port}`, { stores: { orders: postgres(pg) }, ...how });
+  const withFile = (shop: typeof opened) => (count: number) =>
+    shop.transaction(async (t) => {
+      await order(t, await t.join("orders"), count);
+      await t.files.write(`invoices/${count}.txt`, "1 x tea");
+    });
+  const works = {
+    hand: (count: number) =>
+      byHand(
+        pg,
+        [PUT, `sold/${count}`, JSON.stringify({ at: count })],
+        [COUNT, `count/${count % PRODUCTS}`],
+        [SEND, JSON.stringify({ order: count })],
+      ),
+    join: (count: number) => one.transaction(async (t) => order(t, await t.join("orders"), count)),
+    two: (count: number) =>
+      two.transaction(async (t) => {
+        const [orders, stock] = await Promise.all([t.join("orders"), t.join("stock")]);
+        await Promise.all([order(t, orders, -count), stock.query(INSERT)]);
+      }),
+    open: withFile(opened),
+    connect: withFile(connected),
+  };
+  const close = async () => {
+    for (const shop of [one, two, opened, connected]) await shop.close();
+    await server.stop();
+    rmSync(folder, { recursive: true });
+  };
+  return { works, close };
+}
+
+async function order(t: Pick<Transaction, "put" | "add" | "send">, orders: PoolClient, count: number): Promise<void> {
+  await orders.query(INSERT);
+  t.put(["sold", count], { at: count });
+  t.add(["count", count % PRODUCTS], 1);
+  t.send("mail", { order: count });
+}
+
+/** Counts the messages that connections of the pools send, for the kind of work that ran last. */
+class RoundTrips {
+  readonly #counts = new Map<string, { calls: number; trips: number }>();
+  #current = { calls: 0, trips: 0 };
+
+  constructor({ pg, maria }: Pools) {
+    const counted = new WeakSet<object>();
+    const count = (connection: object) => {
+      if (counted.has(connection)) return;
+      counted.add(connection);
+      const query = Reflect.get(connection, "query");
+      Reflect.set(connection, "query", (...given: unknown[]) => {
+        this.#current.trips += 1;
+        return Reflect.apply(query, connection, given);
+      });
+    };
+    pg.on("acquire", count);
+    maria.on("acquire", count);
+  }
+
+  counting<Kind extends string>(works: Record<Kind, Work>): Record<Kind, Work> {
+    const counting = Object.entries<Work>(works).map(([kind, work]): [string, Work] => {
+      const counts = { calls: 0, trips: 0 };
+      this.#counts.set(kind, counts);
+      const counted: Work = (count) => {
+        this.#current = counts;
+        counts.calls += 1;
+        return work(count);
+      };
+      return [kind, counted];
+    });
+    return Object.fromEntries(counting) as Record<Kind, Work>;
+  }
+
+  of(kind: string): string {
+    const { calls = 0, trips = 0 } = this.#counts.get(kind) ?? {};
+    return (trips / calls).toFixed(1);
+  }
 }
