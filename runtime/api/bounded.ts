@@ -12,6 +12,10 @@ export class Bounded<Value> {
     this.#half = Math.ceil(most / 2);
   }
 
+  get isEmpty(): boolean {
+    return this.#young.size + this.#old.size === 0;
+  }
+
   set(name: string, value: Value): void {
     this.#young.set(name, value);
     if (this.#young.size < this.#half) return;

@@ -7,5 +7,10 @@ export type Compact<T> = { [Name in keyof T as undefined extends T[Name] ? never
 
 /** `{ ...compact({ since, limit }) }` has neither `since` nor `limit` where they are undefined. Keeps null, false and 0. */
 export function compact<T extends object>(properties: T): Compact<T> {
-  return Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined)) as Compact<T>;
+  // A loop, since each commit passes here several times: lists of entries take five times as long.
+  const defined: Partial<T> = {};
+  for (const name of Object.keys(properties) as (keyof T)[]) {
+    if (properties[name] !== undefined) defined[name] = properties[name];
+  }
+  return defined as unknown as Compact<T>;
 }

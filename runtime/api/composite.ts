@@ -27,6 +27,8 @@ const TEXT = "s";
 const TEXT_END = "\u0000";
 const ESCAPED_NUL = "\u0001\u0001";
 const ESCAPED_MARK = "\u0001\u0002";
+/** Texts that stand as they are, as most do. */
+const PLAIN = /^[ -~]*$/;
 
 /** Digits of 6 bits, from `0` to `o`; a number that ends counts as one that goes on with zeros. */
 const ZERO = "0".charCodeAt(0);
@@ -46,7 +48,7 @@ export function encodeComposite(parts: readonly unknown[], name = "the key"): st
     throw new AyesError("invalid", `${name} has ${parts.length} parts; it must have 1 to ${LIMITS.keyParts}`);
   }
   let text = COMPOSITE_MARK;
-  for (let index = 0; index < parts.length; index += 1) text += encodePart(parts[index], `${name}[${index}]`);
+  for (let index = 0; index < parts.length; index += 1) text += encodePart(parts[index], name, index);
   return text;
 }
 
@@ -66,13 +68,17 @@ export function decodeComposite(text: string): KeyPart[] | undefined {
   return known ? parts : undefined;
 }
 
-function encodePart(part: unknown, name: string): string {
+function encodePart(part: unknown, name: string, index: number): string {
   if (typeof part === "boolean") return part ? TRUE : FALSE;
   if (typeof part === "number" && Number.isFinite(part)) return encodeNumber(part);
   if (typeof part !== "string") {
-    throw new AyesError("invalid", `${name} must be a text, a finite number, true or false, not ${describe(part)}`);
+    const detail = `${name}[${index}] must be a text, a finite number, true or false, not ${describe(part)}`;
+    throw new AyesError("invalid", detail);
   }
-  if (!isWellFormed(part)) throw new AyesError("invalid", `${name} contains a lone surrogate, which is no character`);
+  if (PLAIN.test(part)) return `${TEXT}${part}${TEXT_END}`;
+  if (!isWellFormed(part)) {
+    throw new AyesError("invalid", `${name}[${index}] contains a lone surrogate, which is no character`);
+  }
   return `${TEXT}${part.replaceAll("\u0001", ESCAPED_MARK).replaceAll("\u0000", ESCAPED_NUL)}${TEXT_END}`;
 }
 
@@ -83,6 +89,7 @@ function decodePart(kind: string, text: string): KeyPart | undefined {
     case TRUE:
       return true;
     case TEXT: {
+      if (PLAIN.test(text)) return text;
       const plain = text.replaceAll(ESCAPED_NUL, "\u0000").replaceAll(ESCAPED_MARK, "\u0001");
       return isWellFormed(plain) ? plain : undefined;
     }
@@ -94,6 +101,7 @@ function decodePart(kind: string, text: string): KeyPart | undefined {
   }
 }
 
+/** Read and written as two words of 32 bits: a `bigint` takes several times as long. */
 const DOUBLE = new DataView(new ArrayBuffer(8));
 
 /**
@@ -103,22 +111,31 @@ const DOUBLE = new DataView(new ArrayBuffer(8));
 function encodeNumber(value: number): string {
   const isNegative = value < 0;
   DOUBLE.setFloat64(0, Math.abs(value));
+  // Without the sign, in two words that move up by a digit at a time.
+  let low = DOUBLE.getInt32(4);
+  let high = (DOUBLE.getInt32(0) << 1) | (low >>> 31);
   let digits = "";
-  for (let rest = DOUBLE.getBigUint64(0) << 3n; rest > 0n; rest = BigInt.asUintN(66, rest << 6n)) {
-    const digit = Number(rest >> 60n);
+  for (low <<= 1; (high | low) !== 0; low <<= 6) {
+    const digit = high >>> 26;
     digits += String.fromCharCode(ZERO + (isNegative ? 63 - digit : digit));
+    high = (high << 6) | (low >>> 26);
   }
   return isNegative ? `${NEGATIVE}${digits}${AFTER_DIGITS}` : `${POSITIVE}${digits}${BEFORE_DIGITS}`;
 }
 
 function decodeNumber(digits: string, isNegative: boolean): number | undefined {
   if (!/^[0-o]{0,11}$/.test(digits)) return undefined;
-  let bits = 0n;
+  let [high, low] = [0, 0];
   for (let index = 0; index < DIGITS_MOST; index += 1) {
-    const digit = index < digits.length ? digits.charCodeAt(index) - ZERO : undefined;
-    bits = (bits << 6n) | BigInt(digit === undefined ? 0 : isNegative ? 63 - digit : digit);
+    const written = digits.charCodeAt(index) - ZERO;
+    const digit = index >= digits.length ? 0 : isNegative ? 63 - written : written;
+    // Half of the last digit lies behind the number.
+    const bits = index === DIGITS_MOST - 1 ? 3 : 6;
+    high = (high << bits) | (low >>> (32 - bits));
+    low = (low << bits) | (digit >>> (6 - bits));
   }
-  DOUBLE.setBigUint64(0, bits >> 3n);
+  DOUBLE.setInt32(0, high);
+  DOUBLE.setInt32(4, low);
   const value = DOUBLE.getFloat64(0);
   return Number.isFinite(value) ? (isNegative ? -value : value) : undefined;
 }

@@ -40,6 +40,11 @@ export class HotKeys {
     return known;
   }
 
+  /** Whether no key was ever lost. */
+  get isEmpty(): boolean {
+    return this.#keys.isEmpty;
+  }
+
   has(key: Key): boolean {
     const { hotUntil } = this.#heatOf(key);
     return hotUntil > 0 && hotUntil > this.#now();

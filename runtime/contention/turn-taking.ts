@@ -35,7 +35,7 @@ export class TurnTaking {
 
   constructor(turns: Turns | undefined) {
     this.#turns = turns;
-    this.#hot = HotKeys.of(turns ?? this);
+    this.#hot = turns ? HotKeys.of(turns) : new HotKeys();
   }
 
   /** Waits for a turn at a key before the first run, if others have lost it lately. */
@@ -53,7 +53,7 @@ export class TurnTaking {
     checks: readonly Check[],
     leftMs: number,
   ): Why | undefined | Promise<undefined> {
-    if (this.#held || this.#goesWithout) return undefined;
+    if (this.#held || this.#goesWithout || this.#hot.isEmpty) return undefined;
     const isHot = (one: Operation | Check) => this.#hot.has(subjectOf(one) ?? "");
     const read = checks.find(isHot);
     if (read) return { code: "conflict", ...shownSubject(subjectOf(read)) };

@@ -76,12 +76,12 @@ export async function runFunction<T>(
     for (let attempts = 1; !last; attempts += 1) {
       const run = new Run({ ground, settings, deadline, turns }, stagings, parties.attempt(), expected);
       const ended = await run.go(work);
-      expected = run.reads;
       const pause = pauseMs(attempts);
       const isTooLate = pause + Math.min(LEAST_MS, settings.deadlineMs / 10) >= deadline.leftMs;
       const isLast = attempts >= settings.maxAttempts || !run.mayPass(ended) || isTooLate;
       if (isLast) last = { run, result: { ...ended, attempts } };
       else if ("why" in ended) {
+        expected = run.reads;
         await unlessAborted(signal, turns.wait(ended.why, expected.keys, pause, deadline.leftMs), () => undefined);
       }
     }

@@ -16,9 +16,11 @@ export type Taken = { number: number; txn: string };
 const PLACE = /^\.(\w*)(?:\.([\w-]*))?\.\d+$/;
 /** Numbers that a position can name beyond the last one before a gap. Later ones are told again. */
 const BEYOND_MOST = 720;
+/** Five letters. Small numbers become text much faster than large ones. */
+const MARKS = 36 ** 5;
 
 export function markOf(txn: string): string {
-  return txn === "" ? "" : new Hash().text(txn).digest().toString(36).slice(-5);
+  return txn === "" ? "" : (new Hash().text(txn).digest() % MARKS | 0).toString(36).padStart(5, "0");
 }
 
 /** The moment at which these numbers were there, after an earlier one, which may be among them. They are in their order. */

@@ -13,6 +13,8 @@ import { endIdle, FLUSHED } from "./statements.js";
 
 /** How long a question waits for a commit that is under way. */
 const PATIENCE_MS = 5000;
+/** Between two searches of the whole table: under load it is mostly rows that are deleted, and wait for the vacuum. */
+const SWEEP_MS = 60_000;
 const COLUMNS = "(txn text primary key, said text not null)";
 /** The table with its schema, since a function may search others. */
 const FIND = `select format('%I.%I', n.nspname, c.relname) as name from pg_class c
@@ -32,6 +34,7 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
   readonly #database: Database<Handle>;
   readonly #oldestS: number;
   #group: Promise<Group> | undefined;
+  #sweptAt = Number.NEGATIVE_INFINITY;
 
   constructor(database: Database<Handle>, oldestS: number = OLDEST_S) {
     this.#database = database;
@@ -73,13 +76,14 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
     return rows.map(({ txn, said }) => decisionIn(String(txn), String(said)));
   }
 
-  /** Also forgets transactions that were ruled out long ago. */
+  /** Now and then also forgets transactions that were ruled out long ago. */
   async forget(txns: readonly string[]): Promise<void> {
     const { table } = await this.#known();
-    const named = txns.length === 0 ? "false" : `txn in (${txns.map(quoted).join(", ")})`;
-    const age = `${NOW_MS} - substr(said, 9)::bigint`;
-    await this.#database.run(`delete from ${table} where ${named}
-      or case when said like 'aborted %' then ${age} > ${RULED_OUT_S * 1000} else false end`);
+    if (txns.length > 0) await this.#database.run(`delete from ${table} where txn in (${txns.map(quoted).join(", ")})`);
+    if (performance.now() - this.#sweptAt < SWEEP_MS) return;
+    this.#sweptAt = performance.now();
+    const isOld = `${NOW_MS} - substr(said, 9)::bigint > ${RULED_OUT_S * 1000}`;
+    await this.#database.run(`delete from ${table} where case when said like 'aborted %' then ${isOld} else false end`);
   }
 
   isExhausted(): boolean {
