@@ -143,6 +143,21 @@ t.test("a question and a commit", { skip: NO_POSTGRES }, async (t) => {
     t.same(await decider.decisions(), []);
   });
 
+  await t.test("what was ruled out long ago is forgotten, by one search in a minute", async (t) => {
+    const fresh = new PostgresDecider<Client>(new PoolDatabase(pool as unknown as AnyPool));
+    const [old, later, young] = [newId(), newId(), newId()];
+    const ruleOut = (txn: string) => pool.query("insert into ayes_decisions values ($1, 'aborted 1000')", [txn]);
+    await ruleOut(old);
+    await fresh.verdict(young);
+    await fresh.forget([newId()]);
+    await ruleOut(later);
+    await fresh.forget([newId()]);
+    const left = await pool.query("select txn from ayes_decisions where txn = any($1) order by txn", [
+      [old, later, young],
+    ]);
+    t.same(left.rows, [{ txn: later }, { txn: young }]);
+  });
+
   await t.test("what began too long ago is not decided", async (t) => {
     const strict = new PostgresDecider<Client>(new PoolDatabase(pool as unknown as AnyPool), 0);
     const { branch } = await begin(strict);
