@@ -30,17 +30,19 @@ export class Program {
 
   end(job: string): void {
     this.#jobs.delete(job);
-    if (this.#jobs.size > 0) return;
-    clearInterval(this.#timer);
-    this.#timer = undefined;
   }
 
   has(job: string): boolean {
     return this.#jobs.has(job);
   }
 
-  /** One that is lost is followed by others. */
+  /** One that is lost is followed by others. The timer outlasts the jobs: else each that follows a pause would cost a sign. */
   #sign(): void {
+    if (this.#jobs.size === 0) {
+      clearInterval(this.#timer);
+      this.#timer = undefined;
+      return;
+    }
     this.#count += 1;
     const sign = { op: "put", key: signKey(this.name), value: this.#count, ttlMs: KEPT_MS } as const;
     this.#store.transact([sign], { deadlineMs: SIGN_MS }).catch(() => undefined);

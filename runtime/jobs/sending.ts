@@ -1,10 +1,14 @@
-/** Jobs that a transaction function sends. They are written when it has ended, since some take reads. */
+/** Writes jobs that are sent: by a transaction function, or by themselves. */
 
+import { setImmediate } from "node:timers/promises";
+import type { FunctionResult } from "../api/function-api.js";
 import type { SendOptions } from "../api/jobs-api.js";
-import type { StoreTransaction } from "../api/store-api.js";
-import { write } from "./moves.js";
+import type { Store } from "../api/store-api.js";
+import { type Keys, write } from "./moves.js";
 import { checkSent, type Sent } from "./requests.js";
+import { TOGETHER } from "./together.js";
 
+/** The jobs of a function. They are written when it has ended, since some take reads. */
 export class Sending {
   readonly #sent: Sent[] = [];
 
@@ -14,7 +18,48 @@ export class Sending {
     return sent.id;
   }
 
-  async write(t: Pick<StoreTransaction, "get" | "read" | "scan" | "put" | "del">): Promise<void> {
+  async write(t: Keys): Promise<void> {
     for (const sent of this.#sent) await write(t, sent);
+  }
+}
+
+type Burst = { sent: Sent[]; ended: Promise<FunctionResult<void>> };
+
+/** Jobs without a function. Those that come to a queue in one turn of the event loop share a commit, if none can harm another. */
+export class Bursts {
+  readonly #store: Pick<Store, "transaction">;
+  /** What still takes jobs, by queue: a token may allow one queue and not another. */
+  readonly #open = new Map<string, Burst>();
+
+  constructor(store: Pick<Store, "transaction">) {
+    this.#store = store;
+  }
+
+  async send(queue: string, data: unknown, options?: SendOptions): Promise<FunctionResult<string>> {
+    const sent = checkSent(queue, data, options);
+    // With its data in its row it is small, and reads nothing.
+    const ended = await (sent.data === undefined ? this.#join(sent) : this.#commit([sent]));
+    return ended.outcome === "committed" ? { ...ended, value: sent.id } : { ...ended };
+  }
+
+  #join(one: Sent): Burst["ended"] {
+    const open = this.#open.get(one.queue);
+    if (open && open.sent.length < TOGETHER) {
+      open.sent.push(one);
+      return open.ended;
+    }
+    const sent = [one];
+    const ended = setImmediate().then(() => {
+      if (this.#open.get(one.queue)?.sent === sent) this.#open.delete(one.queue);
+      return this.#commit(sent);
+    });
+    this.#open.set(one.queue, { sent, ended });
+    return ended;
+  }
+
+  #commit(all: readonly Sent[]): Burst["ended"] {
+    return this.#store.transaction(async (t) => {
+      for (const sent of all) await write(t, sent);
+    });
   }
 }

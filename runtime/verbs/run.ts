@@ -51,6 +51,11 @@ const DEFAULT_MS = 10_000;
  */
 const inside = new AsyncLocalStorage<{ isOver: boolean }>();
 
+export function requireOutside(): void {
+  if (inside.getStore()?.isOver !== false) return;
+  throw new AyesError("invalid", "a transaction function must not begin another one: what it does belongs to `t`");
+}
+
 /** `key` is one that it will read and write for certain. */
 export async function runFunction<T>(
   ground: Ground,
@@ -59,9 +64,7 @@ export async function runFunction<T>(
   key?: Key,
 ): Promise<FunctionResult<T>> {
   if (typeof work !== "function") throw new AyesError("invalid", `a function is needed, not ${describe(work)}`);
-  if (inside.getStore()?.isOver === false) {
-    throw new AyesError("invalid", "a transaction function must not begin another one: what it does belongs to `t`");
-  }
+  requireOutside();
   const settings = checkFunctionOptions(options);
   const { signal } = settings;
   const deadline = new Deadline(settings.deadlineMs + (ground.pausesMs ?? 0), signal);

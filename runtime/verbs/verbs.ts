@@ -45,11 +45,12 @@ import type { Watch, Watching, WatchOptions } from "../api/watching-api.js";
 import { checkWatcher } from "../api/watching-query.js";
 import { checkScan } from "../cluster/snapshots.js";
 import { Jobs } from "../jobs/jobs.js";
+import { Bursts } from "../jobs/sending.js";
 import { Answers } from "./answers.js";
 import { clear } from "./clearing.js";
 import { ClusterCollection } from "./collection.js";
 import { ClusterFiles } from "./files.js";
-import { runFunction } from "./run.js";
+import { requireOutside, runFunction } from "./run.js";
 import { entriesOf, isQuery, keysOf, pageOf, scanOfOneMoment } from "./scanning.js";
 import { Watcher } from "./watcher.js";
 
@@ -99,6 +100,7 @@ export abstract class Verbs extends ReadingVerbs {
   /** How much longer a commit takes because its coordinator was told to wait between the phases. */
   pausesMs = 0;
   readonly #answers = new Answers();
+  readonly #bursts = new Bursts(this);
   readonly jobs = new Jobs(this);
   abstract transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result>;
   /** Commits for a transaction function, which waits for its turns itself. */
@@ -169,8 +171,9 @@ export abstract class Verbs extends ReadingVerbs {
     return this.#answers.run((once, how) => runFunction(this, once, how, key), work, options);
   }
 
-  send<T>(queue: string, data: Storable<T>, options?: SendOptions): Promise<FunctionResult<string>> {
-    return this.transaction((t) => t.send(queue, data, options));
+  async send<T>(queue: string, data: Storable<T>, options?: SendOptions): Promise<FunctionResult<string>> {
+    requireOutside();
+    return this.#bursts.send(queue, data, options);
   }
 
   async schedule<T>(queue: string, pattern: string, options?: ScheduleOptions<Storable<T>>) {

@@ -16,6 +16,9 @@ import { CHANGES_TABLE, type KeyTables } from "./tables.js";
 /** How long to wait for a commit under way that has the next number: at first, then longer. */
 const GAP_MS = 5;
 const LONG_GAP_MS = 200;
+/** The pause after a look that has found several commits: under load each look costs the database as much as a commit does. */
+const REST_MS = 10;
+const SEVERAL = 3;
 
 /** The size of changes that fills a page in any case. */
 const PAGE_BYTES = 8 * 1024 * 1024;
@@ -27,6 +30,7 @@ export class KeyChanges {
   readonly #parts: Parts;
   /** Tells watches when to look. */
   readonly news: News;
+  #restsUntil = 0;
   #isClosed = false;
 
   constructor(parts: Parts) {
@@ -45,6 +49,7 @@ export class KeyChanges {
     const until = performance.now() + deadlineMs;
     let moment = since === BEGIN ? await this.#begin() : momentIn(scope, since);
     for (let gapMs = GAP_MS; ; gapMs = Math.min(2 * gapMs, LONG_GAP_MS)) {
+      await this.#rest();
       const { count } = this.news;
       const found = await this.#after(moment, limit);
       const next = momentAfter(moment, found);
@@ -64,8 +69,14 @@ export class KeyChanges {
       if (events.length > 0 || performance.now() >= until) return { events, position: textOf(scope, moment) };
       if (isFurther && isPage(found, limit)) continue;
       await (next.beyond.length > 0 ? sleep(gapMs) : this.news.wait(count, until - performance.now()));
-      if (this.#isClosed) throw new AyesError("closed");
     }
+  }
+
+  /** Throws `closed` when that has happened meanwhile. */
+  async #rest(): Promise<void> {
+    const restMs = this.#restsUntil - performance.now();
+    if (restMs > 0) await sleep(restMs);
+    if (this.#isClosed) throw new AyesError("closed");
   }
 
   /** The position before the oldest change that is kept. */
@@ -92,6 +103,7 @@ export class KeyChanges {
     });
     if (first?.number !== number || (mark !== undefined && mark !== markOf(first.txn)))
       throw new AyesError("watch-too-old");
+    if (rest.length >= SEVERAL && !isPage(rest, limit)) this.#restsUntil = performance.now() + REST_MS;
     return rest;
   }
 }

@@ -20,7 +20,7 @@ const BEYOND_MOST = 720;
 const MARKS = 36 ** 5;
 
 export function markOf(txn: string): string {
-  return txn === "" ? "" : (new Hash().text(txn).digest() % MARKS | 0).toString(36).padStart(5, "0");
+  return txn === "" ? "" : ((new Hash().text(txn).digest() % MARKS) | 0).toString(36).padStart(5, "0");
 }
 
 /** The moment at which these numbers were there, after an earlier one, which may be among them. They are in their order. */

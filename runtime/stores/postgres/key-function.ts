@@ -112,7 +112,10 @@ export class KeyFunction {
 
   /** Makes the statement that writes these keys and gives the number of their change. It takes the locks, unless they are held. */
   call(txn: string, written: readonly WrittenKey[], locks: readonly number[] | undefined): Closing {
-    const parts = written.map((one) => partsOf(one).join(END)).join(END).replaceAll("\\", BACKSLASH);
+    const parts = written
+      .map((one) => partsOf(one).join(END))
+      .join(END)
+      .replaceAll("\\", BACKSLASH);
     const rest = `${this.#text(txn)}, '{${locks?.join(",") ?? ""}}', ${this.#text(parts)}`;
     return (decision) => {
       const decided = decision ? `'${decision.txn}', '${decision.said}', ${decision.oldestS}` : "null, null, null";

@@ -1,0 +1,57 @@
+/** Jobs that are sent together share their commits, and jobs that follow each other share the signs of their program. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import t from "tap";
+import { until } from "../../cli/prove/torture/polling.js";
+import { hiddenKey } from "../../runtime/api/hidden-keys.js";
+import { open } from "../../runtime/client.js";
+import { SIGN_MS } from "../../runtime/jobs/program.js";
+import { TOGETHER } from "../../runtime/jobs/together.js";
+import { everywhere } from "./shops.js";
+
+everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t, [other, shop]) => {
+  const numbers = Array.from({ length: 2 * TOGETHER + 1 }, (_, number) => number);
+  const sending = Promise.all(numbers.map((number) => shop.send("mails", number)));
+  const named = shop.send("bills", "named", { id: "order-7" });
+  const elsewhere = shop.send("bills", "plain");
+  await t.rejects(shop.send("mails", 1, { delayMs: -1 }), { code: "invalid" }, "a wrong one fails alone");
+  const sent = await sending;
+  const commits = new Set([...sent, await named, await elsewhere].map(({ txn }) => txn));
+  t.equal(commits.size, 5, "three for the burst, one for another queue, one for an id");
+  const seen: unknown[] = [];
+  other.work("mails", ({ id, data }) => void seen.push([id, data]), { atOnce: TOGETHER });
+  await until("all came", () => seen.length === numbers.length);
+  t.same(
+    seen,
+    sent.map((result, number) => [result.outcome === "committed" && result.value, number]),
+  );
+});
+
+t.test("a function cannot send beside its transaction, also where a burst is open", async (t) => {
+  await using shop = await open({ temporary: true, replicas: 1 });
+  const outside = shop.send("mails", 1);
+  await t.rejects(
+    shop.transaction(() => shop.send("mails", 2)),
+    { code: "invalid", message: /belongs to `t`/ },
+  );
+  t.equal((await outside).outcome, "committed");
+});
+
+t.test("signs of life go by time, not by jobs, and end when all is quiet", async (t) => {
+  await using shop = await open({ temporary: true, replicas: 1 });
+  const signs = async () => Number((await shop.scan({ prefix: hiddenKey(["program"]) })).entries[0]?.value);
+  let worked = 0;
+  shop.work("mails", () => void ++worked);
+  const start = performance.now();
+  for (let sent = 1; sent <= 10; sent += 1) {
+    await shop.send("mails", sent);
+    await until("it is worked", () => worked === sent);
+    await sleep(20);
+  }
+  const given = await signs();
+  t.ok(given <= 1 + Math.ceil((performance.now() - start) / SIGN_MS), `${given} signs`);
+  await sleep(SIGN_MS);
+  const atRest = await signs();
+  await sleep(1.2 * SIGN_MS);
+  t.equal(await signs(), atRest);
+});
