@@ -106,11 +106,21 @@ export class MysqlKeys implements KeyTables {
     await this.#server.use(async (connection) => {
       await requireOwnNumbers(connection);
       this.#mostBytes = Number((await connection.ask("select @@max_allowed_packet"))[0]?.[0]);
-      for (const statement of statements)
+      for (const statement of (await areMade(connection, place)) ? [] : statements)
         await connection.ask(statement).catch((error) => explainRights(error, statements));
       await connection.ask("commit");
     });
     return place;
+  }
+}
+
+/** The first change is written last. Asked first, since `create table if not exists` needs the right to create one that exists, too. */
+async function areMade(connection: Connection, place: string): Promise<boolean> {
+  try {
+    return (await connection.send(["rollback", `select 1 as one from ${place}${CHANGES_TABLE} limit 1`])).length > 0;
+  } catch (error) {
+    if ([SERVER_ERRORS.noSuchTable, ...SERVER_ERRORS.mayNotCreate].includes(numberOf(error) ?? 0)) return false;
+    throw error;
   }
 }
 
