@@ -1,9 +1,11 @@
 /** Commands on keys that a database keeps. */
 
+import { writeFileSync } from "node:fs";
 import { Pool } from "pg";
 import t from "tap";
 import { join, postgres } from "../../runtime/client.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
 import { runAyes } from "./ayes.js";
 
@@ -21,8 +23,17 @@ t.test("a PostgreSQL is a place for keys", { skip: NO_POSTGRES }, async (t) => {
   const type = (...words: string[]) => runAyes(temporaryFolder(t), words, settings);
   t.match(await type("get", '["sold",7]'), { code: 0, out: "tea\n" });
   t.match(await type("doubt"), { code: 0 });
-  t.match(await type("export", settings.AYES_URL), {
-    code: 0,
-    out: /"key":\["sold",7\],"value":"tea","expiresAt":\d+/,
-  });
+  const exported = { code: 0, out: /"key":\["sold",7\],"value":"tea","expiresAt":\d+/ };
+  t.match(await type("export", settings.AYES_URL), exported);
+  t.match(await type("export"), exported, "also from the place that the settings name");
+});
+
+t.test("an import into the etcd that the settings name keeps to its limits", { skip: NO_ETCD }, async (t) => {
+  const server = await EtcdServer.start();
+  t.teardown(() => server.stop());
+  const folder = temporaryFolder(t);
+  const lines = Array.from({ length: 200 }, (_, value) => JSON.stringify({ key: ["seat", value], value }));
+  writeFileSync(`${folder}/seats.jsonl`, lines.join("\n"));
+  const imported = await runAyes(folder, ["import", "seats.jsonl"], { AYES_URL: server.url() });
+  t.match(imported, { code: 0, out: /imported 200 keys/ });
 });

@@ -10,7 +10,7 @@ import { type RegisterFlags, withCluster, withStore } from "../../terminal/engin
 import { EXIT } from "../../terminal/exit.js";
 import { configurable, upIn } from "../../terminal/option-sources.js";
 import { type RemoteFlags, remote, withRegister } from "../../terminal/options.js";
-import { isFile } from "../../terminal/place.js";
+import { isFile, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { exportedFrom } from "./of-store.js";
 
@@ -20,7 +20,7 @@ export function addExport(program: Command): void {
   const command = withRegister(remote(program.command("export")))
     .summary("write all data of one moment as lines of JSON, or values as a table")
     .description(
-      "Keys, files and constraints of a running cluster, a data folder that is not in use, or a backup; keys of etcd://.\n\n" +
+      "Keys, files and constraints of a running cluster, a data folder that is not in use, or a backup; keys and jobs of etcd or a database.\n\n" +
         "With --csv, the values of the keys with a prefix become a table for spreadsheets, with a column for each field. A first " +
         "column has the keys, unless a field has what follows the prefix. Lists and objects within a value are written as JSON. " +
         "A value that is no object stands in the column `value`. An apostrophe is put before a text that a spreadsheet would run, " +
@@ -48,13 +48,13 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
     const entries = readBackup(pieces);
     return csv === undefined ? writeLines(entries) : writeTable(entries, csv, semicolon, quiet);
   };
-  const source = place ?? flags.url;
-  if (source !== undefined && isStoreUrl(source)) {
+  const source = place ?? placeOf(flags.url);
+  if (isStoreUrl(source)) {
     if (csv !== undefined) throw new Problem("--csv is for clusters: import the lines into one first");
     return withStore(source, (store) => writeAll(exportedFrom(store)));
   }
   if (isFile(place)) return pour(createReadStream(place));
-  return withCluster(place ?? flags.url, (cluster) => pour(cluster.keeping.backup()), flags);
+  return withCluster(source, (cluster) => pour(cluster.keeping.backup()), flags);
 }
 
 async function writeLines(entries: AsyncIterable<BackupEntry>): Promise<number> {

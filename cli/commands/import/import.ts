@@ -36,7 +36,7 @@ export function addImport(program: Command): void {
         "each column, as text unless --types says otherwise.",
     )
     .usage("[URL] [FILE] [options]")
-    .argument("[words...]", "where the cluster or etcd is; a file, or - for the standard input")
+    .argument("[words...]", "where the cluster, etcd or the database is; a file, or - for the standard input")
     .option("--skip <n>", "go on after this line of the input", none)
     .option("--key <key>", "make a value of each row or record; the key is made of its fields: stock/{sku}")
     .option("--types <types>", "what columns of a table become: price:number,added:date")
@@ -56,13 +56,13 @@ export function addImport(program: Command): void {
 
 /** `words`: the URL of the cluster, unless settings name it, and a file; without one, or with `-`, the standard input. */
 async function importLines(words: readonly string[], flags: ImportFlags): Promise<number> {
-  const url = words.find(isUrl) ?? flags.url;
+  const url = placeOf(words.find(isUrl) ?? flags.url);
   const [file = "-", ...others] = words.filter((word) => !isUrl(word));
   if (others.length > 0) throw new Problem("import takes one file at a time, or - for the standard input");
   if (file !== "-" && !isFile(file)) throw new Problem(`there is no file ${file}`);
   if (flags.types !== undefined && flags.key === undefined) throw new Problem("--types needs --key");
-  if (url !== undefined && isStoreUrl(url)) return withStore(url, (store) => imported(store, file, flags));
-  return withCluster(placeOf(url), (cluster) => imported(cluster, file, flags));
+  if (isStoreUrl(url)) return withStore(url, (store) => imported(store, file, flags));
+  return withCluster(url, (cluster) => imported(cluster, file, flags));
 }
 
 async function imported(cluster: Target, file: string, flags: ImportFlags): Promise<number> {
