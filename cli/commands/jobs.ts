@@ -40,7 +40,7 @@ const ACTIONS: Actions<Jobs> = {
     words: ["QUEUE", "ID"],
     run: async (store, [queue, id]) => {
       await (await inspection()).remove(store, queue, id);
-      return { kind: "done", text: `job ${id} is removed`, facts: { removed: id } };
+      return { kind: "done", text: `${id === "-" ? "the schedule" : `job ${id}`} is removed`, facts: { removed: id } };
     },
   },
 };
@@ -50,7 +50,7 @@ const ABOUT = [
   "list              shows the queues: how many jobs wait, run and have failed, and how long the oldest has been ready\n" +
     `list QUEUE        shows its jobs, failed ones first, ${SHOWN_MOST} of each kind at most\n` +
     "retry QUEUE [ID]  has a failed job tried again, or all of them\n" +
-    "remove QUEUE ID   removes a job, in whatever state it is",
+    "remove QUEUE ID   removes a job, in whatever state it is; with - as ID, the schedule",
 ].join("\n\n");
 
 export function addJobs(program: Command): void {

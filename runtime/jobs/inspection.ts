@@ -5,11 +5,12 @@ import type { Cluster, Value } from "../api/api.js";
 import { compact } from "../api/compact.js";
 import { AyesError } from "../api/errors.js";
 import { hiddenKey, hiddenParts } from "../api/hidden-keys.js";
+import { LIMITS } from "../api/limits.js";
 import type { Entry } from "../api/reading-api.js";
 import type { Store, StoreFunction } from "../api/store-api.js";
 import { checkId } from "../api/validation.js";
 import { leave } from "./moves.js";
-import { checkQueue } from "./requests.js";
+import { checkQueue, whole } from "./requests.js";
 import {
   allOf,
   dataKey,
@@ -35,6 +36,8 @@ export type QueueStatus = {
 export type JobStatus = Omit<JobRow, "place"> & { id: string; state: "waiting" | "running" | "failed" | "scheduled" };
 
 const STATES = ["failed", "running", "waiting"] as const;
+/** The id by which people see a schedule. */
+const SCHEDULE_SHOWN = "-";
 
 /** A cluster counts without reading. */
 type Seen = Pick<Store, "snapshot"> & (Pick<Store, "scanAll"> | Pick<Cluster, "count">);
@@ -77,13 +80,14 @@ async function statusOf(store: Seen, queue: string): Promise<QueueStatus> {
 async function countOf(store: Seen, prefix: string): Promise<number> {
   if ("count" in store) return store.count(prefix);
   let count = 0;
-  for await (const _ of store.scanAll({ prefix })) count += 1;
+  for await (const _ of store.scanAll({ prefix, limit: LIMITS.pageEntries })) count += 1;
   return count;
 }
 
 /** The jobs of a queue: failed ones, those that run, and those that wait, at most `limit` of each. */
-export async function jobsOf(store: Pick<Store, "snapshot">, queue: unknown, limit: number): Promise<JobStatus[]> {
+export async function jobsOf(store: Pick<Store, "snapshot">, queue: unknown, most: unknown): Promise<JobStatus[]> {
   const name = checkQueue(queue);
+  const limit = whole(most, "limit", 1, LIMITS.pageEntries);
   const scans = [...STATES, "line" as const].map((state) => ({ prefix: allOf(state, name), limit }));
   const [failed = [], running = [], waiting = [], behind = []] = (await store.snapshot({ scans })).pages.map(
     ({ entries }) => entries,
@@ -97,7 +101,7 @@ export async function jobsOf(store: Pick<Store, "snapshot">, queue: unknown, lim
 }
 
 function shown(id: string, state: JobStatus["state"], { attempt, sentAt, dueAt, group, error }: JobRow): JobStatus {
-  if (id === SCHEDULE) return { id: "-", state: "scheduled", attempt, sentAt, ...compact({ dueAt }) };
+  if (id === SCHEDULE) return { id: SCHEDULE_SHOWN, state: "scheduled", attempt, sentAt, ...compact({ dueAt }) };
   return { id, state, attempt, sentAt, ...compact({ dueAt, group, error }) };
 }
 
@@ -127,7 +131,7 @@ export async function retry(
   return count;
 }
 
-/** Removes a job, in whatever state it is. What its worker does in `job.transaction` is refused from then on. */
+/** Removes a schedule, or a job in whatever state it is. What its worker does in `job.transaction` is refused from then on. */
 export async function remove(
   store: Pick<Store, "snapshot" | "scanAll" | "transaction">,
   queue: unknown,
@@ -145,7 +149,11 @@ export async function remove(
       else await leave(t, name, wanted, value);
       return true;
     }));
-  if (!isGone) throw missing(name, wanted);
+  if (isGone) return;
+  if (place !== undefined || wanted !== SCHEDULE_SHOWN) throw missing(name, wanted);
+  // It loads a library.
+  const { unschedule } = await import("./schedule.js");
+  if (!(await decided(store, (t) => unschedule(t, name)))) throw missing(name, wanted);
 }
 
 /** One job, with its data. */

@@ -28,6 +28,7 @@ export async function schedule(t: Keys, queue: unknown, pattern: unknown, option
   const earlier = (await t.get<Plan>(planKey(name))).value;
   t.put(dataKeyOf(name), data);
   if (earlier?.pattern === pattern && earlier?.timeZone === timeZone) return new Date(earlier.dueAt);
+  if (dueAt === undefined) throw new AyesError("invalid", `the schedule ${describe(pattern)} has no next time`);
   if (earlier) t.del(placeOf(name, earlier.dueAt));
   wait(t, name, { pattern: String(pattern), timeZone, dueAt });
   return new Date(dueAt);
@@ -42,7 +43,7 @@ export async function unschedule(t: Keys, queue: unknown): Promise<boolean> {
   return true;
 }
 
-/** Sends the job of a schedule that is due. */
+/** Sends the job of a schedule that is due. After its last time a schedule ends. */
 export async function begin(store: Pick<Store, "transaction">, queue: string, found: Waiting): Promise<void> {
   const ended = await store.transaction(async (t) => {
     t.del(found.key);
@@ -53,7 +54,9 @@ export async function begin(store: Pick<Store, "transaction">, queue: string, fo
     const row = { attempt: 0, sentAt: Date.now() };
     const id = new Date(dueAt ?? 0).toISOString();
     await write(t, { queue, id, isNamed: true, data: data?.value ?? null, group: undefined, row });
-    wait(t, queue, { pattern, timeZone, dueAt: nextTime(pattern, timeZone) });
+    const next = nextTime(pattern, timeZone);
+    if (next === undefined) await unschedule(t, queue);
+    else wait(t, queue, { pattern, timeZone, dueAt: next });
   });
   if (ended.outcome !== "committed") throw new AyesError(ended.why.code, ended.why.detail);
 }
@@ -64,19 +67,17 @@ function wait(t: Keys, queue: string, plan: Plan): void {
   t.put<JobRow>(placeOf(queue, dueAt), { attempt: 0, sentAt: dueAt, dueAt });
 }
 
-function nextTime(pattern: unknown, timeZone: string): number {
+/** Undefined when there is none: a pattern can name a year, or be one date. */
+function nextTime(pattern: unknown, timeZone: string): number | undefined {
   if (typeof pattern !== "string") throw new AyesError("invalid", `a schedule is a text, not ${describe(pattern)}`);
-  let next: Date | null;
   try {
-    next = new Cron(pattern, { timezone: timeZone }).nextRun();
+    return new Cron(pattern, { timezone: timeZone }).nextRun()?.getTime();
   } catch (error) {
     throw new AyesError(
       "invalid",
       `no schedule can be made of ${describe(pattern)} in ${describe(timeZone)}: ${asAyesError(error).message}`,
     );
   }
-  if (next) return next.getTime();
-  throw new AyesError("invalid", `the schedule ${describe(pattern)} has no next time`);
 }
 
 function planKey(queue: string): string {

@@ -3,7 +3,7 @@
 import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
 import type { Job } from "../../runtime/client.js";
-import { jobsOf, queuesOf } from "../../runtime/jobs/inspection.js";
+import { jobsOf, queuesOf, remove } from "../../runtime/jobs/inspection.js";
 import { everywhere } from "./shops.js";
 
 everywhere(t, "each time is one job", async (t, [shop, other]) => {
@@ -19,6 +19,29 @@ everywhere(t, "each time is one job", async (t, [shop, other]) => {
   t.match(await other.unschedule("often"), { value: true });
   t.match(await shop.unschedule("often"), { value: false });
   await Promise.all(workers.map((worker) => worker.close()));
+});
+
+everywhere(t, "a schedule ends after its last time, or when a person removes it", async (t, [shop]) => {
+  let last = "";
+  await until("a time that has not passed is set", async () => {
+    last = new Date(Date.now() + 2000).toISOString().slice(0, 19);
+    return (await shop.schedule("once", last, { data: "last" }).catch(() => undefined))?.outcome === "committed";
+  });
+  await until("it has passed", () => Date.now() > Date.parse(`${last}Z`));
+  t.match(await shop.schedule("once", last, { data: "last" }), { outcome: "committed" }, "a program starts again");
+  await shop.send("once", "plain");
+  const seen: unknown[] = [];
+  const worker = shop.work("once", ({ data }) => void seen.push(data));
+  await until("both came", () => seen.length === 2);
+  await worker.close();
+  t.same(seen.sort(), ["last", "plain"]);
+  t.match(await shop.unschedule("once"), { value: false });
+
+  await shop.schedule("nightly", "0 3 * * *");
+  const [shown] = await jobsOf(shop, "nightly", 1);
+  await remove(shop, "nightly", shown?.id);
+  t.same(await queuesOf(shop), []);
+  await t.rejects(remove(shop, "nightly", shown?.id), { code: "not-found" });
 });
 
 everywhere(t, "times, zones and what was missed", async (t, [shop]) => {
