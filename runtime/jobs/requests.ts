@@ -15,6 +15,8 @@ import type { JobRow } from "./rows.js";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 const HOUR_MS = 60 * 60 * 1000;
+/** No `Date` can show a later time. */
+const LAST_DATE = 8.64e15;
 
 /** A job that was sent, and is not written yet. `isNamed`: its id is the program's own. `data`: those that its row does not have. */
 export type Sent = {
@@ -64,7 +66,7 @@ function dueIn({ delayMs, at }: SendOptions, now: number): number | undefined {
   }
   if (delayMs !== undefined) return now + whole(delayMs, "delayMs", 0, LIMITS.ttlMs);
   if (at === undefined) return undefined;
-  return whole(at instanceof Date ? at.getTime() : at, "at", 0, Number.MAX_SAFE_INTEGER);
+  return whole(at instanceof Date ? at.getTime() : at, "at", 0, LAST_DATE);
 }
 
 export function checkWork(

@@ -10,9 +10,10 @@ import type { Store } from "../api/store-api.js";
 import { requireObject } from "../api/validation.js";
 import { fail, finish } from "./ending.js";
 import { dataOf, type Taken, take } from "./moves.js";
+import { SIGN_MS } from "./program.js";
 import { Queue } from "./queue.js";
 import { checkQueue, USUAL, whole } from "./requests.js";
-import { allOf, type RunningRow, runningKey } from "./rows.js";
+import { allOf, type RunningRow, runningKey, signKey } from "./rows.js";
 import { TOGETHER } from "./together.js";
 
 export type TicketedJob = { ticket: string; id: string; attempt: number; data: Value };
@@ -20,27 +21,38 @@ type Jobs = Pick<Store, "snapshot" | "read" | "get" | "scanAll" | "changes" | "t
 
 const HOUR_MS = 60 * 60 * 1000;
 const WAIT_MOST_MS = 60_000;
+/** By then a program that has taken a job has given a sign of life. Its last one expires after a minute. */
+const FIRST_SIGN_MS = 4 * SIGN_MS;
 /** Neither queues nor ids of transactions have it. */
 const BETWEEN = "~";
 const FIELDS = ["queue", "limit", "deadlineMs", "waitMs"];
 
-/** Takes jobs that are due: waits for one, if there is none. */
-export async function takeTickets(store: Jobs, asked: unknown): Promise<TicketedJob[]> {
+/** Takes jobs that are due: waits for one, if there is none. `gone` says that nobody would get them any more. */
+export async function takeTickets(store: Jobs, asked: unknown, gone: AbortSignal): Promise<TicketedJob[]> {
   const record = requireObject(asked, "the body", FIELDS);
   const queue = checkQueue(record.queue);
   const limit = whole(record.limit ?? 1, "limit", 1, TOGETHER);
   const limitMs = whole(record.deadlineMs ?? USUAL.deadlineMs, "deadlineMs", 1, 24 * HOUR_MS);
   const until = performance.now() + whole(record.waitMs ?? 0, "waitMs", 0, WAIT_MOST_MS);
-  await endOverdue(store, queue);
   for (;;) {
     const { position } = await store.changes();
+    const overAt = await endOverdue(store, queue);
     const { due, nextAt } = await new Queue(store, queue).look(limit);
+    if (gone.aborted) return [];
     const taken = due.length === 0 ? [] : await take(store, queue, due, { limitMs });
     if (taken.length > 0) return ticketed(store, taken);
-    const restMs = Math.min(until - performance.now(), due.length > 0 ? 0 : nextAt - Date.now());
+    const restMs = Math.min(until - performance.now(), due.length > 0 ? 0 : Math.min(nextAt, overAt) - Date.now());
     if (performance.now() >= until) return [];
-    if (restMs >= 1)
-      await store.changes({ prefix: hiddenKey(["waiting", queue]), since: position, deadlineMs: Math.ceil(restMs) });
+    await waitForNews(store, queue, position, restMs, gone);
+  }
+}
+
+async function waitForNews(store: Jobs, queue: string, since: string, ms: number, gone: AbortSignal): Promise<void> {
+  if (ms < 1) return;
+  try {
+    await store.changes({ prefix: hiddenKey(["waiting", queue]), since, deadlineMs: Math.ceil(ms), signal: gone });
+  } catch (error) {
+    if (!gone.aborted) throw error;
   }
 }
 
@@ -60,13 +72,15 @@ async function ticketed(store: Jobs, taken: readonly Taken[]): Promise<TicketedJ
   return taken.flatMap(({ queue, id, version, row }, index) => {
     const data = found[index];
     if (data === undefined) return [];
-    return [{ ticket: [queue, version, id].join(BETWEEN), id, attempt: row.attempt, data }];
+    // A ticket stands in a path as it is, whatever the id is made of.
+    const ticket = [queue, version, Buffer.from(id).toString("base64url")].join(BETWEEN);
+    return [{ ticket, id, attempt: row.attempt, data }];
   });
 }
 
 async function heldBy(store: Jobs, ticket: string): Promise<Taken> {
-  const [queue, version = "", ...rest] = ticket.split(BETWEEN);
-  const id = rest.join(BETWEEN);
+  const [queue, version = "", written = ""] = ticket.split(BETWEEN);
+  const id = Buffer.from(written, "base64url").toString();
   if (id === "") throw new AyesError("invalid", "this is no ticket of a job");
   const held = await store.get<RunningRow>(runningKey(checkQueue(queue), id));
   if (held.version !== version || held.value === undefined) throw lost();
@@ -80,11 +94,20 @@ function lost(): AyesError {
   );
 }
 
-/** Has jobs tried again whose time is over, by the clock of the server, which has also noted when they began. */
-async function endOverdue(store: Jobs, queue: string): Promise<void> {
+/**
+ * Has jobs tried again whose time is over, by the clock of the server, which has also noted when they began; and those of programs that
+ * are gone, since no other worker may be left to notice it. Resolves with when the time of the next one is over.
+ */
+async function endOverdue(store: Jobs, queue: string): Promise<number> {
+  let nextAt = Number.POSITIVE_INFINITY;
   for await (const { key, value: row, version } of store.scanAll<RunningRow>({ prefix: allOf("running", queue) })) {
-    if (row.limitMs === undefined || row.since + row.limitMs > Date.now()) continue;
-    const job = { queue, id: String(hiddenParts(String(key)).at(-1)), version, row };
-    await fail(store, job, "it was not finished in time", { ...USUAL, pauseMs: () => 0 });
+    const overAt = row.since + (row.limitMs ?? FIRST_SIGN_MS);
+    if (overAt > Date.now()) nextAt = Math.min(nextAt, overAt);
+    else if (row.program === undefined || (await store.get(signKey(row.program))).value === undefined) {
+      const job = { queue, id: String(hiddenParts(String(key)).at(-1)), version, row };
+      const why = row.program === undefined ? "it was not finished in time" : "its program has died or hung";
+      await fail(store, job, why, { ...USUAL, pauseMs: () => 0 });
+    }
   }
+  return nextAt;
 }

@@ -1,8 +1,10 @@
 /** Jobs over HTTP, for programs in any language. */
 
+import { request } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
 import { connect, open } from "../../runtime/client.js";
+import { type RunningRow, runningKey, signKey } from "../../runtime/jobs/rows.js";
 import { addToken } from "../../runtime/server/access/token-desk.js";
 import { serve } from "../../runtime/server/http/server.js";
 import { temporaryFolder } from "../storage/folder.js";
@@ -42,11 +44,7 @@ t.test("send, take, finish and fail", async (t) => {
   t.match(await ask("POST", "jobs/mails", { data: { to: "ann" }, id: "a" }), { status: 200, id: "a" });
   const [late] = await waiting;
   t.match(late, { id: "a", attempt: 1, data: { to: "ann" } }, "who waits hears at once");
-  let again = await take();
-  await until("its time is over", async () => {
-    if (again.length === 0) again = await take();
-    return again.length > 0;
-  });
+  const again = await take({ waitMs: 60_000 });
   t.match(again, [{ id: "a", attempt: 2 }]);
   t.match(await ask("DELETE", `tickets/${late?.ticket}`), { status: 404 }, "the first one is too late");
   t.match(await ask("PUT", `tickets/${again[0]?.ticket}`, { error: "no such address" }), { status: 200 });
@@ -58,10 +56,35 @@ t.test("send, take, finish and fail", async (t) => {
   t.match(await ask("DELETE", `tickets/${last?.ticket}`), { status: 200 });
   t.match(await ask("GET", "jobs"), { queues: [] });
 
-  await program.send("mails", new Uint8Array([1]), { id: "b/c~d" });
-  const [bytes] = await take();
-  t.match(bytes, { id: "b/c~d", bytes: "AQ==" });
-  t.match(await ask("DELETE", `tickets/${encodeURIComponent(bytes?.ticket ?? "")}`), { status: 200 });
+  await program.send("mails", new Uint8Array([1]), { id: "b/../c~d ?#%é" });
+  await take({ deadlineMs: 1000 });
+  const [bytes] = await take({ waitMs: 30_000 });
+  t.match(bytes, { id: "b/../c~d ?#%é", bytes: "AQ==", attempt: 2 }, "who waits gets a job whose time ends meanwhile");
+  t.match(await ask("DELETE", `tickets/${bytes?.ticket}`), { status: 200 }, "a ticket fits into a path");
+
+  const leaving = request(`${serving.url}/v1/tickets`, {
+    method: "POST",
+    headers: { authorization: `Bearer ${client}` },
+  });
+  leaving.on("error", () => undefined).end(JSON.stringify({ queue: "mails", waitMs: 60_000 }));
+  await sleep(300);
+  leaving.destroy();
+  await sleep(300);
+  await program.send("mails", 1);
+  await sleep(300);
+  const [kept] = await take();
+  t.match(kept, { attempt: 1 }, "who has left while it waited takes nothing");
+  await ask("DELETE", `tickets/${kept?.ticket}`);
+
+  const left = (name: string): RunningRow => ({ attempt: 1, sentAt: 0, since: 0, program: name, data: name });
+  await cluster.put(signKey("alive"), 1);
+  for (const name of ["alive", "dead"]) await cluster.put(runningKey("left", name), left(name));
+  const rescued = await take({ queue: "left", limit: 2 });
+  t.same(
+    rescued.map(({ id }) => id),
+    ["dead"],
+    "the job of a program whose last sign has expired",
+  );
 
   await program.send("mails", { to: "bob" }, { id: "b/c", delayMs: 1e9 });
   t.match(await ask("GET", "jobs/mails?id=b/c"), { jobs: [{ id: "b/c", state: "waiting", data: { to: "bob" } }] });
@@ -74,6 +97,8 @@ t.test("send, take, finish and fail", async (t) => {
 
   t.match(await ask("POST", "tickets", { queue: "a b" }), { status: 400 });
   t.match(await ask("POST", "tickets", { queue: "mails", limit: 0 }), { status: 400 });
+  t.match(await ask("GET", "jobs/mails?limit=0"), { status: 400, error: { message: /^limit must be/ } });
+  t.match(await ask("POST", "jobs/mails", { at: 9e15 }), { status: 400 }, "a time that no date can show");
   t.match(await ask("DELETE", "tickets/nothing"), { status: 400 });
   t.match(await ask("GET", "jobs", undefined, reader), { status: 200 });
   t.match(await ask("POST", "jobs/mails", { data: 1 }, reader), { status: 403 });

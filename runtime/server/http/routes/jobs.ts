@@ -72,7 +72,7 @@ export const jobRoutes: readonly Route[] = [
     },
     async answer(request, { cluster }, queue) {
       const { limit = "100", id } = queryOf(request, ["limit", "id"]);
-      if (id === undefined) return ok({ jobs: await jobsOf(cluster, queue, numberOf(limit) as number) });
+      if (id === undefined) return ok({ jobs: await jobsOf(cluster, queue, numberOf(limit)) });
       const { data, ...job } = await jobOf(cluster, queue, id);
       return ok({ jobs: [{ ...job, ...dataBody(data) }] });
     },
@@ -129,7 +129,9 @@ export const jobRoutes: readonly Route[] = [
     request: { body: json(Take, "From which queue, and how many.") },
     responses: { 200: json(Jobs, "Each with its ticket; none if there are none."), ...BAD, ...DOWN, ...LATE },
     async answer(request, { cluster }) {
-      const taken = await takeTickets(cluster, await readObject(request));
+      const leaving = new AbortController();
+      request.env.outgoing.once("close", () => leaving.abort());
+      const taken = await takeTickets(cluster, await readObject(request), leaving.signal);
       return ok({ jobs: taken.map(({ data, ...job }) => ({ ...job, ...dataBody(data) })) });
     },
   },
