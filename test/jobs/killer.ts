@@ -6,16 +6,15 @@ import { fileURLToPath } from "node:url";
 import { Pool, type PoolConfig } from "pg";
 import { until } from "../../cli/prove/torture/polling.js";
 import type { Store } from "../../runtime/client.js";
-import type { Shop } from "./shops.js";
+import { queuesOf } from "../../runtime/jobs/inspection.js";
+import type { Way } from "./orders.js";
+import { type Place, reached } from "./place.js";
 
 const PROGRAM = fileURLToPath(new URL("./worker-program.js", import.meta.url));
 /** A program dies when it has told as many things, at most. */
 const LIFE = 60;
 /** What a dead program had goes to another one after some seconds. */
 const PATIENCE_MS = 120_000;
-
-/** Options for pools of PostgreSQL, by the names of stores. */
-export type Databases = Readonly<Record<string, PoolConfig>>;
 
 /** The ids that jobs had, by what was told and of which order. */
 class Told {
@@ -29,8 +28,8 @@ class Told {
     this.count += 1;
   }
 
-  has(word: string, order: string): boolean {
-    return this.#ids.has(`${word} ${order}`);
+  isDone(order: string): boolean {
+    return ["mailed", "receipted"].every((word) => this.#ids.has(`${word} ${order}`));
   }
 
   get all(): { word: string; order: string; ids: string[] }[] {
@@ -46,8 +45,8 @@ class Victim {
   readonly #ended: Promise<void>;
   #lines = 0;
 
-  constructor(url: string, name: string, told: Told, databases: Databases) {
-    this.#program = spawn(process.execPath, [PROGRAM, url, name, JSON.stringify(databases)], {
+  constructor(place: Place, name: string, told: Told) {
+    this.#program = spawn(process.execPath, [PROGRAM, JSON.stringify(place), name], {
       stdio: ["ignore", "pipe", "inherit"],
     });
     this.#ended = new Promise((resolve) => this.#program.once("close", () => resolve()));
@@ -104,44 +103,67 @@ async function differencesIn(
   return flaws;
 }
 
-/** What is wrong after one of two programs has died or hung so many times; how many orders there were, and how many jobs were done again. */
-export async function killWorkers(
-  { programs: [shop], url, databases = {} }: Pick<Shop, "programs" | "url"> & { databases?: Databases },
-  kills: number,
-) {
-  const told = new Told();
-  const victims = [0, 1].map((place) => new Victim(url, `first${place}`, told, databases));
-  const hanging: Victim[] = [];
-  for (let kill = 0; kill < kills; kill += 1) {
-    const victim = victims[kill % 2] as Victim;
-    const lines = 1 + Math.floor(Math.random() * LIFE);
-    if (kill % 3 !== 1) await victim.killAfter(lines);
-    else {
-      await victim.hangAfter(lines);
-      hanging.push(victim);
-    }
-    victims[kill % 2] = new Victim(url, `kill${kill}`, told, databases);
-  }
-  const early = [...(await idsUnder(shop, "order")).keys()];
-  const isDone = (order: string) => told.has("mailed", order) && told.has("receipted", order);
-  const open = () => early.filter((order) => !isDone(order));
-  await until("all jobs are done", () => open().length === 0, PATIENCE_MS).catch(() => undefined);
-  const undone = open().map((order) => `${order} has jobs that nobody has worked`);
-  for (const victim of hanging) await victim.goOn();
-  await Promise.all(victims.map((victim) => victim.killAfter(0)));
+/** What does not happen in time is found later, as a flaw. */
+function patiently(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
+  return until(what, condition, PATIENCE_MS).catch(() => undefined);
+}
 
+/** Compares what was told with the keys, and these with the rows. */
+async function flawsOf(shop: Store, { databases }: Place, told: Told): Promise<string[]> {
   const [orders, bills] = [await idsUnder(shop, "order"), await idsUnder(shop, "bill")];
   const flaws = [
-    ...undone,
     ...told.all.flatMap(({ word, order, ids }) => {
       if (!orders.has(order)) return [`${order} was ${word}, and is no order`];
       return new Set(ids).size === 1 ? [] : [`${order} was ${word} under several ids: ${ids}`];
     }),
-    ...[...bills].flatMap(([order, count]) => (count === 1 ? [] : [`${order} was billed ${count} times`])),
-    ...early.filter((order) => !bills.has(order)).map((order) => `${order} was never billed`),
+    ...[...orders.keys()].flatMap((order) => [
+      ...(bills.get(order) === 1 ? [] : [`${order} was billed ${bills.get(order) ?? 0} times`]),
+      ...(told.isDone(order) ? [] : [`${order} has jobs that nobody has worked`]),
+    ]),
   ];
   for (const place of Object.values(databases)) {
     flaws.push(...(await differencesIn(place, { orders: [...orders.keys()], bills: [...bills.keys()] })));
   }
-  return { flaws, orders: orders.size, repeated: told.all.reduce((sum, { ids }) => sum + ids.length - 1, 0) };
+  return flaws;
+}
+
+/** What is wrong after one of two programs has died or hung so many times; how many orders there were, and how many jobs were done again. */
+export async function killWorkers({ place, look }: Way, kills: number) {
+  const told = new Told();
+  // A folder belongs to one program: the first copy opens it, and nobody could replace that one while it hangs.
+  const { data, ...elsewhere } = place;
+  const all: Victim[] = [];
+  const start = (copy: number, name: string) => {
+    all.push(new Victim(copy === 0 ? place : elsewhere, name, told));
+    return all.at(-1) as Victim;
+  };
+  const victims = [0, 1].map((copy) => start(copy, `first${copy}`));
+  const hanging: Victim[] = [];
+  try {
+    for (let kill = 0; kill < kills; kill += 1) {
+      const copy = kill % 2;
+      const victim = victims[copy] as Victim;
+      const lines = 1 + Math.floor(Math.random() * LIFE);
+      if (kill % 3 !== 1 || (copy === 0 && data !== undefined)) await victim.killAfter(lines);
+      else {
+        await victim.hangAfter(lines);
+        hanging.push(victim);
+      }
+      victims[copy] = start(copy, `kill${kill}`);
+    }
+    const early = told.all.map(({ order }) => order);
+    await patiently("others have done the jobs of those that hang", () => early.every((order) => told.isDone(order)));
+    for (const victim of hanging) await victim.goOn();
+    await Promise.all(victims.map((victim) => victim.killAfter(0)));
+
+    for (const copy of [0, 1]) start(copy, "");
+    await using shop = await reached(look);
+    await patiently("no job is left", async () => (await queuesOf(shop)).length === 0);
+    const orders = [...(await idsUnder(shop, "order")).keys()];
+    await patiently("all is told", () => orders.every((order) => told.isDone(order)));
+    const flaws = await flawsOf(shop, place, told);
+    return { flaws, orders: orders.length, repeated: told.all.reduce((sum, { ids }) => sum + ids.length - 1, 0) };
+  } finally {
+    await Promise.all(all.map((victim) => victim.killAfter(0)));
+  }
 }

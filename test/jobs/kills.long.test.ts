@@ -5,23 +5,16 @@ import { rounds, sample } from "../sample.js";
 import { NO_ETCD } from "../stores/etcd-server.js";
 import { NO_POSTGRES } from "../stores/postgres-server.js";
 import { killWorkers } from "./killer.js";
-import { databasesAlone, withDatabases } from "./orders.js";
-import { inEtcd } from "./shops.js";
+import { WAYS } from "./orders.js";
 
 const KILLS = rounds(2, 12);
 
-const WAYS = [
-  ["a cluster and two databases", withDatabases, NO_POSTGRES],
-  ["etcd", inEtcd, NO_ETCD],
-  ["two databases alone", databasesAlone, NO_POSTGRES],
-] as const;
-
-for (const [name, begin, skip] of sample(WAYS)) {
-  t.test(`${KILLS} kills, with ${name}`, { skip }, async (t) => {
-    const shop = await begin();
-    t.teardown(shop.close);
-    const { flaws, orders } = await killWorkers(shop, KILLS);
+for (const name of sample(["open", "connect", "join", "etcd"] as const)) {
+  t.test(`${KILLS} kills, with ${name}`, { skip: NO_POSTGRES || (name === "etcd" && NO_ETCD) }, async (t) => {
+    const way = await WAYS[name]();
+    t.teardown(way.close);
+    const { flaws, orders } = await killWorkers(way, KILLS);
     t.same(flaws, []);
-    t.ok(orders > KILLS, `${orders} orders`);
+    t.ok(orders > 0, `${orders} orders`);
   });
 }

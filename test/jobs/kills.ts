@@ -1,16 +1,13 @@
-/**
- * `npm run job-kills -- 1000`: the long run of what `kills.long.test.ts` does a bounded slice of; with `etcd` there, with `databases`
- * in a cluster with two of them, with `join` in these alone.
- */
+/** `npm run job-kills -- 1000 [open|connect|etcd|join]`: the long run of what `kills.long.test.ts` does a bounded slice of. */
 
 import { killWorkers } from "./killer.js";
-import { databasesAlone, withDatabases } from "./orders.js";
-import { inCluster, inEtcd } from "./shops.js";
+import { WAYS } from "./orders.js";
 
-const [kills = "1000", place = "cluster"] = process.argv.slice(2);
-const places = { databases: withDatabases, etcd: inEtcd, join: databasesAlone, cluster: inCluster };
-const shop = await places[place as keyof typeof places]();
-const { flaws, ...tally } = await killWorkers(shop, Number(kills));
-console.log(JSON.stringify({ ...tally, flaws }));
-await shop.close();
-process.exitCode = flaws.length > 0 ? 1 : 0;
+const [kills = "1000", ...named] = process.argv.slice(2);
+for (const name of named.length > 0 ? named : Object.keys(WAYS)) {
+  if (!Object.hasOwn(WAYS, name)) throw new Error(`the ways are ${Object.keys(WAYS).join(", ")}, not ${name}`);
+  const way = await WAYS[name as keyof typeof WAYS]();
+  const { flaws, ...tally } = await killWorkers(way, Number(kills)).finally(way.close);
+  console.log(JSON.stringify({ way: name, ...tally, flaws }));
+  if (flaws.length > 0) process.exitCode = 1;
+}

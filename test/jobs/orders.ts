@@ -1,12 +1,17 @@
-/** Two databases where programs write orders and bills beside their keys: in a cluster, or alone. */
+/** Two databases where programs write orders and bills beside their keys, in each of the four ways to a store. */
 
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join as joinPath } from "node:path";
 import { Pool } from "pg";
-import { join, postgres } from "../../runtime/client.js";
+import { connect, join, postgres, type Store } from "../../runtime/client.js";
+import { freePorts } from "../contract/ports.js";
 import { PostgresServer } from "../stores/postgres-server.js";
-import type { Databases } from "./killer.js";
-import { inCluster, type Shop } from "./shops.js";
+import type { Place } from "./place.js";
+import { inCluster, inEtcd, type Shop } from "./shops.js";
 
-type WithDatabases = Shop & { databases: Databases };
+/** `look` gives the keys while programs run. */
+export type Way = { place: Place; look(): Promise<Store>; close(): Promise<void> };
 
 async function start() {
   const server = await PostgresServer.start();
@@ -24,15 +29,29 @@ async function start() {
   return { databases, stores, end };
 }
 
-export async function withDatabases(): Promise<WithDatabases> {
-  const { databases, stores, end } = await start();
-  const shop = await inCluster({ stores });
-  return { ...shop, databases, close: () => shop.close().then(end) };
+/** The cluster dies with the program that has opened it. */
+async function opened(): Promise<Way> {
+  const { databases, end } = await start();
+  const data = mkdtempSync(joinPath(tmpdir(), "ayes-shop-"));
+  const url = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+  const close = () => end().then(() => rmSync(data, { recursive: true }));
+  return { place: { databases, url, data }, look: () => connect(url), close };
 }
 
-/** One of the databases keeps the keys and the jobs. */
-export async function databasesAlone(): Promise<WithDatabases> {
-  const { databases, stores, end } = await start();
-  const shop = await join(stores);
-  return { programs: [shop, shop], url: "", databases, close: () => shop.close().then(end) };
+async function connected(begin: () => Promise<Shop>): Promise<Way> {
+  const { databases, end } = await start();
+  const { url, close } = await begin();
+  return { place: { databases, url }, look: () => connect(url), close: () => close().then(end) };
 }
+
+async function joined(): Promise<Way> {
+  const { databases, stores, end } = await start();
+  return { place: { databases }, look: () => join(stores), close: end };
+}
+
+export const WAYS = {
+  open: opened,
+  connect: () => connected(inCluster),
+  etcd: () => connected(inEtcd),
+  join: joined,
+};

@@ -1,7 +1,7 @@
 /** The ways to a store, each with two programs on the same keys: for tests of what works everywhere. */
 
 import type { Test } from "tap";
-import { connect, join, type OpenOptions, open, type Store } from "../../runtime/client.js";
+import { connect, join, open, type Store } from "../../runtime/client.js";
 import { serve } from "../../runtime/server/http/server.js";
 import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
 import { type Database, PLAIN_POSTGRES } from "./joined.js";
@@ -9,8 +9,8 @@ import { type Database, PLAIN_POSTGRES } from "./joined.js";
 type Programs = readonly [Store, Store];
 export type Shop = { programs: Programs; url: string; close(): Promise<void> };
 
-export async function inCluster(options: Pick<OpenOptions, "stores"> = {}): Promise<Shop> {
-  const cluster = await open({ ...options, temporary: true, replicas: 1 });
+export async function inCluster(): Promise<Shop> {
+  const cluster = await open({ temporary: true, replicas: 1 });
   const serving = await serve(cluster, { port: 0, chaos: false });
   const connected = await connect(serving.url);
   const close = async () => {

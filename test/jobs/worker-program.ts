@@ -2,15 +2,27 @@
 
 import { writeSync } from "node:fs";
 import { Pool } from "pg";
-import { connect, join, postgres, type Store, type StoreTransaction } from "../../runtime/client.js";
+import { connect, join, open, postgres, type Store, type StoreTransaction } from "../../runtime/client.js";
+import { serve } from "../../runtime/server/http/server.js";
+import { type Place, reached, unlessAway } from "./place.js";
 
-/** `databases`: where orders and bills are written, too. Without a URL one of them keeps the keys. */
-const [url = "", name = "", databases = "{}"] = process.argv.slice(2);
-const places = Object.entries(JSON.parse(databases) as Record<string, object>);
-const stores = Object.fromEntries(places.map(([store, place]) => [store, postgres(new Pool(place))]));
-const shop: Store<typeof stores> =
-  url === "" ? await join(stores) : await connect(url, places.length > 0 ? { stores } : {});
+/** Without a name it takes no orders. */
+const [place = "", name = ""] = process.argv.slice(2);
+const { databases, url, data } = JSON.parse(place) as Place;
+const places = Object.entries(databases);
+const stores = Object.fromEntries(places.map(([store, options]) => [store, postgres(new Pool(options))]));
+const shop = await enter();
 process.removeAllListeners("warning");
+
+async function enter(): Promise<Store<typeof stores>> {
+  if (url === undefined) return join(stores);
+  if (data !== undefined) {
+    const cluster = await open({ data, replicas: 1, stores });
+    await serve(cluster, { port: Number(new URL(url).port), chaos: false });
+    return cluster;
+  }
+  return reached(() => connect(url, { stores }));
+}
 
 function tell(word: string, order: unknown, id = ""): void {
   writeSync(1, `${word} ${order} ${id}\n`);
@@ -35,9 +47,9 @@ shop.work<string>(
 );
 shop.work<string>("receipts", ({ id, data }) => tell("receipted", data, id), { pauseMs: 50 });
 
-for (let count = 0; ; count += 1) {
+for (let count = 0; name !== ""; count += 1) {
   const order = `${name}-${count}`;
-  const { outcome } = await shop.transaction(
+  const ordering = shop.transaction(
     async (t) => {
       await write(t, "orders", order);
       t.put(["order", order], 1);
@@ -46,6 +58,6 @@ for (let count = 0; ; count += 1) {
     },
     { id: order },
   );
-  if (outcome === "committed") tell("ordered", order);
+  if ((await ordering.catch(unlessAway))?.outcome === "committed") tell("ordered", order);
   await new Promise((resolve) => setTimeout(resolve, 20));
 }
