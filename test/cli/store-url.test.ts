@@ -16,11 +16,18 @@ t.test("a PostgreSQL is a place for keys", { skip: NO_POSTGRES }, async (t) => {
     await pool.end();
     await server.stop();
   });
-  await using shop = await join({ orders: postgres(pool) });
-  await shop.put(["sold", 7], "tea", { ttlMs: 3_600_000 });
   const { host, user, database } = server.options;
   const settings = { AYES_URL: `postgres://${user}@${encodeURIComponent(host)}/${database}` };
   const type = (...words: string[]) => runAyes(temporaryFolder(t), words, settings);
+  for (const command of ["export", "jobs"]) {
+    t.match(await type(command), { code: 2, out: /^$/, err: /keeps no keys/ }, `${command} makes no tables`);
+  }
+  const empty = `${temporaryFolder(t)}/empty.jsonl`;
+  writeFileSync(empty, "");
+  await type("import", empty);
+  t.match(await type("jobs"), { code: 0 }, "an import makes them");
+  await using shop = await join({ orders: postgres(pool) });
+  await shop.put(["sold", 7], "tea", { ttlMs: 3_600_000 });
   t.match(await type("get", '["sold",7]'), { code: 0, out: "tea\n" });
   t.match(await type("doubt"), { code: 0 });
   const exported = { code: 0, out: /"key":\["sold",7\],"value":"tea","expiresAt":\d+/ };

@@ -6,7 +6,7 @@ import { isStoreUrl } from "../../../runtime/api/store-url.js";
 import type { BackupEntry } from "../../../runtime/upkeep/backup-format.js";
 import { keyIn } from "../../statements/arguments.js";
 import type { Command } from "../../terminal/command.js";
-import { type RegisterFlags, withCluster, withStore } from "../../terminal/engine.js";
+import { type RegisterFlags, withCluster, withKeptStore } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { configurable, upIn } from "../../terminal/option-sources.js";
 import { type RemoteFlags, remote, withRegister } from "../../terminal/options.js";
@@ -51,7 +51,7 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
   const source = place ?? placeOf(flags.url);
   if (isStoreUrl(source)) {
     if (csv !== undefined) throw new Problem("--csv is for clusters: import the lines into one first");
-    return withStore(source, (store) => writeAll(exportedFrom(store)));
+    return withKeptStore(source, (store) => writeAll(exportedFrom(store)));
   }
   if (isFile(place)) return pour(createReadStream(place));
   return withCluster(source, (cluster) => pour(cluster.keeping.backup()), flags);

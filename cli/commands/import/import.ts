@@ -61,8 +61,12 @@ async function importLines(words: readonly string[], flags: ImportFlags): Promis
   if (others.length > 0) throw new Problem("import takes one file at a time, or - for the standard input");
   if (file !== "-" && !isFile(file)) throw new Problem(`there is no file ${file}`);
   if (flags.types !== undefined && flags.key === undefined) throw new Problem("--types needs --key");
-  if (isStoreUrl(url)) return withStore(url, (store) => imported(store, file, flags));
-  return withCluster(url, (cluster) => imported(cluster, file, flags));
+  if (!isStoreUrl(url)) return withCluster(url, (cluster) => imported(cluster, file, flags));
+  return withStore(url, async (store) => {
+    // Makes the tables, also for an empty input.
+    await store.scope();
+    return imported(store, file, flags);
+  });
 }
 
 async function imported(cluster: Target, file: string, flags: ImportFlags): Promise<number> {
