@@ -1,6 +1,7 @@
 /** Commands on keys that a database keeps. */
 
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { Pool } from "pg";
 import t from "tap";
 import { join, postgres } from "../../runtime/client.js";
@@ -33,6 +34,17 @@ t.test("a PostgreSQL is a place for keys", { skip: NO_POSTGRES }, async (t) => {
   const exported = { code: 0, out: /"key":\["sold",7\],"value":"tea","expiresAt":\d+/ };
   t.match(await type("export", settings.AYES_URL), exported);
   t.match(await type("export"), exported, "also from the place that the settings name");
+});
+
+t.test("a file of SQLite is opened by the driver of the project in this folder", async (t) => {
+  const folder = temporaryFolder(t);
+  const type = (...words: string[]) => runAyes(folder, words, { AYES_URL: "sqlite://shop.db" });
+  mkdirSync(`${folder}/node_modules`);
+  // It has the same calls, and needs no compiler.
+  const driver = JSON.stringify(createRequire(import.meta.url).resolve("libsql"));
+  writeFileSync(`${folder}/node_modules/better-sqlite3.js`, `module.exports = require(${driver});`);
+  t.match(await type("put", "a", "7"), { code: 0 });
+  t.match(await type("get", "a"), { code: 0, out: "7\n" });
 });
 
 t.test("an import into the etcd that the settings name keeps to its limits", { skip: NO_ETCD }, async (t) => {

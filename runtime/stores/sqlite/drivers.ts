@@ -1,5 +1,6 @@
 /** Connections to a file by `better-sqlite3`, by `node:sqlite`, or by a library with the same calls. */
 
+import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { AyesError } from "../../api/errors.js";
 import { describe } from "../../api/json-shape.js";
@@ -44,5 +45,10 @@ async function driver(): Promise<Opens> {
     });
     if (found) return found.DatabaseSync ?? found.default;
   }
-  throw new AyesError("invalid", NONE);
+  // The command `ayes` may be installed apart from the project in which it is typed.
+  try {
+    return createRequire(resolve("package.json"))("better-sqlite3");
+  } catch (error) {
+    throw Object(error).code === "MODULE_NOT_FOUND" ? new AyesError("invalid", NONE) : error;
+  }
 }
