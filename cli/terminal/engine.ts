@@ -6,7 +6,6 @@ import { AyesError, withoutAdvice } from "../../runtime/api/errors.js";
 import type { Task, Verification } from "../../runtime/api/healing-api.js";
 import { isStoreUrl } from "../../runtime/api/store-url.js";
 import { OPEN_RULES, type OpenOptions } from "../../runtime/cluster/open-options.js";
-import { isEtcd } from "../../runtime/etcd/address.js";
 import type { PlainStore } from "../../runtime/verbs/plain-store.js";
 import { certificateIn, credentialsFor } from "./credentials.js";
 import { isUrl, placeOf } from "./place.js";
@@ -50,17 +49,11 @@ export async function withStore<T>(url: string, use: (store: PlainStore) => Prom
   }
 }
 
-/**
- * The same for keys that are there already. Tables must not be made in a database that was named by mistake: its export would be
- * empty, and a program that joins it beside another one would find keys in both.
- */
+/** The same for keys that are there already. */
 export function withKeptStore<T>(url: string, use: (store: PlainStore) => Promise<T>): Promise<T> {
   return withStore(url, async (store) => {
-    if (isEtcd(url)) return use(store);
-    // Opening does not wait for a slow database.
-    await store.stores?.keys.look();
-    if (store.stores?.keys.found) return use(store);
-    throw new Problem("this database keeps no keys or jobs: name the one that has the table ayes_keys");
+    await (await import("../../runtime/verbs/plain-store.js")).requireKept(store);
+    return use(store);
   });
 }
 

@@ -42,7 +42,7 @@ export class ClusterPart {
    */
   async commit(stores: readonly string[], send: Send, at?: DecidedAt): Promise<Result> {
     const { service, operations, leftMs } = this.#parts;
-    if (at && !service.canPromise) throw neitherPromises(at);
+    if (at && !service.canPromise) throw neitherPromises(at, service.known(at.store)?.remedy);
     const { options, forget } = this.#foreseen ?? this.#requestFor(stores, at);
     this.#foreseen = undefined;
     let result: Result | undefined;
@@ -93,8 +93,8 @@ export class ClusterPart {
   }
 }
 
-function neitherPromises({ store }: DecidedAt): AyesError {
+function neitherPromises({ store }: DecidedAt, remedy: string | undefined): AyesError {
   const name = JSON.stringify(store);
-  const detail = `store ${name} cannot promise, and neither can keys in etcd, nor a cluster with a register, with three-phase commit, or of an older release: use ${name} in transactions without keys and files`;
+  const detail = `store ${name} cannot promise, and neither can keys in etcd, nor a cluster with a register, with three-phase commit, or of an older release: use ${name} in transactions without keys and files${remedy ? `; or ${remedy}` : ""}`;
   return new AyesError("invalid", detail);
 }

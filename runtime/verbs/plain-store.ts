@@ -36,14 +36,29 @@ export async function openStore(url: string, certificates: Certificates): Promis
   return Object.assign(group, { close: () => close().finally(end) });
 }
 
-/** The same with the calls of a cluster. What needs nodes is refused. */
+/**
+ * Refuses a database without keys, for commands that only read. Tables must not be made in one that was named by mistake: its export would
+ * be empty, and a program that joins it beside another one would find keys in both.
+ */
+export async function requireKept({ stores }: PlainStore): Promise<void> {
+  if (!stores?.home || stores.keys.found) return;
+  // Opening does not wait for a slow database.
+  await stores.keys.look();
+  if (stores.keys.found) return;
+  const detail = "this database keeps no keys or jobs: name the one that has the table ayes_keys, or put a first key";
+  throw new AyesError("invalid", detail);
+}
+
+/** The keys at a URL with the calls of a cluster. What needs nodes is refused. */
 export async function openAsCluster(url: string, certificates: Certificates): Promise<Cluster> {
   const store = await openStore(url, certificates);
+  const kept = () => requireKept(store).then(() => store);
   const own: Own = {
-    snapshot: (...asked: Parameters<Cluster["snapshot"]>) => store.snapshot(...asked),
+    snapshot: async (...asked: Parameters<Cluster["snapshot"]>) => (await kept()).snapshot(...asked),
+    keys: async (...asked: Parameters<PlainStore["listKeys"]>) => (await kept()).listKeys(...asked),
     transact: (...asked: Parameters<Cluster["transact"]>) => store.transact(...asked),
-    changes: (...asked: Parameters<Cluster["changes"]>) => store.changes(...asked),
-    outcome: (txn: string) => store.outcome(txn),
+    changes: async (...asked: Parameters<Cluster["changes"]>) => (await kept()).changes(...asked),
+    outcome: async (txn: string) => (await kept()).outcome(txn),
     listDoubt: () => store.doubt.list(),
     resolveDoubt: (...asked: Parameters<Cluster["doubt"]["resolve"]>) => store.doubt.resolve(...asked),
   };

@@ -20,8 +20,12 @@ t.test("a PostgreSQL is a place for keys", { skip: NO_POSTGRES }, async (t) => {
   const { host, user, database } = server.options;
   const settings = { AYES_URL: `postgres://${user}@${encodeURIComponent(host)}/${database}` };
   const type = (...words: string[]) => runAyes(temporaryFolder(t), words, settings);
-  for (const command of ["export", "jobs"]) {
-    t.match(await type(command), { code: 2, out: /^$/, err: /keeps no keys/ }, `${command} makes no tables`);
+  for (const command of ["export", "jobs", "get a", "scan", "keys", "watch"]) {
+    t.match(
+      await type(...command.split(" ")),
+      { code: 2, out: /^$/, err: /keeps no keys/ },
+      `${command} makes no tables`,
+    );
   }
   const empty = `${temporaryFolder(t)}/empty.jsonl`;
   writeFileSync(empty, "");
@@ -30,6 +34,7 @@ t.test("a PostgreSQL is a place for keys", { skip: NO_POSTGRES }, async (t) => {
   await using shop = await join({ orders: postgres(pool) });
   await shop.put(["sold", 7], "tea", { ttlMs: 3_600_000 });
   t.match(await type("get", '["sold",7]'), { code: 0, out: "tea\n" });
+  t.match(await type("keys"), { code: 0, out: /sold/ });
   t.match(await type("doubt"), { code: 0 });
   const exported = { code: 0, out: /"key":\["sold",7\],"value":"tea","expiresAt":\d+/ };
   t.match(await type("export", settings.AYES_URL), exported);
