@@ -2,8 +2,8 @@
 
 import { join, postgres } from "../../runtime/client.js";
 import { type Row, ratio } from "./applications.js";
-import { byHand, INSERT, MANY, PUT, withDatabases } from "./databases.js";
 import { costOf, inTurn } from "./in-turn.js";
+import { byHand, INSERT, MANY, PUT, withDatabases } from "./servers.js";
 
 const WARM_UP = 6000;
 const KEYS = 1000;

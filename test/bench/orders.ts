@@ -11,8 +11,8 @@ import { connect, join, mysql, open, postgres, type Transaction } from "../../ru
 import { startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";
 import { type Row, ratio } from "./applications.js";
-import { byHand, COUNT, INSERT, type Pools, PUT, SEND, withDatabases } from "./databases.js";
 import { costOf, inTurn, type Work } from "./in-turn.js";
+import { byHand, COUNT, INSERT, type Pools, PUT, SEND, withDatabases } from "./servers.js";
 
 const AT_ONCE = 8;
 const WARM_UP = 4000;
