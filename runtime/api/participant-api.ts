@@ -35,10 +35,6 @@ export type BranchOptions = {
   isolation?: Isolation;
   /** Milliseconds that the transaction has left. No lock may be waited for, and no statement run, for longer. */
   deadlineMs: number;
-  /** Whether only Ayes itself will use it, at once: then it may begin together with its first statement. */
-  isOwn?: boolean;
-  /** Whether nothing else can take part, so that nobody promises before it begins: then it may do so with any first statement. */
-  isAlone?: boolean;
 };
 
 /** A branch that has promised and not ended. */
@@ -164,6 +160,8 @@ export interface DecidingBranch<Handle> {
   /** See `Branch`. */
   readonly wasCalledLate?: boolean;
   hasFailedWith?(error: unknown): boolean;
+  /** For one that begins with its first statement: resolves once it certainly has, before others promise. Undefined if that is known. */
+  start?(): Promise<unknown> | undefined;
   /**
    * Writes the decision while the stores vote, naming all that may promise, so that the commit has less to do. It takes
    * effect with the commit alone. Does nothing when it may turn out that there is nothing to decide.

@@ -17,10 +17,12 @@ import type {
 } from "../api/participant-api.js";
 import {
   commitTogether,
+  type DecidingCluster,
   type Ended,
   endAll,
   endDeciding,
   impatient,
+  type KeyCommit,
   LATE,
   refusalOf,
   type Voter,
@@ -36,30 +38,6 @@ const SLOW = "the locks of its keys were not free in time";
 const LATEST = "read committed";
 const ISOLATIONS: readonly unknown[] = ["read uncommitted", "read committed", "repeatable read", "serializable"];
 
-/** A store that decides in place of the cluster. */
-export type DecidedAt = {
-  /** The scope from its table of decisions, which no other table has. */
-  scope: string;
-  store: string;
-  /**
-   * Commits its work with the decision. Called once the cluster has promised, with the position there, or without one if it has no
-   * part; never called if it does not promise. Rejects when it certainly did not commit and never will.
-   */
-  commit(position?: string): Promise<"committed" | "unknown">;
-};
-
-/** The cluster: it decides, or promises to a store that does. */
-export type DecidingCluster = Pick<DecidingBranch<unknown>, "foresee"> & {
-  decide(promised: readonly string[], at?: DecidedAt): Promise<Ended>;
-};
-/** The keys of a transaction of a group, which lie in one of its stores. */
-export type KeyCommit = {
-  readonly store: string;
-  /** Checks them, and has the branch write them. Throws why they cannot be committed. Resolves with nothing to wait for at once. */
-  enter(branch: KeyBranch): Promise<void> | undefined;
-  /** To be called when it has committed. Returns the position of the change, if it is known. */
-  committed(): string | undefined;
-};
 type Begun = Branch<unknown> | DecidingBranch<unknown>;
 /** The store that decides, and its branch. */
 type Deciding = { member: Member; branch: DecidingBranch<unknown> };
@@ -163,13 +141,11 @@ export class Branches {
     const { home } = this.#service;
     try {
       if (home && !this.#hasBegun(keys)) await this.#beginRest(home, keys);
-      this.#isEnded = true;
       const deciding = this.#deciding && this.#decider && { member: this.#decider, branch: this.#deciding };
       const voters = [...this.#voters, ...others];
-      const names = this.#voters.map(({ store }) => store);
-      // The row names the position at which the cluster has promised.
-      if (deciding && names.length > 0 && !this.#service.canPromise) deciding.branch.foresee?.(names);
-      else if (!deciding && this.#hasWritten) cluster.foresee?.(names);
+      if (deciding && (voters.length > 0 || !home)) await this.#start(deciding);
+      this.#isEnded = true;
+      this.#foresee(cluster, deciding);
       let judges: readonly Judge[] = [];
       const { result, isOver } = await commitTogether<Ended>(this.txn, voters, (promised) => {
         this.#requireAllSent();
@@ -190,15 +166,35 @@ export class Branches {
     }
   }
 
+  /** Has the store that decides begin before any promise: its own start tells how old the transaction is. */
+  async #start({ branch, member: { name } }: Deciding): Promise<void> {
+    try {
+      const starting = branch.start?.();
+      if (!starting || (await within(this.#leftMs(), starting)) !== LATE) return;
+      throw new AyesError("store-away", `store ${JSON.stringify(name)} did not begin in time`);
+    } catch (error) {
+      this.#flaw ??= refusalOf(error, name, this.#service.explain(name, error));
+      throw error;
+    }
+  }
+
+  /** Has the one that decides work while the stores vote. */
+  #foresee(cluster: DecidingCluster, deciding: Deciding | undefined): void {
+    const names = this.#voters.map(({ store }) => store);
+    // The row names the position at which the cluster has promised. Beside keys it goes in their message.
+    const isEarly = names.length > 0 && !this.#service.canPromise && this.#keys?.store !== deciding?.member.name;
+    if (deciding && isEarly) deciding.branch.foresee?.(names);
+    else if (!deciding && this.#hasWritten) cluster.foresee?.(names);
+  }
+
   /** Whether the store that decides has begun, and that of the keys. */
   #hasBegun(keys: KeyCommit | undefined): boolean {
     return this.#deciding !== undefined && (!keys || this.#joined.has(keys.store));
   }
 
-  /** Begins the store that decides, before any promise: its own start tells how old the transaction is. Then that of the keys. */
+  /** Begins the store that decides, then that of the keys. */
   async #beginRest(home: Member, keys: KeyCommit | undefined): Promise<void> {
-    const isOwn = keys !== undefined && !this.isUsed && keys.store === (this.#decider ?? home).name;
-    if (!this.#deciding) await this.#begin((this.#decider ?? home).name, keys && LATEST, isOwn).begun;
+    if (!this.#deciding) await this.#begin((this.#decider ?? home).name, keys && LATEST).begun;
     if (keys && !this.#joined.has(keys.store)) await this.#begin(keys.store, LATEST).begun;
   }
 
@@ -211,13 +207,12 @@ export class Branches {
     this.#service.ended(this.txn, isOver ? "aborted" : "unknown");
   }
 
-  #begin(name: string, isolation: Isolation | undefined, isOwn = false): Joined {
+  #begin(name: string, isolation: Isolation | undefined): Joined {
     const leftMs = this.#leftMs();
     // A little less than there is, so that the function still hears why a store does not answer.
     const spareMs = Math.min(200, leftMs / 4);
     const deadlineMs = Math.max(1, Math.floor(leftMs - spareMs));
-    const { isAlone } = this.#service;
-    const options = { deadlineMs, isOwn, isAlone, ...(isolation !== undefined && { isolation }) };
+    const options = { deadlineMs, ...(isolation !== undefined && { isolation }) };
     this.#service.begun(this.txn);
     const begun = this.#open(name, options, deadlineMs + spareMs / 2).catch((error: unknown) => {
       if (error instanceof AyesError && error.kind === "request") throw error;

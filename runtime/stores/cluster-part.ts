@@ -3,8 +3,7 @@
 import type { Operation, Result, TransactOptions } from "../api/api.js";
 import { AyesError, type Why } from "../api/errors.js";
 import { ofFreshId } from "../api/results.js";
-import type { DecidedAt } from "./branches.js";
-import { type Send, within } from "./commit.js";
+import { type DecidedAt, type Send, within } from "./commit.js";
 import type { StoreService } from "./store-service.js";
 
 export type PartOptions = {

@@ -6,6 +6,7 @@
 import type { Operation, Result, TransactOptions } from "../api/api.js";
 import { AyesError, asAyesError, type Why } from "../api/errors.js";
 import type { Branch, DecidingBranch, Ending } from "../api/participant-api.js";
+import type { KeyBranch } from "./keys/tables.js";
 
 /** A branch as far as it votes and ends. */
 export type Voting = Pick<Branch<unknown>, "promise" | "end">;
@@ -21,6 +22,31 @@ export type Ended = Result | { outcome: "committed" };
 
 /** How a commit over stores ended. `isOver`: every branch has ended, and nothing is left to recovery. */
 export type Committed<End> = { result: End | Result; isOver: boolean };
+
+/** A store that decides in place of the cluster. */
+export type DecidedAt = {
+  /** The scope from its table of decisions, which no other table has. */
+  scope: string;
+  store: string;
+  /**
+   * Commits its work with the decision. Called once the cluster has promised, with the position there, or without one if it has no
+   * part; never called if it does not promise. Rejects when it certainly did not commit and never will.
+   */
+  commit(position?: string): Promise<"committed" | "unknown">;
+};
+
+/** The cluster: it decides, or promises to a store that does. */
+export type DecidingCluster = Pick<DecidingBranch<unknown>, "foresee"> & {
+  decide(promised: readonly string[], at?: DecidedAt): Promise<Ended>;
+};
+/** The keys of a transaction of a group, which lie in one of its stores. */
+export type KeyCommit = {
+  readonly store: string;
+  /** Checks them, and has the branch write them. Throws why they cannot be committed. Resolves with nothing to wait for at once. */
+  enter(branch: KeyBranch): Promise<void> | undefined;
+  /** To be called when it has committed. Returns the position of the change, if it is known. */
+  committed(): string | undefined;
+};
 
 /** A store that does not end its branch within this time is left to recovery. */
 const END_WITHIN_MS = 5000;

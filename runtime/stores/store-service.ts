@@ -136,11 +136,6 @@ export class StoreService {
     return this.#home?.participant ? (this.keys.found?.member ?? this.#home) : this.#home;
   }
 
-  /** Whether there is one store and no cluster. */
-  get isAlone(): boolean {
-    return this.#home !== undefined && this.#members.size === 1;
-  }
-
   /** Whether the cluster can promise to a store that decides. */
   get canPromise(): boolean {
     return this.#hasClaims && (this.#options.canPromise ?? false);

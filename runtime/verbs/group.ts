@@ -15,7 +15,7 @@ import type { ChangesPage, ChangesQuery } from "../api/watching-api.js";
 import { checkChanges } from "../api/watching-query.js";
 import { checkSnapshot, snapshotOf } from "../cluster/snapshots.js";
 import { withStoreDoubts } from "../cluster/store-doubts.js";
-import type { KeyCommit } from "../stores/branches.js";
+import type { KeyCommit } from "../stores/commit.js";
 import type { CopiedEntry } from "../stores/keys/copy.js";
 import { GroupKeys } from "../stores/keys/group-keys.js";
 import { placeOf } from "../stores/keys/positions.js";

@@ -15,7 +15,7 @@ import type { Turns } from "../api/turns-api.js";
 import { checkDeadline, checkProtocol, requireFields, requireObject } from "../api/validation.js";
 import { flawOf, mayPass, pauseMs } from "../contention/retries.js";
 import { TurnTaking } from "../contention/turn-taking.js";
-import type { KeyCommit } from "../stores/branches.js";
+import type { KeyCommit } from "../stores/commit.js";
 import type { KeyBranch } from "../stores/keys/tables.js";
 import { Attempt } from "./attempt.js";
 import { Deadline } from "./deadline.js";

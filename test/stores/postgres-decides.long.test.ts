@@ -191,6 +191,49 @@ t.test("a question and a commit", { skip: NO_POSTGRES }, async (t) => {
 });
 
 t.test(
+  "a database that decides has begun before others promise, and costs two messages",
+  { skip: NO_POSTGRES },
+  async (t) => {
+    const pool = await poolOf(t);
+    await pool.query("create table orders (item text)");
+    const sent = new Map<object, string[]>();
+    pool.on("acquire", (client) => {
+      if (sent.has(client)) return;
+      sent.set(client, []);
+      const query = client.query.bind(client) as (...given: unknown[]) => never;
+      client.query = ((...given: [string | { text: string }]) => {
+        sent.get(client)?.push(typeof given[0] === "string" ? given[0] : given[0].text);
+        return query(...given);
+      }) as never;
+    });
+    const stock = new PlainStore();
+    const open: number[] = [];
+    stock.trouble.set("promise", async () => {
+      open.push((await pool.query("select from pg_stat_activity where state = 'idle in transaction'")).rows.length);
+    });
+    await using shop = await join({ orders: postgres(pool), stock }, { aborts: "throw" });
+    await shop.put("sold", 0);
+    // The first transaction of each connection begins at once.
+    await Promise.all([1, 2, 3, 4].map(() => shop.put("sold", 0)));
+    await shop.transaction(async (t) => (await t.join("stock")).set("unjoined", 1));
+    await shop.transaction(async (t) => {
+      await t.join("orders");
+      (await t.join("stock")).set("silent", 1);
+    });
+    for (const texts of sent.values()) texts.length = 0;
+    await shop.transaction(async (t) => {
+      await (await t.join("orders")).query("insert into orders values ('tea')");
+      (await t.join("stock")).set("written", 1);
+      t.add("sold", 1);
+    });
+    t.same(open, [1, 1, 1]);
+    const texts = [...sent.values()].find((all) => all.some((text) => text.includes("insert into orders"))) ?? [];
+    const own = texts.filter((text) => /^begin|insert into|ayes_write|commit$|^select 1$/.test(text));
+    t.match(own, { length: 2, 0: /insert into orders/, 1: /ayes_write.*; commit$/s });
+  },
+);
+
+t.test(
   "a program that stops with its decision written is overruled at once, and obeys",
   { skip: NO_POSTGRES },
   async (t) => {

@@ -1,9 +1,8 @@
 /** Begins a transaction within its time, also where a pool would wait for a free connection for ever. */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchOptions } from "../../api/participant-api.js";
 import { LATE, within } from "../commit.js";
-import type { Begun, Database } from "./session.js";
+import type { BeginOptions, Begun, Database } from "./session.js";
 import { settingsOf } from "./statements.js";
 
 const LONGEST_MS = 2 ** 30;
@@ -11,11 +10,10 @@ const LONGEST_MS = 2 ** 30;
 export async function beginIn<Handle>(
   database: Database<Handle>,
   txn: string,
-  { isolation, deadlineMs, isOwn = false, isAlone = false }: BranchOptions,
+  options: BeginOptions,
 ): Promise<Begun<Handle>> {
-  const leftMs = Math.min(Math.max(1, Math.ceil(deadlineMs)), LONGEST_MS);
-  const options = { deadlineMs: leftMs, isOwn, isAlone, ...(isolation !== undefined && { isolation }) };
-  const beginning = database.begin(settingsOf(txn, leftMs), options);
+  const leftMs = Math.min(Math.max(1, Math.ceil(options.deadlineMs)), LONGEST_MS);
+  const beginning = database.begin(settingsOf(txn, leftMs), { ...options, deadlineMs: leftMs });
   const begun = await within(leftMs, beginning);
   if (begun !== LATE) return begun;
   beginning.then(({ session }) => session.rollback()).catch(() => undefined);

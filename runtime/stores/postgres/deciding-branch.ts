@@ -65,6 +65,12 @@ export class PostgresDecidingBranch<Handle> implements DecidingBranch<Handle>, K
     return this.#session.gate.hasFailedWith(error);
   }
 
+  /** The answer to a write of the function is proof enough. */
+  start(): Promise<unknown> | undefined {
+    const session = this.#session;
+    return session.isLazy && !session.hasWritten ? requireIntact(session.run("select 1"), session) : undefined;
+  }
+
   foresee(stores: readonly string[]): void {
     this.#session.gate.close();
     if (!this.#session.hasWritten) return;

@@ -1,11 +1,10 @@
 /** Pools of `pg`, and of all that have their shape: each transaction has a client of its own. */
 
-import type { BranchOptions } from "../../api/participant-api.js";
 import { LATE, within } from "../commit.js";
 import { Gate } from "../gate.js";
 import { isWaitedFor } from "../pools.js";
 import { GuardedClient } from "./guarded-client.js";
-import { type Answer, answered, type Begun, type Database, type Session } from "./session.js";
+import { type Answer, answered, type BeginOptions, type Begun, type Database, type Session } from "./session.js";
 import { opening, type Settings, shortOpening } from "./statements.js";
 
 type Listened = {
@@ -35,7 +34,7 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
     pool.on?.("error", ignore);
   }
 
-  async begin(settings: Settings, { isolation, isOwn, isAlone }: BranchOptions): Promise<Begun<Handle>> {
+  async begin(settings: Settings, { isolation, isLazy }: BeginOptions): Promise<Begun<Handle>> {
     const client = (await connected(this.#pool)) as Handle & Client;
     const session = new ClientSession<Handle>(client);
     const known = this.#numbers.get(client);
@@ -43,7 +42,7 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
     try {
       const set = known === undefined ? [opening(settings)] : shortOpening(settings);
       const begin = [`begin${level}`, ...set];
-      if ((isOwn || isAlone) && known !== undefined) {
+      if (isLazy && known !== undefined) {
         session.beginWith(begin);
         return { session, connection: known };
       }
@@ -121,6 +120,7 @@ class ClientSession<Handle extends object> implements Session<Handle> {
   readonly #client: Client;
   readonly #guarded: GuardedClient<Handle>;
   readonly gate = new Gate("postgres");
+  isLazy = false;
   /** How it begins, until it has. */
   #begin: readonly string[] | undefined;
   #isBack = false;
@@ -144,6 +144,7 @@ class ClientSession<Handle extends object> implements Session<Handle> {
 
   /** Has it begin with the next statement. */
   beginWith(statements: readonly string[]): void {
+    this.isLazy = true;
     this.#begin = statements;
   }
 

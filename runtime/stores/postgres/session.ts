@@ -13,9 +13,12 @@ export type Answer = {
   command?: string | undefined;
 };
 
+/** `isLazy`: it may begin together with its first statement, which saves a round trip. */
+export type BeginOptions = BranchOptions & { isLazy?: boolean };
+
 export interface Database<Handle> {
   /** Begins a transaction with these settings. */
-  begin(settings: Settings, options: BranchOptions): Promise<Begun<Handle>>;
+  begin(settings: Settings, options: BeginOptions): Promise<Begun<Handle>>;
   /** Runs a statement outside of any transaction. */
   run(statement: string): Promise<Answer>;
   /** Whether there is one connection for all, and nothing ends the wait for a lock: then no promise may be left beside it. */
@@ -36,6 +39,8 @@ export interface Session<Handle> {
   readonly handle: Handle;
   /** Whether a statement has certainly changed rows. */
   readonly hasWritten: boolean;
+  /** Whether it begins together with its first statement. */
+  readonly isLazy?: boolean;
   /** What all statements of the function pass. */
   readonly gate: Gate;
   /** Runs a statement in the transaction, or after it. */
