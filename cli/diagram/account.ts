@@ -132,10 +132,12 @@ function roundsOf({ passages }: Order): Rounds {
   const depths = new Map<Point, number>();
   const depthOf = (point: Point) => depths.get(point) ?? 0;
   const said = passages
-    .filter(({ source }) => source !== CLIENT)
+    .filter(({ source, body }) => source !== CLIENT || body.kind === "verdict")
     .sort((one, other) => one.leaves.row - other.leaves.row);
-  for (const { leaves, arrives } of said) {
-    if (arrives) depths.set(arrives, Math.max(depthOf(arrives), depthOf(leaves) + 1));
+  for (const { leaves, arrives, body, target } of said) {
+    // A node that asks a person goes on where it was.
+    const asked = body.kind === "verdict" && said.find((one) => one.body.kind === "consider" && one.source === target);
+    if (arrives) depths.set(arrives, Math.max(depthOf(arrives), asked ? depthOf(asked.leaves) : depthOf(leaves) + 1));
   }
   const answers = said.filter(({ body }) => body.kind === "outcome").map(({ leaves }) => depthOf(leaves));
   const rounds = said.filter(({ target }) => target !== CLIENT).map(({ leaves }) => depthOf(leaves) + 1);

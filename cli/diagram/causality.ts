@@ -28,7 +28,7 @@ export function orderOf(trace: Trace): Order {
   // Databases, folders and other programs need not be among the nodes.
   const lanes = [...new Set([...trace.nodes, ...trace.steps.map(({ node }) => node)])];
   const points = pointsOf(trace);
-  const passages = passagesOf(points, lanes, trace.lives);
+  const passages = passagesOf(points, lanes, trace);
   const ends = passages.flatMap(({ leaves, arrives }) => (arrives ? [leaves, arrives] : [leaves]));
   const all = [...new Set([...points, ...ends])];
   return { trace, lanes, points: sorted(all, passages), passages };
@@ -37,7 +37,12 @@ export function orderOf(trace: Trace): Order {
 /** Collects turns, and crashes and restarts of nodes that took part or were waited for. */
 function pointsOf({ steps, lives }: Trace): Point[] {
   const turns = steps.map((step): Point => ({ lane: step.node, at: step.at, row: 0, step }));
-  const fates = lives.map((life): Point => ({ lane: life.node, at: life.at, row: 0, life }));
+  const fates = lives.flatMap((life, index): Point[] => {
+    const before = lives.slice(0, index).findLast(({ node }) => node === life.node);
+    // To a coordinator that has started anew, all others seem to come up.
+    if (life.state === "up" && (before ? before.state === "up" : hasWorked(life, steps))) return [];
+    return [{ lane: life.node, at: Math.min(life.at, firstTurnOf(life, before, steps)), row: 0, life }];
+  });
   const points = [...turns, ...fates].sort(earlier);
   // A record without a time was written after the one before it.
   const latest = new Map<string, number>();
@@ -48,6 +53,17 @@ function pointsOf({ steps, lives }: Trace): Point[] {
   return points;
 }
 
+function hasWorked({ node, at, epoch }: Life, steps: readonly Step[]): boolean {
+  return steps.some((step) => step.node === node && step.epoch === epoch && step.at < at);
+}
+
+/** A node that has started works a moment before others hear that it is up. */
+function firstTurnOf({ node, state, epoch, at }: Life, before: Life | undefined, steps: readonly Step[]): number {
+  if (state !== "up" || before?.state !== "starting") return at;
+  const first = steps.find((step) => step.node === node && step.epoch === epoch && step.at > before.at + BESIDE_MS);
+  return first ? first.at - BESIDE_MS : at;
+}
+
 function earlier(left: Point, right: Point): number {
   if (left.step && right.step && left.lane === right.lane) {
     return left.step.epoch - right.step.epoch || left.step.turn - right.step.turn;
@@ -56,11 +72,11 @@ function earlier(left: Point, right: Point): number {
 }
 
 /** Messages of one link arrive in the order in which they left, if they arrive. */
-function passagesOf(points: readonly Point[], lanes: readonly string[], lives: readonly Life[]): Passage[] {
+function passagesOf(points: readonly Point[], lanes: readonly string[], trace: Trace): Passage[] {
   const passages = points.flatMap((point) => departures(point, lanes));
   for (const arrives of points) {
     for (const event of arrives.step?.inputs ?? []) {
-      if (event.kind === "message") arrive({ source: event.source, body: event.body, arrives }, passages, lanes, lives);
+      if (event.kind === "message") arrive({ source: event.source, body: event.body, arrives }, passages, lanes, trace);
     }
   }
   return passages;
@@ -70,7 +86,8 @@ function departures(leaves: Point, lanes: readonly string[]): Passage[] {
   const source = leaves.lane;
   return (leaves.step?.messages ?? []).map(({ target: address, body }) => {
     const target = laneOf(address, lanes);
-    if (!isOutside(target)) return { body, source, target, leaves };
+    // An explored register has turns of its own.
+    if (lanes.includes(target)) return { body, source, target, leaves };
     return { body, source, target, leaves, arrives: beside(leaves, BESIDE_MS, target) };
   });
 }
@@ -82,23 +99,34 @@ function laneOf(address: string, lanes: readonly string[]): string {
 type Arrival = { source: string; body: Message; arrives: Point };
 
 /** Finds the message that arrives. One that the trace does not have was sent as well: its sender may have died. */
-function arrive(
-  { source, body, arrives }: Arrival,
-  passages: Passage[],
-  lanes: readonly string[],
-  lives: readonly Life[],
-): void {
+function arrive(arrival: Arrival, passages: Passage[], lanes: readonly string[], trace: Trace): void {
+  const { source, body, arrives } = arrival;
   const target = arrives.lane;
   const lane = laneOf(source, lanes);
-  // Messages sent to a node before it died are lost. After its restart, only repeated ones arrive.
-  const deaths = lives.filter(({ node, state, at }) => node === target && state !== "up" && at < arrives.at);
-  const lastDeath = Math.max(...deaths.map(({ at }) => at));
-  const sent = passages.find((passage) => passage.leaves.at > lastDeath && isThis(passage, source, target, body));
+  const sent = copyOf(arrival, passages, trace);
   if (sent) sent.arrives = arrives;
   else {
     const asked = lane === REGISTER ? claimBefore(arrives, passages) : undefined;
     passages.push({ body, source: lane, target, leaves: asked ?? beside(arrives, -BESIDE_MS, lane), arrives });
   }
+}
+
+/** Which of the messages with the same words arrives. */
+function copyOf(arrival: Arrival, passages: readonly Passage[], { lives, omitted }: Trace): Passage | undefined {
+  const { source, arrives } = arrival;
+  const lastDeath = (lane: string) =>
+    Math.max(
+      ...lives.filter(({ node, state, at }) => node === lane && state !== "up" && at < arrives.at).map(({ at }) => at),
+    );
+  const [targetDied, sourceDied] = [lastDeath(arrives.lane), lastDeath(source)];
+  const copies = passages.filter((passage) => isThis(passage, arrival));
+  // Messages sent to a node before it died are lost. After its restart, only repeated ones arrive.
+  const open = copies.filter((copy) => !copy.arrives && copy.leaves.at > targetDied);
+  const sent = open.filter(({ leaves }) => leaves.at <= arrives.at);
+  // Where steps are missing, copies cannot be counted off.
+  if (omitted !== undefined && copies.some((copy) => copy.arrives)) return sent.at(-1);
+  // What a sender repeats after its restart is likelier than what it may never have let go.
+  return sent.find(({ leaves }) => leaves.at > sourceDied) ?? open[0];
 }
 
 /** Where the register took the claim that it answers here. */
@@ -107,11 +135,10 @@ function claimBefore({ lane, at }: Point, passages: readonly Passage[]): Point |
   return passages.findLast(isAsked)?.arrives;
 }
 
-function isThis(passage: Passage, source: string, target: string, body: Message): boolean {
+function isThis(passage: Passage, { source, body, arrives }: Arrival): boolean {
   return (
-    passage.arrives === undefined &&
     passage.source === source &&
-    passage.target === target &&
+    passage.target === arrives.lane &&
     passage.body.kind === body.kind &&
     JSON.stringify(passage.body) === JSON.stringify(body)
   );

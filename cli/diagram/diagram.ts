@@ -7,13 +7,16 @@ import type { Life, Trace } from "../../runtime/api/tracing-api.js";
 import { messageText, recordText } from "../../runtime/node/journal-text.js";
 import { accountOf, type Costs, castOf } from "./account.js";
 import { type LockBar, locksOf, type PhaseSpan, phasesOf, type WaitBar, waitBar } from "./bars.js";
-import { CLIENT, type Order, orderOf, type Point } from "./causality.js";
+import { CLIENT, isOutside, type Order, orderOf, type Point } from "./causality.js";
 import { type Part, type Row, type RowNumber, rowsOf } from "./rows.js";
 import { type End, endOf } from "./story.js";
 import { waitsOf } from "./waiting.js";
 
-/** A vertical line of the picture: a node, a database or anything else that takes part, or all clients. */
-export type Lane = { id: string; isClient: boolean };
+/**
+ * A vertical line of the picture: a node, a database or anything else that takes part, or all clients. One that `isUnseen`
+ * has said something, but its own turns are not in the trace: a participant knows only its own.
+ */
+export type Lane = { id: string; isClient: boolean; isUnseen: boolean };
 
 /** A message. Without `takenAt` it is on its way, or lost. Times are milliseconds since the first event. */
 export type Arrow = {
@@ -27,7 +30,7 @@ export type Arrow = {
   /** The turns that sent and took it, as `turns` of the diagram count them. */
   leaves: number;
   arrives?: number;
-  /** Whether its target went down before it could take it. */
+  /** Whether one of its ends went down before it was taken. */
   isLost: boolean;
   /** The incarnation that sent it. */
   epoch?: number;
@@ -44,7 +47,7 @@ export type Break = { lane: string; row: RowNumber; state: Life["state"]; up: bo
 export type Turn = { number: number; lane: string };
 
 /** Rows that say what earlier ones have said already. */
-export type Fold = { row: RowNumber; left: number; says: string };
+export type Fold = { row: RowNumber; left: number; ms: number; says: string };
 
 export type Diagram = {
   trace: Trace;
@@ -93,7 +96,9 @@ export function diagramOf(trace: Trace): Diagram {
     times: rising(rows.map(({ point }) => since(point))),
     turns: rows.map(({ point }) => ({ number: point.row, lane: point.lane })),
     startedAt,
-    arrows: rows.flatMap((row, number) => arrowIn(row, number, trace.txn, since)).map((one) => withFate(one, order)),
+    arrows: rows
+      .flatMap((row, number) => arrowIn(row, number, trace.txn, since))
+      .map((one) => withFate(one, order, lanes)),
     marks: rows.flatMap((row, number) => markIn(row, number, trace.txn)),
     phases: phasesOf(rows, order.lanes),
     locks: locksOf(rows, order.lanes),
@@ -115,10 +120,13 @@ function rising(times: readonly number[]): number[] {
 }
 
 /** Lanes of all that took part or were asked, clients first. */
-function lanesOf({ points, passages, lanes }: Order): Lane[] {
+function lanesOf({ points, passages, lanes, trace }: Order): Lane[] {
   const present = new Set(points.flatMap(({ lane, life }) => (life ? [] : [lane])));
   for (const { target } of passages) present.add(target);
-  return [CLIENT, ...lanes, REGISTER].filter((id) => present.has(id)).map((id) => ({ id, isClient: id === CLIENT }));
+  const speaks = (id: string) => passages.some(({ source }) => source === id);
+  const isUnseen = (id: string) => !isOutside(id) && speaks(id) && !trace.steps.some(({ node }) => node === id);
+  const ids = [...new Set([CLIENT, ...lanes, REGISTER])].filter((id) => present.has(id));
+  return ids.map((id) => ({ id, isClient: id === CLIENT, isUnseen: isUnseen(id) }));
 }
 
 /** Removes the id of the transaction, which would stand in each line. */
@@ -131,16 +139,21 @@ function arrowIn(row: Row, number: RowNumber, txn: string, since: (point: Point)
   const { body, source, target, leaves, arrives } = row.passage;
   const sender = leaves.step && { epoch: leaves.step.epoch };
   const taken = arrives && { takenAt: since(arrives), arrives: arrives.row };
-  const note = without(txn, messageText(body));
+  const note = without(txn, messageText(body)).replace("unseen refused", "refused");
   const sent = { sentAt: since(leaves), leaves: leaves.row };
   return [{ row: number, part: row.part, body, source, target, ...sent, ...taken, ...sender, note }];
 }
 
-/** What nobody took is lost if its target was down then or later, and else on its way. */
-function withFate(arrow: Omit<Arrow, "isLost">, { trace: { lives } }: Order): Arrow {
-  const { target, takenAt } = arrow;
-  const isLost = takenAt === undefined && lives.some(({ node, state }) => node === target && state !== "up");
-  return { ...arrow, isLost };
+/** What nobody took is lost if its target was down then, or one of its ends went down later, and else on its way. */
+function withFate(arrow: Omit<Arrow, "isLost">, { points }: Order, lanes: readonly Lane[]): Arrow {
+  const { source, target, takenAt, leaves } = arrow;
+  if (takenAt !== undefined) return { ...arrow, isLost: false };
+  const isDeath = ({ life }: Point) => life !== undefined && life.state !== "up";
+  const then = points.slice(0, leaves).findLast(({ lane, life }) => lane === target && life);
+  const diesLater = points.slice(leaves).some((point) => isDeath(point) && [source, target].includes(point.lane));
+  // One that is unseen may have taken it in time.
+  const isSeen = !lanes.some(({ id, isUnseen }) => id === target && isUnseen);
+  return { ...arrow, isLost: (then !== undefined && isDeath(then)) || (isSeen && diesLater) };
 }
 
 function markIn(row: Row, number: RowNumber, txn: string): Mark[] {

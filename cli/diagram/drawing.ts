@@ -207,14 +207,24 @@ function marksIn({ marks }: Diagram, { x, y, lane }: Plane): Figure[] {
   });
 }
 
-const FATES = { up: "up again", starting: "starts", down: "down" };
+const FATES: Readonly<Record<string, string>> = {
+  up: "up again",
+  starting: "starts",
+  "catching-up": "catches up",
+  silent: "out of reach",
+};
 
 function breaksIn({ breaks }: Diagram, { x, y }: Plane): Figure[] {
   return breaks.map((of): Figure => {
     const fate = of.state === "up" || of.state === "starting" ? of.state : "down";
     const [centre, level, r] = [x(of.lane), y(of.row) + MIDDLE, HEAD];
     const d = `M${centre - r},${level}a${r},${r} 0 1 0 ${2 * r},0a${r},${r} 0 1 0 ${-2 * r},0Z`;
-    const text = { x: centre + BESIDE, y: y(of.row) + BASELINE, text: FATES[fate], anchor: "start" as const };
+    const text = {
+      x: centre + BESIDE,
+      y: y(of.row) + BASELINE,
+      text: FATES[of.state] ?? "down",
+      anchor: "start" as const,
+    };
     return {
       item: { is: "life", of },
       shapes: [

@@ -1,10 +1,18 @@
 /** Divides a diagram into moments that can be played one after the other: what happens in one does not depend on itself. */
 
+import { CLIENT } from "./causality.js";
 import type { Arrow, Diagram, Turn } from "./diagram.js";
+import { LONG_MS, QUESTIONS } from "./folding.js";
 import type { RowNumber } from "./rows.js";
 
 /** Rows that are seen at once. */
-export type Moment = { first: RowNumber; last: RowNumber; turns: readonly Event[] };
+export type Moment = {
+  first: RowNumber;
+  last: RowNumber;
+  turns: readonly Event[];
+  /** Its place in a round of questions: all ask, all are asked, all hear that nobody knows. */
+  inRound?: number;
+};
 
 /** A message that is on its way after the moment `leaves`, until the moment `arrives`. Moments count from 1. */
 export type Flight = { arrow: Arrow; leaves: number; arrives: number };
@@ -14,20 +22,75 @@ export type Film = { diagram: Diagram; moments: readonly Moment[]; flights: read
 /** The rows of one turn. */
 type Event = Turn & { first: RowNumber; last: RowNumber };
 
-/** What lies further apart, in milliseconds, is not seen at once. */
-const APART_MS = 250;
+const IN_A_ROUND = 3;
 
 export function filmOf(diagram: Diagram): Film {
-  const moments: Event[][] = [];
+  const groups: Event[][] = [];
   for (const event of eventsIn(diagram)) {
-    const open = moments.at(-1);
+    const open = groups.at(-1);
     if (open && isAtOnce(event, open, diagram)) open.push(event);
-    else moments.push([event]);
+    else groups.push([event]);
   }
-  const film = moments.map((turns): Moment => {
-    return { turns, first: turns[0]?.first ?? 0, last: turns.at(-1)?.last ?? 0 };
+  const moments = runsOf(groups, diagram).flatMap((run) =>
+    isRound(run.flat(), diagram) ? roundOf(run.flat(), diagram) : run.map(momentOf),
+  );
+  return withoutIdle(moments, diagram);
+}
+
+/** Joins groups that follow each other closely and have nothing but questions. */
+function runsOf(groups: readonly Event[][], diagram: Diagram): Event[][][] {
+  const asks = (turns: readonly Event[]) => turns.every((turn) => onlyAsks(turn, diagram) && !isAlone(turn, diagram));
+  const timeOf = (turns: readonly Event[] = []) => diagram.times[turns[0]?.first ?? 0] ?? 0;
+  const runs: Event[][][] = [];
+  for (const group of groups) {
+    const run = runs.at(-1);
+    if (run && asks(group) && asks(run[0] ?? []) && timeOf(group) - timeOf(run[0]) <= LONG_MS) run.push(group);
+    else runs.push([group]);
+  }
+  return runs;
+}
+
+function momentOf(turns: readonly Event[]): Moment {
+  return { turns, first: turns[0]?.first ?? 0, last: turns.at(-1)?.last ?? 0 };
+}
+
+/** Whether nodes ask and answer each other in these events. Who was a millisecond earlier there is of no interest. */
+function isRound(turns: readonly Event[], diagram: Diagram): boolean {
+  const isHere = (number: number | undefined) => turns.some((turn) => turn.number === number);
+  const answers = diagram.arrows.filter(({ body, arrives }) => body.kind === "undecided" && isHere(arrives));
+  const isAsked = diagram.arrows.some(({ body, arrives }) => body.kind === "inquire" && isHere(arrives));
+  return isAsked && answers.length > 0 && turns.length >= IN_A_ROUND && turns.every((turn) => onlyAsks(turn, diagram));
+}
+
+/** It begins with their arrival if all questions were sent earlier. */
+function roundOf(turns: readonly Event[], { arrows }: Diagram): Moment[] {
+  const isSentHere = arrows.some(
+    ({ body, leaves }) => body.kind === "inquire" && turns.some(({ number }) => number === leaves),
+  );
+  const places = isSentHere ? [0, 1, 2] : [1, 2];
+  const border = (part: number) => Math.floor((part * turns.length) / places.length);
+  return places.map((inRound, part) => ({ ...momentOf(turns.slice(border(part), border(part + 1))), inRound }));
+}
+
+/** A moment in which nothing would be seen becomes a part of its neighbour. */
+function withoutIdle(moments: readonly Moment[], diagram: Diagram): Film {
+  const flights = diagram.arrows.flatMap((arrow) => flightOf(arrow, moments, diagram));
+  const idle = moments.findIndex((moment, index) => {
+    const isWritten = diagram.marks.some(({ row }) => moment.first <= row && row <= moment.last);
+    const moves = flights.some(
+      ({ arrow, leaves, arrives }) => leaves === index + 1 || (arrives === index + 1 && isTaken(arrow)),
+    );
+    return moment.inRound === undefined && !isWritten && !moves && !isAlone(moment, diagram);
   });
-  return { diagram, moments: film, flights: diagram.arrows.flatMap((arrow) => flightOf(arrow, film, diagram)) };
+  const place = Math.max(0, idle - 1);
+  const [one, other] = moments.slice(place);
+  if (idle < 0 || !one || !other) return { diagram, moments, flights };
+  const both = { ...other, ...one, ...momentOf([...one.turns, ...other.turns]) };
+  return withoutIdle([...moments.slice(0, place), both, ...moments.slice(place + 2)], diagram);
+}
+
+export function isTaken({ takenAt }: Arrow): boolean {
+  return takenAt !== undefined;
 }
 
 /** What was folded away is an event of its own. */
@@ -47,13 +110,30 @@ function isAtOnce(event: Event, open: readonly Event[], diagram: Diagram): boole
   const { times, arrows } = diagram;
   const [first = event] = open;
   if ([event, first].some((one) => isAlone(one, diagram))) return false;
-  if ((times[event.first] ?? 0) - (times[first.first] ?? 0) > APART_MS) return false;
+  if (isAftermath(event, diagram)) return true;
+  if ((times[event.first] ?? 0) - (times[first.first] ?? 0) > LONG_MS) return false;
   if (arrows.some(({ arrives, leaves }) => arrives === event.number && leaves >= first.number)) return false;
   return !open.some((one) => one.lane === event.lane && hasActed(one, diagram));
 }
 
-function isAlone({ first, last }: Event, { breaks, folds }: Diagram): boolean {
-  return [...breaks, ...folds].some(({ row }) => first <= row && row <= last);
+/** Crashes, restarts and long waits. */
+function isAlone({ first, last }: Pick<Moment, "first" | "last">, { breaks, folds }: Diagram): boolean {
+  return [...breaks, ...folds.filter(({ ms }) => ms > LONG_MS)].some(({ row }) => first <= row && row <= last);
+}
+
+/** Whether nothing is written in a turn, and nothing is said but questions and answers that do not help. */
+function onlyAsks({ number, first, last }: Event, { marks, arrows }: Diagram): boolean {
+  const own = arrows.filter(({ leaves, arrives }) => leaves === number || arrives === number);
+  return !marks.some(({ row }) => first <= row && row <= last) && own.every(({ body }) => QUESTIONS.has(body.kind));
+}
+
+/** Late copies among nodes, after the last record says that it has ended, change nothing. */
+function isAftermath({ number, first }: Event, { marks, arrows }: Diagram): boolean {
+  const end = marks.at(-1);
+  const isForClient = arrows.some(({ source, target, leaves, arrives }) => {
+    return [source, target].includes(CLIENT) && (arrives ?? leaves) >= number;
+  });
+  return end?.record.kind === "ended" && end.row < first && !isForClient;
 }
 
 /** Whether a node did more in a turn than to take messages. */
@@ -64,20 +144,26 @@ function hasActed({ number, first, last }: Event, { marks, arrows }: Diagram): b
 function flightOf(arrow: Arrow, moments: readonly Moment[], diagram: Diagram): Flight[] {
   // The other half of it has been sent.
   if (arrow.part === "taken") return [];
-  const at = (turn: number) => moments.findLastIndex(({ turns }) => (turns[0]?.number ?? 0) <= turn) + 1;
-  const leaves = at(arrow.leaves);
+  const at = (turn: number, inRound: number) => {
+    const index = moments.findLastIndex(({ turns }) => (turns[0]?.number ?? 0) <= turn);
+    const place = moments[index]?.inRound;
+    return index + 1 + (place !== undefined && QUESTIONS.has(arrow.body.kind) ? inRound - place : 0);
+  };
+  const sentAs = arrow.body.kind === "undecided" ? 1 : 0;
+  const leaves = at(arrow.leaves, sentAs);
   if (arrow.isLost) return [{ arrow, leaves, arrives: Math.max(leaves + 1, deathOf(arrow, moments, diagram)) }];
-  if (arrow.arrives === undefined) return [{ arrow, leaves, arrives: Number.POSITIVE_INFINITY }];
-  const arrives = Math.max(leaves + 1, at(arrow.arrives));
+  if (arrow.arrives === undefined) {
+    // Nobody here can know when one that is unseen took it.
+    const isUnseen = diagram.lanes.some(({ id, isUnseen }) => id === arrow.target && isUnseen);
+    return [{ arrow, leaves, arrives: isUnseen ? leaves + 1 : Number.POSITIVE_INFINITY }];
+  }
+  const arrives = Math.max(leaves + 1, at(arrow.arrives, sentAs + 1));
   return arrives > moments.length ? [] : [{ arrow, leaves, arrives }];
 }
 
-/** The moment at which the target of a message goes down; 0 if it was down before. */
-function deathOf({ row, target }: Arrow, moments: readonly Moment[], { breaks }: Diagram): number {
-  const own = breaks.filter(({ lane }) => lane === target);
-  const next = own.find((one) => one.row > row);
-  const isDown = own.findLast((one) => one.row <= row)?.up === false;
-  return next && !next.up && !isDown
-    ? moments.findIndex(({ first, last }) => first <= next.row && next.row <= last) + 1
-    : 0;
+/** The moment at which the first end of a message goes down; 0 if its target was down before. */
+function deathOf({ row, source, target }: Arrow, moments: readonly Moment[], { breaks }: Diagram): number {
+  const isDown = breaks.findLast((one) => one.lane === target && one.row <= row)?.up === false;
+  const next = breaks.find((one) => one.row > row && !one.up && [source, target].includes(one.lane));
+  return next && !isDown ? moments.findIndex(({ first, last }) => first <= next.row && next.row <= last) + 1 : 0;
 }

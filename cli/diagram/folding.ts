@@ -8,7 +8,9 @@ import { spanText } from "./spans.js";
 const FEW = 3;
 /** With more lanes a round is long: then one question of each is enough. */
 const MANY_LANES = 6;
-const QUESTIONS: ReadonlySet<string> = new Set(["inquire", "undecided"]);
+/** What takes longer, in milliseconds, is a wait. */
+export const LONG_MS = 250;
+export const QUESTIONS: ReadonlySet<string> = new Set(["inquire", "undecided"]);
 
 /** The diagram with one row for all repetitions between two records or crashes. */
 export function folded(diagram: Diagram): Diagram {
@@ -20,7 +22,12 @@ export function folded(diagram: Diagram): Diagram {
   const kept = rows.filter((row) => !within.has(row) || last.has(row));
   const place = (row: RowNumber) => kept.findLastIndex((one) => one <= row);
   const folds = runs.map(
-    (run): Fold => ({ row: place(run.at(-1) ?? 0), left: run.length, says: saysOf(run, diagram) }),
+    (run): Fold => ({
+      row: place(run.at(-1) ?? 0),
+      left: run.length,
+      ms: msOf(run, diagram),
+      says: saysOf(run, diagram),
+    }),
   );
   return {
     ...moved(diagram, within, place),
@@ -63,8 +70,13 @@ function runsIn(diagram: Diagram): RowNumber[][] {
   return runs;
 }
 
+function msOf(run: readonly RowNumber[], { times }: Diagram): number {
+  return (times[run.at(-1) ?? 0] ?? 0) - (times[run[0] ?? 0] ?? 0);
+}
+
 /** `asked 105 more times in 36 s`. */
-function saysOf(run: readonly RowNumber[], { arrows, times, isCut }: Diagram): string {
+function saysOf(run: readonly RowNumber[], diagram: Diagram): string {
+  const { arrows, trace } = diagram;
   const within = new Set(run);
   const counts = new Map<string, number>();
   // Answers follow from questions.
@@ -72,7 +84,9 @@ function saysOf(run: readonly RowNumber[], { arrows, times, isCut }: Diagram): s
     if (within.has(row) && body.kind !== "undecided") counts.set(body.kind, (counts.get(body.kind) ?? 0) + 1);
   }
   const [kind, count] = [...counts].sort(([, one], [, other]) => other - one)[0] ?? ["undecided", run.length];
-  const ms = (times[run.at(-1) ?? 0] ?? 0) - (times[run[0] ?? 0] ?? 0);
+  const ms = msOf(run, diagram);
+  // Steps are left out of the long wait, not of the moments around it.
+  const isCut = trace.omitted !== undefined && ms > LONG_MS;
   const many = `${isCut ? "over " : ""}${count} more ${count === 1 ? "time" : "times"} in ${spanText(ms)}`;
   return kind === "inquire" ? `asked ${many}` : `${kind} sent ${many}`;
 }

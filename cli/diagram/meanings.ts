@@ -7,7 +7,8 @@ const MESSAGES: Readonly<Record<string, string>> = {
   begin: "A client asks the coordinator to run this transaction.",
   prepare: "The coordinator asks for a vote: can you commit this, whatever happens?",
   vote: "A yes is a promise to commit when told so. One no is enough to abort.",
-  decide: "The coordinator tells the outcome. Now keys are unlocked.",
+  decide: "It tells the outcome. Who hears it unlocks its keys.",
+  claim: "It asks the register to keep this decision. The first one that arrives stands.",
   ack: "It has the outcome on disk, and will not ask again.",
   outcome: "The answer to the client.",
   ask: "A client asks how it ended.",
@@ -26,10 +27,11 @@ const MESSAGES: Readonly<Record<string, string>> = {
 const RECORDS: Readonly<Record<string, string>> = {
   prepared: "The promise: it holds after any crash, and keeps the keys locked.",
   precommitted: "It knows that all voted yes.",
+  claimed: "It is going to ask the register to commit, and will ask again after a crash.",
   decided: "The decision. A commit counts from the moment at which this is on disk.",
   concluded: "It has the outcome, and the data of a commit. Its keys are free.",
   ended: "All have acknowledged, so nobody will ask about it any more.",
-  regrouped: "Fewer are left, or a new round has begun.",
+  regrouped: "It takes some for dead and goes on with the others, or a new round has begun.",
   forced: "A person decided in place of the coordinator.",
   mismatched: "What a person forced was wrong.",
 };
@@ -46,6 +48,8 @@ const PHASES: Readonly<Record<string, string>> = {
 const LIVES: Readonly<Record<string, string>> = {
   up: "It has read its log, and goes on where it was.",
   starting: "It reads its log, to know what it had promised.",
+  "catching-up": "It gets from the others what it has missed.",
+  silent: "It may be dead, slow or cut off: nobody can tell which.",
 };
 
 export function meaningOf(item: Item): string {

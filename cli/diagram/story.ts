@@ -2,10 +2,12 @@
 
 import { isEnd } from "../../actors/record.js";
 import type { Why as CoreWhy, Outcome } from "../../actors/transaction.js";
-import { explain, type Why } from "../../runtime/api/errors.js";
-import { shownWhy } from "../../runtime/api/shown.js";
+import { REGISTER } from "../../actors/two-phase/register.js";
+import { causeOf, type Why } from "../../runtime/api/errors.js";
+import { isTurnedAway, shownWhy } from "../../runtime/api/shown.js";
 import { type Cast, castOf } from "./account.js";
-import { CLIENT, type Order } from "./causality.js";
+import { CLIENT, type Order, type Passage } from "./causality.js";
+import { spanText } from "./spans.js";
 import type { Wait } from "./waiting.js";
 
 export type End = {
@@ -32,9 +34,11 @@ export function endOf(order: Order, blocked: readonly Wait[]): End {
   return {
     outcome,
     isSplit: split !== undefined,
-    sentence: split ?? (waits ? waitingFor(waits, outcome, isBlocked) : sentenceOf(outcome, shown, cast, order)),
+    sentence:
+      split ??
+      (waits ? waitingFor(waits, outcome, isBlocked) : sentenceOf(outcome, shown, cast, order) + waited(blocked)),
     blocked: isBlocked,
-    learned: [...new Set(learnedIn(order, cast))],
+    learned: learnedIn(order, cast),
     ...(shown && { why: shown }),
     ...(shown?.winner !== undefined && { winner: shown.winner }),
   };
@@ -68,13 +72,20 @@ function outcomeIn({ trace, passages }: Order): { outcome: End["outcome"]; why?:
     ({ standing, refused }) => refused ?? (standing.state === "aborted" ? standing.why : []),
   );
   const reasons = [...refusals, ...ends.flatMap((end) => ("why" in end && end.why ? [end.why] : []))];
-  const outcome = ends[0]?.outcome ?? decides[0]?.outcome ?? said[0] ?? "undecided";
+  const outcome = ends[0]?.outcome ?? decides[0]?.outcome ?? said[0] ?? (isRefused(passages) ? "aborted" : "undecided");
   return { outcome, ...(outcome !== "committed" && { why: reasons[0] ?? decides[0]?.why }) };
+}
+
+/** Whether its last request was turned away. One that is sent again may still commit. */
+function isRefused(passages: readonly Passage[]): boolean {
+  const last = passages.findLast(({ body }) => body.kind === "begin" || body.kind === "prepare");
+  return passages.some(({ body, leaves }) => leaves === last?.arrives && isTurnedAway(body));
 }
 
 function sentenceOf(outcome: End["outcome"], why: Why | undefined, cast: Cast, order: Order): string {
   if (outcome === "committed") return committed(cast, order);
-  if (outcome === "aborted") return `Aborted: ${why ? explain(why) : "no reason is known any more"}.`;
+  const how = isRefused(order.passages) ? "Refused before it began" : "Aborted";
+  if (outcome === "aborted") return `${how}: ${why ? causeOf(why) : "no reason is known any more"}.`;
   return undecided(order);
 }
 
@@ -86,6 +97,9 @@ function committed(cast: Cast, order: Order): string {
   if (isAlone) return `Committed: with one replica, ${listed(participants)} decides by itself.`;
   const read = readers > 0 ? ` (${readers} had only read)` : "";
   if (yes.length === 0) return `Committed: all had only read${coordinator ? `, as ${coordinator} was told` : ""}.`;
+  if (order.passages.some(({ source, body }) => source === REGISTER && body.kind === "decide")) {
+    return `Committed: ${listed(yes)} voted yes${read}, and the register keeps the decision of ${coordinator} to commit.`;
+  }
   const decider =
     points.find(({ step }) => step?.records.some(({ record }) => "outcome" in record))?.lane ?? coordinator;
   const isOther = decider !== coordinator;
@@ -99,7 +113,17 @@ function undecided(order: Order): string {
   return `Under way: ${listed(promised)} promised to commit, and ${wait} for the decision.`;
 }
 
-type Waiting = { nodes: string[]; missing: string };
+/** Tells of a block that is over. */
+function waited(waits: readonly Wait[]): string {
+  const over = waits.flatMap(({ lane, begins, ends }) => (ends ? [{ lane, ms: ends.at - begins.at }] : []));
+  if (over.length === 0) return "";
+  const lanes = new Set(over.map(({ lane }) => lane));
+  const span = spanText(Math.max(...over.map(({ ms }) => ms)));
+  return ` ${listed([...lanes])} ${lanes.size === 1 ? "was" : "were"} blocked for ${span}, until ${waits[0]?.missing} was back.`;
+}
+
+/** `isSilent`: it may run, and be cut off. */
+type Waiting = { nodes: string[]; missing: string; isSilent: boolean };
 
 /** Finds nodes that have promised and wait for a coordinator that is down. */
 function waitsFor(order: Order, { coordinator }: Cast): Waiting | undefined {
@@ -107,14 +131,14 @@ function waitsFor(order: Order, { coordinator }: Cast): Waiting | undefined {
   const isDown = (node: string) => last.has(node) && last.get(node) !== "up";
   if (coordinator === undefined || !isDown(coordinator)) return undefined;
   const nodes = promisedIn(order).filter((node) => !isDown(node));
-  return nodes.length > 0 ? { nodes, missing: coordinator } : undefined;
+  return nodes.length > 0 ? { nodes, missing: coordinator, isSilent: last.get(coordinator) === "silent" } : undefined;
 }
 
-function waitingFor({ nodes, missing }: Waiting, outcome: End["outcome"], isBlocked: boolean): string {
-  const wait = `${listed(nodes)} promised to commit and cannot know what ${missing}, which is down, has decided`;
+function waitingFor({ nodes, missing, isSilent }: Waiting, outcome: End["outcome"], isBlocked: boolean): string {
+  const wait = `${listed(nodes)} promised to commit and cannot know what ${missing}, which is ${isSilent ? "out of reach" : "down"}, has decided`;
   const known = outcome === "undecided" ? "" : ` (its last records say: ${outcome})`;
   return isBlocked
-    ? `Blocked: ${wait}${known}. Their keys stay locked until ${missing} is back.`
+    ? `Blocked: ${wait}${known}. ${nodes.length === 1 ? "Its" : "Their"} keys stay locked until ${missing} is back.`
     : `In doubt: ${wait}${known}; they elect another coordinator.`;
 }
 
@@ -129,16 +153,22 @@ function promisedIn({ trace }: Order): string[] {
   return [...nodes];
 }
 
+/** Questions and vain answers are told for all nodes together: each asks each. */
 function learnedIn({ passages }: Order, { coordinator, isAlone }: Cast): string[] {
-  return passages.flatMap(({ body, source, target, arrives }) => {
-    if (!arrives || source === CLIENT || target === CLIENT) return [];
-    if (body.kind === "inquire" || body.kind === "consult") return [`${target} was asked by ${source}.`];
-    if (source === coordinator || isAlone) return [];
-    if (body.kind === "undecided") return [`${source} does not know either, it told ${target}.`];
+  const taken = passages.filter(({ source, target, arrives }) => arrives && source !== CLIENT && target !== CLIENT);
+  const ofPeers = isAlone ? [] : taken.filter(({ source }) => source !== coordinator);
+  const questions = taken.filter(({ body }) => body.kind === "inquire" || body.kind === "consult");
+  const askers = listed(questions.map(({ source }) => source));
+  const unsure = listed(ofPeers.flatMap(({ body, source }) => (body.kind === "undecided" ? [source] : [])));
+  const news = ofPeers.flatMap(({ body, source, target }) => {
     if (body.kind === "state-request") return [`${source} took the lead and asked ${target} for its state.`];
-    if (body.kind === "decide") return [`${target} learned from ${source} that it is ${body.outcome}.`];
-    return [];
+    return body.kind === "decide" ? [`${target} learned from ${source} that it is ${body.outcome}.`] : [];
   });
+  return [
+    ...(askers ? [`${askers} asked how it ended.`] : []),
+    ...(unsure ? [`${unsure} did not know either.`] : []),
+    ...new Set(news),
+  ];
 }
 
 function listed(names: readonly string[]): string {

@@ -85,6 +85,16 @@ export function asAyesError(error: unknown): AyesError {
 
 /** Explains a reason in one sentence: what happened, to what, and what to do next. */
 export function explain(why: Why): string {
+  const said = causeOf(why);
+  // The reason may have brought some of the advice.
+  const next = nextAfter(why)
+    .split("; ")
+    .filter((part) => !said.includes(part));
+  return [said, ...next].join("; ");
+}
+
+/** The same without what to do next, for what is long over. */
+export function causeOf(why: Why): string {
   const { code, node, key, file, range, winner, constraint, detail } = why;
   const row = ERRORS[code];
   const reason = [constraint, detail].filter(Boolean).join(": ");
@@ -96,12 +106,7 @@ export function explain(why: Why): string {
     winner !== undefined && `held by transaction ${winner}`,
   ].filter(Boolean);
   const what = reason && !row.says.includes(reason) ? `${row.says}: ${reason}` : row.says;
-  const said = `${what}${about.length > 0 ? ` (${about.join(", ")})` : ""}`;
-  // The reason may have brought some of the advice.
-  const next = nextAfter(why)
-    .split("; ")
-    .filter((part) => !said.includes(part));
-  return [said, ...next].join("; ");
+  return `${what}${about.length > 0 ? ` (${about.join(", ")})` : ""}`;
 }
 
 /** The message of an error without what to do next, for callers that know better advice. */

@@ -2,6 +2,7 @@
 
 import { pathIn } from "../../actors/file.js";
 import { isOwnKey, withoutOwn } from "../../actors/key-order.js";
+import type { Message } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { Why as CoreWhy, KeyRange } from "../../actors/transaction.js";
 import type { Range } from "./api.js";
@@ -76,4 +77,11 @@ export function shownRecord(record: LogRecord): object {
     ...("ranges" in record && { ranges: record.ranges?.map(shownRange) }),
     ...("why" in record && record.why && { why: shownWhy(record.why) }),
   };
+}
+
+/** Whether an answer refuses a transaction before it has begun. No log tells of that, and nothing of it will be written. */
+export function isTurnedAway(body: Message): boolean {
+  if (body.kind !== "outcome" || body.standing.state !== "unseen" || !body.refused) return false;
+  // Another node takes it over, or it may have run long ago.
+  return body.refused.code !== "not-leader" && body.refused.code !== "expired";
 }

@@ -3,7 +3,7 @@
 import type { Message, OutcomeReport } from "../../actors/message.js";
 import { type LogRecord, wayOf } from "../../actors/record.js";
 import type { Key, Millis, NodeId, Outcome, ProtocolName, TxnId, Way, Why } from "../../actors/transaction.js";
-import { shownLocks, shownWhy } from "../api/shown.js";
+import { isTurnedAway, shownLocks, shownWhy } from "../api/shown.js";
 import { checkTraceQuery, fitsTraceQuery } from "../api/trace-query.js";
 import type { Step, TraceQuery, TraceSummary } from "../api/tracing-api.js";
 import { cutLine } from "../node/trace-filter.js";
@@ -17,6 +17,8 @@ type Findings = {
   why: Why | undefined;
   /** What its caller was told, which a node that was asked later need not know. */
   toldWhy: Why | undefined;
+  /** Whether its last request was turned away. */
+  isRefused: boolean;
   keys: string[];
   answeredAt: number | undefined;
   /** Nodes that have promised and do not know the outcome. */
@@ -55,6 +57,7 @@ export function summaryOf(txn: TxnId, steps: readonly Step[], nodes: readonly No
     outcome: undefined,
     why: undefined,
     toldWhy: undefined,
+    isRefused: false,
     keys: [],
     answeredAt: undefined,
     waiting: new Set(),
@@ -63,10 +66,8 @@ export function summaryOf(txn: TxnId, steps: readonly Step[], nodes: readonly No
   const instants = steps.map(({ at }) => at).filter((at) => at > 0);
   const startedAt = instants.length > 0 ? Math.min(...instants) : 0;
   const { keys, files } = shownLocks([...new Set(found.keys)]);
-  const { protocol = "2pc", way = "led", coordinator, answeredAt, waiting } = found;
-  // An outcome that only a dead coordinator has decided is not known.
-  const isOpen = answeredAt === undefined && waiting.size > 0;
-  const outcome = isOpen ? "undecided" : (found.outcome ?? "undecided");
+  const { protocol = "2pc", way = "led", coordinator, answeredAt } = found;
+  const outcome = outcomeOf(found);
   // A request that was refused at first may commit when it is sent again.
   const why = outcome === "committed" ? undefined : (found.toldWhy ?? found.why);
   return {
@@ -87,6 +88,12 @@ export function summaryOf(txn: TxnId, steps: readonly Step[], nodes: readonly No
     ...(files.length > 0 && { files }),
     ...(answeredAt !== undefined && { tookMs: Math.max(0, answeredAt - startedAt) }),
   };
+}
+
+function outcomeOf({ outcome, answeredAt, waiting, isRefused }: Findings): TraceSummary["outcome"] {
+  // An outcome that only a dead coordinator has decided is not known.
+  if (answeredAt === undefined && waiting.size > 0) return "undecided";
+  return outcome ?? (isRefused ? "aborted" : "undecided");
 }
 
 function note({ node, at, inputs, records, messages }: Step, found: Findings): void {
@@ -112,7 +119,9 @@ function noteRecord(logged: LogRecord, node: NodeId, found: Findings): void {
   if ("why" in record) found.why ??= record.why;
 }
 
-function noteAnswer({ standing, refused }: OutcomeReport, at: Millis, found: Findings): void {
+function noteAnswer(report: OutcomeReport, at: Millis, found: Findings): void {
+  const { standing, refused } = report;
+  found.isRefused ||= isTurnedAway(report);
   found.toldWhy ??= refused ?? (standing.state === "aborted" ? standing.why : undefined);
   if (standing.state !== "committed" && standing.state !== "aborted") return;
   found.outcome ??= standing.state;
@@ -122,6 +131,7 @@ function noteAnswer({ standing, refused }: OutcomeReport, at: Millis, found: Fin
 function noteInput(body: Message, node: NodeId, found: Findings): void {
   if (body.kind === "begin") found.coordinator ??= node;
   if (body.kind !== "begin" && body.kind !== "prepare") return;
+  found.isRefused = false;
   found.protocol ??= body.protocol;
   for (const entry of [...body.operations, ...body.checks]) if ("key" in entry) found.keys.push(entry.key);
 }

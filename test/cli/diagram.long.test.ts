@@ -95,7 +95,7 @@ t.test("a coordinator that dies with its decision blocks the others, which is to
   const put = cluster.put("a", 1, { id: "stuck", deadlineMs: 120_000 });
   const asked = () =>
     diagram(cluster, "stuck").then(
-      ({ end }) => end.blocked && end.learned.length > 3,
+      ({ end }) => end.blocked && end.learned.includes("n1, n2 and n3 did not know either."),
       () => false,
     );
   await until("they have asked each other", asked);

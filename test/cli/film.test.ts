@@ -2,11 +2,15 @@
 
 import t from "tap";
 import { captionOf } from "../../cli/diagram/captions.js";
-import type { Diagram } from "../../cli/diagram/diagram.js";
+import { type Diagram, diagramOf } from "../../cli/diagram/diagram.js";
 import { type Film, filmOf } from "../../cli/diagram/film.js";
 import { folded } from "../../cli/diagram/folding.js";
 import { sceneAt } from "../../cli/diagram/scene.js";
 import { type Box, labelBox, parcelsOf, stageOf } from "../../cli/diagram/stage.js";
+import { planOf } from "../../cli/prove/simulation/plan.js";
+import { simulate } from "../../cli/prove/simulation/run.js";
+import { type Seen, tracesIn } from "../../cli/prove/traces.js";
+import { summaryOf } from "../../runtime/cluster/trace-summary.js";
 import { PROMISE, Story } from "./story.js";
 
 const YES = { kind: "vote", vote: "yes" };
@@ -14,9 +18,9 @@ const COMMIT = { kind: "decide", outcome: "committed" };
 const WRITES = [{ key: "tea", value: "1", version: "order-1" }];
 
 /** Until its coordinator has decided. */
-function decided(participants: readonly string[]): Story {
+function decided(participants: readonly string[], tells = true): Story {
   const prepare = { kind: "prepare", protocol: "2pc", participants };
-  const begin = { kind: "begin", protocol: "2pc", operations: [], checks: [] };
+  const begin = { kind: "begin", protocol: "2pc", operations: [], checks: [], deadlineMs: 5000 };
   const story = new Story().turn("c1", {
     takes: [["gateway", begin]],
     sends: participants.map((one) => [one, prepare]),
@@ -31,7 +35,7 @@ function decided(participants: readonly string[]): Story {
   return story.turn("c1", {
     takes: [[participants[0] ?? "", YES]],
     writes: [{ kind: "decided", outcome: "committed" }],
-    sends: told,
+    sends: tells ? told : [],
   });
 }
 
@@ -47,16 +51,19 @@ function committed(participants: readonly string[]): Diagram {
   return story.told("c1", ...participants);
 }
 
+function captionsOf(film: Film): string[] {
+  return Array.from({ length: film.moments.length + 1 }, (_, number) => captionOf(film, number).says);
+}
+
 function saysAt(film: Film, number: number): Record<string, string> {
   return Object.fromEntries(sceneAt(film, number).members.map(({ lane, says }) => [lane, says]));
 }
 
 t.test("what does not follow from each other happens in one moment", async (t) => {
   const film = filmOf(committed(["n1", "n2", "n3"]));
-  const captions = Array.from({ length: film.moments.length + 1 }, (_, number) => captionOf(film, number).says);
-  t.same(captions, [
+  t.same(captionsOf(film), [
     "The client sends begin to c1",
-    "c1 gets begin",
+    "c1 gets begin and sends 3 × prepare",
     "n1, n2 and n3 get prepare and force “prepared” to disk",
     "c1 gets 3 × vote yes and forces “decided committed” to disk",
     "The client gets outcome committed; n1, n2 and n3 get decide committed and force “concluded committed” to disk",
@@ -109,6 +116,132 @@ t.test("who is down is dark, what is said to it is lost, and others cannot know"
     sceneAt(film, last).underWay.some(({ arrow }) => arrow.isLost),
     false,
     "it is gone in the next moment",
+  );
+});
+
+const THREE = ["n1", "n2", "n3"];
+const [INQUIRE, UNDECIDED, ACK] = [{ kind: "inquire" }, { kind: "undecided" }, { kind: "ack" }];
+
+/** One after the other asks all, and is answered at once. */
+function askAround(story: Story): void {
+  for (const node of THREE) {
+    const others = THREE.filter((other) => other !== node);
+    story.turn(node, { sends: ["c1", ...others].map((other) => [other, INQUIRE]) });
+    for (const other of others) {
+      story.turn(other, { takes: [[node, INQUIRE]], sends: [[node, UNDECIDED]] });
+      story.turn(node, { takes: [[other, UNDECIDED]] });
+    }
+  }
+}
+
+/** c1 dies after its decision, is missed for ten seconds, and works before it is heard to be up. */
+function recovered(tellsBeforeDeath = false): Diagram {
+  const story = decided(THREE, tellsBeforeDeath).becomes("c1", "down");
+  for (let round = 0; round < 10; round += 1) {
+    askAround(story);
+    story.waits(1000);
+  }
+  story.becomes("c1", "starting").turn("c1", { sends: THREE.map((node) => [node, COMMIT]) });
+  story.becomes("c1", "up");
+  const concluded = { kind: "concluded", outcome: "committed" };
+  for (const node of THREE) story.turn(node, { takes: [["c1", COMMIT]], writes: [concluded], sends: [["c1", ACK]] });
+  story.turn("c1", { takes: THREE.map((node) => [node, ACK]), writes: [{ kind: "ended", outcome: "committed" }] });
+  for (const node of THREE) story.says("c1", node, COMMIT).says(node, "c1", ACK);
+  return story.told("c1", ...THREE);
+}
+
+t.test("a killed coordinator plays from the first message to the recovery, and no moment is idle", async (t) => {
+  const film = filmOf(folded(recovered()));
+  t.match(captionsOf(film).slice(4), [
+    "c1 goes down",
+    "n1, n2 and n3 send 3 × inquire",
+    "n1, n2 and n3 get 2 × inquire and send 2 × undecided",
+    "n1, n2 and n3 get 2 × undecided",
+    /^The same again: asked 81 more times in 8/,
+    "c1 starts, and reads its log",
+    "c1 is up again",
+    "n1, n2 and n3 get decide committed and force “concluded committed” to disk",
+    "c1 gets 3 × ack and forces “ended committed” to disk",
+  ]);
+  t.equal(film.moments.length, 12);
+  t.equal(saysAt(film, 7).client, "waits for the answer");
+  t.equal(saysAt(film, 12).client, "does not know the outcome", "its deadline is over");
+  t.match(film.diagram.end.sentence, "to commit. n1, n2 and n3 were blocked for 10 s, until c1 was back.");
+  t.same(film.diagram.end.learned, ["n1, n2 and n3 asked how it ended.", "n1, n2 and n3 did not know either."]);
+});
+
+t.test("what a coordinator had not let go when it died is not on its way while others are blocked", async (t) => {
+  const film = filmOf(folded(recovered(true)));
+  const wait = captionsOf(film).findIndex((says) => says.startsWith("The same again"));
+  t.same(sceneAt(film, wait).underWay, []);
+});
+
+t.test("where steps of a long wait are missing, its questions stay within it", async (t) => {
+  const { trace } = recovered();
+  const steps = trace.steps.filter((_, index) => index < 40 || index > 68);
+  const { folds, breaks } = folded(diagramOf({ ...trace, steps, omitted: trace.steps.length - steps.length }));
+  const asked = folds.filter(({ says }) => says.startsWith("asked"));
+  t.match(asked, { length: 1, 0: { says: /^asked over / } });
+  t.ok((asked[0]?.row ?? 0) < (breaks[1]?.row ?? 0), "before c1 starts");
+});
+
+t.test("a participant claims nothing about nodes that it does not see", async (t) => {
+  const prepare = { kind: "prepare", protocol: "2pc", participants: ["n1", "n2"] };
+  const story = new Story().turn("n1", { takes: [["c1", prepare]], writes: [PROMISE], sends: [["c1", YES]] });
+  story.becomes("c1", "silent").turn("n1", { takes: [["n2", INQUIRE]], sends: [["n2", UNDECIDED]] });
+  const film = filmOf(story.told("c1", "n1", "n2"));
+  t.match(captionsOf(film), ["c1 sends prepare to n1", /^n1 gets prepare/, "c1 is out of reach"]);
+  t.match(saysAt(film, film.moments.length), { c1: "is out of reach", n2: "what it knows is not seen here" });
+  t.match(film.diagram.end.sentence, /c1, which is out of reach, has decided\. Its keys/);
+  t.notOk(
+    film.diagram.arrows.some(({ isLost }) => isLost),
+    "c1 may have taken the vote",
+  );
+});
+
+t.test("a node that was never away is not up again", async (t) => {
+  t.same(decided(["n1", "n2"]).becomes("n1", "up").told("c1", "n1", "n2").breaks, []);
+});
+
+t.test("a message to a node that is back is not lost", async (t) => {
+  const story = decided(["n1"]).becomes("n1", "down").becomes("n1", "up").says("c1", "n1", COMMIT, false);
+  t.equal(story.told("c1", "n1").arrows.at(-1)?.isLost, false);
+});
+
+t.test("a vote for which a person is asked takes two message delays, too", async (t) => {
+  const prepare = { kind: "prepare", protocol: "2pc", participants: ["n1"] };
+  const story = new Story()
+    .turn("c1", { sends: [["n1", prepare]] })
+    .turn("n1", { takes: [["c1", prepare]], sends: [["gateway", { kind: "consider", operations: [] }]] })
+    .turn("n1", { takes: [["gateway", { kind: "verdict", yes: true }]], writes: [PROMISE], sends: [["c1", YES]] })
+    .turn("c1", { takes: [["n1", YES]], sends: [["gateway", ANSWER]] });
+  t.equal(story.told("c1", "n1").costs.rounds.toAnswer, 2);
+});
+
+t.test("a transaction that was refused is not under way, until it is sent again", async (t) => {
+  const begin = { kind: "begin", protocol: "2pc", operations: [], checks: [] };
+  const refused = { code: "unavailable", node: "n1", detail: "n1 is down" };
+  const answer = { kind: "outcome", standing: { state: "unseen" }, refused };
+  const story = new Story().turn("c1", { takes: [["gateway", begin]], sends: [["gateway", answer]] });
+  const listed = ({ txn, trace }: Diagram) => summaryOf(txn, trace.steps, trace.nodes).outcome;
+  const first = story.told("c1", "n1");
+  t.equal(listed(first), "aborted");
+  t.match(first.end, { outcome: "aborted", sentence: /^Refused before it began: .*n1 is down\.$/ });
+  t.same(saysAt(filmOf(first), 2), { client: "knows: refused", c1: "has asked nobody" });
+  const again = story.turn("c1", { takes: [["gateway", begin]] }).told("c1", "n1");
+  t.same([listed(again), again.end.outcome], ["undecided", "undecided"]);
+});
+
+t.test("each moment of a simulated run has something to tell", async (t) => {
+  const plan = planOf(5, "2pc", {});
+  const seen: Seen = { lines: [], lives: [] };
+  simulate(plan, undefined, seen);
+  const traces = tracesIn(seen, [...plan.coordinators, ...plan.replicas]).filter(({ steps }) => steps.length < 200);
+  const mute = traces.filter((trace) => captionsOf(filmOf(folded(diagramOf(trace)))).includes(""));
+  t.ok(traces.length > 0);
+  t.same(
+    mute.map(({ txn }) => txn),
+    [],
   );
 });
 

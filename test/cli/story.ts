@@ -39,7 +39,13 @@ export class Story {
 
   becomes(node: string, state: Life["state"]): this {
     this.#at += 1;
-    this.#lives.push({ node, at: this.#at, state });
+    this.#lives.push({ node, at: this.#at, state, epoch: 1 });
+    return this;
+  }
+
+  /** Time goes by. */
+  waits(ms: number): this {
+    this.#at += ms;
     return this;
   }
 

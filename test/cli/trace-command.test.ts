@@ -94,7 +94,7 @@ t.test("a message that nobody took, a crash and its end are drawn", async (t) =>
   const text = textOf(diagram, 90);
   t.match(text, /✖ (held|down)/);
   t.match(text, /● up again/);
-  t.match(text, /learned from n2|asked by/, "what they told each other");
+  t.match(text, /learned from n2|asked how it ended/, "what they told each other");
   t.ok(
     text
       .split("\n")

@@ -87,7 +87,7 @@ export function Legend({ diagram: { marks, phases, waits, arrows } }: { diagram:
     ["phase precommitted", "pre-committed, keys locked", has("precommitted")],
     ["phase committed", "committed", has("committed")],
     ["phase aborted", "aborted", has("aborted")],
-    ["lost", "lost: its target was down", arrows.some(({ isLost }) => isLost)],
+    ["lost", "lost: a node was away", arrows.some(({ isLost }) => isLost)],
     ["on-its-way", "not arrived", arrows.some(({ takenAt, isLost }) => takenAt === undefined && !isLost)],
   ];
   return (

@@ -1,7 +1,7 @@
 /** The latest transactions, filtered, as they come; each opens as a picture. */
 
 import { useEffect, useState } from "preact/hooks";
-import { explain } from "../../../runtime/api/errors.js";
+import { causeOf } from "../../../runtime/api/errors.js";
 import type { TraceSummary } from "../../../runtime/api/tracing-api.js";
 import { spanText } from "../../diagram/spans.js";
 import { cluster } from "../live/cluster.js";
@@ -116,7 +116,7 @@ function Row({ txn, outcome, why, keys, files, startedAt, tookMs, messages, forc
         <span class="clip keys">
           <Text>{names.slice(0, KEYS_SHOWN).join(", ") + more}</Text>
         </span>
-        <span class="clip reason faint">{why && <Text>{explain(why)}</Text>}</span>
+        <span class="clip reason faint">{why && <Text>{causeOf(why)}</Text>}</span>
       </span>
       <span class="number faint">{tookMs === undefined ? "" : spanText(tookMs)}</span>
       <span class="number faint cost">
