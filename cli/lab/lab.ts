@@ -2,6 +2,7 @@
 
 import { homeOf } from "../../actors/transaction.js";
 import type { Cluster, Operation, Result } from "../../runtime/api/api.js";
+import type { Trace } from "../../runtime/api/tracing-api.js";
 import type { OpenOptions } from "../../runtime/cluster/open-options.js";
 
 /** Claims must come true within a time limit, or the tour fails. */
@@ -33,6 +34,8 @@ export type Stage = {
   begin(txn: string, operations: readonly Operation[]): void;
   /** The answer to its client, once there is one. */
   told(txn: string): Result | undefined;
+  /** Draws this with the step, which has no cluster to ask for it. */
+  draw(trace: Trace | undefined): void;
   /** Lines to be shown with the step. */
   show(...lines: string[]): void;
 };

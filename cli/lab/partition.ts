@@ -10,8 +10,10 @@ function split(partition: boolean): readonly string[] {
   return exploreProcesses({ ...TWO, partition }).violation?.conversation ?? [];
 }
 
-function shownTo({ show }: Stage, lines: readonly string[]): void {
-  show(...lines);
+function showSplit({ show, draw }: Stage): void {
+  const { violation, traces } = exploreProcesses({ ...TWO, partition: true });
+  show(...(violation?.conversation ?? []));
+  draw(traces?.()[0]);
 }
 
 export const PARTITION: Lab = {
@@ -29,7 +31,7 @@ export const PARTITION: Lab = {
       say:
         "Now the link between them is cut, and each takes the other one for dead. This is the shortest way to the worst, found " +
         "by visiting all others: n1, who coordinates, knows that all voted yes, and goes on alone. n2 knows only its own yes.",
-      do: async (stage) => shownTo(stage, split(true)),
+      do: async (stage) => showSplit(stage),
       expect: [
         {
           that: "n1 committed, and n2 was aborted",

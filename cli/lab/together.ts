@@ -12,8 +12,7 @@ async function isThere({ cluster }: Stage, path: string): Promise<boolean> {
 export const TOGETHER: Lab = {
   name: "together",
   title: "A file and a key commit together",
-  about:
-    "What a file consists of is with all replicas before they vote; that there is one is a row that commits with keys.",
+  about: "Every replica has the bytes before it votes. The commit makes the file visible.",
   cluster: { coordinators: 1, protocol: "2pc" },
   steps: [
     {

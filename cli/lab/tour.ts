@@ -31,6 +31,7 @@ export class Tour {
   readonly #options: TourOptions;
   readonly #told = new Map<string, Result>();
   #lines: string[] = [];
+  #drawn: Trace | undefined;
   #cluster: Cluster | undefined;
 
   constructor(lab: Lab, options: TourOptions) {
@@ -59,6 +60,7 @@ export class Tour {
     const step = this.lab.steps[this.taken.length];
     if (!step || this.isOver) return undefined;
     this.#lines = [];
+    this.#drawn = undefined;
     await step.do(this.#stage);
     const found: StepResult["found"] = [];
     for (const claim of step.expect) found.push({ that: claim.that, holds: await this.#becomesTrue(claim) });
@@ -84,6 +86,7 @@ export class Tour {
   }
 
   async #pictureOf({ picture }: LabStep): Promise<{ trace?: Trace }> {
+    if (this.#drawn) return { trace: this.#drawn };
     if (picture === undefined || !this.#cluster) return {};
     const { tracing } = this.#cluster;
     const trace = await tracing.trace(picture).catch(() => undefined);
@@ -106,6 +109,9 @@ export class Tour {
         );
       },
       told: (txn) => told.get(txn),
+      draw: (trace) => {
+        this.#drawn = trace;
+      },
       show: (...lines) => void this.#lines.push(...lines),
     };
   }

@@ -2,7 +2,7 @@
 
 import type { Actor } from "../prove/exploration/actor.js";
 import { exploreCluster, shortestWay } from "../prove/exploration/report.js";
-import type { Lab } from "./lab.js";
+import type { Lab, Stage } from "./lab.js";
 
 const TWO = { participants: 2, crashes: 1 };
 const WITH_REGISTER = { ...TWO, register: true };
@@ -22,6 +22,12 @@ function finished([c1, n1, n2]: readonly Actor[]): boolean {
 function obeyed([c1, n1]: readonly Actor[]): boolean {
   const isTold = n1 !== undefined && recordedAt(n1) === "prepared,concluded aborted";
   return isTold && c1 !== undefined && recordedAt(c1) === "claimed,decided aborted";
+}
+
+function showWay({ show, draw }: Stage, isWanted: typeof finished): void {
+  const { lines, traces } = shortestWay(WITH_REGISTER, isWanted);
+  show(...lines);
+  draw(traces[0]);
 }
 
 export const REGISTER: Lab = {
@@ -51,15 +57,18 @@ export const REGISTER: Lab = {
       say:
         "c1 has asked the register to commit, and dies before it tells anybody. n1 and n2 ask there to abort. They are told " +
         "that the decision stands, and commit without c1.",
-      do: async ({ show }) => show(...shortestWay(WITH_REGISTER, finished)),
+      do: async (stage) => showWay(stage, finished),
       expect: [
-        { that: "c1 is down, and both have committed", holds: () => shortestWay(WITH_REGISTER, finished).length > 0 },
+        {
+          that: "c1 is down, and both have committed",
+          holds: () => shortestWay(WITH_REGISTER, finished).lines.length > 0,
+        },
       ],
     },
     {
       say: "Now c1 is only slow. n1 no longer waits for it, and is the first at the register. c1 wants to commit, and obeys.",
-      do: async ({ show }) => show(...shortestWay(WITH_REGISTER, obeyed)),
-      expect: [{ that: "c1 has aborted as n1 did", holds: () => shortestWay(WITH_REGISTER, obeyed).length > 0 }],
+      do: async (stage) => showWay(stage, obeyed),
+      expect: [{ that: "c1 has aborted as n1 did", holds: () => shortestWay(WITH_REGISTER, obeyed).lines.length > 0 }],
     },
   ],
 };

@@ -2,6 +2,10 @@
 
 import t from "tap";
 import { serve } from "../../cli/commands/serving.js";
+import { captionOf } from "../../cli/diagram/captions.js";
+import { diagramOf } from "../../cli/diagram/diagram.js";
+import { filmOf } from "../../cli/diagram/film.js";
+import { folded } from "../../cli/diagram/folding.js";
 import type { Lab } from "../../cli/lab/lab.js";
 import type { LabList, LabState } from "../../cli/lab/lab-desk.js";
 import { LabDesk } from "../../cli/lab/lab-desk.js";
@@ -31,7 +35,20 @@ for (const lab of LABS) {
     t.equal(taken.length, lab.steps.length);
     t.ok(isOver);
     const drawn = taken.filter(({ trace }) => trace?.source === "journal").length;
-    t.equal(drawn, lab.steps.filter(({ picture }) => picture !== undefined).length, "each picture is there");
+    // A tour without a cluster draws each conversation that it shows.
+    const wanted = lab.cluster
+      ? lab.steps.filter(({ picture }) => picture)
+      : taken.filter(({ lines }) => lines.length > 0);
+    t.equal(drawn, wanted.length, "each picture is there");
+    for (const diagram of taken.flatMap(({ trace }) => (trace ? [diagramOf(trace)] : []))) {
+      t.equal(new Set(diagram.lanes.map(({ id }) => id)).size, diagram.lanes.length, "each lane once");
+      const film = filmOf(folded(diagram));
+      const captions = film.moments.map((_, index) => captionOf(film, index + 1).says);
+      t.notOk(
+        captions.some((says) => !says.includes(" ")),
+        captions.join("\n"),
+      );
+    }
   });
 }
 

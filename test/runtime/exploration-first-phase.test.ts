@@ -16,6 +16,6 @@ t.test("every order of the two requests keeps the invariants", async (t) => {
 t.test("votes alone never commit", async (t) => {
   const isCommitted = (actors: Parameters<Parameters<typeof shortestWay>[1]>[0]) =>
     actors.some(({ disk: { log } }) => log.some((record) => "outcome" in record && record.outcome === "committed"));
-  t.ok(shortestWay({ ...SMALL, firstPhase: "mixed" }, isCommitted).length > 0);
-  t.same(shortestWay({ ...SMALL, firstPhase: "always" }, isCommitted), []);
+  t.ok(shortestWay({ ...SMALL, firstPhase: "mixed" }, isCommitted).lines.length > 0);
+  t.same(shortestWay({ ...SMALL, firstPhase: "always" }, isCommitted).lines, []);
 });

@@ -74,13 +74,18 @@ export function exploreCluster(options: ClusterOptions, progress: Progress = SIL
   };
 }
 
-/** The shortest conversation after which the nodes are as wanted; empty if there is none. */
-export function shortestWay(options: ClusterOptions, isWanted: (actors: readonly Actor[]) => boolean): string[] {
+/** A conversation, and its transactions for a picture. */
+export type Found = { lines: readonly string[]; traces: readonly Trace[] };
+
+/** The shortest way after which the nodes are as wanted; empty if there is none. */
+export function shortestWay(options: ClusterOptions, isWanted: (actors: readonly Actor[]) => boolean): Found {
   const cluster = new Cluster(options, ({ cast }) => [
     { name: "wanted", holds: ({ actors }) => !isWanted(actors.map((number) => cast.actor(number))) },
   ]);
   const { violation: found } = explore(cluster);
-  return found ? conversation(cluster, found.start, found.path) : [];
+  if (!found) return { lines: [], traces: [] };
+  const { start, path } = found;
+  return { lines: conversation(cluster, start, path), traces: tracesOf(actsOf(cluster, start, path), cluster.nodes) };
 }
 
 /** Explores three-phase commit as it is shipped, or with other roles. */
