@@ -1,7 +1,7 @@
 /** `crash`, `restart`, `pause`, `resume`, `cut`, `mend` and `delay`: faults of nodes and links, and their end. */
 
 import type { Cluster } from "../../runtime/api/api.js";
-import { type CrashPlan, POINTS, type Point, VOTE_NO } from "../../runtime/api/faults.js";
+import { type CrashPlan, POINTS, type Point, pointsOf, VOTE_NO } from "../../runtime/api/faults.js";
 import { type Arguments, choiceOf, durationOf } from "./arguments.js";
 import type { Reply } from "./reply.js";
 import type { Family } from "./statement-family.js";
@@ -82,12 +82,17 @@ export const FAULTS = {
   },
   handlers: {
     crash: async ({ node, plan }, session) => {
-      await (await session.cluster()).crash(node, plan);
+      const cluster = await session.cluster();
+      await cluster.crash(node, plan);
       const done = plan.at
         ? `${node} will ${plan.at === VOTE_NO ? "vote no once" : `crash at ${plan.at}`}`
         : `${node} crashed`;
       const back = plan.restart === false ? `; it stays down until: restart ${node}` : "";
-      return { kind: "done", text: done + back, facts: { node, crash: plan.at ? "armed" : "done", ...plan } };
+      return {
+        kind: "done",
+        text: done + back + (await unreached(cluster, node, plan)),
+        facts: { node, crash: plan.at ? "armed" : "done", ...plan },
+      };
     },
     restart: async ({ node }, session) => {
       const cluster = await session.cluster();
@@ -112,6 +117,15 @@ export const FAULTS = {
     link: async (statement, session) => changeLink(await session.cluster(), statement),
   },
 } satisfies Family<FaultStatement>;
+
+/** A warning for a point that is not on the way of a node. It is armed all the same: a transaction may name its protocol. */
+async function unreached(cluster: Cluster, node: string, { at }: CrashPlan): Promise<string> {
+  if (at === undefined || at === VOTE_NO) return "";
+  const { nodes, protocol } = await cluster.status();
+  const role = nodes.find(({ id }) => id === node)?.role;
+  const points = pointsOf({ coordinates: role !== "replica", replicates: role !== "coordinator" }, [protocol]);
+  return points.includes(at) ? "" : `; but in ${protocol} a ${role} never comes there (restart ${node} calls it off)`;
+}
 
 function endsIn(input: Arguments): [string, string] {
   return [input.text("one node"), input.text("the other node")];

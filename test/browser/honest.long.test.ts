@@ -119,6 +119,39 @@ if (browser) {
     await visit.press("Cancel", "dialog");
   });
 
+  t.test("the prompt warns of a point that a node cannot come to", async (t) => {
+    t.match(await stage.run("crash n1 at after-decision; restart n1"), "in 2pc a replica never comes there");
+  });
+
+  t.test("the last one plays, with buttons that are in sight, stay, and keep the focus", async (t) => {
+    await visit.open("cluster");
+    await page.setViewportSize({ width: 390, height: 700 });
+    await page.emulateMedia({ reducedMotion: "reduce" });
+    await field("Key").fill("earlier");
+    await visit.press("Put", ".begin");
+    await visit.see(".begin [role=status]", /^Committed/);
+    await stage.run("put later 1");
+    await until("it is traced", async () => (await stage.run("trace")).includes("later"));
+    await visit.press("Play the last one");
+    await visit.see(".about .chip", "later");
+    const slider = page.getByRole("slider", { name: "Moment" });
+    await until("the slider is in sight", async () => ((await slider.boundingBox())?.y ?? 700) < 700);
+    const hint = await page.evaluate("getComputedStyle(document.querySelector('.detail')).position");
+    t.not(hint, "sticky", "a hint covers nothing");
+    const place = () => page.getByRole("button", { name: "Copy link" }).boundingBox();
+    await slider.press("Home");
+    const atFirst = await place();
+    await slider.press("End");
+    await page.keyboard.press("ArrowLeft");
+    await page.getByRole("button", { name: "One step forward" }).press("Enter");
+    await visit.see("[aria-label='One step forward'][aria-disabled=true]");
+    t.same(await place(), atFirst);
+    await page.keyboard.press("Home");
+    await visit.see(".caption", "The client sends begin");
+    await page.emulateMedia({ reducedMotion: "no-preference" });
+    await page.setViewportSize({ width: 1280, height: 800 });
+  });
+
   t.test("the list stands still while it is pointed at", async (t) => {
     await stage.run("put first 1");
     await visit.open("transactions");

@@ -1,7 +1,7 @@
 /** Plays a transaction: its scene, what happens in it, and buttons and a slider for its time. */
 
 import type { ComponentChildren } from "preact";
-import { useRef } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import { captionOf } from "../../diagram/captions.js";
 import type { Film } from "../../diagram/film.js";
 import { spanText } from "../../diagram/spans.js";
@@ -25,8 +25,13 @@ export function Player({ film, playing, number, isOurs, isSaved }: PlayerProps) 
   const width = useWidth(box);
   const last = film.moments.length;
   const { says, means } = captionOf(film, number);
+  const whole = useRef<HTMLElement>(null);
+  // On a phone its buttons lie below the first screen.
+  useEffect(() => {
+    if (playing.isPlaying && width > 0) whole.current?.scrollIntoView({ block: "nearest" });
+  }, [playing.isPlaying, width > 0]);
   return (
-    <section class="player" aria-label="Player" onKeyDown={(event) => takeKey(event, playing, last)}>
+    <section ref={whole} class="player" aria-label="Player" onKeyDown={(event) => takeKey(event, playing, last)}>
       <div class="on-stage" ref={box}>
         {width > 0 && <StageView film={film} at={Math.min(last, playing.at)} width={width} />}
       </div>
@@ -48,15 +53,16 @@ function Controls({ film, playing, number, children }: ControlsProps) {
   const { at, isPlaying, isSlow } = playing;
   const last = film.moments.length;
   const ms = film.diagram.times[film.moments[number - 1]?.last ?? -1] ?? 0;
+  // A button that is disabled would drop the focus, and the arrow keys with it.
   return (
     <div class="controls">
       <button type="button" class="strong play" onClick={playing.toggle}>
         {isPlaying ? "Pause" : "Play"}
       </button>
-      <button type="button" onClick={() => playing.step(-1)} disabled={at <= 0} aria-label="One step back">
+      <button type="button" onClick={() => playing.step(-1)} aria-disabled={at <= 0} aria-label="One step back">
         ‹
       </button>
-      <button type="button" onClick={() => playing.step(1)} disabled={at >= last} aria-label="One step forward">
+      <button type="button" onClick={() => playing.step(1)} aria-disabled={at >= last} aria-label="One step forward">
         ›
       </button>
       <input
@@ -74,7 +80,7 @@ function Controls({ film, playing, number, children }: ControlsProps) {
       <button type="button" aria-pressed={isSlow} onClick={() => playing.slow(!isSlow)}>
         Slow
       </button>
-      {children}
+      <span class="share">{children}</span>
     </div>
   );
 }

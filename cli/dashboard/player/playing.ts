@@ -38,7 +38,7 @@ export function usePlaying(last: number, begin: number | "play" = last): Playing
       setGoal(undefined);
       setPlaying(false);
     };
-    return isStill() ? leap(at, goal, setAt, arrived) : glide(at, goal, isSlow ? SLOWER : 1, setAt, arrived);
+    return (isStill() ? leap : glide)(at, goal, isSlow ? SLOWER : 1, setAt, arrived);
   }, [goal, isSlow]);
   const go = (to: number) => {
     setGoal(undefined);
@@ -89,12 +89,12 @@ function glide(from: number, goal: number, slower: number, move: Move, arrived: 
   return () => cancelAnimationFrame(frame);
 }
 
-function leap(from: number, goal: number, move: Move, arrived: () => void): () => void {
+function leap(from: number, goal: number, slower: number, move: Move, arrived: () => void): () => void {
   let at = Math.floor(from);
   const timer = setInterval(() => {
     at += 1;
     move(() => at);
     if (at >= goal) arrived();
-  }, MOMENT_MS);
+  }, MOMENT_MS * slower);
   return () => clearInterval(timer);
 }

@@ -16,9 +16,9 @@ import { Text } from "../parts/text.js";
 import { typedKey, typedValue } from "../parts/typed.js";
 import { askToKill } from "./node-actions.js";
 
-type Done = { txn: string; says: string; good: boolean };
+type Done = { says: string; good: boolean };
 
-/** The last transaction that was put here. */
+/** What became of the last put here. */
 const done = signal<Done | undefined>(undefined);
 
 export function Begin({ status }: { status: Status }) {
@@ -79,16 +79,15 @@ async function putText(key: string, value: string): Promise<Done> {
   try {
     const operations = [{ op: "put", key: typedKey(key), value: typedValue(value) }];
     const result = await tell<Result>("v1/transactions", "transaction", { operations });
-    const { txn, outcome } = result;
+    const { outcome } = result;
     const took = spanText(performance.now() - began);
-    if (outcome === "committed") return { txn, says: `Committed at all replicas, in ${took}.`, good: true };
+    if (outcome === "committed") return { says: `Committed at all replicas, in ${took}.`, good: true };
     return {
-      txn,
       says: `${outcome === "aborted" ? "Aborted" : "Not known yet"}: ${explain(result.why)}.`,
       good: false,
     };
   } catch (error) {
-    return { txn: "", says: refusalText(error as Refusal), good: false };
+    return { says: refusalText(error as Refusal), good: false };
   }
 }
 
@@ -103,7 +102,7 @@ function refusalText({ code, message, text }: Refusal): string {
 function Watch({ chaos }: { chaos: boolean }) {
   const [none, setNone] = useState(false);
   const show = async () => {
-    const txn = done.value?.txn || (await latest());
+    const txn = await latest();
     if (txn) location.hash = hrefOf("transactions", txn, { moment: "play" });
     else setNone(true);
   };

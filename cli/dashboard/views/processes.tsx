@@ -57,7 +57,7 @@ function Row({ node, status }: { node: NodeStatus; status: Status }) {
       <th scope="row">
         <Text>{id}</Text> <span class="faint role">{role.replace("+", " + ")}</span>{" "}
         <span class="faint role">
-          {host} {pid}
+          {host} {host === "thread" && pid !== undefined ? `of ${pid}` : pid}
         </span>
       </th>
       <Cell name="State">
