@@ -41,10 +41,24 @@ t.test("a whole class", { skip }, async (t) => {
   t.match(results, [
     { program: "ann", passed: 1, of: 1, failed: [] },
     { program: "bob", passed: 0, failed: [{ script, why: /^line 6, asked t1: it does not ask/ }] },
-    { program: "cy", passed: 0, failed: [{ script, why: "line 9, get a -> 1: it says nothing" }] },
+    { program: "cy", passed: 0, failed: [{ script, why: "line 9, get a -> 1: it has no value" }] },
     { program: "dan", passed: 0, failed: [{ why: /^line 2, start: it ended with 1; it wrote: .*No module/s }] },
     { program: "nobody", passed: 0, failed: [{ why: /nobody is no folder/ }] },
   ]);
+});
+
+t.test("folders of the same name are told apart, and each has one line in the table", async (t) => {
+  const folder = temporaryFolder(t);
+  for (const name of ["ann", "bob"]) {
+    mkdirSync(`${folder}/${name}/hw3`, { recursive: true });
+    writeFileSync(`${folder}/${name}/hw3/participant`, `#!/bin/sh\necho one >&2; echo ${name} >&2; exit 1`, {
+      mode: 0o755,
+    });
+  }
+  const words = ["--quiet", "--only", "an-abort-leaves-nothing", "--start", "20000"];
+  const { out } = await runAyes(folder, ["grade", "ann/hw3", "bob/hw3", "./bob/hw3", ...words]);
+  const [, ...rows] = out.trim().split("\n");
+  t.match(rows, { length: 2, 0: /^ann\/hw3\t0\t1\t.*one … ann$/, 1: /^bob\/hw3\t0\t1\t.*one … bob$/ });
 });
 
 t.test("the example passes, and what is no program is told", { skip }, async (t) => {

@@ -1,7 +1,7 @@
 /** `ayes grade`: judges programs of others, such as those of a class, by scripts, and says which line is wrong. */
 
 import { existsSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
@@ -49,16 +49,17 @@ export function addGrade(program: Command): void {
       "ayes grade class/* --json > results",
       "ayes grade ./ann --scripts exam --only total-failure",
     )
-    .exitCodes("0 all passed   1 a script failed   2 bad usage, or a folder without a program")
+    .exitCodes("0 all passed   1 a script failed   2 bad usage, or the only folder has no program")
     .runs(judge);
 }
 
-async function judge(folders: readonly string[], flags: GradeFlags): Promise<number> {
+async function judge(named: readonly string[], flags: GradeFlags): Promise<number> {
+  const folders = [...new Map(named.map((folder) => [resolve(folder), folder])).values()];
   const { grade, submissionIn } = await import("./grading.js");
   const cases = { process: await playlistCases(flags), participant: await participantCases(flags) };
   const isClass = folders.length > 1;
   const submissions = folders.map((folder) =>
-    submissionIn(folder, isClass ? casesIn(folder, cases) : cases[kindOf(folder)]),
+    submissionIn(folder, isClass ? casesIn(folder, cases) : cases[kindOf(folder)], folders),
   );
   const missing = submissions.find(({ cases }) => cases.length === 0);
   if (missing)
@@ -123,7 +124,13 @@ function chosen<Script extends { name: string }>(
 
 function lineOf({ submission, script, passed, seconds, why }: Verdict, hasOthers: boolean): string {
   const head = [passed ? "pass" : "FAIL", ...(hasOthers ? [submission] : []), script, `${seconds.toFixed(1)} s`];
-  return harmless(head.join("  ")) + (passed ? "" : `\n      ${harmless(why)}`);
+  return harmless(head.join("  ")) + (passed ? "" : harmless(`\n${why}`).replaceAll("\n", "\n      "));
+}
+
+/** Of what a program wrote before it ended, the last line most often says why. */
+function inOneLine(why: string): string {
+  const [first = "", ...more] = why.trim().split("\n");
+  return more.length === 0 ? first : `${first} … ${more.at(-1)}`;
 }
 
 /** A row for each program, or an object for scripts. Of a single one the lines above tell all. */
@@ -141,7 +148,7 @@ function report(view: View, submissions: readonly Submission[], verdicts: readon
     return void process.stdout.write(`${first.passed} of ${counted(first.of, "script")} passed\n`);
   }
   const rows = results.map(({ program, passed, of, failed: [wrong] }) => {
-    return [program, String(passed), String(of), wrong ? `${wrong.script}, ${wrong.why}` : "-"];
+    return [program, String(passed), String(of), wrong ? `${wrong.script}, ${inOneLine(wrong.why)}` : "-"];
   });
   process.stdout.write(`\n${harmlessTable(view, ["program", "passed", "of", "first mistake"], rows)}\n`);
 }

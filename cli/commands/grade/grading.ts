@@ -2,7 +2,7 @@
 
 import { existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join, resolve } from "node:path";
+import { join, resolve, sep } from "node:path";
 
 /** What a submission has in its folder. */
 export const PROGRAMS = ["process", "stopall", "participant"] as const;
@@ -25,8 +25,14 @@ export type GradingOptions = {
   judged(verdict: Verdict): void;
 };
 
-export function submissionIn(folder: string, cases: readonly Case[]): Submission {
-  return { name: basename(resolve(folder)), folder: resolve(folder), cases };
+/** It is named by as much of the end of its path as tells it from the others: `ann/hw3` beside `bob/hw3`. */
+export function submissionIn(folder: string, cases: readonly Case[], all: readonly string[] = []): Submission {
+  const path = resolve(folder);
+  const others = all.map((other) => resolve(other)).filter((other) => other !== path);
+  const parts = path.split(sep);
+  const ends = parts.map((_, index) => parts.slice(-index - 1).join(sep));
+  const name = ends.find((end) => !others.some((other) => other.endsWith(sep + end))) ?? path;
+  return { name, folder: path, cases };
 }
 
 /** Judges one submission after the other. */

@@ -162,7 +162,7 @@ class Coordinator {
       (error: Error) => error.message,
     );
     if (why === undefined) return undefined;
-    return value === undefined ? why : `it says ${value === null ? "nothing" : JSON.stringify(value)}`;
+    return value === undefined ? why : value === null ? "it has no value" : `it says ${JSON.stringify(value)}`;
   }
 
   async #untilAsked(txn: string): Promise<string | undefined> {
