@@ -22,7 +22,10 @@ export function table(view: View, header: readonly string[], rows: readonly (rea
   const { kept, common } = narrowed(columns, view.columns);
   const bands = bandsOf(kept, view.columns);
   const lines = [header, ...rows].flatMap((_, row) => bands.map((band, index) => lineOf(band, row, index)));
-  const said = common.map(({ name, cells: [, cell = ""] }) => `${name} ${cell}`).join(", ");
+  const said = common
+    .filter(({ cells }) => cells[1] !== "-")
+    .map(({ name, cells: [, cell = ""] }) => `${name} ${cell}`)
+    .join(", ");
   const all = said === "" ? lines : [...lines, `${paint(view, "dim", "all:")} ${said}`];
   return wrapped(all.join("\n"), view.columns);
 }
@@ -33,7 +36,7 @@ function narrowed(columns: readonly Column[], most = Number.POSITIVE_INFINITY): 
   for (const column of columns.slice(1)) {
     if (widthIn(kept) <= most) break;
     const [, first, ...others] = column.cells;
-    if (others.some((cell) => cell !== first)) continue;
+    if (others.length === 0 || others.some((cell) => cell !== first)) continue;
     kept.splice(kept.indexOf(column), 1);
     common.push(column);
   }

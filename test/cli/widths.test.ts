@@ -104,3 +104,11 @@ t.test("long lines end between words", async (t) => {
   t.equal(wrapped(`a ${"x".repeat(20)} b`, 10), `a\n${"x".repeat(20)}\nb`);
   t.equal(wrapped("any width", undefined), "any width");
 });
+
+t.test("a narrow table says once what rows have in common, unless that is nothing or there is one row", async (t) => {
+  const narrow = { ...TERMINAL, colour: false, columns: 20 };
+  const header = ["id", "outcome", "why", "keys"];
+  const row = (id: string) => [id, "committed", "-", `key-of-${id}`];
+  t.match(table(narrow, header, [row("first"), row("second")]), /\nall: outcome\scommitted$/);
+  t.notMatch(table(narrow, header, [row("first")]), "all:");
+});
