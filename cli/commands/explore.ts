@@ -245,8 +245,10 @@ function keep(file: string | undefined, conversation: readonly string[] | null):
 }
 
 function play(file: string | undefined, { violation, traces }: ExplorationReport): void {
-  const found = file === undefined ? [] : (traces?.() ?? []);
-  if (file === undefined || found.length === 0) return;
+  if (file === undefined) return;
+  const found = traces?.() ?? [];
+  if (found.length === 0)
+    return void process.stderr.write(`nothing is violated or blocks, so ${file} was not written\n`);
   const says = violation ? `Violated: ${violation.invariant}.` : "Nobody who is up can end this.";
   savePage(file, { title: "The shortest way there", says, traces: found });
 }

@@ -15,4 +15,5 @@ export function savePage(file: string, saved: Saved): void {
   } catch (error) {
     throw new Problem(`cannot write ${file}: ${error instanceof Error ? error.message : String(error)}`);
   }
+  if (process.stderr.isTTY) process.stderr.write(`saved ${file}: open it in a browser\n`);
 }

@@ -81,6 +81,9 @@ async function simulate(flags: SimulateFlags): Promise<number> {
     if (code > 1) return code;
     worst = Math.max(worst, code);
   }
+  if (worst === 0 && flags.html !== undefined) {
+    process.stderr.write(`no run failed, so ${flags.html} was not written; --seed 1 saves one that did not fail\n`);
+  }
   return worst;
 }
 

@@ -103,3 +103,10 @@ t.test("mistakes are explained, with exit code 2", async (t) => {
     t.notMatch(err, /\n\s+at /, "no stack trace");
   }
 });
+
+t.test("a page that has nothing to play is not written, and that is said", async (t) => {
+  const page = join(folder, "none.html");
+  const { code, err } = await explore("--participants", "1", "--crashes", "0", "--html", page);
+  t.equal(code, 0);
+  t.match(err, "none.html was not written");
+});
