@@ -100,6 +100,10 @@ export async function transactionPlays(t: Test, visit: Visit): Promise<void> {
   await (await saving).saveAs(file);
   await page.emulateMedia({ reducedMotion: "no-preference" });
   await visit.press("Play");
+  await visit.see("[data-member=c1]", "knows: committed");
+  await slider.press("Home");
+  await visit.see(".caption", "The client sends begin to c1");
+  await visit.press("Play");
   await visit.see("[data-member=n1]", "knows: committed");
   await visit.see(".player button", "Play");
   t.equal(await page.evaluate(HEIGHT), height, "nothing has moved the page");

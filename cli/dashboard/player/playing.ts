@@ -1,6 +1,6 @@
 /** Time of a film: it plays, pauses, steps, and goes where a slider puts it. */
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 
 /** A moment and the way to the next one, in milliseconds. */
 const MOMENT_MS = 1500;
@@ -32,7 +32,8 @@ export function usePlaying(last: number, begin: number | "play" = last): Playing
     else if (goal === undefined && at >= known.current) setAt(last);
     known.current = last;
   }, [last]);
-  useEffect(() => {
+  // It has to stop before the next frame, which would undo a jump.
+  useLayoutEffect(() => {
     if (goal === undefined) return;
     const arrived = () => {
       setGoal(undefined);
