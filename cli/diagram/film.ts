@@ -1,6 +1,5 @@
 /** Divides a diagram into moments that can be played one after the other: what happens in one does not depend on itself. */
 
-import { CLIENT } from "./causality.js";
 import type { Arrow, Diagram, Turn } from "./diagram.js";
 import { LONG_MS, QUESTIONS } from "./folding.js";
 import type { RowNumber } from "./rows.js";
@@ -110,7 +109,7 @@ function isAtOnce(event: Event, open: readonly Event[], diagram: Diagram): boole
   const { times, arrows } = diagram;
   const [first = event] = open;
   if ([event, first].some((one) => isAlone(one, diagram))) return false;
-  if (isAftermath(event, diagram)) return true;
+  if (isAftermath(first, event, diagram)) return true;
   if ((times[event.first] ?? 0) - (times[first.first] ?? 0) > LONG_MS) return false;
   if (arrows.some(({ arrives, leaves }) => arrives === event.number && leaves >= first.number)) return false;
   return !open.some((one) => one.lane === event.lane && hasActed(one, diagram));
@@ -127,13 +126,12 @@ function onlyAsks({ number, first, last }: Event, { marks, arrows }: Diagram): b
   return !marks.some(({ row }) => first <= row && row <= last) && own.every(({ body }) => QUESTIONS.has(body.kind));
 }
 
-/** Late copies among nodes, after the last record says that it has ended, change nothing. */
-function isAftermath({ number, first }: Event, { marks, arrows }: Diagram): boolean {
-  const end = marks.at(-1);
-  const isForClient = arrows.some(({ source, target, leaves, arrives }) => {
-    return [source, target].includes(CLIENT) && (arrives ?? leaves) >= number;
-  });
-  return end?.record.kind === "ended" && end.row < first && !isForClient;
+/** Acknowledgements and late copies are one moment, once the client and all participants know the outcome. */
+function isAftermath(first: Event, event: Event, { marks, arrows }: Diagram): boolean {
+  const known = marks.findLast(({ record }) => record.kind !== "ended");
+  const answer = arrows.find(({ body }) => body.kind === "outcome" && body.standing.state !== "undecided");
+  const isOver = marks.at(-1)?.record.kind === "ended" && known !== undefined && known.row < first.first;
+  return isOver && (answer?.leaves ?? -1) < first.number && (answer?.arrives ?? -1) < event.number;
 }
 
 /** Whether a node did more in a turn than to take messages. */

@@ -160,9 +160,10 @@ function learnedIn({ passages }: Order, { coordinator, isAlone }: Cast): string[
   const questions = taken.filter(({ body }) => body.kind === "inquire" || body.kind === "consult");
   const askers = listed(questions.map(({ source }) => source));
   const unsure = listed(ofPeers.flatMap(({ body, source }) => (body.kind === "undecided" ? [source] : [])));
-  const news = ofPeers.flatMap(({ body, source, target }) => {
+  const news = ofPeers.flatMap(({ body, source, target, arrives }) => {
     if (body.kind === "state-request") return [`${source} took the lead and asked ${target} for its state.`];
-    return body.kind === "decide" ? [`${target} learned from ${source} that it is ${body.outcome}.`] : [];
+    const isNews = arrives?.step?.records.some(({ record }) => "outcome" in record);
+    return body.kind === "decide" && isNews ? [`${target} learned from ${source} that it is ${body.outcome}.`] : [];
   });
   return [
     ...(askers ? [`${askers} asked how it ended.`] : []),

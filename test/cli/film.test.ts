@@ -145,6 +145,7 @@ function recovered(tellsBeforeDeath = false): Diagram {
   story.becomes("c1", "up");
   const concluded = { kind: "concluded", outcome: "committed" };
   for (const node of THREE) story.turn(node, { takes: [["c1", COMMIT]], writes: [concluded], sends: [["c1", ACK]] });
+  story.says("n1", "n2", COMMIT).says("n2", "n1", ACK);
   story.turn("c1", { takes: THREE.map((node) => [node, ACK]), writes: [{ kind: "ended", outcome: "committed" }] });
   for (const node of THREE) story.says("c1", node, COMMIT).says(node, "c1", ACK);
   return story.told("c1", ...THREE);
