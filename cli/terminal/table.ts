@@ -8,6 +8,8 @@ type Column = { name: string; cells: readonly string[]; width: number };
 
 const GAP = "  ";
 const INDENT = "    ";
+/** A last column that has so much room is wrapped in its place. */
+const ROOM_LEAST = 40;
 
 /**
  * A table as text, without a line end. One that is too wide for the terminal says once what all rows have in common, and
@@ -20,7 +22,8 @@ export function table(view: View, header: readonly string[], rows: readonly (rea
     return { name, cells, width: Math.max(...cells.map(widthOf)) };
   });
   const { kept, common } = narrowed(columns, view.columns);
-  const bands = bandsOf(kept, view.columns);
+  const hung = hanging(kept, view.columns);
+  const bands = hung ? [hung] : bandsOf(kept, view.columns);
   const lines = [header, ...rows].flatMap((_, row) => bands.map((band, index) => lineOf(band, row, index)));
   const said = common
     .filter(({ cells }) => cells[1] !== "-")
@@ -34,13 +37,22 @@ export function table(view: View, header: readonly string[], rows: readonly (rea
 function narrowed(columns: readonly Column[], most = Number.POSITIVE_INFINITY): { kept: Column[]; common: Column[] } {
   const [kept, common] = [[...columns], [] as Column[]];
   for (const column of columns.slice(1)) {
-    if (widthIn(kept) <= most) break;
+    if (widthIn(kept) <= most || hanging(kept, most)) break;
     const [, first, ...others] = column.cells;
     if (others.length === 0 || others.some((cell) => cell !== first)) continue;
     kept.splice(kept.indexOf(column), 1);
     common.push(column);
   }
   return { kept, common };
+}
+
+/** The columns with the last one wrapped, if it is too wide and the others leave it enough room. */
+function hanging(columns: readonly Column[], most = Number.POSITIVE_INFINITY): Column[] | undefined {
+  const [others, last] = [columns.slice(0, -1), columns.at(-1)];
+  const left = widthIn(others) + GAP.length;
+  if (!last || most - left < ROOM_LEAST || widthIn(columns) <= most) return undefined;
+  const cells = last.cells.map((cell) => wrapped(cell, most - left).replaceAll("\n", `\n${" ".repeat(left)}`));
+  return [...others, { ...last, cells, width: 0 }];
 }
 
 /** Columns that fit beside each other, for each line of a row. */

@@ -112,3 +112,16 @@ t.test("a narrow table says once what rows have in common, unless that is nothin
   t.match(table(narrow, header, [row("first"), row("second")]), /\nall: outcome\scommitted$/);
   t.notMatch(table(narrow, header, [row("first")]), "all:");
 });
+
+t.test("a long last column is wrapped in its place", async (t) => {
+  const rows = [
+    ["ann", "10", "-"],
+    ["bob", "10", "word ".repeat(12).trim()],
+  ];
+  t.same(table({ ...TERMINAL, colour: false, columns: 60 }, ["who", "of", "why"], rows).split("\n"), [
+    "WHO  OF  WHY",
+    "ann  10  -",
+    `bob  10  ${"word ".repeat(10).trim()}`,
+    "         word word",
+  ]);
+});
