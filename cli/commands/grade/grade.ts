@@ -10,6 +10,7 @@ import { collect, count, none, type OutputFlags, output } from "../../terminal/o
 import { Problem } from "../../terminal/problem.js";
 import { harmlessTable } from "../../terminal/table.js";
 import { harmless, type View, viewOf } from "../../terminal/view.js";
+import { wrapped } from "../../terminal/width.js";
 import type { Case, Submission, Verdict } from "./grading.js";
 
 type GradeFlags = OutputFlags & {
@@ -66,7 +67,7 @@ async function judge(named: readonly string[], flags: GradeFlags): Promise<numbe
     throw new Problem(`there is no script for ${missing.name}${flags.only ? ` named ${flags.only.join(", ")}` : ""}`);
   const view = viewOf(process.stdout, flags, "ayes ");
   const judged = (verdict: Verdict) => {
-    if (!flags.json && !flags.quiet) process.stdout.write(`${lineOf(verdict, isClass)}\n`);
+    if (!flags.json && !flags.quiet) process.stdout.write(`${wrapped(lineOf(verdict, isClass), view.columns)}\n`);
   };
   const verdicts = await grade(submissions, { lanes: flags.atOnce, judged });
   report(view, submissions, verdicts);
