@@ -8,7 +8,7 @@ import { withDisk } from "./chain.js";
 import { costOf, inTurn, type Measured, measure, medians } from "./in-turn.js";
 
 const FIRST_SECOND = new URL("./first-second.js", import.meta.url);
-const WARM_UP = 8000;
+const WARM_UP = 20_000;
 const KEYS = 100_000;
 const VALUE = "v".repeat(98);
 

@@ -5,7 +5,7 @@ import { type Row, ratio } from "./applications.js";
 import { costOf, inTurn } from "./in-turn.js";
 import { byHand, INSERT, MANY, PUT, withDatabases } from "./servers.js";
 
-const WARM_UP = 6000;
+const WARM_UP = 20_000;
 const KEYS = 1000;
 
 export function besideRows(rounds: number, forMs: number): Promise<Row[]> {

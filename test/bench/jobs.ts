@@ -15,8 +15,9 @@ const INSERT = "insert into orders (number) values ($1)";
 /** Clients that send one job after the other, and connections of each to PostgreSQL. */
 const MANY = 32;
 const MANY_WITHOUT = 64;
-/** Jobs in a turn of each. */
-const COUNT = 2000;
+/** Jobs in a turn of each, and before the first one: code that runs once for many jobs is compiled late. */
+const COUNT = 5000;
+const WARM_UP = 25_000;
 
 /** Runs the jobs of one library, and counts those that are done. */
 class Course {
@@ -118,7 +119,7 @@ async function inCluster(libraries: Others, rounds: number): Promise<Row[]> {
 
 /** The first one beside each other. */
 async function compare(what: string, courses: readonly Course[], clients: number, rounds: number): Promise<Row[]> {
-  for (const course of courses) await course.run(clients, COUNT);
+  for (const course of courses) await course.run(clients, WARM_UP);
   for (let round = 0; round < rounds; round += 1) {
     for (const course of courses) course.rates.push(await course.run(clients, COUNT));
   }

@@ -15,7 +15,7 @@ import { costOf, inTurn, type Work } from "./in-turn.js";
 import { byHand, COUNT, INSERT, type Pools, PUT, SEND, withDatabases } from "./servers.js";
 
 const AT_ONCE = 8;
-const WARM_UP = 4000;
+const WARM_UP = 15_000;
 const PRODUCTS = 100;
 const WANTED = [
   ["join", "join, one database", 0.8],
