@@ -9,11 +9,15 @@ import type { Store } from "../api/store-api.js";
 import type { Waiting } from "./moves.js";
 import { type JobRow, laterOf, readyOf, SCHEDULE } from "./rows.js";
 
+/** Between two looks from the front, for jobs whose news were lost. */
+const FRONT_MS = 1000;
+
 export class Queue {
   readonly #store: Pick<Store, "snapshot" | "transaction">;
   readonly #name: string;
   /** No job that is ready comes before it, unless its news are late. */
   #from: string;
+  #frontAt = performance.now();
 
   constructor(store: Pick<Store, "snapshot" | "transaction">, name: string) {
     this.#store = store;
@@ -28,6 +32,10 @@ export class Queue {
 
   /** Up to `limit` jobs that are due, those first that have waited longest, and when the next one is. */
   async look(limit: number): Promise<{ due: Waiting[]; nextAt: number }> {
+    if (performance.now() - this.#frontAt >= FRONT_MS) {
+      this.#frontAt = performance.now();
+      this.beginAt();
+    }
     const [ready, later] = [{ ...readyOf(this.#name), start: this.#from }, laterOf(this.#name)];
     const { pages } = await this.#store.snapshot({ scans: [ready, later].map((range) => ({ ...range, limit })) });
     const [first = [], then = []] = pages.map(({ entries }) => entries.map(jobIn));

@@ -55,7 +55,17 @@ export class RunningJob {
       this.#begun.push(ending);
       return ending;
     };
-    return { id, data, attempt: row.attempt, signal: this.#late.signal, transaction };
+    const late = this.#late;
+    return {
+      id,
+      data,
+      attempt: row.attempt,
+      transaction,
+      // Made when it is asked for: that takes longer than all else that a job needs here.
+      get signal() {
+        return late.signal;
+      },
+    };
   }
 
   get #name(): string {

@@ -116,11 +116,7 @@ export class Worker implements Hearer {
     if (isJostled || this.#ahead.length < room) {
       const { due, nextAt } = await this.#waiting.look(isJostled ? 4 * room : AHEAD);
       this.#ahead = due;
-      if (due.length === 0) {
-        // Some may have come late to the front.
-        if (nextAt === Number.POSITIVE_INFINITY) this.#waiting.beginAt();
-        return Math.max(0, Math.min(nextAt - Date.now(), SLOW_MS));
-      }
+      if (due.length === 0) return Math.max(0, Math.min(nextAt - Date.now(), SLOW_MS));
     }
     const first = isJostled ? room * Math.floor(Math.random() * Math.ceil(this.#ahead.length / room)) : 0;
     const wanted = this.#ahead.slice(first, first + room);

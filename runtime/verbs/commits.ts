@@ -76,7 +76,8 @@ export async function handOut<Of extends Store>(open: () => Promise<Of>, aborts?
   };
   const work: Method = (queue, handler, options) => {
     const handle = handler as JobHandler<Value, unknown>;
-    const own = (job: Job<Value, unknown>) => handle({ ...job, ...commits.of(job, { transaction: true }, "job.") });
+    const own = (job: Job<Value, unknown>) =>
+      handle(Object.assign(job, commits.of(job, { transaction: true }, "job.")));
     return cluster.work(queue as string, typeof handler === "function" ? own : handle, options as WorkOptions);
   };
   const own = { ...commits.of(cluster, OF_CLUSTER), work, collection, close, [Symbol.asyncDispose]: close };

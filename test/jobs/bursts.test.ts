@@ -1,4 +1,4 @@
-/** Jobs that are sent together share their commits, and jobs that follow each other share the signs of their program. */
+/** What many jobs share: commits, looks from the front of their queue, and the signs of life of their program. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
@@ -6,6 +6,8 @@ import { until } from "../../cli/prove/torture/polling.js";
 import { hiddenKey } from "../../runtime/api/hidden-keys.js";
 import { open } from "../../runtime/client.js";
 import { SIGN_MS } from "../../runtime/jobs/program.js";
+import { Queue } from "../../runtime/jobs/queue.js";
+import { waitingKey } from "../../runtime/jobs/rows.js";
 import { TOGETHER } from "../../runtime/jobs/together.js";
 import { everywhere } from "./shops.js";
 
@@ -36,6 +38,22 @@ t.test("a function cannot send beside its transaction, also where a burst is ope
   );
   t.equal((await outside).outcome, "committed");
 });
+
+t.test(
+  "a job that comes late to the front is found without news, also while another one waits for its time",
+  async (t) => {
+    await using shop = await open({ temporary: true, replicas: 1 });
+    const queue = new Queue(shop, "mails");
+    const found = async () => (await queue.look(10)).due.map(({ row }) => row.data);
+    await shop.send("mails", "tomorrow", { delayMs: 86_400_000 });
+    await shop.send("mails", "first");
+    t.same(await found(), ["first"]);
+    const row = { attempt: 0, sentAt: 1, data: "late" };
+    await shop.put(waitingKey("mails", "id", row), row);
+    await until("it is found", async () => (await found()).length === 2);
+    t.same(await found(), ["late", "first"]);
+  },
+);
 
 t.test("signs of life go by time, not by jobs, and end when all is quiet", async (t) => {
   await using shop = await open({ temporary: true, replicas: 1 });

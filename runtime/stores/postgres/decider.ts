@@ -56,7 +56,7 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
 
   async begin(txn: string, options: BranchOptions): Promise<DecidingBranch<Handle>> {
     const { table } = await this.#known();
-    const { session } = await beginIn(this.#database, txn, { ...options, isLazy: true });
+    const { session } = await beginIn(this.#database, txn, { isLazy: true, ...options });
     const verdict = () => this.verdict(txn);
     return new PostgresDecidingBranch({ session, txn, table, oldestS: this.#oldestS, verdict });
   }

@@ -72,9 +72,8 @@ export class GuardedClient<Handle extends object> {
   };
 
   readonly #look = (answer: unknown): void => {
-    for (const { command = "", rowCount } of [answer].flat().filter(Boolean) as Result[]) {
-      if (WRITES.has(command) && rowCount) this.#hasWritten = true;
-    }
+    const results = (Array.isArray(answer) ? answer : [answer]) as (Result | undefined)[];
+    this.#hasWritten ||= results.some((result) => result?.rowCount && WRITES.has(result.command ?? ""));
   };
 }
 

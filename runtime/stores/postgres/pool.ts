@@ -224,7 +224,7 @@ function ignore(): void {}
 
 /** The answer to a text: the tag of its last statement, and the last rows. */
 function answerIn(result: unknown): Answer {
-  const answers = [result].flat() as (Partial<Answer> | undefined)[];
+  const answers = (Array.isArray(result) ? result : [result]) as (Partial<Answer> | undefined)[];
   const rows = answers.findLast((answer) => answer?.rows?.length)?.rows ?? [];
   return { rows, command: answers.at(-1)?.command };
 }
