@@ -1,5 +1,6 @@
 /** Works the jobs of one queue: takes as many as it has room for, and finds those that other programs have lost. */
 
+import { setImmediate } from "node:timers/promises";
 import type { Value } from "../api/api.js";
 import { asAyesError } from "../api/errors.js";
 import type { JobHandler } from "../api/jobs-api.js";
@@ -13,7 +14,7 @@ import { Queue } from "./queue.js";
 import type { Policy } from "./requests.js";
 import { Rescue } from "./rescue.js";
 import { RunningJob, warn } from "./running-job.js";
-import { Removal, TOGETHER } from "./together.js";
+import { Removal } from "./together.js";
 
 /** The keys that a worker reads and writes. */
 export type Ground = Pick<Store, "transact" | "transaction" | "snapshot" | "read" | "scanAll" | "watch">;
@@ -28,6 +29,8 @@ const JOSTLE_MS = 20;
 const JOSTLED_MS = 1000;
 /** Jobs that it looks for at once: etcd goes through all that wait to find the first ones. */
 const AHEAD = 200;
+/** Each is two keys, and beyond a hundred keys a database has all other commits wait. */
+const TAKEN_MOST = 50;
 
 export class Worker implements Hearer {
   readonly queue: string;
@@ -110,7 +113,7 @@ export class Worker implements Hearer {
 
   /** Takes jobs that are due. Returns when to look again. */
   async #round(): Promise<number> {
-    const room = Math.min(TOGETHER, this.#task.policy.atOnce - this.#busy);
+    const room = Math.min(TAKEN_MOST, this.#task.policy.atOnce - this.#busy);
     if (room === 0) return SLOW_MS;
     const isJostled = performance.now() - this.#jostledAt < JOSTLED_MS;
     if (isJostled || this.#ahead.length < room) {
@@ -127,6 +130,8 @@ export class Worker implements Hearer {
       return Math.random() * JOSTLE_MS;
     }
     this.#begin(taken);
+    // Quick handlers end meanwhile. Else it would take the few for which there is room, while the room of all others stands empty.
+    await setImmediate();
     return 0;
   }
 

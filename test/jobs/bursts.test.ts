@@ -29,6 +29,27 @@ everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t
   );
 });
 
+everywhere(t, "a worker with quick handlers takes jobs in full batches", async (t, [shop]) => {
+  await Promise.all(Array.from({ length: 400 }, (_, number) => shop.send("mails", number)));
+  const watch = shop.watch({ prefix: hiddenKey(["running"]) });
+  await watch.started;
+  const batches: number[] = [];
+  shop.work("mails", () => undefined, { atOnce: 64 });
+  for await (const { changes } of watch) {
+    if (changes[0]?.value !== undefined) batches.push(changes.length);
+    if (batches.reduce((sum, size) => sum + size, 0) === 400) break;
+  }
+  t.match([...new Set(batches)].join(), /^(50|25)$/, "etcd takes half as many");
+});
+
+everywhere(t, "watches tell keys with letters that libraries take for placeholders", async (t, [shop]) => {
+  const watch = shop.watch();
+  await watch.started;
+  await shop.put(["why?", "`\\u003f"], 1);
+  t.same((await watch.next()).value.changes, [{ key: ["why?", "`\\u003f"], value: 1 }]);
+  await watch.return();
+});
+
 t.test("a function cannot send beside its transaction, also where a burst is open", async (t) => {
   await using shop = await open({ temporary: true, replicas: 1 });
   const outside = shop.send("mails", 1);

@@ -126,10 +126,17 @@ export class KeyFunction {
 
 function partsOf({ key, name, value, delta, ttlMs, expiresAt }: WrittenKey): string[] {
   const expires = ttlMs === undefined ? String(expiresAt ?? "") : `+${ttlMs}`;
-  const about = [hexOf(Buffer.from(key)), JSON.stringify(key), name];
+  const about = [hexOf(Buffer.from(key)), JSON.stringify(key).replace(MISREAD, escaped), name];
   if (delta !== undefined) return ["add", ...about, String(delta), ""];
   if (value === undefined) return ["del", ...about, "", ""];
   return typeof value === "string" ? ["text", ...about, value, expires] : ["bytes", ...about, hexOf(value), expires];
+}
+
+/** Numbers in keys are written with any letter. With one of these, all that is written would have to travel in base 16. */
+const MISREAD = /[?`]/g;
+
+function escaped(letter: string): string {
+  return `\\u00${letter.charCodeAt(0).toString(16)}`;
 }
 
 function hexOf(value: Uint8Array): string {
