@@ -137,10 +137,11 @@ export function concluded(state: ParticipantState, { outcome, position, why }: D
   if (why) record.why = why;
   if (fingerprint !== undefined) record.fingerprint = fingerprint;
   if (way !== "led") record.way = way;
+  const own = { record, forced: committed };
   return [
     apply(state, record),
     {
-      records: [...(committed ? endsOf(parts, record) : NONE), { record, forced: committed }],
+      records: committed && parts.length > 0 ? [...endsOf(parts, record), own] : [own],
       writes: committed ? effectsAt(position, state.writes) : [],
       messages: committed && counting !== undefined ? [ack(counting, txn)] : [],
       isLazy: true,

@@ -56,7 +56,9 @@ export function prepareOf(
   attempt: number,
   now: Millis,
 ): Prepare {
-  const about = {
+  return {
+    kind: "prepare",
+    protocol: "2pc",
     txn,
     attempt,
     participants: [...participants],
@@ -64,25 +66,27 @@ export function prepareOf(
     checks,
     deadlineMs,
   };
-  return { kind: "prepare", protocol: "2pc", ...about };
 }
 
 /** What a client asks each of these replicas. `settler`: the coordinator of the id. */
 export function requestOf(request: Counted, participants: readonly NodeId[], settler: NodeId, now: Millis): Prepare {
   const { operations, checks, decider, parts } = request;
-  const way =
-    decider === undefined ? ({ way: "counted", settler } as const) : ({ way: "store", settler: decider } as const);
-  const about = { ...way, fingerprint: fingerprint(operations, checks), ...(parts && { parts }) };
-  return { ...prepareOf(request, participants, COUNTED, now), ...about };
+  // Fields are added one by one: a spread with further fields gives each message a shape of its own, which slows all who read it.
+  const prepare = prepareOf(request, participants, COUNTED, now);
+  prepare.way = decider === undefined ? "counted" : "store";
+  prepare.settler = decider ?? settler;
+  prepare.fingerprint = fingerprint(operations, checks);
+  if (parts) prepare.parts = parts;
+  return prepare;
 }
 
 const NONE: readonly NodeId[] = [];
 
 /** POS2. Counts the vote of a silent node that is no refusal. */
-export function counted({ txn, ...count }: Count, voter: NodeId, { vote, position = 0 }: VoteReport): Count {
+export function counted(count: Count, voter: NodeId, { vote, position = 0 }: VoteReport): Count {
   const silent = count.silent.length === 1 ? NONE : count.silent.filter((node) => node !== voter);
   const yes = vote === "yes" ? [...count.yes, voter] : count.yes;
-  return { txn, silent, yes, position: Math.max(count.position, position) };
+  return { txn: count.txn, silent, yes, position: Math.max(count.position, position) };
 }
 
 /** VOTE1. Whether all have promised. */

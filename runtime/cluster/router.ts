@@ -123,7 +123,7 @@ export class Router {
   begin(asked: Demand, mayCount = false): Promise<Result> {
     // By the clock that also finds what is due: those of nodes may differ from it.
     const operations = withExpiry(asked.operations, dateBy(this.#options.clock));
-    return this.#additions.run({ ...asked, operations, mayCount });
+    return this.#additions.run({ mayCount, ...asked, operations });
   }
 
   #begin(posed: Posed): Promise<Result> {

@@ -92,8 +92,8 @@ export class VoteCounter {
   ): Counting {
     const at = this.#options.clock.now();
     const count = { txn, silent, yes: [], position: 0 };
-    const about = { isAtStore: decider !== undefined, isJoint: parts !== undefined };
-    const counting = { count, settler, at, until: at + deadlineMs, then, ...about };
+    const [isAtStore, isJoint] = [decider !== undefined, parts !== undefined];
+    const counting = { count, settler, at, until: at + deadlineMs, then, isAtStore, isJoint };
     this.#open.set(txn, counting);
     return counting;
   }

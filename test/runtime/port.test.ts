@@ -2,7 +2,8 @@
 
 import { serialize } from "node:v8";
 import t from "tap";
-import type { Begin, Envelope, Message, Prepare } from "../../actors/message.js";
+import type { Begin, Envelope, Message } from "../../actors/message.js";
+import { prepareOf, requestOf } from "../../actors/two-phase/vote-count.js";
 import { packed, unpacked } from "../../runtime/node/transport/port.js";
 import { envelope } from "../contract/links.js";
 
@@ -19,18 +20,9 @@ const begin: Begin = {
   onePhase: true,
   fresh: true,
 };
-const prepare: Prepare = {
-  kind: "prepare",
-  protocol: "2pc",
-  txn: "t0",
-  attempt: 1,
-  participants: ["n1", "n2"],
-  operations: begin.operations,
-  checks: [],
-  deadlineMs: 3000,
-  settler: "c1",
-  fingerprint: 7,
-};
+// As the protocol makes them: they are packed whatever fields it gives them.
+const prepare = requestOf(begin, ["n1", "n2"], "c1", 0);
+const led = prepareOf(begin, ["n1", "n2"], 1, 0);
 
 /** Messages of every kind that is packed, each with the ways in which another one can be unlike it. */
 const KINDS: readonly (readonly [Message, ...object[]])[] = [
@@ -55,9 +47,12 @@ const KINDS: readonly (readonly [Message, ...object[]])[] = [
     { alone: 7 },
     { settler: undefined },
     { settler: "c2" },
+    { way: "store" },
+    { parts: [{ txn: "p", operations: 1, checks: 0, fingerprint: 1 }] },
     { fingerprint: undefined },
     { operations: [{ op: "add", key: "k", delta: 1 }] },
   ],
+  [led, { fingerprint: 7 }, { way: "alone", alone: 7 }],
   [
     { kind: "vote", protocol: "2pc", txn: "t0", attempt: 1, vote: "yes", position: 5 },
     { vote: "no" },
@@ -106,6 +101,14 @@ t.test("all messages arrive as they were sent, in their order, whatever stands b
   );
   t.strictSame(arrived(envelope("c1", "n1", 3, mixed.flat())), envelope("c1", "n1", 3, mixed.flat()));
   t.strictSame(arrived(envelope("c1", "n1", 3, [])), envelope("c1", "n1", 3, []));
+});
+
+t.test("two unlike messages that follow each other keep their own fields", async (t) => {
+  for (const [plain, ...others] of KINDS) {
+    const variants = [{}, ...others].map((other) => ({ ...plain, ...other }) as Message);
+    const bodies = variants.flatMap((one) => variants.flatMap((other) => [{ kind: "lapsed" } as Message, one, other]));
+    t.strictSame(arrived(envelope("c1", "n1", 3, bodies)).bodies, bodies, plain.kind);
+  }
 });
 
 t.test("like messages are sent without the names of their fields", async (t) => {

@@ -46,31 +46,46 @@ export function unpacked({ envelope, runs }: PackedEnvelope): Envelope {
 /** Adds a message to a run. False if it is not like the others. */
 function addTo({ first, cells }: Run, body: Message): boolean {
   const form = formOf(body);
-  if (!form || first.kind !== body.kind) return false;
-  if (!hasForm(body, form) || !hasForm(first, form) || !form.isLike(body, first)) return false;
+  if (!form || !areAlike(body, first, form.own) || !form.fits(body, first)) return false;
   form.write(body, cells);
   return true;
 }
 
-function hasForm(body: Message, { fields }: Form<Message>): boolean {
-  return countOf(body) === (typeof fields === "number" ? fields : fields(body));
+/** Whether two messages have the same fields, and the same in all but these. So a new field is neither lost, nor ends the packing. */
+function areAlike(body: object, first: object, but: readonly string[]): boolean {
+  let count = 0;
+  for (const name in body) {
+    count += 1;
+    const value = (first as Record<string, unknown>)[name];
+    if (value === undefined || (value !== (body as Record<string, unknown>)[name] && !but.includes(name))) return false;
+  }
+  return count === countOf(first);
 }
 
 /** How messages of one kind are packed. */
 type Form<Body> = {
-  /** The number of its fields. One with any other field travels whole, so that nothing is lost. */
-  fields: number | ((body: Body) => number);
-  /** Whether all that is not written into cells is as in the first message. */
-  isLike(body: Body, first: Body): boolean;
+  /** The fields that are written into cells, or that `fits` compares. */
+  own: readonly string[];
+  fits(body: Body, first: Body): boolean;
   write(body: Body, cells: Cell[]): void;
   read(first: Body, cells: CellReader): Body;
 };
 
+/** A vote or a decision. */
+function atPosition<Body extends { txn: string; position?: number }>(): Form<Body> {
+  return {
+    own: ["txn", "position"],
+    fits: ({ position }) => position !== undefined,
+    write: ({ txn, position = 0 }, cells) => cells.push(txn, position),
+    read: (first, cells) => ({ ...first, txn: cells.text(), position: cells.number() }),
+  };
+}
+
 /** The messages of a commit that puts values. */
 const FORMS: { [K in Message["kind"]]?: Form<Extract<Message, { kind: K }>> } = {
   begin: {
-    fields: 9,
-    isLike: (body, first) => isPlain(body) && isPlain(first) && isLikeDemand(body, first),
+    own: ["request", "txn", "operations", "checks"],
+    fits: arePuts,
     write: ({ request, txn, operations }, cells) => {
       cells.push(request, txn);
       addPuts(operations, cells);
@@ -78,48 +93,33 @@ const FORMS: { [K in Message["kind"]]?: Form<Extract<Message, { kind: K }>> } = 
     read: (first, cells) => ({ ...first, request: cells.number(), txn: cells.text(), operations: cells.puts() }),
   },
   prepare: {
-    fields: ({ settler }) => (settler === undefined ? 8 : 10),
-    isLike: (body, first) =>
-      body.settler === first.settler &&
-      body.attempt === first.attempt &&
+    own: ["txn", "operations", "checks", "participants", "fingerprint"],
+    fits: (body, first) =>
+      typeof body.fingerprint === typeof first.fingerprint &&
       areSame(body.participants, first.participants) &&
-      isLikeDemand(body, first),
-    write: ({ txn, operations, settler, fingerprint = 0 }, cells) => {
+      arePuts(body, first),
+    write: ({ txn, operations, fingerprint }, cells) => {
       cells.push(txn);
       addPuts(operations, cells);
-      if (settler !== undefined) cells.push(fingerprint);
+      if (fingerprint !== undefined) cells.push(fingerprint);
     },
     read: (first, cells) => {
-      const about = { txn: cells.text(), operations: cells.puts() };
-      return first.settler === undefined ? { ...first, ...about } : { ...first, ...about, fingerprint: cells.number() };
+      const body = { ...first, txn: cells.text(), operations: cells.puts() };
+      if (first.fingerprint !== undefined) body.fingerprint = cells.number();
+      return body;
     },
   },
-  vote: {
-    fields: 6,
-    isLike: (body, first) =>
-      body.position !== undefined &&
-      body.vote === first.vote &&
-      body.attempt === first.attempt &&
-      body.protocol === first.protocol,
-    write: ({ txn, position = 0 }, cells) => cells.push(txn, position),
-    read: (first, cells) => ({ ...first, txn: cells.text(), position: cells.number() }),
-  },
-  decide: {
-    fields: 5,
-    isLike: (body, first) =>
-      body.position !== undefined && body.outcome === first.outcome && body.attempt === first.attempt,
-    write: ({ txn, position = 0 }, cells) => cells.push(txn, position),
-    read: (first, cells) => ({ ...first, txn: cells.text(), position: cells.number() }),
-  },
+  vote: atPosition(),
+  decide: atPosition(),
   ack: {
-    fields: 2,
-    isLike: () => true,
+    own: ["txn"],
+    fits: () => true,
     write: ({ txn }, cells) => cells.push(txn),
     read: (first, cells) => ({ ...first, txn: cells.text() }),
   },
   outcome: {
-    fields: 4,
-    isLike: ({ standing }) =>
+    own: ["request", "txn", "standing"],
+    fits: ({ standing }) =>
       standing.state === "committed" && standing.position !== undefined && countOf(standing) === 2,
     write: ({ request, txn, standing }, cells) => {
       cells.push(request, txn, (standing.state === "committed" && standing.position) || 0);
@@ -137,13 +137,7 @@ function formOf(body: Message): Form<Message> | undefined {
   return FORMS[body.kind] as Form<Message> | undefined;
 }
 
-/** Whether it is asked for as programs do, who name neither the id nor the protocol. */
-function isPlain({ onePhase, fresh }: Begin): boolean {
-  return onePhase === true && fresh === true;
-}
-
-function isLikeDemand(body: Begin | Prepare, first: Begin | Prepare): boolean {
-  if (body.protocol !== first.protocol || body.deadlineMs !== first.deadlineMs) return false;
+function arePuts(body: Begin | Prepare, first: Begin | Prepare): boolean {
   return body.checks.length === 0 && first.checks.length === 0 && body.operations.every(isPut);
 }
 
