@@ -3,7 +3,7 @@
 import { TransactionMap } from "../../actors/transaction-map.js";
 import type { Result } from "./api.js";
 import { Buckets, type Durations } from "./buckets.js";
-import type { ErrorCode } from "./error-table.js";
+import { ERRORS, type ErrorCode } from "./error-table.js";
 
 /** Counts of transactions since the cluster was opened, from this program and over connections to it. */
 export type Traffic = {
@@ -53,9 +53,11 @@ export class Tally {
     const index = Math.max(0, Math.min(SPANS - 1, place));
     this.#spans[index] = (this.#spans[index] ?? 0) + 1;
     this.#longest = Math.max(this.#longest, index);
-    this.#times[result.outcome].add(tookMs);
+    // A request that was refused has written nothing. It says `unknown` only for the sake of an earlier one under its id.
+    const isRefused = result.outcome === "unknown" && ERRORS[result.why.code].class === "refused";
+    this.#times[isRefused ? "aborted" : result.outcome].add(tookMs);
     if (result.outcome === "committed") this.#committed += 1;
-    else if (result.outcome === "unknown") this.#unknown += 1;
+    else if (result.outcome === "unknown" && !isRefused) this.#unknown += 1;
     else this.#aborted[result.why.code] = (this.#aborted[result.why.code] ?? 0) + 1;
   }
 
