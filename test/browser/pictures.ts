@@ -40,6 +40,13 @@ async function prepare(stage: Stage): Promise<{ told: string; blocked: string }>
   await stage.becomes("c1", "held");
   await until("n1 has told the others", async () => (await stage.run("get told")).includes("some only"));
   await stage.tell("v1/nodes/c1/restart", {});
+  // The next crash must not strike while it is starting, or still finishing that one.
+  await stage.becomes("c1", "up");
+  await until("it has finished", async () => {
+    const { traces } = await stage.ask<{ traces: TraceSummary[] }>("v1/traces?key=told&outcome=committed&limit=1");
+    return traces.length > 0;
+  });
+  await stage.inDoubt(0);
   await stage.tell("v1/nodes/c1/crash", { at: "after-decision", restart: false });
   stage.begin([{ op: "put", key: "doubtful", value: 1 }]);
   await stage.inDoubt(1);
