@@ -3,11 +3,26 @@
 import { serialize } from "node:v8";
 import t from "tap";
 import type { Begin, Envelope, Message } from "../../actors/message.js";
+import type { Check, Operation } from "../../actors/transaction.js";
 import { prepareOf, requestOf } from "../../actors/two-phase/vote-count.js";
 import { packed, unpacked } from "../../runtime/node/transport/port.js";
 import { envelope } from "../contract/links.js";
 
 const VALUES = ['"x"', "", "é\ud800", new Uint8Array([0, 255])];
+
+const MIXED: Operation[] = [
+  { op: "del", key: "a" },
+  { op: "copy", key: "b", source: "a" },
+  { op: "put", key: "c", value: new Uint8Array([1]) },
+  { op: "expire", key: "d", at: 0 },
+  { op: "put", key: "e", value: "1", expiresAt: 2 },
+];
+const CHECKS: Check[] = [
+  { key: "a", is: "version", version: "v" },
+  { range: { start: "a" }, is: "rangeUnchanged", version: "0.0" },
+  { key: "b", is: "equals", value: "2" },
+  { key: "c", is: "version", version: "" },
+];
 
 const begin: Begin = {
   kind: "begin",
@@ -37,6 +52,7 @@ const KINDS: readonly (readonly [Message, ...object[]])[] = [
     { operations: [{ op: "del", key: "k" }] },
     { operations: [{ op: "put", key: "k", value: "1", ttlMs: 5 }] },
     { operations: [] },
+    { operations: MIXED, checks: CHECKS },
   ],
   [
     prepare,
@@ -51,6 +67,7 @@ const KINDS: readonly (readonly [Message, ...object[]])[] = [
     { parts: [{ txn: "p", operations: 1, checks: 0, fingerprint: 1 }] },
     { fingerprint: undefined },
     { operations: [{ op: "add", key: "k", delta: 1 }] },
+    { operations: MIXED, checks: CHECKS },
   ],
   [led, { fingerprint: 7 }, { way: "alone", alone: 7 }],
   [
@@ -108,6 +125,16 @@ t.test("two unlike messages that follow each other keep their own fields", async
     const variants = [{}, ...others].map((other) => ({ ...plain, ...other }) as Message);
     const bodies = variants.flatMap((one) => variants.flatMap((other) => [{ kind: "lapsed" } as Message, one, other]));
     t.strictSame(arrived(envelope("c1", "n1", 3, bodies)).bodies, bodies, plain.kind);
+  }
+});
+
+t.test("the operations and checks of a single message are sent without the names of their fields", async (t) => {
+  const keys = Array.from({ length: 50 }, (_, index) => `k${index}`);
+  const operations = keys.map((key): Operation => ({ op: "del", key }));
+  const checks = keys.map((key): Check => ({ key, is: "version", version: "v" }));
+  for (const plain of [begin, prepare]) {
+    const bodies = [{ ...plain, operations, checks }];
+    t.ok(2 * serialize(packed(envelope("c1", "n1", 1, bodies)).runs).length < serialize(bodies).length, plain.kind);
   }
 });
 

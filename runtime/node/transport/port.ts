@@ -1,15 +1,15 @@
 /**
  * Sends envelopes over a port between threads. Copying a message there takes long mostly for the names of its fields, so
- * like messages in a row travel as the first one, and of the others only what differs.
+ * like messages in a row travel as the first one, and of the others only what differs. Operations and checks travel as plain values.
  */
 
 import type { MessagePort } from "node:worker_threads";
 import type { Begin, Envelope, Message, Prepare } from "../../../actors/message.js";
 import { countOf } from "../../../actors/shape.js";
-import type { Operation, Value } from "../../../actors/transaction.js";
+import type { Check, Operation, Value } from "../../../actors/transaction.js";
 
-type Cell = Value | number;
-/** Like messages in a row: the first one, and the cells of the others. */
+type Cell = Value | number | Operation | Check;
+/** Like messages in a row: the first one, and the cells of the others. If the first one is bare, the cells are of all. */
 type Run = { first: Message; cells: Cell[] };
 /** An envelope without messages, and its messages. */
 export type PackedEnvelope = { envelope: Envelope; runs: Run[] };
@@ -27,7 +27,9 @@ export function packed(envelope: Envelope): PackedEnvelope {
   let run: Run | undefined;
   for (const body of envelope.bodies) {
     if (run && addTo(run, body)) continue;
-    run = { first: body, cells: [] };
+    const form = formOf(body);
+    run = { first: form?.bare?.(body) ?? body, cells: [] };
+    if (form?.bare) form.write(body, run.cells);
     runs.push(run);
   }
   return { envelope: { ...envelope, bodies: [] }, runs };
@@ -36,8 +38,8 @@ export function packed(envelope: Envelope): PackedEnvelope {
 export function unpacked({ envelope, runs }: PackedEnvelope): Envelope {
   const bodies: Message[] = [];
   for (const { first, cells } of runs) {
-    bodies.push(first);
     const form = formOf(first);
+    if (!form?.bare) bodies.push(first);
     for (const reader = new CellReader(cells); form && reader.hasMore; ) bodies.push(form.read(first, reader));
   }
   return { ...envelope, bodies };
@@ -67,6 +69,8 @@ type Form<Body> = {
   /** The fields that are written into cells, or that `fits` compares. */
   own: readonly string[];
   fits(body: Body, first: Body): boolean;
+  /** The message without its lists, where these may be long. */
+  bare?(body: Body): Body;
   write(body: Body, cells: Cell[]): void;
   read(first: Body, cells: CellReader): Body;
 };
@@ -81,30 +85,33 @@ function atPosition<Body extends { txn: string; position?: number }>(): Form<Bod
   };
 }
 
-/** The messages of a commit that puts values. */
+/** The messages of a commit. */
 const FORMS: { [K in Message["kind"]]?: Form<Extract<Message, { kind: K }>> } = {
   begin: {
     own: ["request", "txn", "operations", "checks"],
-    fits: arePuts,
-    write: ({ request, txn, operations }, cells) => {
-      cells.push(request, txn);
-      addPuts(operations, cells);
+    fits: () => true,
+    bare: withoutLists,
+    write: (body, cells) => {
+      cells.push(body.request, body.txn);
+      addLists(body, cells);
     },
-    read: (first, cells) => ({ ...first, request: cells.number(), txn: cells.text(), operations: cells.puts() }),
+    read: (first, cells) => {
+      const [request, txn] = [cells.number(), cells.text()];
+      return { ...first, request, txn, operations: cells.operations(), checks: cells.checks() };
+    },
   },
   prepare: {
     own: ["txn", "operations", "checks", "participants", "fingerprint"],
     fits: (body, first) =>
-      typeof body.fingerprint === typeof first.fingerprint &&
-      areSame(body.participants, first.participants) &&
-      arePuts(body, first),
-    write: ({ txn, operations, fingerprint }, cells) => {
-      cells.push(txn);
-      addPuts(operations, cells);
-      if (fingerprint !== undefined) cells.push(fingerprint);
+      typeof body.fingerprint === typeof first.fingerprint && areSame(body.participants, first.participants),
+    bare: withoutLists,
+    write: (body, cells) => {
+      cells.push(body.txn);
+      addLists(body, cells);
+      if (body.fingerprint !== undefined) cells.push(body.fingerprint);
     },
     read: (first, cells) => {
-      const body = { ...first, txn: cells.text(), operations: cells.puts() };
+      const body = { ...first, txn: cells.text(), operations: cells.operations(), checks: cells.checks() };
       if (first.fingerprint !== undefined) body.fingerprint = cells.number();
       return body;
     },
@@ -137,24 +144,29 @@ function formOf(body: Message): Form<Message> | undefined {
   return FORMS[body.kind] as Form<Message> | undefined;
 }
 
-function arePuts(body: Begin | Prepare, first: Begin | Prepare): boolean {
-  return body.checks.length === 0 && first.checks.length === 0 && body.operations.every(isPut);
-}
-
-/** Whether it is a put without a time to live. */
-function isPut(operation: Operation): operation is Put {
-  return operation.op === "put" && countOf(operation) === 3;
-}
-
 function areSame(left: readonly string[], right: readonly string[]): boolean {
   return left.length === right.length && left.every((text, index) => text === right[index]);
 }
 
-type Put = Extract<Operation, { op: "put" }>;
+function withoutLists<Body extends Begin | Prepare>(body: Body): Body {
+  return { ...body, operations: [], checks: [] };
+}
 
-function addPuts(operations: readonly Operation[], cells: Cell[]): void {
+/** Stand before the cells of the usual operations and checks. Any other one is a cell by itself. */
+const [PUT, DEL, VERSION] = [0, 1, 2];
+
+function addLists({ operations, checks }: Begin | Prepare, cells: Cell[]): void {
   cells.push(operations.length);
-  for (const operation of operations) if (operation.op === "put") cells.push(operation.key, operation.value);
+  for (const operation of operations) {
+    if (operation.op === "put" && countOf(operation) === 3) cells.push(PUT, operation.key, operation.value);
+    else if (operation.op === "del" && countOf(operation) === 2) cells.push(DEL, operation.key);
+    else cells.push(operation);
+  }
+  cells.push(checks.length);
+  for (const check of checks) {
+    if (check.is === "version" && countOf(check) === 3) cells.push(VERSION, check.key, check.version);
+    else cells.push(check);
+  }
 }
 
 class CellReader {
@@ -177,12 +189,23 @@ class CellReader {
     return this.#next() as number;
   }
 
-  puts(): Put[] {
-    const puts: Put[] = [];
+  operations(): Operation[] {
+    const operations: Operation[] = [];
     for (let rest = this.number(); rest > 0; rest -= 1) {
-      puts.push({ op: "put", key: this.text(), value: this.#next() as Value });
+      const cell = this.#next();
+      if (cell === PUT) operations.push({ op: "put", key: this.text(), value: this.#next() as Value });
+      else operations.push(cell === DEL ? { op: "del", key: this.text() } : (cell as Operation));
     }
-    return puts;
+    return operations;
+  }
+
+  checks(): Check[] {
+    const checks: Check[] = [];
+    for (let rest = this.number(); rest > 0; rest -= 1) {
+      const cell = this.#next();
+      checks.push(cell === VERSION ? { key: this.text(), is: "version", version: this.text() } : (cell as Check));
+    }
+    return checks;
   }
 
   #next(): Cell | undefined {
