@@ -160,6 +160,10 @@ export interface DecidingBranch<Handle> {
   /** See `Branch`. */
   readonly wasCalledLate?: boolean;
   hasFailedWith?(error: unknown): boolean;
+  /** If statements of the function are under way: refuses further ones, and resolves when these are answered. */
+  lastAnswers?(): Promise<void> | undefined;
+  /** Whether its commit has freed its connection: `end` has nothing to do then, and need not be called. */
+  readonly isOver?: boolean;
   /** For one that begins with its first statement: resolves once it certainly has, before others promise. Undefined if that is known. */
   start?(): Promise<unknown> | undefined;
   /**

@@ -31,14 +31,36 @@ export type Keys = Pick<StoreTransaction, "get" | "read" | "scan" | "put" | "del
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 
-export async function write(t: Keys, { queue, id, isNamed, data, group, row }: Sent): Promise<void> {
-  if (isNamed) {
-    const earlier = await t.read([sentKey(queue, id), dataKey(queue, id)]);
-    if (earlier.some(({ value }) => value !== undefined)) return;
-    t.put(sentKey(queue, id), row.sentAt, { ttlMs: DAY_MS });
+/** Writes jobs that are sent. Only those with an id of their own or a group take reads: without any there is nothing to wait for. */
+export function write(t: Keys, all: readonly Sent[]): Promise<void> | undefined {
+  if (all.some(({ isNamed, group }) => isNamed || group !== undefined)) return writeInTurn(t, all);
+  for (const sent of all) writeReady(t, sent);
+  return undefined;
+}
+
+async function writeInTurn(t: Keys, all: readonly Sent[]): Promise<void> {
+  for (const sent of all) {
+    if (sent.isNamed && !(await noteId(t, sent))) continue;
+    if (sent.group === undefined) writeReady(t, sent);
+    else await writeInLine(t, sent, sent.group);
   }
+}
+
+/** False if a job was sent under this id already. */
+async function noteId(t: Keys, { queue, id, row }: Sent): Promise<boolean> {
+  const earlier = await t.read([sentKey(queue, id), dataKey(queue, id)]);
+  if (earlier.some(({ value }) => value !== undefined)) return false;
+  t.put(sentKey(queue, id), row.sentAt, { ttlMs: DAY_MS });
+  return true;
+}
+
+function writeReady(t: Keys, { queue, id, data, row }: Sent): void {
   if (data !== undefined) t.put(dataKey(queue, id), data);
-  if (group === undefined) return t.put(waitingKey(queue, id, row), row);
+  t.put(waitingKey(queue, id, row), row);
+}
+
+async function writeInLine(t: Keys, { queue, id, data, row }: Sent, group: string): Promise<void> {
+  if (data !== undefined) t.put(dataKey(queue, id), data);
   const last = (await t.get<number>(groupKey(queue, group))).value;
   const place = (last ?? 0) + 1;
   const placed: Placed = { id, row: { ...row, group, place } };

@@ -53,7 +53,7 @@ export async function begin(store: Pick<Store, "transaction">, queue: string, fo
     if (pattern === undefined || timeZone === undefined || dueAt !== found.row.dueAt) return;
     const row = { attempt: 0, sentAt: Date.now() };
     const id = new Date(dueAt ?? 0).toISOString();
-    await write(t, { queue, id, isNamed: true, data: data?.value ?? null, group: undefined, row });
+    await write(t, [{ queue, id, isNamed: true, data: data?.value ?? null, group: undefined, row }]);
     const next = nextTime(pattern, timeZone);
     if (next === undefined) await unschedule(t, queue);
     else wait(t, queue, { pattern, timeZone, dueAt: next });

@@ -18,8 +18,8 @@ export class Sending {
     return sent.id;
   }
 
-  async write(t: Keys): Promise<void> {
-    for (const sent of this.#sent) await write(t, sent);
+  write(t: Keys): Promise<void> | undefined {
+    return write(t, this.#sent);
   }
 }
 
@@ -58,8 +58,6 @@ export class Bursts {
   }
 
   #commit(all: readonly Sent[]): Burst["ended"] {
-    return this.#store.transaction(async (t) => {
-      for (const sent of all) await write(t, sent);
-    });
+    return this.#store.transaction((t) => write(t, all));
   }
 }

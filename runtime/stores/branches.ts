@@ -29,6 +29,7 @@ import {
   within,
 } from "./commit.js";
 import type { KeyBranch } from "./keys/tables.js";
+import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./members.js";
 import type { StoreService } from "./store-service.js";
 import { traced } from "./traced-branch.js";
@@ -140,6 +141,7 @@ export class Branches {
     this.#keys = keys;
     const { home } = this.#service;
     try {
+      await afterStatements(this.#deciding, this.#leftMs());
       if (home && !this.#hasBegun(keys)) await this.#beginRest(home, keys);
       const deciding = this.#deciding && this.#decider && { member: this.#decider, branch: this.#deciding };
       const voters = [...this.#voters, ...others];
@@ -148,10 +150,11 @@ export class Branches {
       this.#foresee(cluster, deciding);
       let judges: readonly Judge[] = [];
       const { result, isOver } = await commitTogether<Ended>(this.txn, voters, (promised) => {
-        this.#requireAllSent();
+        requireAllSent(this.#begun.values());
         const stores = promised.filter((voter) => !others.includes(voter)).map(({ store }) => store);
         judges = this.#service.judgesOf(stores, deciding?.member);
-        return deciding ? this.#decideIn(deciding, stores, home ? undefined : cluster) : cluster.decide(stores);
+        if (!deciding) return cluster.decide(stores);
+        return home ? this.#commitIn(deciding, stores) : this.#decideIn(deciding, stores, cluster);
       });
       this.#service.ended(this.txn, isOver ? result.outcome : "unknown", judges);
       const position = result.outcome === "committed" ? keys?.committed() : undefined;
@@ -199,9 +202,12 @@ export class Branches {
   }
 
   /** Undoes everything, unless `commit` was called. Resolves when the locks of the branches are free. */
-  async end(): Promise<void> {
+  end(): Promise<void> | undefined {
     this.close();
-    if (this.#isEnded || !this.isUsed) return;
+    return this.#isEnded || !this.isUsed ? undefined : this.#undo();
+  }
+
+  async #undo(): Promise<void> {
     this.#isEnded = true;
     const [isOver] = await Promise.all([endAll(this.#voters, "aborted"), endDeciding(this.#deciding)]);
     this.#service.ended(this.txn, isOver ? "aborted" : "unknown");
@@ -242,7 +248,7 @@ export class Branches {
       opening = decides
         ? member.asDecider.begin(this.txn, options)
         : member.asParticipant.begin(this.#idIn(name), options);
-      return admission.during(this.txn, name, opening);
+      return await admission.during(this.txn, name, opening);
     };
     this.#beginning.add(name);
     try {
@@ -309,9 +315,8 @@ export class Branches {
     };
   }
 
-  /** Has the store decide, after the cluster has promised, if there is one. */
-  async #decideIn(at: Deciding, promised: readonly string[], cluster: DecidingCluster | undefined): Promise<Ended> {
-    if (!cluster) return this.#commitIn(at, promised);
+  /** Has the store decide, after the cluster has promised. */
+  async #decideIn(at: Deciding, promised: readonly string[], cluster: DecidingCluster): Promise<Ended> {
     const { name: store, scope = "" } = at.member;
     let refused: Result | undefined;
     const commit = async (position?: string) => {
@@ -350,15 +355,6 @@ export class Branches {
 
   #requireOpen(): void {
     if (this.#isOver) throw isOver();
-  }
-
-  /** Without `await`, a statement may come when its store has promised the rest. */
-  #requireAllSent(): void {
-    if (![...this.#begun.values()].some(({ wasCalledLate }) => wasCalledLate)) return;
-    throw new AyesError(
-      "invalid",
-      "the function has ended before all of its statements: await each; nothing was written",
-    );
   }
 
   /** A store that begins too late, or cannot, would be missing in the commit. */

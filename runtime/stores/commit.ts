@@ -135,8 +135,9 @@ export function impatient(branch: Voting, store: string, leftMs: () => number): 
 
 /** Ends the branch that decides. One that does not answer is asked again, which closes its connection. */
 export async function endDeciding(branch: DecidingBranch<unknown> | undefined): Promise<void> {
-  const ended = await within(END_WITHIN_MS, branch?.end() ?? Promise.resolve()).catch(() => undefined);
-  if (ended === LATE) await branch?.end().catch(() => undefined);
+  if (!branch || branch.isOver) return;
+  const ended = await within(END_WITHIN_MS, branch.end()).catch(() => undefined);
+  if (ended === LATE) await branch.end().catch(() => undefined);
 }
 
 export const LATE = Symbol("late");

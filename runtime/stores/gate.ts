@@ -96,6 +96,13 @@ export class Gate {
     return causesOf(error).some((cause) => this.#failures.has(cause));
   }
 
+  /** If statements are under way: refuses further ones, and resolves when these are answered. */
+  lastAnswers(): Promise<void> | undefined {
+    if (this.#underWay.size === 0) return undefined;
+    this.close();
+    return this.idle();
+  }
+
   /** Resolves when all that has passed is answered. */
   async idle(): Promise<void> {
     await Promise.allSettled(this.#underWay);

@@ -24,12 +24,16 @@ export class Answers {
   readonly #running = new Map<string, Promise<unknown>>();
 
   /** Runs a function, unless one with this id has committed. Calls with one id wait for each other. */
-  async run<T>(run: Run, work: TransactionFunction<T>, options: FunctionOptions = {}): Promise<FunctionResult<T>> {
+  run<T>(run: Run, work: TransactionFunction<T>, options?: FunctionOptions): Promise<FunctionResult<T>> {
+    return options === undefined ? run(work, {}) : this.#run(run, work, options);
+  }
+
+  async #run<T>(run: Run, work: TransactionFunction<T>, options: FunctionOptions): Promise<FunctionResult<T>> {
     const { id: asked, keepMs, ...rest } = Object(options) as FunctionOptions;
     if (asked === undefined && keepMs !== undefined) {
       throw new AyesError("invalid", "keepMs says how long the answer under an id is kept: give an id, too");
     }
-    if (asked === undefined || typeof work !== "function") return run(work, rest);
+    if (asked === undefined || typeof work !== "function") return await run(work, rest);
     const id = checkId(asked);
     const earlier = this.#running.get(id);
     const ending = (async () => {

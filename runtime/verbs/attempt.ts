@@ -32,6 +32,7 @@ import { asArgument, checkChecks } from "../api/validation.js";
 import { checkScan, scanOf } from "../cluster/snapshots.js";
 import { flawOf } from "../contention/retries.js";
 import { Sending } from "../jobs/sending.js";
+import { refusing } from "../stores/gate.js";
 import { clearIn } from "./clearing.js";
 import { DraftCollection, type During } from "./collection.js";
 import { Draft } from "./draft.js";
@@ -142,9 +143,11 @@ export class Attempt implements Transaction {
     return facadeOf(folder, { write: noted("write"), delete: noted("delete") });
   }
 
-  async join(name: string, options?: JoinOptions): Promise<never> {
-    this.#requireOpen();
-    return (await this.#parties.join(name, options)) as never;
+  join(name: string, options?: JoinOptions): Promise<never> {
+    return refusing(() => {
+      this.#requireOpen();
+      return this.#parties.join(name, options) as Promise<never>;
+    });
   }
 
   put<T>(key: Key, value: Storable<T>, options: { ttlMs?: number } = {}): void {
@@ -184,7 +187,7 @@ export class Attempt implements Transaction {
   }
 
   /** Writes the jobs that it has sent. */
-  writeJobs(): Promise<void> {
+  writeJobs(): Promise<void> | undefined {
     return this.#sending.write(this);
   }
 
@@ -234,8 +237,12 @@ export class Attempt implements Transaction {
     return this.#flaw ?? this.#parties.flaw ?? this.#refusal;
   }
 
-  /** Runs the work for after the commit. Resolves when all of it has ended. */
-  async finish(): Promise<void> {
+  /** Runs the work for after the commit, if there is any. Resolves when all of it has ended. */
+  finish(): Promise<void> | undefined {
+    return this.#afterCommit.length > 0 ? this.#finish() : undefined;
+  }
+
+  async #finish(): Promise<void> {
     for (const work of this.#afterCommit) {
       try {
         await work();

@@ -49,7 +49,8 @@ export class Deadline {
     this.#isRunning = true;
     let timer: NodeJS.Timeout | undefined;
     let look = () => {};
-    const over = new Promise<Late>((resolve) => {
+    const first = new Promise<Value | Late>((resolve, reject) => {
+      running.then(resolve, reject);
       look = () => {
         if (this.leftMs <= 0) resolve(late);
         else timer = setTimeout(look, this.restMs);
@@ -58,7 +59,7 @@ export class Deadline {
     });
     this.#signal?.addEventListener("abort", look);
     try {
-      return await Promise.race([running, over]);
+      return await first;
     } finally {
       clearTimeout(timer);
       this.#signal?.removeEventListener("abort", look);

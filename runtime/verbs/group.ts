@@ -70,12 +70,7 @@ export class Group extends Verbs {
   }
 
   /** The keys of a transaction function, which commit with the rows of its stores. */
-  async keysOf(
-    operations: readonly Operation[],
-    checks: readonly Check[],
-    txn: string,
-  ): Promise<KeyCommit | undefined> {
-    if (operations.length + checks.length === 0) return undefined;
+  keysOf(operations: readonly Operation[], checks: readonly Check[], txn: string): KeyCommit | Promise<KeyCommit> {
     return this.#keys.commitOf({ txn, ...checkTransaction(operations, { checks }) });
   }
 

@@ -40,7 +40,7 @@ export class OwnCommit {
   }
 
   /** Its keys, where a store of the function keeps them. */
-  keysOf(txn: string): Promise<KeyCommit | undefined> | undefined {
+  keysOf(txn: string): KeyCommit | Promise<KeyCommit> | undefined {
     return this.#shared.ground.keysOf?.(this.operations, this.options.checks, txn);
   }
 

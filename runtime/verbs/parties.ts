@@ -57,8 +57,8 @@ export class Parties {
   }
 
   /** Call it when the function has ended for good. Promises stay. */
-  async release(): Promise<void> {
-    await this.#folders?.release(this.#stagings);
+  release(): Promise<unknown> | undefined {
+    return this.#folders?.release(this.#stagings);
   }
 }
 
@@ -115,24 +115,26 @@ export class AttemptParties {
   /** All promise, the cluster decides, all end. */
   async commit(cluster: OwnCommit): Promise<Ended> {
     const branches = this.#branches?.isUsed ? this.#branches : undefined;
-    const folders = await this.#folders.part({ txn: branches?.txn, protocol: cluster.options.protocol });
+    const part = this.#folders.part({ txn: branches?.txn, protocol: cluster.options.protocol });
+    const folders = part && (await part);
     const send = folders?.send;
     if (branches) {
       const { txn } = branches;
       const decide = (stores: readonly string[], at?: DecidedAt) => cluster.decide({ stores, txn, send, at });
       const foresee = (stores: readonly string[]) => cluster.foresee(stores, txn);
-      const keys = await this.#keysOf(cluster, txn);
+      const found = this.#keysOf(cluster, txn);
+      const keys = found instanceof Promise ? await found : found;
       if (keys && "why" in keys) return { outcome: "aborted", txn, why: keys.why };
-      if (keys) return branches.commit({ decide }, [], keys);
+      if (keys) return await branches.commit({ decide }, [], keys);
       // Folders add operations of their own when they have voted.
-      return branches.commit(folders ? { decide } : { decide, foresee }, folders?.voters);
+      return await branches.commit(folders ? { decide } : { decide, foresee }, folders?.voters);
     }
     const decide = () => cluster.decide({ stores: [], send });
-    return folders ? (await commitTogether(folders.txn, folders.voters, decide)).result : decide();
+    return folders ? (await commitTogether(folders.txn, folders.voters, decide)).result : await decide();
   }
 
   /** Its keys, where a store keeps them, or why they cannot be had now. */
-  async #keysOf(cluster: OwnCommit, txn: string): Promise<KeyCommit | { why: Why } | undefined> {
+  #keysOf(cluster: OwnCommit, txn: string): KeyCommit | Promise<KeyCommit> | { why: Why } | undefined {
     if (!cluster.hasKeys) return undefined;
     try {
       void this.keyBranch;
@@ -145,7 +147,7 @@ export class AttemptParties {
   }
 
   /** Undoes everything, unless `commit` was called. */
-  async end(): Promise<void> {
-    await this.#branches?.end();
+  end(): Promise<void> | undefined {
+    return this.#branches?.end();
   }
 }

@@ -1,4 +1,7 @@
-/** Runs a transaction function until it commits, fails for good, or has had its attempts and its time. */
+/**
+ * Runs a transaction function until it commits, fails for good, or has had its attempts and its time. Steps with nothing to wait for
+ * return undefined, and are not awaited: under an `AsyncLocalStorage`, Node 20 and 22 call hooks for each promise.
+ */
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Check, Key, Operation, Result, TransactOptions } from "../api/api.js";
@@ -30,7 +33,7 @@ export type Ground = Invited & {
   /** Throws for what can never be committed here, before any store promises. */
   requireFit?(operations: readonly Operation[], checks: readonly Check[]): void;
   /** What it has to commit together with stores, where one of them keeps the keys. */
-  keysOf?(operations: readonly Operation[], checks: readonly Check[], txn: string): Promise<KeyCommit | undefined>;
+  keysOf?(operations: readonly Operation[], checks: readonly Check[], txn: string): KeyCommit | Promise<KeyCommit>;
   readonly traffic: FileTraffic;
   /** How much longer a commit takes because its coordinator was told to wait between the phases. */
   readonly pausesMs?: number;
@@ -90,10 +93,11 @@ export async function runFunction<T>(
     }
   } finally {
     turns.leave();
-    await stagings.release();
-    await parties.release();
+    const releasing = [stagings.release(), parties.release()];
+    if (releasing.some(Boolean)) await Promise.all(releasing);
   }
-  if (last.result.outcome === "committed") await last.run.finish();
+  const finishing = last.result.outcome === "committed" && last.run.finish();
+  if (finishing) await finishing;
   return last.result;
 }
 
@@ -136,7 +140,8 @@ class Run {
     } catch (thrown) {
       ended = { thrown };
     } finally {
-      await this.#parties.end();
+      const ending = this.#parties.end();
+      if (ending) await ending;
     }
     const isFinal = "thrown" in ended || (ended.outcome === "aborted" && !this.mayPass(ended));
     const why = isFinal ? await this.#changed() : undefined;
@@ -160,14 +165,17 @@ class Run {
     const own = new OwnCommit(attempt, this.#shared);
     const { operations, options } = own;
     ground.requireFit?.(operations, options.checks);
-    const why = await turns.enter(operations, options.checks, deadline.leftMs);
-    if (why) return { outcome: "aborted", why };
-    const result = await this.#parties.commit(own).finally(() => own.end());
-    if (result.outcome !== "committed") {
+    const entering = turns.enter(operations, options.checks, deadline.leftMs);
+    if (entering instanceof Promise) await entering;
+    else if (entering) return { outcome: "aborted", why: entering };
+    try {
+      const result = await this.#parties.commit(own);
+      if (result.outcome === "committed") return { ...result, value };
       turns.distrust();
       return result;
+    } finally {
+      own.end();
     }
-    return { ...result, value };
   }
 
   /** Runs the function. Resolves with the reason if its attempt cannot commit. */
@@ -184,7 +192,8 @@ class Run {
       value = await this.#shared.deadline.during(
         inside.run(mark, async () => {
           const worked = await work(attempt);
-          await attempt.writeJobs();
+          const writing = attempt.writeJobs();
+          if (writing) await writing;
           return worked;
         }),
         LATE,
@@ -231,8 +240,8 @@ class Run {
     }
   }
 
-  /** Runs the work for after the commit. */
-  finish(): Promise<void> {
+  /** Runs the work for after the commit, if there is any. */
+  finish(): Promise<void> | undefined {
     return this.#attempt.finish();
   }
 

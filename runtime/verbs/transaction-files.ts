@@ -78,10 +78,12 @@ export class Stagings {
    * Releases what no transaction has taken, when the function has ended for good. A source may never end by itself, so
    * its next piece ends it.
    */
-  async release(): Promise<void> {
+  release(): Promise<void> | undefined {
     this.#isOver = true;
-    const staged = this.#staged.splice(0);
-    if (staged.length === 0) return;
+    return this.#staged.length > 0 ? this.#drop(this.#staged.splice(0)) : undefined;
+  }
+
+  async #drop(staged: readonly StagedContent[]): Promise<void> {
     const traffic = await this.#traffic();
     await Promise.all(staged.map(({ staged: id }) => traffic.dropUpload(id).catch(() => undefined)));
   }

@@ -40,7 +40,7 @@ export class FolderDrafts {
   }
 
   /** The part of the used folders in a commit; undefined without any. */
-  async part(about: About): Promise<FolderPart | undefined> {
+  part(about: About): Promise<FolderPart> | undefined {
     return this.used.length > 0 ? this.#service?.partOf(this.used, about) : undefined;
   }
 

@@ -155,7 +155,7 @@ export class FolderService implements Folders {
   }
 
   /** Call it when a function has ended for good. Promises stay. */
-  release(stagings: FolderStagings): Promise<void> {
+  release(stagings: FolderStagings): Promise<unknown> | undefined {
     const folders = [...this.#folders.values()];
     return stagings.release((layout, name) => folders.some((one) => one.layout === layout && one.needs(name)));
   }

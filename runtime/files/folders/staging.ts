@@ -46,11 +46,12 @@ export class FolderStagings {
   }
 
   /** When the function has ended for good. What is promised stays. A source that has not ended is ended by its next piece. */
-  async release(isPromised: (layout: Layout, name: string) => boolean): Promise<void> {
+  release(isPromised: (layout: Layout, name: string) => boolean): Promise<unknown> | undefined {
     this.#isOver = true;
     const left = this.#all.filter(({ layout, name }) => !isPromised(layout, name));
+    if (left.length === 0) return undefined;
     // Files that cannot be removed here are swept when the folder is opened next.
-    await Promise.all(left.map(({ layout, name }) => rm(join(layout.staged, name), { force: true }).catch(() => {})));
+    return Promise.all(left.map(({ layout, name }) => rm(join(layout.staged, name), { force: true }).catch(() => {})));
   }
 
   #write(layout: Layout, source: FileSource): Promise<Staged> {

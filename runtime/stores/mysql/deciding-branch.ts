@@ -38,6 +38,10 @@ export class MysqlDecidingBranch implements DecidingBranch<object>, KeyBranch {
     return this.#parts.connection.guarded.hasFailedWith(error);
   }
 
+  lastAnswers(): Promise<void> | undefined {
+    return this.#parts.connection.guarded.lastAnswers();
+  }
+
   async begin(options: BranchOptions): Promise<void> {
     const { connection } = this.#parts;
     await connection.send(beginPlain(connection, options));

@@ -70,6 +70,10 @@ export class GuardedConnection {
     return this.#gate.wasCalledLate;
   }
 
+  lastAnswers(): Promise<void> | undefined {
+    return this.#gate.lastAnswers();
+  }
+
   /** Refuses all further statements. */
   close(): void {
     this.#gate.close();

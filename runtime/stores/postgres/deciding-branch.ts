@@ -61,8 +61,16 @@ export class PostgresDecidingBranch<Handle> implements DecidingBranch<Handle>, K
     return this.#session.gate.wasCalledLate;
   }
 
+  get isOver(): boolean {
+    return this.#state === "over";
+  }
+
   hasFailedWith(error: unknown): boolean {
     return this.#session.gate.hasFailedWith(error);
+  }
+
+  lastAnswers(): Promise<void> | undefined {
+    return this.#session.gate.lastAnswers();
   }
 
   /** The answer to a write of the function is proof enough. */

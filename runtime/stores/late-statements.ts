@@ -1,0 +1,25 @@
+/** Finds statements that a function has not awaited. Without them its transaction would commit in part. */
+
+import { AyesError } from "../api/errors.js";
+import type { DecidingBranch } from "../api/participant-api.js";
+import { within } from "./commit.js";
+
+/**
+ * Resolves when the function has sent what it still will at once. A library passes a statement through promises before it sends it, and
+ * the answer to a statement under way may lead to the next one. Only the store that decides is waited for: a vote comes after such answers.
+ */
+export function afterStatements(deciding: DecidingBranch<unknown> | undefined, withinMs: number): Promise<unknown> {
+  return new Promise((resolve) => {
+    // A tick comes after all promises that wait for nothing else.
+    process.nextTick(() => {
+      const answering = deciding?.lastAnswers?.();
+      resolve(answering && within(withinMs, answering).then(() => afterStatements(undefined, withinMs)));
+    });
+  });
+}
+
+export function requireAllSent(branches: Iterable<{ readonly wasCalledLate?: boolean }>): void {
+  if (![...branches].some(({ wasCalledLate }) => wasCalledLate)) return;
+  const detail = "the function has ended before all of its statements: await each; nothing was written";
+  throw new AyesError("invalid", detail);
+}
