@@ -122,6 +122,31 @@ t.test("keys beside rows", { skip: NO_POSTGRES }, async (t) => {
     await watch.return();
   });
 
+  await t.test("a table that was small when its statements were planned is not searched as a whole", async (t) => {
+    await pool.query("create database grown");
+    const single = new Pool({ ...server.options, database: "grown", max: 1 });
+    t.teardown(() => single.end());
+    await using shop = await join({ orders: postgres(single) }, { aborts: "throw" });
+    const change = () =>
+      shop.transact([
+        { op: "del", key: "gone" },
+        { op: "add", key: "count", delta: 1 },
+      ]);
+    await change();
+    await single.query("alter table ayes_keys set (autovacuum_enabled = false); analyze ayes_keys");
+    // A plan is kept after its fifth run.
+    for (let run = 0; run < 10; run += 1) await change();
+    await single.query("insert into ayes_keys select int4send(n), '', '1', null, '' from generate_series(1, 5000) n");
+    const searched = async () => {
+      await single.query("select pg_stat_force_next_flush()");
+      const { rows } = await single.query("select seq_tup_read from pg_stat_user_tables where relname = 'ayes_keys'");
+      return Number(rows[0].seq_tup_read);
+    };
+    const earlier = await searched();
+    await change();
+    t.equal(await searched(), earlier);
+  });
+
   await t.test("a user who may not make the tables hears what to run", async (t) => {
     await pool.query("create database bare");
     await pool.query("create role clerk login");

@@ -104,8 +104,10 @@ export class KeyReader {
     const { dialect } = this.#tables;
     const lives = `(expires is null or expires > ${dialect.now})`;
     const { valued, versioned } = keysIn(keys, checks);
-    const among = (some: readonly Key[]) =>
-      `encoded in (${some.map((key) => dialect.bytes(Buffer.from(key))).join(", ")})`;
+    const among = (some: readonly Key[]) => {
+      const encoded = some.map((key) => Buffer.from(key));
+      return `encoded ${(some.length > FEW && dialect.among?.(encoded)) || `in (${encoded.map(dialect.bytes).join(", ")})`}`;
+    };
     const parts: string[] = [];
     const all = `encoded, version, value, bytes from ${table} where ${lives}`;
     if (valued.length > 0) {

@@ -36,6 +36,8 @@ export type Dialect = {
   create(place: string): readonly string[];
   text(value: string): string;
   bytes(value: Uint8Array): string;
+  /** Says the same as `in` with a list of these bytes, where a long one takes long to plan. */
+  among?(values: readonly Uint8Array[]): string;
   /** Shows bytes as digits of base 16. */
   hex(column: string): string;
   asText(expression: string): string;

@@ -79,7 +79,9 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
   /** Now and then also forgets transactions that were ruled out long ago. */
   async forget(txns: readonly string[]): Promise<void> {
     const { table } = await this.#known();
-    if (txns.length > 0) await this.#database.run(`delete from ${table} where txn in (${txns.map(quoted).join(", ")})`);
+    // The planner weighs each item of a list that it sees, which takes longer than to delete them.
+    const all = `select string_to_array('${txns.map(checked).join(",")}', ',')`;
+    if (txns.length > 0) await this.#database.run(`delete from ${table} where txn = any((${all})::text[])`);
     if (performance.now() - this.#sweptAt < SWEEP_MS) return;
     this.#sweptAt = performance.now();
     const isOld = `${NOW_MS} - substr(said, 9)::bigint > ${RULED_OUT_S * 1000}`;
@@ -164,6 +166,10 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
 }
 
 function quoted(key: string): string {
+  return `'${checked(key)}'`;
+}
+
+function checked(key: string): string {
   if (!KEY.test(key)) throw new AyesError("invalid", `no transaction has this id: ${key}`);
-  return `'${key}'`;
+  return key;
 }

@@ -15,50 +15,58 @@ import { FLUSHED } from "./statements.js";
 /** The first number of our advisory locks: on keys, and on the order of commits. */
 export const KEY_LOCKS = 0x61796b73;
 export const ORDER_LOCKS = 0x61796f72;
-export const NOW = "floor(extract(epoch from clock_timestamp()) * 1000)::bigint";
+export const NOW = "floor(date_part('epoch', clock_timestamp()) * 1000)::bigint";
 
-const PARAMETERS = "decided text, decision text, oldest int, id text, locks int[], written text";
+const PARAMETERS = "decided text, decision text, oldest interval, id text, locks int[], written text";
+/** Plans outlive the size of their table: one for a queue that was empty would read all jobs of a burst, for each key. */
+const SETTINGS = "set enable_seqscan = off";
 /** Parts of `written` for each key: what to do, the key in base 16 and as JSON, its name, its value, and when it expires. */
 const PARTS = 6;
 /** Stand in `written` for an end of a part, and for a backslash. JSON has neither. */
 const [END, BACKSLASH] = ["\n", "\t"];
 
-/** Each expression outside of a statement is prepared again in each transaction: there are few of them on the way of a plain value. */
+/** Each operator on the way is prepared again in each transaction. So a plain value, a text that does not expire, has a short way. */
 function bodyIn(place: string, decisions: string): string {
+  const insert = `insert into ${place}${KEYS_TABLE} (encoded, name, value, bytes, version, expires) values`;
   return `
 declare
   parts text[] := string_to_array(translate(written, chr(9), chr(92)), chr(10));
   result text; base float8; delta float8; told text[]; is_set bool; lock_number int; numbered bigint;
 begin
   insert into ${decisions} select decided, case when current_setting('ayes.txn', true) = decided
-    and extract(epoch from clock_timestamp() - now()) < oldest and ${FLUSHED} then decision end where decided is not null;
+    and clock_timestamp() - now() < oldest and ${FLUSHED} then decision end where decided is not null;
   is_set := pg_advisory_xact_lock_shared(${ORDER_LOCKS}, 0) is null;
   foreach lock_number in array locks loop
     is_set := pg_advisory_xact_lock(${KEY_LOCKS}, lock_number) is null;
   end loop;
   for i in 1 .. cardinality(parts) by ${PARTS} loop
-    if parts[i] in ('add', 'del') then
+    if parts[i] <> 'plain' then
       if parts[i] = 'del' then
         delete from ${place}${KEYS_TABLE} where encoded = decode(parts[i + 1], 'hex');
         told := told || ('[' || parts[i + 2] || ']');
+        continue;
+      elsif parts[i] <> 'add' then
+        ${insert} (decode(parts[i + 1], 'hex'), parts[i + 3],
+          case when parts[i] = 'text' then parts[i + 4] end, case when parts[i] = 'bytes' then decode(parts[i + 4], 'hex') end,
+          id, case when parts[i + 5] like '+%' then ${NOW} else 0 end + nullif(parts[i + 5], '')::bigint) ${REPLACING};
+        told := told || ('[' || parts[i + 2] || ',' || case when parts[i] = 'text' then to_json(parts[i + 4])::text
+          else '"' || translate(encode(decode(parts[i + 4], 'hex'), 'base64'), chr(10), '') || '",1' end || ']');
         continue;
       end if;
 ${additionIn(place)}
       parts[i + 4] := result;
     end if;
-    insert into ${place}${KEYS_TABLE} (encoded, name, value, bytes, version, expires) values (decode(parts[i + 1], 'hex'), parts[i + 3],
-        case when parts[i] <> 'bytes' then parts[i + 4] end, case when parts[i] = 'bytes' then decode(parts[i + 4], 'hex') end,
-        id, case when parts[i + 5] like '+%' then ${NOW} else 0 end + nullif(parts[i + 5], '')::bigint)
-      on conflict (encoded) do update set name = excluded.name, value = excluded.value, bytes = excluded.bytes,
-        version = excluded.version, expires = excluded.expires;
-    told := told || ('[' || parts[i + 2] || ',' || case when parts[i] <> 'bytes' then to_json(parts[i + 4])::text
-      else '"' || translate(encode(decode(parts[i + 4], 'hex'), 'base64'), chr(10), '') || '",1' end || ']');
+    ${insert} (decode(parts[i + 1], 'hex'), parts[i + 3], parts[i + 4], null, id, null) ${REPLACING};
+    told := told || format('[%s,%s]', parts[i + 2], to_json(parts[i + 4]));
   end loop;
-  insert into ${place}${CHANGES_TABLE} (txn, changes, made) values (id, '[' || array_to_string(told, ',') || ']', ${NOW})
+  insert into ${place}${CHANGES_TABLE} (txn, changes, made) values (id, format('[%s]', array_to_string(told, ',')), ${NOW})
     returning number into numbered;
   return numbered;
 end`;
 }
+
+const REPLACING = `on conflict (encoded) do update set name = excluded.name, value = excluded.value, bytes = excluded.bytes,
+        version = excluded.version, expires = excluded.expires`;
 
 /** Adds as the core does it. */
 function additionIn(place: string): string {
@@ -99,12 +107,12 @@ export class KeyFunction {
     text: (value: string) => string,
   ): Promise<KeyFunction | undefined> {
     const body = bodyIn(places.keys, places.decisions + DECISIONS_TABLE);
-    const name = `${places.keys}ayes_write_${new Hash().text(PARAMETERS).text(body).digest().toString(36)}`;
+    const name = `${places.keys}ayes_write_${new Hash().text(PARAMETERS).text(SETTINGS).text(body).digest().toString(36)}`;
     const isThere = async () => {
       const found = `oid = to_regproc(${text(name)}) and has_function_privilege(oid, 'execute')`;
       return (await database.run(`select 1 as one from pg_proc where ${found}`)).rows.length > 0;
     };
-    const create = `create function ${name}(${PARAMETERS}) returns bigint language plpgsql as $ayes$${body}$ayes$`;
+    const create = `create function ${name}(${PARAMETERS}) returns bigint language plpgsql ${SETTINGS} as $ayes$${body}$ayes$`;
     // Another program may be faster.
     if (!(await isThere())) await database.run(create).catch(() => undefined);
     return (await isThere()) ? new KeyFunction(name, text) : undefined;
@@ -118,7 +126,7 @@ export class KeyFunction {
       .replaceAll("\\", BACKSLASH);
     const rest = `${this.#text(txn)}, '{${locks?.join(",") ?? ""}}', ${this.#text(parts)}`;
     return (decision) => {
-      const decided = decision ? `'${decision.txn}', '${decision.said}', ${decision.oldestS}` : "null, null, null";
+      const decided = decision ? `'${decision.txn}', '${decision.said}', '${decision.oldestS} s'` : "null, null, null";
       return `select ${this.#name}(${decided}, ${rest})::text as number`;
     };
   }
@@ -129,7 +137,8 @@ function partsOf({ key, name, value, delta, ttlMs, expiresAt }: WrittenKey): str
   const about = [hexOf(Buffer.from(key)), JSON.stringify(key).replace(MISREAD, escaped), name];
   if (delta !== undefined) return ["add", ...about, String(delta), ""];
   if (value === undefined) return ["del", ...about, "", ""];
-  return typeof value === "string" ? ["text", ...about, value, expires] : ["bytes", ...about, hexOf(value), expires];
+  if (typeof value !== "string") return ["bytes", ...about, hexOf(value), expires];
+  return [expires === "" ? "plain" : "text", ...about, value, expires];
 }
 
 /** Numbers in keys are written with any letter. With one of these, all that is written would have to travel in base 16. */

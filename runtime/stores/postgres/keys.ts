@@ -39,6 +39,10 @@ const DIALECT: Dialect = {
   ],
   text: (value) => plainText(value) ?? `convert_from(${bytesOf(Buffer.from(value))}, 'UTF8')`,
   bytes: bytesOf,
+  among: (values) => {
+    const list = values.map((value) => Buffer.from(value).toString("hex")).join(",");
+    return `= any(array(select decode(digits, 'hex') from unnest('{${list}}'::text[]) digits))`;
+  },
   hex: (column) => `encode(${column}, 'hex')`,
   asText: (expression) => `${expression}::text`,
   size: (column) => `octet_length(${column})`,
