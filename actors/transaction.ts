@@ -166,8 +166,9 @@ export function footprint(
   const writes: Key[] = [];
   const readKeys: Key[] = [];
   for (const operation of operations) {
-    writes.push(operation.key, ...rowsOf(operation));
-    readKeys.push(...readBy(operation));
+    writes.push(operation.key);
+    for (const key of rowsOf(operation)) writes.push(key);
+    for (const key of readBy(operation)) readKeys.push(key);
   }
   if (checks.length + readKeys.length === 0) return { writes, reads: NONE, ranges: NONE };
   const read = new Set(readKeys);

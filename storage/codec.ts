@@ -218,7 +218,9 @@ function unseal(place: string | Uint8Array, row: Uint8Array): Uint8Array | undef
 
 const POLYNOMIAL = 0xedb88320;
 /** From so many bytes on, native code is faster, call included. */
-const NATIVE_FROM_BYTES = 1024;
+const NATIVE_FROM_BYTES = 256;
+/** The same for the characters of a text. */
+const NATIVE_FROM_UNITS = 32;
 
 /** Eight tables of 256, one for each of eight bytes that are taken at once. */
 const TABLES = tables();
@@ -242,6 +244,7 @@ export function continued(seed: number, row: Uint8Array, start: number, end: num
 }
 
 function sumOfText(text: string): number {
+  if (text.length >= NATIVE_FROM_UNITS) return zlib.crc32(text);
   let sum = -1;
   for (let index = 0; index < text.length; index += 1) {
     const unit = text.charCodeAt(index);

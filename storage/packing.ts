@@ -2,8 +2,12 @@
 
 /** Rows lie one behind the other in pieces of this size, so that few pieces are made and no row is copied. */
 const PIECE_BYTES = 64 * 1024;
-/** Up to this length, a loop writes a text faster than a call into native code. */
+/** Texts in ASCII below this length have a short head. */
 const SHORT = 64;
+/** Below this length, a loop writes a text faster than a call into native code. */
+const TINY = 32;
+/** Below this length, room for the most bytes that a text can have is cheaper than a call that counts them. */
+const UNCOUNTED = 1024;
 /** Numbers from here on are read as names of structures. */
 const LEAST_STRUCTURE = 0x40;
 const NOTHING = [0xd4, 0, 0];
@@ -93,25 +97,22 @@ export class Packing {
   }
 
   text(text: string): void {
-    if (text.length < SHORT && this.#short(text)) return;
-    const size = Buffer.byteLength(text);
+    const { length } = text;
+    if (length < TINY && this.#tiny(text)) return;
+    this.#reserve(5 + (length < UNCOUNTED ? 3 * length : Buffer.byteLength(text)));
+    if (length >= TINY && length < SHORT && this.#short(text)) return;
+    const size = this.#bytes.write(text, this.#end + 5);
     this.#long(0xdb, size);
-    this.#reserve(size);
-    this.#end += this.#bytes.write(text, this.#end);
+    this.#end += size;
   }
 
   /** False, and nothing is written, if the text is not plain ASCII. */
-  #short(text: string): boolean {
+  #tiny(text: string): boolean {
     const { length } = text;
-    this.#reserve(2 + length);
+    this.#reserve(1 + length);
     const bytes = this.#bytes;
     let at = this.#end;
-    if (length < 32) bytes[at] = 0xa0 | length;
-    else {
-      bytes[at] = 0xd9;
-      at += 1;
-      bytes[at] = length;
-    }
+    bytes[at] = 0xa0 | length;
     for (let index = 0; index < length; index += 1) {
       const unit = text.charCodeAt(index);
       if (unit > 0x7f) return false;
@@ -119,6 +120,15 @@ export class Packing {
       bytes[at] = unit;
     }
     this.#end = at + 1;
+    return true;
+  }
+
+  /** The same for a longer one, which has its room. */
+  #short(text: string): boolean {
+    if (this.#bytes.write(text, this.#end + 2) !== text.length) return false;
+    this.byte(0xd9);
+    this.byte(text.length);
+    this.#end += text.length;
     return true;
   }
 
