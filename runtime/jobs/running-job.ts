@@ -38,7 +38,8 @@ export class RunningJob {
     return this.#flawOf(async () => {
       const data = await reading;
       // Without data the job is done: this program has slept, and another one has worked it.
-      return data === undefined ? undefined : handler(this.#with(data));
+      if (data !== undefined) await handler(this.#with(data));
+      if (this.#begun.length > 0) await Promise.allSettled(this.#begun);
     });
   }
 
@@ -76,15 +77,16 @@ export class RunningJob {
   async #flawOf(work: () => Promise<unknown>): Promise<string | undefined> {
     const { deadlineMs } = this.#policy;
     let timer: NodeJS.Timeout | undefined;
-    const over = new Promise<never>((_, reject) => {
+    const ending = new Promise((resolve, reject) => {
       timer = setTimeout(() => {
         const late = new AyesError("timeout", `the job did not end within ${deadlineMs} ms, its worker's deadlineMs`);
         reject(late);
         this.#late.abort(late);
       }, deadlineMs);
+      work().then(resolve, reject);
     });
     try {
-      await Promise.race([work().then(() => Promise.allSettled(this.#begun)), over]);
+      await ending;
       return this.#own === "refused" ? UNFINISHED : undefined;
     } catch (error) {
       return error instanceof Error ? (error.stack ?? error.message) : String(error);

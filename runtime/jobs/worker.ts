@@ -14,10 +14,13 @@ import { Queue } from "./queue.js";
 import type { Policy } from "./requests.js";
 import { Rescue } from "./rescue.js";
 import { RunningJob, warn } from "./running-job.js";
-import { Removal } from "./together.js";
+import { Removal, TOGETHER } from "./together.js";
 
 /** The keys that a worker reads and writes. */
-export type Ground = Pick<Store, "transact" | "transaction" | "snapshot" | "read" | "scanAll" | "watch">;
+export type Ground = Pick<Store, "transact" | "transaction" | "snapshot" | "read" | "scanAll" | "watch"> & {
+  /** A commit of more keys has all others wait. */
+  readonly keysBesideOthers?: number;
+};
 export type Task = { queue: string; handler: JobHandler<Value, Store["transaction"]>; policy: Policy };
 
 /** How often an idle worker looks, if no news come. */
@@ -29,8 +32,6 @@ const JOSTLE_MS = 20;
 const JOSTLED_MS = 1000;
 /** Jobs that it looks for at once: etcd goes through all that wait to find the first ones. */
 const AHEAD = 200;
-/** Each is two keys, and beyond a hundred keys a database has all other commits wait. */
-const TAKEN_MOST = 50;
 
 export class Worker implements Hearer {
   readonly queue: string;
@@ -113,7 +114,9 @@ export class Worker implements Hearer {
 
   /** Takes jobs that are due. Returns when to look again. */
   async #round(): Promise<number> {
-    const room = Math.min(TAKEN_MOST, this.#task.policy.atOnce - this.#busy);
+    // Each job is two keys.
+    const most = Math.min(TOGETHER, (this.#store.keysBesideOthers ?? Number.POSITIVE_INFINITY) / 2);
+    const room = Math.min(most, this.#task.policy.atOnce - this.#busy);
     if (room === 0) return SLOW_MS;
     const isJostled = performance.now() - this.#jostledAt < JOSTLED_MS;
     if (isJostled || this.#ahead.length < room) {

@@ -20,6 +20,7 @@ import type { CopiedEntry } from "../stores/keys/copy.js";
 import { GroupKeys } from "../stores/keys/group-keys.js";
 import { placeOf } from "../stores/keys/positions.js";
 import type { KeyBranch } from "../stores/keys/tables.js";
+import { LOCKS_MOST } from "../stores/keys/writing.js";
 import { requireStores } from "../stores/members.js";
 import { StoreService } from "../stores/store-service.js";
 import { withAnswer } from "./answers.js";
@@ -36,6 +37,7 @@ export async function joinStores(stores: Stores, options: Omit<GroupOptions, "ab
 export class Group extends Verbs {
   readonly traffic: FileTraffic = refusing("a group of databases keeps no files");
   readonly folders: Folders = refusing("a group of databases has no folders");
+  readonly keysBesideOthers = LOCKS_MOST;
   readonly stores: StoreService;
   readonly doubt: ReturnType<typeof doubtsOf>;
   readonly #keys: GroupKeys;

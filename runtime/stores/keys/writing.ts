@@ -21,7 +21,7 @@ import {
 } from "./tables.js";
 
 /** Keys that a transaction locks one by one. One with more commits alone: locks take memory of the server. */
-const LOCKS_MOST = 100;
+export const LOCKS_MOST = 100;
 /** Room for the decision, which goes with the rest. */
 const OTHER_BYTES = 10_000;
 const UNREADABLE = /\p{Cc}/u;
