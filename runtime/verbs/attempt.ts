@@ -33,6 +33,7 @@ import { checkScan, scanOf } from "../cluster/snapshots.js";
 import { flawOf } from "../contention/retries.js";
 import { Sending } from "../jobs/sending.js";
 import { refusing } from "../stores/gate.js";
+import { AfterCommit } from "./after-commit.js";
 import { clearIn } from "./clearing.js";
 import { DraftCollection, type During } from "./collection.js";
 import { Draft } from "./draft.js";
@@ -67,7 +68,7 @@ export class Attempt implements Transaction {
   #asking = false;
   #flaw: Why | undefined;
   #refusal: Why | undefined;
-  readonly #afterCommit: (() => unknown)[] = [];
+  readonly #afterCommit = new AfterCommit();
   /** Calls that will write, and have not yet. */
   readonly #writing = new Set<{ name: string }>();
   #isOver = false;
@@ -211,9 +212,7 @@ export class Attempt implements Transaction {
 
   afterCommit(work: () => unknown): void {
     this.#requireOpen();
-    if (typeof work !== "function")
-      throw new AyesError("invalid", `the work must be a function, not ${describe(work)}`);
-    this.#afterCommit.push(work);
+    this.#afterCommit.add(work);
   }
 
   #rows(): Rows {
@@ -239,19 +238,7 @@ export class Attempt implements Transaction {
 
   /** Runs the work for after the commit, if there is any. Resolves when all of it has ended. */
   finish(): Promise<void> | undefined {
-    return this.#afterCommit.length > 0 ? this.#finish() : undefined;
-  }
-
-  async #finish(): Promise<void> {
-    for (const work of this.#afterCommit) {
-      try {
-        await work();
-      } catch (error) {
-        const says = error instanceof Error ? (error.stack ?? error.message) : describe(error);
-        const about = { type: "AyesWarning", code: "AYES_AFTER_COMMIT" };
-        process.emitWarning(`the transaction has committed, and what was to be done after it failed: ${says}`, about);
-      }
-    }
+    return this.#afterCommit.run();
   }
 
   /** Notes work that is to end with a write. */

@@ -1,0 +1,31 @@
+/** Work that a transaction function leaves for after its commit. It cannot undo that, so its failure is a warning. */
+
+import { AyesError } from "../api/errors.js";
+import { describe } from "../api/json-shape.js";
+
+export class AfterCommit {
+  readonly #all: (() => unknown)[] = [];
+
+  add(work: () => unknown): void {
+    if (typeof work !== "function")
+      throw new AyesError("invalid", `the work must be a function, not ${describe(work)}`);
+    this.#all.push(work);
+  }
+
+  /** Resolves when all of it has ended. Undefined if there is none. */
+  run(): Promise<void> | undefined {
+    return this.#all.length > 0 ? this.#run() : undefined;
+  }
+
+  async #run(): Promise<void> {
+    for (const work of this.#all) {
+      try {
+        await work();
+      } catch (error) {
+        const says = error instanceof Error ? (error.stack ?? error.message) : describe(error);
+        const about = { type: "AyesWarning", code: "AYES_AFTER_COMMIT" };
+        process.emitWarning(`the transaction has committed, and what was to be done after it failed: ${says}`, about);
+      }
+    }
+  }
+}
