@@ -39,7 +39,9 @@ everywhere(t, "a worker with quick handlers takes jobs in full batches", async (
     if (changes[0]?.value !== undefined) batches.push(changes.length);
     if (batches.reduce((sum, size) => sum + size, 0) === 400) break;
   }
-  t.match([...new Set(batches)].join(), /^(50|25)$/, "etcd takes half as many");
+  // A database takes a hundred keys beside other commits, and etcd half of what is too much. The last jobs fill no batch.
+  const elsewhere = t.name.endsWith("etcd") ? [32, 24] : [50];
+  t.same([...new Set(batches)], t.name.endsWith("cluster") ? [64, 16] : elsewhere);
 });
 
 everywhere(t, "watches tell keys with letters that libraries take for placeholders", async (t, [shop]) => {
