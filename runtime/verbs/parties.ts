@@ -123,7 +123,7 @@ export class AttemptParties {
       const decide = (stores: readonly string[], at?: DecidedAt) => cluster.decide({ stores, txn, send, at });
       const foresee = (stores: readonly string[]) => cluster.foresee(stores, txn);
       const found = this.#keysOf(cluster, txn);
-      const keys = found instanceof Promise ? await found : found;
+      const keys = found && "then" in found ? await found : found;
       if (keys && "why" in keys) return { outcome: "aborted", txn, why: keys.why };
       if (keys) return await branches.commit({ decide }, [], keys);
       // Folders add operations of their own when they have voted.

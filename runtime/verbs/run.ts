@@ -166,8 +166,8 @@ class Run {
     const { operations, options } = own;
     ground.requireFit?.(operations, options.checks);
     const entering = turns.enter(operations, options.checks, deadline.leftMs);
-    if (entering instanceof Promise) await entering;
-    else if (entering) return { outcome: "aborted", why: entering };
+    const why = entering && (await entering);
+    if (why) return { outcome: "aborted", why };
     try {
       const result = await this.#parties.commit(own);
       if (result.outcome === "committed") return { ...result, value };
