@@ -21,7 +21,7 @@ const HIGH_UNIT = /[\ud800-\uffff]/;
  * UTF-16 units.
  */
 export function compareKeys(left: Key, right: Key): number {
-  // The orders differ only between two such units, and the language compares five times as fast as the loop.
+  // The orders differ only between two units from U+D800 on, and the language compares five times as fast as the loop.
   if (!HIGH_UNIT.test(left)) return left < right ? -1 : Number(left !== right);
   const length = Math.min(left.length, right.length);
   for (let index = 0; index < length; index += 1) {

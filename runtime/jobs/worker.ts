@@ -18,7 +18,7 @@ import { Removal, TOGETHER } from "./together.js";
 
 /** The keys that a worker reads and writes. */
 export type Ground = Pick<Store, "transact" | "transaction" | "snapshot" | "read" | "scanAll" | "watch"> & {
-  /** A commit of more keys has all others wait. */
+  /** The most keys of a commit that does not block all other commits. Absent: no limit. */
   readonly keysBesideOthers?: number;
 };
 export type Task = { queue: string; handler: JobHandler<Value, Store["transaction"]>; policy: Policy };

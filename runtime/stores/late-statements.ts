@@ -5,7 +5,7 @@ import type { DecidingBranch } from "../api/participant-api.js";
 import { within } from "./commit.js";
 
 /**
- * Resolves when the function has sent what it still will at once. A library passes a statement through promises before it sends it, and
+ * Waits for statements that follow the end of the function at once. A library passes a statement through promises before it sends it, and
  * the answer to a statement under way may lead to the next one. Only the store that decides is waited for: a vote comes after such answers.
  */
 export function afterStatements(deciding: DecidingBranch<unknown> | undefined, withinMs: number): Promise<unknown> {

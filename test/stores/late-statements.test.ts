@@ -18,7 +18,7 @@ type Database<Handle> = {
   store: Decider<Handle>;
   run(handle: Handle, text: string): unknown;
   count(handle: Handle): Promise<unknown>;
-  /** Whether its answers need no wait: then a row of statements is over before the commit. */
+  /** Whether its answers need no wait: then all statements are over before the commit. */
   answersAtOnce?: true;
 };
 
