@@ -40,6 +40,17 @@ if (browser) {
     t.equal(await page.title(), "Data · Ayes");
   });
 
+  t.test("a view that is left does not take the address back", async (t) => {
+    await visit.open("transactions");
+    // Change the filter in the same task as the address, ahead of the browser's `hashchange`.
+    await page.getByRole("searchbox", { name: "key or file" }).evaluate((search) => {
+      search.ownerDocument.location.hash = "#/lab";
+      Object.assign(search, { value: "late" }).dispatchEvent(new Event("input", { bubbles: true }));
+    });
+    t.match(await page.evaluate("location.hash"), /^#\/lab$/);
+    await visit.see("main h1", "Guided tours");
+  });
+
   t.test("a question closes when another view opens", async () => {
     await visit.open("data");
     await visit.open("cluster");

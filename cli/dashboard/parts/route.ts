@@ -3,7 +3,7 @@
 import { signal } from "@preact/signals";
 
 /** `#/transactions/ID?node=n1` is the view `transactions`, the subject `ID`, and what the view asks for. */
-export type Route = { view: string; subject: string | undefined; query: URLSearchParams };
+export type Route = { view: string; subject: string | undefined; query: URLSearchParams; hash: string };
 
 export const route = signal(read());
 addEventListener("hashchange", () => {
@@ -19,16 +19,20 @@ export function hrefOf(view: string, subject?: string, query: Record<string, str
 
 /** Changes what the view asks for, without a step in the history. */
 export function refine(query: Record<string, string>): void {
-  const { view, subject } = route.value;
+  const { view, subject, hash } = route.value;
+  // Keep a link that was just followed: `hashchange` comes later than the address changes.
+  if (hash !== location.hash) return;
   const given = Object.entries(query).filter(([, value]) => value !== "");
   history.replaceState(undefined, "", hrefOf(view, subject, Object.fromEntries(given)));
   route.value = read();
 }
 
 function read(): Route {
-  const [path = "", asked = ""] = location.hash.replace(/^#\/?/, "").split("?", 2);
+  const { hash } = location;
+  const [path = "", asked = ""] = hash.replace(/^#\/?/, "").split("?", 2);
   const [view = "", subject] = path.split("/", 2);
-  return { view, subject: subject === undefined ? undefined : decoded(subject), query: new URLSearchParams(asked) };
+  const query = new URLSearchParams(asked);
+  return { view, subject: subject === undefined ? undefined : decoded(subject), query, hash };
 }
 
 function decoded(text: string): string {
