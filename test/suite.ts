@@ -1,7 +1,8 @@
 /**
  * Runs test files and reports them as TAP; repeats at the end what failed. Without names it runs all but those called
  * `*.long.test.ts`, with `--long` only those, with `--all` both. `--every-case` takes all cases in place of samples. `--in-turn` takes
- * half of the long files: the commit decides which, so that five commits have nearly all of them.
+ * half of the long files: the commit decides which, so that five commits have nearly all of them. With `--long-until=SECONDS`
+ * long files come last, and those that have not begun by then are reported as skipped. All other files run whatever they take.
  *
  * The runner of `tap` would start each file, and every process that a file starts, with loaders that watch what is
  * imported: they took half of the processor's time, and nobody looks at what they see.
@@ -29,6 +30,7 @@ const LONGEST = [
   /(browser|mutants|crash|package)\//,
 ];
 const OPTIONS = ["--long", "--all", "--every-case", "--in-turn"];
+const LONG_UNTIL = /^--long-until=(\d+)$/;
 /** Files at once: they also wait, for disks and for what shall happen. */
 const FEWEST = availableParallelism() + 1;
 /** The same while a processor has nothing to do. */
@@ -41,16 +43,28 @@ function chosen(): string[] {
   const compiled = readdirSync(FOLDER, { recursive: true, encoding: "utf8" }).filter((name) =>
     name.endsWith(".test.js"),
   );
-  const isWanted = (name: string) => name.endsWith(".long.test.js") === options.has("--long") || options.has("--all");
+  const isWanted = (name: string) => isLong(name) === options.has("--long") || options.has("--all");
   const wanted = compiled.filter(isWanted);
   // The compiler leaves files there whose source has gone.
   const current = wanted.filter((name) => existsSync(join(SOURCES, `${name.slice(0, -3)}.ts`)));
   return current.filter(hasItsTurn).map((name) => relative("", join(FOLDER, name)));
 }
 
+function isLong(file: string): boolean {
+  return file.endsWith(".long.test.js");
+}
+
+/** A number that differs from commit to commit, so that no file is always left out. */
+function lotOf(file: string): number {
+  return createHash("sha256").update(`${commit}${file}`).digest()[0] ?? 0;
+}
+
 function hasItsTurn(name: string): boolean {
-  if (!options.has("--in-turn") || !name.endsWith(".long.test.js")) return true;
-  return (createHash("sha256").update(`${commit}${name}`).digest()[0] ?? 0) % 2 === 0;
+  return !options.has("--in-turn") || !isLong(name) || lotOf(name) % 2 === 0;
+}
+
+function isOptional(file: string): boolean {
+  return longUntil !== undefined && isLong(file);
 }
 
 function rankOf(file: string): number {
@@ -63,11 +77,13 @@ const words = process.argv.slice(2);
 const options = new Set(words.filter((word) => OPTIONS.includes(word)));
 /** Empty where there is no history. */
 const commit = spawnSync("git", ["rev-parse", "HEAD"], { encoding: "utf8" }).stdout ?? "";
-const named = words.filter((word) => !options.has(word));
+const longUntil = words.map((word) => LONG_UNTIL.exec(word)?.[1]).find((seconds) => seconds !== undefined);
+const named = words.filter((word) => !options.has(word) && !LONG_UNTIL.test(word));
 if (options.has("--every-case")) process.env[TAKE_ALL] = "1";
-const files = chosen()
-  .sort()
-  .sort((one, other) => rankOf(one) - rankOf(other));
+const byRank = (one: string, other: string) => rankOf(one) - rankOf(other);
+const all = chosen().sort();
+const optional = all.filter(isOptional).sort((one, other) => byRank(one, other) || lotOf(one) - lotOf(other));
+const files = [...all.filter((file) => !isOptional(file)).sort(byRank), ...optional];
 const totals: Totals = { total: 0, pass: 0, fail: 0, skip: 0, todo: 0 };
 const failed: Ended[] = [];
 let count = 0;
@@ -84,6 +100,13 @@ function report(ended: Ended): void {
   if (!passed) failed.push(ended);
 }
 
+function skip(file: string): void {
+  count += 1;
+  totals.total += 1;
+  totals.skip += 1;
+  process.stdout.write(`ok ${count} - ${file} # SKIP not begun within ${longUntil} s\n`);
+}
+
 /** How long the processors had nothing to do so far, and how long they have run. */
 function processorTimes(): { idle: number; all: number } {
   const times = cpus().map(({ times }) => times);
@@ -98,7 +121,8 @@ async function runNext(): Promise<void> {
   const file = left.shift();
   if (file === undefined) return;
   running += 1;
-  report(await runFile(file));
+  if (isOptional(file) && performance.now() - beganAt >= Number(longUntil) * 1000) skip(file);
+  else report(await runFile(file));
   running -= 1;
   if (running < FEWEST) await runNext();
 }
