@@ -3,7 +3,6 @@
  * return undefined, and are not awaited: under an `AsyncLocalStorage`, Node 20 and 22 call hooks for each promise.
  */
 
-import { AsyncLocalStorage } from "node:async_hooks";
 import type { Check, Key, Operation, Result, TransactOptions } from "../api/api.js";
 import { CANCELLED, checkSignal, unlessAborted } from "../api/cancelling.js";
 import { compact } from "../api/compact.js";
@@ -22,6 +21,7 @@ import type { KeyCommit } from "../stores/commit.js";
 import type { KeyBranch } from "../stores/keys/tables.js";
 import { Attempt } from "./attempt.js";
 import { Deadline } from "./deadline.js";
+import { requireOutside, Scope } from "./nesting.js";
 import { OwnCommit } from "./own-commit.js";
 import { type AttemptParties, type Invited, Parties } from "./parties.js";
 import { NOTHING, type Wanted } from "./reads.js";
@@ -47,17 +47,6 @@ const FIELDS = ["protocol", "maxAttempts", "deadlineMs", "replica", "signal"];
 const DEFAULT_ATTEMPTS = 100;
 const MOST_ATTEMPTS = 10_000;
 const DEFAULT_MS = 10_000;
-
-/**
- * Marks the code of a running function, to refuse a transaction function within another one. Timers and queues that it
- * has started keep the mark for as long as they live, so the mark itself says when the function is over.
- */
-const inside = new AsyncLocalStorage<{ isOver: boolean }>();
-
-export function requireOutside(): void {
-  if (inside.getStore()?.isOver !== false) return;
-  throw new AyesError("invalid", "a transaction function must not begin another one: what it does belongs to `t`");
-}
 
 /** `key` is one that it will read and write for certain. */
 export async function runFunction<T>(
@@ -182,15 +171,15 @@ class Run {
   async #call<T>(work: TransactionFunction<T>): Promise<{ value: T } | { why: Why }> {
     if (this.#shared.settings.signal?.aborted) return { why: CANCELLED };
     const attempt = this.#attempt;
-    const mark = { isOver: false };
+    const scope = new Scope();
     const end = () => {
       attempt.end();
-      mark.isOver = true;
+      scope.end();
     };
     let value: T | typeof LATE;
     try {
       value = await this.#shared.deadline.during(
-        inside.run(mark, async () => {
+        scope.run(async () => {
           const worked = await work(attempt);
           const writing = attempt.writeJobs();
           if (writing) await writing;

@@ -50,7 +50,8 @@ import { Answers } from "./answers.js";
 import { clear } from "./clearing.js";
 import { ClusterCollection } from "./collection.js";
 import { ClusterFiles } from "./files.js";
-import { requireOutside, runFunction } from "./run.js";
+import { requireOutside } from "./nesting.js";
+import { runFunction } from "./run.js";
 import { entriesOf, isQuery, keysOf, pageOf, scanOfOneMoment } from "./scanning.js";
 import { Watcher } from "./watcher.js";
 

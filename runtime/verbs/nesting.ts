@@ -1,0 +1,27 @@
+/** Refuses a transaction function within another one. */
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { AyesError } from "../api/errors.js";
+
+const inside = new AsyncLocalStorage<Scope>();
+const running = new Set<Scope>();
+
+/** The code of one run of a function. Timers and queues that it starts stay in its scope, and are free once that has ended. */
+export class Scope {
+  run<T>(work: () => T): T {
+    running.add(this);
+    return inside.run(this, work);
+  }
+
+  end(): void {
+    running.delete(this);
+    // Turn off the hooks of Node 20 and 22, which make each promise of the whole program two to three times as slow.
+    if (running.size === 0) inside.disable();
+  }
+}
+
+export function requireOutside(): void {
+  const scope = inside.getStore();
+  if (!scope || !running.has(scope)) return;
+  throw new AyesError("invalid", "a transaction function must not begin another one: what it does belongs to `t`");
+}
