@@ -40,7 +40,7 @@ export type RunnerOptions = {
   ballots(): BallotBox;
   claims: Pick<StoreClaims, "begin" | "end">;
   /** Is told when something with a time to live was put, or may have been, and keeps what has expired out of the way. */
-  expirer(): Pick<Expirer, "clear" | "note">;
+  expirer(): Pick<Expirer, "clear" | "stamp" | "note">;
 };
 
 export class Runner {
@@ -106,15 +106,17 @@ export class Runner {
     const clearing = operations[0]?.op === "expire" ? undefined : expirer.clear(asked);
     if (clearing) await clearing;
     if (!firstPhase) this.#begun += 1;
+    const expires = operations.some(mayExpire);
+    const stamped = expires ? { ...asked, operations: expirer.stamp(operations) } : asked;
     const begin = (txn: string) =>
       commitUnlessAborted(
         asked,
         () => txn,
-        () => this.#begin(txn, protocol, asked),
+        () => this.#begin(txn, protocol, stamped),
       );
     const result = await (id === undefined ? underFreshId(() => begin(this.freshId(protocol))) : begin(id));
     // Only now can the key be found. An unknown transaction may have committed.
-    if (result.outcome !== "aborted" && operations.some(mayExpire)) expirer.note(operations, result.txn);
+    if (result.outcome !== "aborted" && expires) expirer.note(stamped.operations, result.txn);
     return result;
   }
 

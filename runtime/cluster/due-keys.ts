@@ -13,12 +13,44 @@ export type Due = Expire & { version: TxnId };
 /** A read that has begun before a key was removed ends within this time. */
 const READ_MS = 10_000;
 
+/** Expiries by key and version. A key has one for each put with a time to live, and any of them may be that of its value. */
+class Expiries {
+  readonly #byKey = new Map<Key, Map<TxnId, Due>>();
+  size = 0;
+
+  get(key: Key, version: TxnId): Due | undefined {
+    return this.#byKey.get(key)?.get(version);
+  }
+
+  /** Keeps the earliest end of a version: a request that is repeated under its id names a later one, and writes nothing. */
+  add(due: Due): void {
+    const versions = this.#byKey.get(due.key) ?? new Map<TxnId, Due>();
+    const known = versions.get(due.version);
+    if (!known) this.size += 1;
+    if (!known || due.at < known.at) this.#byKey.set(due.key, versions.set(due.version, due));
+  }
+
+  delete({ key, version, at }: Due): void {
+    const versions = this.#byKey.get(key);
+    if (versions?.get(version)?.at !== at) return;
+    versions.delete(version);
+    this.size -= 1;
+    if (versions.size === 0) this.#byKey.delete(key);
+  }
+
+  /** Those that have ended by an instant, key by key. */
+  endedBy(now: Millis, keys: Iterable<Key> = this.#byKey.keys()): Due[] {
+    return [...keys].flatMap((key) => [...(this.#byKey.get(key)?.values() ?? [])].filter(({ at }) => at <= now));
+  }
+}
+
 export class DueKeys {
   readonly #now: () => Millis;
-  readonly #known = new Map<Key, Due>();
-  /** The latest that were removed: a read that began before may still bring them. */
-  readonly #removed = new Map<Key, Due>();
-  #removedAt = 0;
+  readonly #known = new Expiries();
+  /** The latest that were removed, and those of the period before: a read that began earlier may still bring them. */
+  #removed = new Expiries();
+  #removedEarlier = new Expiries();
+  #tidiedAt = performance.now();
 
   constructor(now: () => Millis) {
     this.#now = now;
@@ -31,46 +63,40 @@ export class DueKeys {
 
   /** Whether there is nothing to hide. */
   get isEmpty(): boolean {
-    return this.#known.size + this.#removed.size === 0;
+    return this.#known.size + this.#removed.size + this.#removedEarlier.size === 0;
   }
 
   add(due: readonly Due[]): void {
-    for (const one of due) this.#known.set(one.key, one);
+    for (const one of due) this.#known.add(one);
   }
 
   remove(gone: readonly Due[]): void {
-    this.#removedAt = performance.now();
     for (const one of gone) {
-      this.#removed.set(one.key, one);
-      if (this.#known.get(one.key) === one) this.#known.delete(one.key);
+      this.#removed.add(one);
+      this.#known.delete(one);
     }
   }
 
   /** To be called now and then: forgets what no read can bring any more. */
   tidy(): void {
-    if (performance.now() - this.#removedAt > READ_MS) this.#removed.clear();
+    if (performance.now() - this.#tidiedAt <= READ_MS) return;
+    this.#tidiedAt = performance.now();
+    [this.#removed, this.#removedEarlier] = [new Expiries(), this.#removed];
   }
 
-  /** Those whose time is over. */
-  over(): Due[] {
-    const now = this.#now();
-    return [...this.#known.values()].filter(({ at }) => at <= now);
-  }
-
-  /** Those among these keys. */
-  overAmong(keys: readonly Key[]): Due[] {
-    if (this.#known.size === 0) return [];
-    const now = this.#now();
-    return keys.flatMap((key) => this.#known.get(key) ?? []).filter(({ at }) => at <= now);
+  /** Those whose time is over at an instant, of these keys or of all. */
+  over(now: Millis, keys?: ReadonlySet<Key>): Due[] {
+    return this.#known.endedBy(now, keys);
   }
 
   /** What was read, without them. */
   hide(snapshot: Snapshot): Snapshot {
     const now = this.#now();
     const isOver = ({ key, version }: Pick<ReadResult, "key" | "version">) => {
-      const known = coreKey(key);
-      return [this.#known.get(known), this.#removed.get(known)].some((due) => {
-        return due !== undefined && due.version === version && due.at <= now;
+      if (version === undefined) return false;
+      const stored = coreKey(key);
+      return [this.#known, this.#removed, this.#removedEarlier].some((expiries) => {
+        return (expiries.get(stored, version)?.at ?? Number.POSITIVE_INFINITY) <= now;
       });
     };
     if (![...snapshot.entries, ...snapshot.pages.flatMap(({ entries }) => entries)].some(isOver)) return snapshot;

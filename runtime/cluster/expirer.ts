@@ -1,8 +1,9 @@
 /** Removes keys whose time to live is over, by transactions of the cluster. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { dueAt, EXPIRIES, expiryIn, mayExpire } from "../../actors/expiry.js";
+import { dueAt, EXPIRIES, expiryIn, expiryKey } from "../../actors/expiry.js";
 import { afterKey } from "../../actors/key-order.js";
+import { withExpiry } from "../../actors/timestamps.js";
 import type { Check, Expire, Key, KeyRange, Millis, Operation, TxnId } from "../../actors/transaction.js";
 import type { Result } from "../api/api.js";
 import { AyesError } from "../api/errors.js";
@@ -56,13 +57,17 @@ export class Expirer {
     this.#watch = setInterval(() => this.#lookAtClock(), LOOK_AT_CLOCK_MS).unref();
   }
 
-  /** To be called when a transaction has put something with a time to live, or may have. */
+  /** Turns times to live into instants, by the clock that also finds what is due: those of nodes may differ from it. */
+  stamp(operations: Operation[]): Operation[] {
+    return withExpiry(operations, this.#options.now());
+  }
+
+  /** To be called with stamped operations, when a transaction has put something that expires, or may have. */
   note(operations: readonly Operation[], version: TxnId): void {
     const now = this.#options.now();
     for (const operation of operations) {
-      if (operation.op !== "put" || !mayExpire(operation)) continue;
-      const { key, expiresAt, ttlMs = 0 } = operation;
-      const at = expiresAt ?? Math.ceil(now + ttlMs);
+      if (operation.op !== "put" || operation.expiresAt === undefined) continue;
+      const { key, expiresAt: at } = operation;
       if (at <= now + AHEAD_MS && this.due.size < KNOWN_MOST) this.due.add([{ op: "expire", key, at, version }]);
     }
     this.#rounds.wake(PAUSE_MS);
@@ -80,14 +85,16 @@ export class Expirer {
     checks: readonly Check[];
   }): Promise<unknown> | undefined {
     if (this.due.size === 0) return undefined;
-    const due = this.due.overAmong([...operations, ...checks].flatMap((about) => ("key" in about ? [about.key] : [])));
-    return due.length === 0 ? undefined : this.#remove(due);
+    const keys = [...operations, ...checks].flatMap((about) => ("key" in about ? [about.key] : []));
+    const due = this.due.over(this.#options.now(), new Set(keys));
+    return due.length === 0 ? undefined : this.#removeAll(due);
   }
 
-  /** Waits until all that is due was removed. */
+  /** Waits until all that is due at the call was removed. Where keys expire all the time, something is always due. */
   async caughtUp(withinMs: Millis): Promise<void> {
     const until = performance.now() + withinMs;
-    for (let over = this.due.over(); over.length > 0; over = this.due.over()) {
+    const now = this.#options.now();
+    for (let over = this.due.over(now); over.length > 0; over = this.due.over(now)) {
       if (performance.now() >= until) {
         throw new AyesError("timeout", `${over.length} keys have expired together and are still being removed`);
       }
@@ -114,12 +121,7 @@ export class Expirer {
     this.due.tidy();
     try {
       await this.#find();
-      const due = this.due.over();
-      let isWhole = true;
-      const work = async () => {
-        while (due.length > 0 && !this.#closed) isWhole = (await this.#remove(due.splice(0, TOGETHER))) && isWhole;
-      };
-      await Promise.all(Array.from({ length: AT_A_TIME }, work));
+      const isWhole = await this.#removeAll(this.due.over(this.#options.now()));
       return isWhole && this.due.size === 0 ? await this.#restMs() : PAUSE_MS;
     } catch {
       return PAUSE_MS; // No replica answers at the moment.
@@ -158,18 +160,35 @@ export class Expirer {
     return { due, next: last === undefined ? undefined : afterKey(last) };
   }
 
+  /** Removes any number of expiries. Those of one key lock it, so they go one transaction after the other. */
+  async #removeAll(due: Due[]): Promise<boolean> {
+    let isWhole = true;
+    const work = async () => {
+      while (due.length > 0 && !this.#closed) {
+        let end = TOGETHER;
+        while (end < due.length && due[end]?.key === due[end - 1]?.key) end += 1;
+        const share = due.splice(0, end);
+        while (share.length > 0 && !this.#closed) isWhole = (await this.#remove(share.splice(0, TOGETHER))) && isWhole;
+      }
+    };
+    await Promise.all(Array.from({ length: AT_A_TIME }, work));
+    return isWhole;
+  }
+
   /** Removes these keys. False when some are still there; a locked key does not keep the others for long. */
   async #remove(due: readonly Due[]): Promise<boolean> {
-    const operations = due.map(({ key, at }): Expire => ({ op: "expire", key, at }));
+    // Puts of a key that end in the same millisecond share a row.
+    const rows = new Map(due.map(({ key, at }) => [expiryKey(at, key), { op: "expire", key, at } as const]));
     const { outcome } = await this.#options.run({
       protocol: undefined,
-      operations,
+      operations: [...rows.values()],
       checks: [],
       deadlineMs: WITHIN_MS,
     });
     if (outcome === "committed") this.due.remove(due);
-    if (outcome === "committed" || due.length === 1) return outcome === "committed";
-    const middle = Math.ceil(due.length / 2);
+    const keys = [...new Set(due.map(({ key }) => key))];
+    if (outcome === "committed" || keys.length === 1) return outcome === "committed";
+    const middle = due.findIndex(({ key }) => key === keys[Math.ceil(keys.length / 2)]);
     const halves = [due.slice(0, middle), due.slice(middle)];
     return !(await Promise.all(halves.map((half) => this.#remove(half)))).includes(false);
   }

@@ -11,7 +11,6 @@ import type {
   Read,
   Values,
 } from "../../actors/message.js";
-import { withExpiry } from "../../actors/timestamps.js";
 import type { Millis, NodeId, Position, ProtocolName, TransactionStatus, TxnId } from "../../actors/transaction.js";
 import { unavailable } from "../../actors/two-phase/coordinator-state.js";
 import type { Counted } from "../../actors/two-phase/vote-count.js";
@@ -21,7 +20,7 @@ import { AyesError } from "../api/errors.js";
 import { answerOf, isDown, notBegun, positionOf, type ReadAnswer, readOf, refuse, resultOf } from "../api/results.js";
 import { AdditionLine } from "../contention/addition-line.js";
 import type { HotKeys } from "../contention/hot-keys.js";
-import { type Clock, dateBy } from "../node/clock.js";
+import type { Clock } from "../node/clock.js";
 import { DiskLag } from "../node/slow-disks.js";
 import type { Transport } from "../node/transport/transport.js";
 import { Coordinators } from "./coordinators.js";
@@ -121,9 +120,7 @@ export class Router {
    * into `aborted` (`underFreshId`). `mayCount`: nothing has to see a coordinator at work (VOTE1, ONE5).
    */
   begin(asked: Demand, mayCount = false): Promise<Result> {
-    // By the clock that also finds what is due: those of nodes may differ from it.
-    const operations = withExpiry(asked.operations, dateBy(this.#options.clock));
-    return this.#additions.run({ mayCount, ...asked, operations });
+    return this.#additions.run({ mayCount, ...asked });
   }
 
   #begin(posed: Posed): Promise<Result> {
