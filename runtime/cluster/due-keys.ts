@@ -38,9 +38,13 @@ class Expiries {
     if (versions.size === 0) this.#byKey.delete(key);
   }
 
-  /** Those that have ended by an instant, key by key. */
-  endedBy(now: Millis, keys: Iterable<Key> = this.#byKey.keys()): Due[] {
-    return [...keys].flatMap((key) => [...(this.#byKey.get(key)?.values() ?? [])].filter(({ at }) => at <= now));
+  /** Those that have ended by an instant, key by key. Makes no list for each: there may be a million. */
+  endedBy(now: Millis, keys?: ReadonlySet<Key>): Due[] {
+    const ended: Due[] = [];
+    for (const versions of keys ? [...keys].map((key) => this.#byKey.get(key)) : this.#byKey.values()) {
+      for (const due of versions?.values() ?? []) if (due.at <= now) ended.push(due);
+    }
+    return ended;
   }
 }
 

@@ -37,11 +37,12 @@ const session: Deed = async (person) => {
   person.model.put(key, value, leavesAt);
 };
 
-/** One after the other, each as soon as the one before has gone. */
+/** One after the other, each as soon as the one before has gone, and only then. */
 export const sessions: Deed = async (person) => {
   for (let round = 0; round < 3; round += 1) {
     const key = `${person.name}/short`;
-    person.committed(await person.db.put(key, round, { ttlMs: person.random.pick([1, 100]) }), `put ${key}`);
+    const lease = { ttlMs: person.random.pick([1, 100]), checks: [{ key, is: "absent" } as const] };
+    person.committed(await person.db.put(key, round, lease), `put ${key}`);
     await until(`${key} has expired`, async () => (await person.db.get(key)).value === undefined);
   }
 };
