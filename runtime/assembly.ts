@@ -322,7 +322,7 @@ export class Assembly {
     await this.folders.begin();
     this.#operatorLog?.begin();
     this.#laterLook.begin(this.supervisor, this.#examiners);
-    this.expirer.begin();
+    await this.expirer.begin();
   }
 
   /** Lets transactions end, answers all clients, and stops the nodes. */

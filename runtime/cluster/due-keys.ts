@@ -38,7 +38,7 @@ class Expiries {
     if (versions.size === 0) this.#byKey.delete(key);
   }
 
-  /** Those that have ended by an instant, key by key. Makes no list for each: there may be a million. */
+  /** Those that have ended by an instant, key by key. */
   endedBy(now: Millis, keys?: ReadonlySet<Key>): Due[] {
     const ended: Due[] = [];
     for (const versions of keys ? [...keys].map((key) => this.#byKey.get(key)) : this.#byKey.values()) {
@@ -68,6 +68,11 @@ export class DueKeys {
   /** Whether there is nothing to hide. */
   get isEmpty(): boolean {
     return this.#known.size + this.#removed.size + this.#removedEarlier.size === 0;
+  }
+
+  /** Whether it is known, and not removed yet. */
+  has({ key, version }: Due): boolean {
+    return this.#known.get(key, version) !== undefined;
   }
 
   add(due: readonly Due[]): void {

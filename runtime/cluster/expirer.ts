@@ -20,6 +20,9 @@ export type ExpirerOptions = {
   now(): Millis;
 };
 
+/** A transaction that is about to begin. */
+type Clearing = { operations: readonly Operation[]; checks: readonly Check[]; deadlineMs: Millis };
+
 /** The shortest pause between two rounds, so that keys which expire close to each other go together. */
 const PAUSE_MS = 250;
 /** The longest pause: a put with an unknown outcome may commit at any time without notice. */
@@ -34,6 +37,10 @@ const KNOWN_MOST = 1_000_000;
 const TOGETHER = 512;
 const AT_A_TIME = 3;
 const WITHIN_MS = 5000;
+/** How long a transaction waits for the removal of its own keys while that fails. */
+const CLEAR_MS = 1000;
+/** How long the start waits to learn what has expired meanwhile. */
+const FIRST_LOOK_MS = 500;
 const LOOK_MS = 10;
 const LOOK_AT_CLOCK_MS = 1000;
 
@@ -51,10 +58,12 @@ export class Expirer {
     this.due = new DueKeys(options.now);
   }
 
-  /** To be called at the start. */
-  begin(): void {
+  /** To be called at the start. Resolves when keys that have expired while nothing ran are hidden. */
+  async begin(): Promise<void> {
     this.#rounds.wake(PAUSE_MS);
     this.#watch = setInterval(() => this.#lookAtClock(), LOOK_AT_CLOCK_MS).unref();
+    // Leave a failure to the first round: no replica may answer yet.
+    await Promise.race([this.#find().catch(() => undefined), sleep(FIRST_LOOK_MS, undefined, { ref: false })]);
   }
 
   /** Turns times to live into instants, by the clock that also finds what is due: those of nodes may differ from it. */
@@ -77,17 +86,11 @@ export class Expirer {
    * Removes what has expired of the keys of a transaction, which may want them to be absent, or add to them. Undefined when
    * there is none.
    */
-  clear({
-    operations,
-    checks,
-  }: {
-    operations: readonly Operation[];
-    checks: readonly Check[];
-  }): Promise<unknown> | undefined {
+  clear({ operations, checks, deadlineMs }: Clearing): Promise<void> | undefined {
     if (this.due.size === 0) return undefined;
     const keys = [...operations, ...checks].flatMap((about) => ("key" in about ? [about.key] : []));
     const due = this.due.over(this.#options.now(), new Set(keys));
-    return due.length === 0 ? undefined : this.#removeAll(due);
+    return due.length === 0 ? undefined : this.#insist(due, Math.min(CLEAR_MS, deadlineMs / 2));
   }
 
   /** Waits until all that is due at the call was removed. Where keys expire all the time, something is always due. */
@@ -95,10 +98,11 @@ export class Expirer {
     const until = performance.now() + withinMs;
     const now = this.#options.now();
     for (let over = this.due.over(now); over.length > 0; over = this.due.over(now)) {
-      if (performance.now() >= until) {
-        throw new AyesError("timeout", `${over.length} keys have expired together and are still being removed`);
+      for (const due of over) {
+        while (this.due.has(due) && performance.now() < until) await sleep(LOOK_MS);
       }
-      await sleep(LOOK_MS);
+      const left = over.filter((due) => this.due.has(due)).length;
+      if (left > 0) throw new AyesError("timeout", `${left} keys have expired together and are still being removed`);
     }
   }
 
@@ -158,6 +162,14 @@ export class Expirer {
     const last = page?.more ? entries.at(-1)?.key : undefined;
     const due = entries.map(({ key, stored }) => ({ ...expiryIn(key), version: stored.version }));
     return { due, next: last === undefined ? undefined : afterKey(last) };
+  }
+
+  /** Tries again when a removal aborts: it may have met one of many keys, which then aborts for another key. */
+  async #insist(due: readonly Due[], withinMs: Millis): Promise<void> {
+    const until = performance.now() + withinMs;
+    while (!(await this.#removeAll(due.filter((one) => this.due.has(one)))) && performance.now() < until) {
+      await sleep(LOOK_MS);
+    }
   }
 
   /** Removes any number of expiries. Those of one key lock it, so they go one transaction after the other. */

@@ -31,6 +31,16 @@ t.test("a key that reads as absent is absent for checks and additions", async (t
   }
 });
 
+t.test("a key that has expired while nothing ran is absent at once", async (t) => {
+  const options = { data: t.testdir(), replicas: 1, aborts: "throw" } as const;
+  const first = await open(options);
+  await first.put("session", 1, { ttlMs: 200 });
+  await first.close();
+  await sleep(200);
+  await using next = await open(options);
+  t.equal((await next.get("session")).value, undefined);
+});
+
 t.test("a request that is repeated under its id does not bring it back", async (t) => {
   const put = () => cluster.put("once", 1, { ttlMs: 100, id: "put-once" });
   await put();
