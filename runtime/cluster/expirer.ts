@@ -40,7 +40,7 @@ const WITHIN_MS = 5000;
 /** How long a transaction waits for the removal of its own keys while that fails. */
 const CLEAR_MS = 1000;
 /** How long the start waits to learn what has expired meanwhile. */
-const FIRST_LOOK_MS = 500;
+const FIRST_LOOK_MS = 1000;
 const LOOK_MS = 10;
 const LOOK_AT_CLOCK_MS = 1000;
 
