@@ -103,7 +103,9 @@ export class Runner {
     requireSafe(protocol, distance);
     const spreading = files.spreadFor(operations, deadlineMs);
     if (spreading) await spreading;
-    const clearing = operations[0]?.op === "expire" ? undefined : expirer.clear(asked);
+    // Clear nothing for a second phase: it holds the locks that the removal would need.
+    const isCleared = operations[0]?.op === "expire" || (id !== undefined && this.#held.has(id));
+    const clearing = isCleared ? undefined : expirer.clear(asked);
     if (clearing) await clearing;
     if (!firstPhase) this.#begun += 1;
     const expires = operations.some(mayExpire);
