@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { connect as connectRabbit } from "amqplib";
 import { connect } from "ayes";
 import { createClient } from "redis";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { NO_REDIS, RedisServer } from "../../../stores/redis-server.js";
 import { NO_RABBITMQ, RabbitServer } from "./rabbitmq-server.js";
 
@@ -33,16 +33,23 @@ function start(words: string[], env = {}): ChildProcess {
   return child;
 }
 
-beforeAll(async () => {
-  const data = `node_modules/.cache/brokers-${process.pid}`;
+// Each broker has a cluster of its own: all senders work the queue "orders", and would take the jobs that another test left.
+beforeEach(async () => {
+  const data = `node_modules/.cache/brokers-${crypto.randomUUID()}`;
   const words = [AYES, "up", "--data", data, "--replicas", "1", "--port", "0", "--json", "--log-level", "silent"];
   const [line] = await once(createInterface({ input: start(words).stdout as NodeJS.ReadableStream }), "line");
   url = JSON.parse(line).ready;
 }, PATIENCE_MS);
 
-afterAll(() => {
-  for (const child of children) child.kill("SIGKILL");
+afterEach(() => {
+  for (const child of children.splice(0)) child.kill("SIGKILL");
 });
+
+/** Queues with a job that waits, runs or has failed. */
+async function unfinishedQueues(): Promise<unknown[]> {
+  const response = await fetch(`${url}/v1/jobs`);
+  return ((await response.json()) as { queues: unknown[] }).queues;
+}
 
 async function rabbitmq(): Promise<Broker> {
   const server = await RabbitServer.start();
@@ -104,6 +111,7 @@ for (const [name, begin, isMissing] of BROKERS) {
       sender.kill("SIGKILL");
       const other = run("out");
       await vi.waitFor(async () => expect(new Set(await broker.received())).toEqual(new Set(ids)), WAITING);
+      await vi.waitFor(async () => expect(await unfinishedQueues()).toEqual([]), WAITING);
       other.kill("SIGKILL");
 
       const paid = async () => (await shop.get<number>(["paid", name])).value ?? 0;
