@@ -50,6 +50,9 @@ async function put(port: number, id: string, order: unknown): Promise<[number, u
   }
 }
 
+/** A bare pattern in `toMatchObject` would match any text. */
+const refusal = (pattern: RegExp) => ({ error: expect.stringMatching(pattern) });
+
 for (const name of ["express", "fastify", "hono"]) {
   test(
     name,
@@ -64,8 +67,8 @@ for (const name of ["express", "fastify", "hono"]) {
       const tea = { item: "tea", count: 2 };
       expect(await put(one, `${name}-1`, tea)).toEqual([200, tea]);
       expect(await put(other, `${name}-1`, tea), "sent again").toEqual([200, tea]);
-      expect(await put(other, `${name}-2`, tea)).toMatchObject([409, { error: /sold out/ }]);
-      expect(await put(other, `${name}-3`, { item: "tea", count: -2 })).toMatchObject([400, { error: /count/ }]);
+      expect(await put(other, `${name}-2`, tea)).toMatchObject([409, refusal(/sold out/)]);
+      expect(await put(other, `${name}-3`, { item: "tea", count: -2 })).toMatchObject([400, refusal(/count/)]);
       expect((await shop.get("stock/tea")).value).toBe(1);
       servers[0]?.kill("SIGTERM");
       expect(await once(servers[0] as ChildProcess, "exit"), "it ends cleanly").toEqual([0, null]);
