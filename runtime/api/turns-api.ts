@@ -10,6 +10,8 @@ export type Place = {
    * only writes comes next, before the functions that wait.
    */
   readonly reads?: boolean;
+  /** Whether it only adds to the keys. Additions do not conflict, so they are no rivals of each other. */
+  readonly adds?: boolean;
 };
 
 export interface Turns {
@@ -20,6 +22,6 @@ export interface Turns {
   take(key: string, withinMs: number, place?: Place): Promise<string | undefined>;
   /** Has plain writes wait for the end of this turn, as `reads` does, and adds a key to it. */
   reserve(ticket: string, key?: string): Promise<void>;
-  /** Lets the next one go on, and resolves with whether one may be waiting. */
+  /** Lets the next one go on, and resolves with whether it may have met a rival in line. */
   end(ticket: string): Promise<boolean>;
 }

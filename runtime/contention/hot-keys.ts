@@ -54,7 +54,7 @@ export class HotKeys {
     this.#set(key, { hotUntil: this.#now() + REMEMBERED_MS });
   }
 
-  /** Nobody waits for this key any more: a function that is alone there need not take turns. */
+  /** Cools a key at which a turn has met no rival: the next transaction need not take turns. */
   remove(key: Key): void {
     if (this.has(key)) this.#set(key, { hotUntil: 0 });
   }

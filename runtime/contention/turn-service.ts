@@ -19,7 +19,9 @@ type Ticket = {
   /** When its function began to wait. */
   since: number;
   reads: boolean | undefined;
+  adds: boolean | undefined;
   hasTurn: boolean;
+  hasWaited?: boolean;
   timer?: NodeJS.Timeout;
   answer(ticket: string | undefined): void;
 };
@@ -38,17 +40,19 @@ export class TurnService implements Turns {
   readonly #left = new Map<string, ReadResult>();
 
   async take(key: string, withinMs: number, place: Place = {}): Promise<string | undefined> {
-    const { others = [], waitedMs = 0, reads } = Object(place) as Place;
+    const { others = [], waitedMs = 0, reads, adds } = Object(place) as Place;
     checkDeadline(withinMs);
     const keys = [...new Set([key, ...requireList(others, "others")].map(String))];
     if (this.#tickets.size >= MOST) return undefined;
     return new Promise((answer) => {
       const since = performance.now() - Math.max(0, Number(waitedMs) || 0);
-      const ticket: Ticket = { id: newId(), keys, since, reads, hasTurn: false, answer };
+      const ticket: Ticket = { id: newId(), keys, since, reads, adds, hasTurn: false, answer };
       this.#tickets.set(ticket.id, ticket);
       for (const one of keys) this.#lineUp(ticket, one);
       this.#beginIfFirst(ticket);
-      if (!ticket.hasTurn) ticket.timer = setTimeout(() => this.#leave(ticket), withinMs);
+      if (ticket.hasTurn) return;
+      ticket.hasWaited = true;
+      ticket.timer = setTimeout(() => this.#leave(ticket), withinMs);
     });
   }
 
@@ -73,7 +77,8 @@ export class TurnService implements Turns {
     const ticket = this.#tickets.get(id);
     if (!ticket) return true;
     this.#leave(ticket, left);
-    return ticket.keys.some((key) => this.#lines.has(key));
+    if (ticket.adds) return ticket.keys.some((key) => this.#lines.get(key)?.some(({ adds }) => !adds));
+    return ticket.hasWaited || ticket.keys.some((key) => this.#lines.has(key));
   }
 
   /** What the last turn has left at a key for which others wait. It may have changed since. */

@@ -11,7 +11,7 @@ import { isFileOperation } from "../api/file-operations.js";
 import { checkKey } from "../api/keys.js";
 import type { ReadResult, Snapshot, SnapshotQuery } from "../api/reading-api.js";
 import { coreKey, shownSubject } from "../api/shown.js";
-import type { Turns } from "../api/turns-api.js";
+import type { Place, Turns } from "../api/turns-api.js";
 import { decodeValue, encodeValue } from "../api/value-text.js";
 import { HotKeys } from "./hot-keys.js";
 import { isAbout, pauseMs } from "./retries.js";
@@ -57,10 +57,12 @@ export class TurnTaking {
     const isHot = (one: Operation | Check) => this.#hot.has(subjectOf(one) ?? "");
     const read = checks.find(isHot);
     if (read) return { code: "conflict", ...shownSubject(subjectOf(read)) };
-    const written = operations.filter(isHot).flatMap((operation) => subjectOf(operation) ?? []);
-    // Its function may have locked rows of databases for which the one with the turn waits.
-    if (written.length === 0) return undefined;
-    return this.#take(written, Math.min(leftMs, TURN_MS), false).then(() => undefined);
+    const writes = operations.filter(isHot);
+    if (writes.length === 0) return undefined;
+    const written = writes.flatMap((operation) => subjectOf(operation) ?? []);
+    const use = { reads: false, adds: writes.every(({ op }) => op === "add") };
+    // Wait briefly: its function may have locked rows of databases for which the one with the turn waits.
+    return this.#take(written, Math.min(leftMs, TURN_MS), use).then(() => undefined);
   }
 
   /**
@@ -105,12 +107,15 @@ export class TurnTaking {
     }
   }
 
-  /** Gives the turn to the next one. With nobody behind it, its keys are not hot any more. */
+  /**
+   * Gives the turn to the next one. Its keys cool only if it met no rival in line. After the last of a burst they stay hot: the next
+   * burst would lose them at once, and a key that is lost twice takes the slower way through a coordinator.
+   */
   end(): void {
     const { keys, ticket = "" } = this.#held ?? {};
     this.#held = undefined;
-    const note = (othersWait: boolean) => {
-      for (const key of keys ?? []) this.#hot[othersWait ? "add" : "remove"](key);
+    const note = (metRival: boolean) => {
+      for (const key of keys ?? []) this.#hot[metRival ? "add" : "remove"](key);
     };
     if (keys) this.#turns?.end(ticket, this.#leaves).then(note, () => undefined);
   }
@@ -172,15 +177,15 @@ export class TurnTaking {
   /** Waits for the turn at these keys; for this time if there is none. */
   async #waitFor(keys: readonly string[], pause: number, leftMs: number, reads: boolean): Promise<void> {
     this.end();
-    this.#goesWithout = keys.length > 0 && !(await this.#take(keys, leftMs, reads));
+    this.#goesWithout = keys.length > 0 && !(await this.#take(keys, leftMs, { reads }));
     if (!this.#held) await sleep(pause);
   }
 
-  async #take(keys: readonly string[], leftMs: number, reads: boolean): Promise<boolean> {
+  async #take(keys: readonly string[], leftMs: number, use: Pick<Place, "reads" | "adds">): Promise<boolean> {
     // Others that come meanwhile wait behind it. Forgotten, the keys would be lost by all of them at once.
     for (const key of keys) this.#hot.add(key);
     const [key = "", ...others] = keys;
-    const place = { others, waitedMs: performance.now() - this.#since, reads };
+    const place = { others, waitedMs: performance.now() - this.#since, ...use };
     const ticket = await this.#turns?.take(key, Math.max(1, Math.floor(leftMs)), place).catch(() => undefined);
     if (ticket !== undefined) this.#held = { keys: [...keys], ticket, since: performance.now() };
     if (this.#hasLeft) this.end();

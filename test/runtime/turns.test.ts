@@ -89,7 +89,7 @@ t.test("plain writes come between the turns of two functions, and not without en
   turns.close();
 });
 
-t.test("a key counts as contended for as long as others wait there", async (t) => {
+t.test("a key counts as contended until a function has been alone there", async (t) => {
   stopTime(t);
   const turns = new TurnService();
   const read = [{ key: "a", is: "absent" }] as const;
@@ -104,8 +104,39 @@ t.test("a key counts as contended for as long as others wait there", async (t) =
     taker.end();
   }
   await new Promise(setImmediate);
-  t.notOk(await isContended(), "one that is alone need not run twice");
+  t.ok(await isContended(), "the next burst would lose it at once");
+  const alone = new TurnTaking(turns);
+  await alone.wait({ code: "conflict", key: "a" }, ["a"], 0, 60_000);
+  alone.end();
+  await new Promise(setImmediate);
+  t.notOk(await isContended(), "functions that come one after the other need not run twice");
   turns.close();
+});
+
+t.test("writes in line keep a key contended, but additions only while a function waits there", async (t) => {
+  stopTime(t);
+  const add = { op: "add", key: "a", delta: 1 } as const;
+  const put = { op: "put", key: "a", value: 1 } as const;
+  /** Whether the next write has to line up, once the first of two has had its turn behind a function. */
+  const linesUp = async (write: typeof add | typeof put, hasSecondFunction: boolean) => {
+    const turns = new TurnService();
+    const taker = () => new TurnTaking(turns);
+    const lose = (reader: TurnTaking) => reader.wait({ code: "conflict", key: "a" }, ["a"], 0, 60_000);
+    const [reader, first] = [taker(), taker()];
+    await lose(reader);
+    const [entering] = [first, taker()].map((writer) => writer.enter([write], [], 60_000));
+    if (hasSecondFunction) void lose(taker());
+    reader.end();
+    await entering;
+    first.end();
+    await new Promise(setImmediate);
+    const next = taker().enter([write], [], 60_000);
+    turns.close();
+    return next !== undefined;
+  };
+  t.ok(await linesUp(put, false));
+  t.ok(await linesUp(add, true));
+  t.notOk(await linesUp(add, false), "a busy counter would take turns for ever");
 });
 
 t.test("a commit waits in line for a key that it only writes, and its function does not run again", async (t) => {
