@@ -79,10 +79,13 @@ export class Branches {
     return this.#joined.size > 0;
   }
 
-  /** The branch in the store that keeps the keys, if the function has joined that. Throws why they cannot be had now. */
+  /**
+   * The open branch in the database that holds the keys, if the function has joined that database. Throws if the key tables are
+   * not ready. After the rollback the connection is back in its pool, so there is no branch.
+   */
   get keyBranch(): KeyBranch | undefined {
     const { keys, home } = this.#service;
-    if (!home || !this.isUsed) return undefined;
+    if (!home || !this.isUsed || this.#isEnded) return undefined;
     return this.#begun.get(keys.ready.member.name) as unknown as KeyBranch | undefined;
   }
 
@@ -303,7 +306,13 @@ export class Branches {
 
   #voterOf(store: string, branch: Branch<unknown>): Voter {
     const promise = async () => {
-      if (this.#keys?.store === store) await this.#keys.enter(branch as unknown as KeyBranch);
+      try {
+        if (this.#keys?.store === store) await this.#keys.enter(branch as unknown as KeyBranch);
+      } catch (error) {
+        // Nobody ends a branch that has voted no, so it must release its connection and its locks here.
+        await branch.end("aborted").catch(() => undefined);
+        throw error;
+      }
       return branch.promise();
     };
     const voting = { promise, end: (ending: Ending | "unknown") => branch.end(ending) };

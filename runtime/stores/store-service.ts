@@ -129,11 +129,12 @@ export class StoreService {
   }
 
   /**
-   * The store that decides when the function joins none that has to: that of the keys, unless another one was made to. With a cluster
-   * there is none.
+   * The database that decides unless the function joins another one that cannot prepare. It is the one with the keys, unless that
+   * one can prepare and another one was configured to decide. With a cluster there is none.
    */
   get home(): Member | undefined {
-    return this.#home?.participant ? (this.keys.found?.member ?? this.#home) : this.#home;
+    const withKeys = this.keys.found?.member;
+    return withKeys && (withKeys.decides || this.#home?.participant) ? withKeys : this.#home;
   }
 
   /** Whether the cluster can promise to a store that decides. */

@@ -53,6 +53,7 @@ export class MysqlBranch implements Branch<object>, KeyBranch {
   }
 
   append(statements: readonly string[], take: (rows: readonly Row[]) => void): void {
+    this.#connection.guarded.noteWrite();
     this.#last = async () => take(await this.ask(statements));
   }
 

@@ -56,6 +56,11 @@ export class GuardedConnection {
     return this.#writes;
   }
 
+  /** Records a write of keys. Those statements bypass the handle, and the branch must be prepared for them all the same. */
+  noteWrite(): void {
+    this.#writes = "something";
+  }
+
   /** Has counters noted before the first statement, if that reads: it takes as long as a statement. */
   noteBeforeReading(note: () => Promise<unknown>): void {
     this.#note = note;
