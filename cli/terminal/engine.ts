@@ -38,10 +38,10 @@ export async function urlOf(folder: string): Promise<string | undefined> {
   return data === resolve(folder) ? url : undefined;
 }
 
-/** Runs something on keys in etcd or a database. */
-export async function withStore<T>(url: string, use: (store: PlainStore) => Promise<T>): Promise<T> {
+/** Runs something on keys in etcd or a database. With `isLazy`, only a write creates anything there. */
+export async function withStore<T>(url: string, use: (store: PlainStore) => Promise<T>, isLazy = false): Promise<T> {
   const { token: _, ...certificates } = credentialsFor(url);
-  const store = await (await import("../../runtime/verbs/plain-store.js")).openStore(url, certificates);
+  const store = await (await import("../../runtime/verbs/plain-store.js")).openStore(url, certificates, isLazy);
   try {
     return await use(store);
   } finally {
@@ -51,10 +51,14 @@ export async function withStore<T>(url: string, use: (store: PlainStore) => Prom
 
 /** The same for keys that are there already. */
 export function withKeptStore<T>(url: string, use: (store: PlainStore) => Promise<T>): Promise<T> {
-  return withStore(url, async (store) => {
-    await (await import("../../runtime/verbs/plain-store.js")).requireKept(store);
-    return use(store);
-  });
+  return withStore(
+    url,
+    async (store) => {
+      await (await import("../../runtime/verbs/plain-store.js")).requireKept(store);
+      return use(store);
+    },
+    true,
+  );
 }
 
 /** Verifies a data folder that is not in use. */

@@ -59,11 +59,7 @@ export const ERRORS = {
   "out-of-range": rule("the sum cannot be held exactly", "keep sums within 2^53"),
   vetoed: rule("a validator voted no", "write what it lets pass, or change it: `ayes validator NODE` shows it"),
   "store-refused": rule("a store that takes part refuses it", "change what it names, and try again"),
-  "store-away": unavailable(
-    503,
-    "a store that takes part does not answer",
-    "try again when it does; if it runs, its pool may be too small",
-  ),
+  "store-away": unavailable(503, "a store that takes part does not answer", "try again when it does"),
   declined: rule("the transaction function said no", "what it says against it is the reason"),
   "id-reused": misfit(409, "this id belongs to another transaction", "use a new id"),
   repeated: unavailable(409, "this id was voted on before and did not commit", "use a new id"),

@@ -77,6 +77,11 @@ export interface Participant<Handle> {
    * when it cannot be ended now: it is tried again.
    */
   end(id: BranchId, ending: Ending): Promise<void>;
+  /**
+   * Does the same as `end`, and resolves with whether the store has acknowledged this very commit or rollback. Implement it if a
+   * replica can answer in place of the primary: after `false`, the decision is kept in case the transaction appears again.
+   */
+  endAcknowledged?(id: BranchId, ending: Ending): Promise<boolean>;
   /** Whether it can take part. Rejects when the store cannot be reached. */
   check(): Promise<Finding[]>;
   /**

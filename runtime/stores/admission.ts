@@ -15,7 +15,7 @@ const MORE_EVERY_MS = 10_000;
 /** How long a second connection may take. */
 const SECOND_MS = 200;
 const NO_SECOND =
-  "a function that sees an older moment needs a second connection to check its keys, and the pool has none: give it more, or join without `isolation`";
+  "in repeatable read and serializable, a function that scans keys needs a second connection to check them, and the pool has none free. Give the pool more connections, or join with the isolation level read committed";
 
 const NO_ROOM =
   "it waited for a connection while others waited for its own, with all pools full; have all functions join their stores in one order or at once (Promise.all), or give the pools more connections";

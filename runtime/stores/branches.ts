@@ -28,7 +28,7 @@ import {
   type Voter,
   within,
 } from "./commit.js";
-import type { KeyBranch } from "./keys/tables.js";
+import { type KeyBranch, tablesOf } from "./keys/tables.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./members.js";
 import type { StoreService } from "./store-service.js";
@@ -113,7 +113,9 @@ export class Branches {
   /** Why the function may have waited in vain: it holds a connection, and has asked its pool for another one. */
   get shortage(): Why | undefined {
     const name = [...this.#begun.keys()].find((name) => this.#service.isExhausted(name));
-    return name === undefined ? undefined : { code: "abandoned", detail: exhausted(name) };
+    if (name === undefined) return undefined;
+    const isSingle = tablesOf(this.#service.known(name)?.decider)?.isSingle ?? false;
+    return { code: "abandoned", detail: exhausted(name, isSingle) };
   }
 
   /**
@@ -232,7 +234,7 @@ export class Branches {
       const detail = `store ${JSON.stringify(name)}: ${asAyesError(error).message}`;
       const isFull = error instanceof AyesError && error.code === "overloaded";
       this.#flaw ??= this.#service.explain(name, error) ?? { code: isFull ? error.code : "store-away", detail };
-      throw new AyesError(this.#flaw.code, this.#flaw.detail);
+      throw new AyesError(this.#flaw.code, this.#flaw.detail, compact({ next: this.#flaw.next }));
     });
     const joined = { isolation, begun };
     this.#joined.set(name, joined);
@@ -333,7 +335,7 @@ export class Branches {
       const result = await this.#commitIn(at, parties);
       if (result.outcome !== "aborted") return result.outcome;
       refused = result;
-      throw new AyesError(result.why.code, result.why.detail);
+      throw new AyesError(result.why.code, result.why.detail, compact({ next: result.why.next }));
     };
     // Where the cluster cannot promise, stores have promised to the one that decides.
     return cluster
@@ -384,7 +386,10 @@ function closedIn(store: string): AyesError {
   return new AyesError("invalid", detail);
 }
 
-function exhausted(store: string): string {
+function exhausted(store: string, isSingle: boolean): string {
+  if (isSingle) {
+    return `the function did not end in time: database ${JSON.stringify(store)} runs one transaction at a time, and another one waits for this one. Use what t.join gives`;
+  }
   return `the function did not end in time: the pool of store ${JSON.stringify(store)} has no free connection. Use what t.join gives, or a larger pool`;
 }
 

@@ -4,6 +4,7 @@
  */
 
 import { randomBytes } from "node:crypto";
+import { AyesError } from "../api/errors.js";
 import type { Decision, Ending } from "../api/participant-api.js";
 
 export const DECISIONS_TABLE = "ayes_decisions";
@@ -18,6 +19,13 @@ export const RULED_OUT_S = 2 * DAY_S;
  * wake after the row that ruled it out has gone.
  */
 export const OLDEST_S = DAY_S;
+
+/** The role may not create the table of decisions. The message ends with the SQL to run, so that more SQL can be appended. */
+export class MissingTable extends AyesError {
+  constructor(detail: string) {
+    super("invalid", detail);
+  }
+}
 
 /** A new scope, for the names of branches. */
 export function newScope(): string {

@@ -5,6 +5,15 @@ import type { Log } from "../api/log.js";
 import { checkName } from "../api/names.js";
 import type { Decider, Finding, Participant, Stores } from "../api/participant-api.js";
 import { reasonIn } from "./causes.js";
+import { MissingTable } from "./decision-rows.js";
+
+export type MemberOptions = {
+  log: Log | undefined;
+  /** Whether the table of decisions is created only by the first write. */
+  isLazy: boolean;
+  /** The SQL for the other tables that this database will need. */
+  migration(member: Member): Promise<string | undefined>;
+};
 
 export class Member {
   readonly name: string;
@@ -14,16 +23,18 @@ export class Member {
   /** The store as one that decides, if it can. */
   readonly decider: Decider<unknown> | undefined;
   readonly #log: Log | undefined;
+  readonly #options: MemberOptions;
   #scope: string | undefined;
   #unable: Finding | undefined;
   #decides: boolean | undefined;
 
-  constructor(name: string, store: Stores[string], log: Log | undefined) {
+  constructor(name: string, store: Stores[string], options: MemberOptions) {
     this.name = checkName(name, "store");
     this.store = store;
     this.participant = "decides" in store ? undefined : store;
     this.decider = "decides" in store ? store : store.decider;
-    this.#log = log;
+    this.#log = options.log;
+    this.#options = options;
   }
 
   /** Whether it decides in each transaction that uses it. Undefined until it has answered. */
@@ -43,13 +54,15 @@ export class Member {
 
   /** Asks it what it can do. Throws `invalid` when it cannot take part, and rejects when it cannot be reached. */
   async examine(): Promise<void> {
-    const findings = await this.store.check();
+    const { isLazy } = this.#options;
+    // The check of SQLite switches the file to WAL mode, and finds nothing that prevents its use.
+    const findings = isLazy && !this.participant ? [] : await this.store.check();
     const unable = findings.find(({ prevents, mayDecide }) => prevents && mayDecide && this.decider);
     const refusal = findings.find((finding) => finding.prevents && !(finding.mayDecide && unable));
     if (refusal) throw new AyesError("invalid", this.#told(refusal));
     this.#unable = unable;
     const decides = !this.participant || unable !== undefined;
-    this.#scope = decides ? await this.decider?.scope() : await this.#formerScope();
+    this.#scope = decides && !isLazy ? await this.#madeScope() : await this.#formerScope();
     if (this.#decides !== undefined) return;
     this.#decides = decides;
     this.#tell(findings);
@@ -67,7 +80,22 @@ export class Member {
 
   /** Has it decide where no store has to: that takes a table. */
   async makeScope(): Promise<void> {
-    this.#scope ??= await this.decider?.scope();
+    this.#scope ??= await this.#madeScope();
+  }
+
+  /** Follows a table of decisions that was emptied or replaced, so that this process agrees with those that start later. */
+  async refreshScope(): Promise<void> {
+    if (!this.#options.isLazy) this.#scope = await this.#madeScope();
+  }
+
+  /** A role that may not create tables gets the whole migration in one error. */
+  async #madeScope(): Promise<string | undefined> {
+    try {
+      return await this.decider?.scope();
+    } catch (error) {
+      const more = error instanceof MissingTable && (await this.#options.migration(this).catch(() => undefined));
+      throw more ? new AyesError("invalid", `${error.message}; ${more}`) : error;
+    }
   }
 
   /** Why it cannot be reached. Throws `invalid` when waiting does not help: for a wrong password. */

@@ -51,6 +51,8 @@ export type RecoveryOptions = {
   isAlone: boolean;
   /** Whether a transaction is under way here. */
   isLive(txn: string): boolean;
+  /** Deletes decisions, and logs a failure. */
+  forget(judge: Judge, txns: readonly string[]): Promise<void>;
   /** Resolves with what replicas of the cluster wait for. */
   report(stores: readonly StoreReport[]): Promise<readonly Claim[]>;
   /** Tells the cluster how a store has decided. */
@@ -178,7 +180,10 @@ export class Recovery {
         if (member.decides === undefined) await member.examine();
         const { decider, scope, participant } = member;
         const isAsked = decider && scope !== undefined && (isTime || !participant);
-        return { kept: isAsked ? await keptBy(decider) : [] };
+        if (!isAsked) return { kept: [] };
+        const kept = await keptBy(decider);
+        await member.refreshScope();
+        return { kept };
       });
     } catch (error) {
       return { kept: [], problem: reasonIn(error) };
@@ -204,7 +209,7 @@ export class Recovery {
       const over = commits.filter((commit) => commit.judge === judge);
       const txns = over.map(({ txn }) => txn);
       await this.#tell(over)
-        .then(() => judge.forget(txns))
+        .then(() => this.#options.forget(judge, txns))
         .catch(() => undefined);
       for (const txn of txns) this.#ended.delete(txn);
     }
@@ -292,13 +297,14 @@ export class Recovery {
     judge: Judge,
   ): Promise<string | undefined> {
     try {
-      const ending = await this.#answerOf(name, async () => {
-        const verdict = await judge.verdict(txn);
-        await participant.end({ scope, txn, store }, verdict);
-        return verdict;
+      const { ending, isAcknowledged } = await this.#answerOf(name, async () => {
+        const [id, ending] = [{ scope, txn, store }, await judge.verdict(txn)];
+        const ended = participant.endAcknowledged?.(id, ending) ?? participant.end(id, ending).then(() => true);
+        return { ending, isAcknowledged: await ended };
       });
       recovered[ending] += 1;
-      if (ending === "committed") this.#ended.set(txn, (this.#ended.get(txn) ?? new Set()).add(store));
+      if (ending === "committed" && isAcknowledged)
+        this.#ended.set(txn, (this.#ended.get(txn) ?? new Set()).add(store));
       return undefined;
     } catch (error) {
       return reasonIn(error);

@@ -2,9 +2,13 @@
 
 import type { StoreReport } from "../api/decisions-api.js";
 import type { Log } from "../api/log.js";
+import { reasonIn } from "./causes.js";
 
 /** How long a promise may resist: its decider may just be busy. */
 const STUCK_MS = 5000;
+
+/** How long a background task may keep failing for the same reason before that is logged again. */
+const REPEAT_MS = 10 * 60_000;
 
 type Stuck = { since: number; isLogged: boolean };
 
@@ -12,6 +16,7 @@ export class StoreLog {
   readonly #log: Log | undefined;
   readonly #away = new Set<string>();
   readonly #stuck = new Map<string, Stuck>();
+  readonly #failed = new Map<string, { reason: string; at: number }>();
 
   constructor(log: Log | undefined) {
     this.#log = log;
@@ -40,6 +45,17 @@ export class StoreLog {
     this.#away.add(store);
     const says = `store ${JSON.stringify(store)} does not answer: ${reason}; transactions that need it abort until it can be reached`;
     this.#log?.({ level: "warn", event: "store-away", says, store });
+  }
+
+  /** Logs the failure of a background task once. `error` is undefined after a success. An unavailable database has its own entry. */
+  noteTask(store: string, task: string, error: unknown): void {
+    const key = `${store} ${task}`;
+    if (error === undefined) return void this.#failed.delete(key);
+    const [reason, last] = [reasonIn(error), this.#failed.get(key)];
+    if (this.#away.has(store) || (last?.reason === reason && performance.now() - last.at < REPEAT_MS)) return;
+    this.#failed.set(key, { reason, at: performance.now() });
+    const says = `database ${JSON.stringify(store)}: ${task} has failed and will be retried: ${reason}`;
+    this.#log?.({ level: "warn", event: "store-task-failed", says, store });
   }
 
   #noteStuck(store: string, branch: StoreReport["promised"][number] | undefined): void {

@@ -30,6 +30,8 @@ export type StoreServiceOptions = {
   /** Whether no other program can have promised anything under this scope. */
   isAlone: boolean;
   log: Log | undefined;
+  /** Whether nothing is created in a database before the first write, as commands that only read need it. */
+  isLazy?: boolean;
   /** Makes ids of transactions, if the judge has its own way. */
   newTxn?: () => string;
   /** The cluster that is told what stores do, if there is one. */
@@ -58,19 +60,23 @@ export class StoreService {
   #foresees = true;
   /** An older cluster has none, and promises nothing. */
   #hasClaims = false;
+  #isClosed = false;
   #home: Member | undefined;
 
   constructor(options: StoreServiceOptions) {
-    const { stores, log } = options;
+    const { stores, log, judge, isLazy = false } = options;
     this.#options = options;
     this.#log = new StoreLog(log);
-    this.#members = new Map(Object.entries(stores).map(([name, store]) => [name, new Member(name, store, log)]));
+    const migration = async (member: Member) => (judge ? undefined : this.keys.migrationFor(member));
+    const memberOf = (name: string, store: Stores[string]) => new Member(name, store, { log, isLazy, migration });
+    this.#members = new Map(Object.entries(stores).map(([name, store]) => [name, memberOf(name, store)]));
     const members = [...this.#members.values()];
-    this.keys = new KeyHomes(members, () => this.#home);
+    this.keys = new KeyHomes(members, () => this.#home, isLazy);
     this.#recovery = new Recovery({
       ...options,
       members,
       isLive: (txn) => this.#live.has(txn) || this.#forgetting.has(txn),
+      forget: (judge, txns) => this.#delete(judge, txns),
       report: (seen) => this.#report(seen),
       settle: async (...decided) => options.audience?.settle?.(...decided),
     });
@@ -82,7 +88,7 @@ export class StoreService {
       // A token that does not allow to coordinate is refused before anything is promised.
       await this.#report([]);
       await Promise.all([...this.#members.values()].map((member) => this.#examine(member)));
-      if (!this.#options.judge) this.#home = await homeAmong([...this.#members.values()]);
+      if (!this.#options.judge) this.#home = await homeAmong([...this.#members.values()], this.#options.isLazy);
     } catch (error) {
       await this.#closeStores();
       throw error;
@@ -98,6 +104,7 @@ export class StoreService {
       this.#options.log?.({ level: "warn", event: "store-left", says, store });
     }
     await this.#forgetting.forgetAll();
+    this.#isClosed = true;
     await this.#closeStores();
   }
 
@@ -212,6 +219,11 @@ export class StoreService {
     return why && { ...why, ...ofStore(name, why) };
   }
 
+  /** Logs the failure of a background task. `error` is undefined after a success. */
+  noteTask(name: string, task: string, error: unknown): void {
+    if (!this.#isClosed) this.#log.noteTask(name, task, error);
+  }
+
   /** Whether somebody waits for a connection to this store, while none is free. */
   isExhausted(name: string): boolean {
     return this.#members.get(name)?.store.isExhausted?.() ?? false;
@@ -296,12 +308,19 @@ export class StoreService {
     const shared = judge === cluster ? [] : txns.filter((txn) => this.#shared.has(txn));
     await Promise.all(shared.map((txn) => audience?.settle?.(txn, "committed", this.#shared.get(txn))));
     for (const txn of shared) this.#shared.delete(txn);
-    await judge.forget(txns);
+    await this.#delete(judge, txns);
+  }
+
+  /** Decisions that cannot be deleted now are found again by recovery. */
+  async #delete(judge: Judge, txns: readonly string[]): Promise<void> {
+    const failure = await judge.forget(txns).catch((error: unknown) => error);
+    const member = [...this.#members.values()].find(({ decider }) => decider === judge);
+    if (member) this.noteTask(member.name, "deleting old decisions", failure);
   }
 }
 
 /** Picks the store that decides when no other one has to. */
-async function homeAmong(members: readonly Member[]): Promise<Member> {
+async function homeAmong(members: readonly Member[], isLazy = false): Promise<Member> {
   // One that was made to decide does so when it is away, too: then nothing opens.
   const home =
     members.find(({ decides, participant }) => decides ?? !participant) ?? members.find(({ decider }) => decider);
@@ -310,6 +329,7 @@ async function homeAmong(members: readonly Member[]): Promise<Member> {
       "postgres(pool), mysql(pool), pglite(db) and sqlite(path) can; or open({ stores }), where the cluster decides";
     throw new AyesError("invalid", `one of the stores has to decide: ${next}`);
   }
+  if (isLazy) return home;
   await home.makeScope().catch((error: unknown) => {
     throw new AyesError("store-away", `store ${JSON.stringify(home.name)}: ${home.requireAway(error)}`);
   });

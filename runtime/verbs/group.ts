@@ -1,6 +1,6 @@
 /** A group of databases whose transactions commit together without a cluster: one of them decides, and one keeps the keys. */
 
-import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../api/api.js";
+import type { Check, Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../api/api.js";
 import type { Doubts } from "../api/doubt-api.js";
 import { AyesError } from "../api/errors.js";
 import type { FileTraffic } from "../api/files-api.js";
@@ -13,7 +13,7 @@ import { readOf } from "../api/results.js";
 import { checkId, checkTransaction } from "../api/validation.js";
 import type { ChangesPage, ChangesQuery } from "../api/watching-api.js";
 import { checkChanges } from "../api/watching-query.js";
-import { checkSnapshot, snapshotOf } from "../cluster/snapshots.js";
+import { checkScan, checkSnapshot, snapshotOf } from "../cluster/snapshots.js";
 import { withStoreDoubts } from "../cluster/store-doubts.js";
 import type { KeyCommit } from "../stores/commit.js";
 import type { CopiedEntry } from "../stores/keys/copy.js";
@@ -27,9 +27,13 @@ import { withAnswer } from "./answers.js";
 import { Verbs } from "./verbs.js";
 
 /** Opens a group. Rejects with `invalid` when no store can decide, or one cannot take part. */
-export async function joinStores(stores: Stores, options: Omit<GroupOptions, "aborts">): Promise<Group> {
+export async function joinStores(
+  stores: Stores,
+  options: Omit<GroupOptions, "aborts">,
+  isLazy = false,
+): Promise<Group> {
   requireStores(stores);
-  const service = new StoreService({ stores, isAlone: false, log: options.log });
+  const service = new StoreService({ stores, isAlone: false, log: options.log, isLazy });
   await service.open();
   return new Group(service);
 }
@@ -62,6 +66,12 @@ export class Group extends Verbs {
     const answer = { waited: false, position: moment.number };
     const found = readOf(flaw ? { ...answer, changed: flaw } : { ...answer, ...seen }, store);
     return snapshotOf(asked, found, { read, cluster: placeOf(scope, moment) });
+  }
+
+  async count(prefix: Key = "", options?: ReadOptions): Promise<number> {
+    this.#requireOpen();
+    const { range } = checkScan({ prefix });
+    return this.#keys.count(range, checkReadOptions(options).deadlineMs);
   }
 
   async transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {

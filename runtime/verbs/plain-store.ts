@@ -23,12 +23,12 @@ type Own = Partial<Record<Method, (...asked: never[]) => Promise<unknown>>>;
 type Opened = { stores: Stores; end(): unknown };
 type Pool = { end(): unknown };
 
-/** Opens the keys at a URL. Certificates are for etcd: a database has its own settings in the URL. */
-export async function openStore(url: string, certificates: Certificates): Promise<PlainStore> {
+/** Opens the keys at a URL. Certificates are for etcd: a database has its own settings in the URL. With `isLazy`, only a write creates anything. */
+export async function openStore(url: string, certificates: Certificates, isLazy = false): Promise<PlainStore> {
   if (isEtcd(url)) return (await import("./etcd-store.js")).connectEtcd(url, certificates);
   const { stores, end } = await databaseAt(url);
   const { joinStores } = await import("./group.js");
-  const group = await joinStores(stores, {}).catch(async (error: unknown) => {
+  const group = await joinStores(stores, {}, isLazy).catch(async (error: unknown) => {
     await end();
     throw error;
   });
@@ -43,15 +43,14 @@ export async function openStore(url: string, certificates: Certificates): Promis
 export async function requireKept({ stores }: PlainStore): Promise<void> {
   if (!stores?.home || stores.keys.found) return;
   // Opening does not wait for a slow database.
-  await stores.keys.look();
-  if (stores.keys.found) return;
+  if (await stores.keys.findExisting()) return;
   const detail = "this database keeps no keys or jobs: name the one that has the table ayes_keys, or put a first key";
   throw new AyesError("invalid", detail);
 }
 
 /** The keys at a URL with the calls of a cluster. What needs nodes is refused. */
 export async function openAsCluster(url: string, certificates: Certificates): Promise<Cluster> {
-  const store = await openStore(url, certificates);
+  const store = await openStore(url, certificates, true);
   const kept = () => requireKept(store).then(() => store);
   const own: Own = {
     snapshot: async (...asked: Parameters<Cluster["snapshot"]>) => (await kept()).snapshot(...asked),

@@ -19,6 +19,7 @@ import { flawOf, mayPass, pauseMs } from "../contention/retries.js";
 import { TurnTaking } from "../contention/turn-taking.js";
 import type { KeyCommit } from "../stores/commit.js";
 import type { KeyBranch } from "../stores/keys/tables.js";
+import { isReadOnly } from "../stores/read-only.js";
 import { Attempt } from "./attempt.js";
 import { Deadline } from "./deadline.js";
 import { requireOutside, Scope } from "./nesting.js";
@@ -236,7 +237,7 @@ class Run {
 
   /** Whether another attempt may end otherwise. */
   mayPass(ended: FunctionEnd<unknown>): boolean {
-    if (ended.outcome !== "aborted") return false;
+    if (ended.outcome !== "aborted" || isReadOnly(ended.why)) return false;
     return mayPass(ended.why, this.#attempt.content.read);
   }
 }

@@ -1,4 +1,4 @@
-/** Follows the changes of keys in a database, in the order of their numbers and without gaps. */
+/** Follows the changes of keys in a database, in the order of their numbers. A gap is passed once it is certain to stay one. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isHiddenKey } from "../../../actors/key-order.js";
@@ -8,12 +8,13 @@ import { shownKey } from "../../api/shown.js";
 import { decodeValue } from "../../api/value-text.js";
 import type { ChangesPage, WatchEvent } from "../../api/watching-api.js";
 import type { CheckedChanges } from "../../api/watching-query.js";
+import type { CommitOrder } from "./commit-order.js";
 import { News } from "./news.js";
-import { type Moment, markOf, momentAfter, momentIn, type Taken, textOf } from "./positions.js";
+import { includes, isExact, type Moment, markOf, momentIn, movedTo, textOf } from "./positions.js";
 import type { KeyReader } from "./reading.js";
-import { CHANGES_TABLE, type KeyTables } from "./tables.js";
+import { CHANGES_TABLE, KEPT_MS, type KeyTables } from "./tables.js";
 
-/** How long to wait for a commit under way that has the next number: at first, then longer. */
+/** The first and the longest wait for a commit in flight that has the next number. */
 const GAP_MS = 5;
 const LONG_GAP_MS = 200;
 /** The pause after a look that has found several commits: under load each look costs the database as much as a commit does. */
@@ -23,8 +24,17 @@ const SEVERAL = 3;
 /** The size of changes that fills a page in any case. */
 const PAGE_BYTES = 8 * 1024 * 1024;
 
-type Change = Taken & { changes: string };
-type Parts = { tables: KeyTables; reader: KeyReader; scope: string };
+const IN_DOUBT =
+  "a transaction on the keys is in doubt, so the current position is not known. The watch starts once that transaction is resolved";
+
+type Change = { number: number; txn: string; changes: string };
+type Parts = {
+  tables: KeyTables;
+  reader: KeyReader;
+  order: CommitOrder;
+  scope(): string;
+  report(error: unknown): void;
+};
 
 export class KeyChanges {
   readonly #parts: Parts;
@@ -35,7 +45,7 @@ export class KeyChanges {
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.news = new News(parts.tables);
+    this.news = new News(parts.tables, parts.report);
   }
 
   close(): void {
@@ -43,33 +53,47 @@ export class KeyChanges {
     this.news.close();
   }
 
-  async next({ since, prefix = "", limit, deadlineMs }: CheckedChanges): Promise<ChangesPage> {
-    const { reader, scope } = this.#parts;
-    if (since === undefined) return { events: [], position: textOf(scope, await reader.latest()) };
+  async next(query: CheckedChanges): Promise<ChangesPage> {
+    const { since } = query;
+    const scope = this.#parts.scope();
+    if (since === undefined) return { events: [], position: textOf(scope, await this.#now()) };
+    return this.#poll(since === BEGIN ? await this.#begin() : momentIn(scope, since), query, scope);
+  }
+
+  async #poll(from: Moment, { prefix = "", limit, deadlineMs }: CheckedChanges, scope: string): Promise<ChangesPage> {
     const until = performance.now() + deadlineMs;
-    let moment = since === BEGIN ? await this.#begin() : momentIn(scope, since);
-    for (let gapMs = GAP_MS; ; gapMs = Math.min(2 * gapMs, LONG_GAP_MS)) {
+    let moment = from;
+    let settled = 0;
+    // Counts the waits at the same gap.
+    for (let stalls = 0; ; ) {
       await this.#rest();
       const { count } = this.news;
       const found = await this.#after(moment, limit);
-      const next = momentAfter(moment, found);
-      const passed = found.filter(({ number }) => number <= next.number && !moment.beyond.includes(number));
-      reader.gaps.note(next);
-      // What was seen beyond a gap is still not to be told again.
-      const beyond = moment.beyond.filter((number) => number > next.number);
-      const events = passed.flatMap((change) => {
-        const changes = changesIn(change, prefix);
-        const { number, txn } = change;
-        const here = { number, mark: markOf(txn), beyond: moment.beyond.filter((each) => each > number) };
-        return changes.length === 0 ? [] : [Object.freeze({ position: textOf(scope, here), txn, changes })];
-      });
-      const isFurther = next.number > moment.number;
-      if (isFurther) gapMs = GAP_MS;
-      moment = { ...next, beyond };
-      if (events.length > 0 || performance.now() >= until) return { events, position: textOf(scope, moment) };
-      if (isFurther && isPage(found, limit)) continue;
-      await (next.beyond.length > 0 ? sleep(gapMs) : this.news.wait(count, until - performance.now()));
+      const { events, passed, next } = eventsAfter(moment, found, { settled, scope, prefix });
+      const isAtGap = passed < found.length;
+      if (passed > 0) stalls = 0;
+      moment = next;
+      // Even the shortest deadline includes one attempt to pass a gap. Otherwise such calls would never get past it.
+      const isLate = performance.now() >= until && (!isAtGap || settled > 0 || stalls > 1);
+      if (events.length > 0 || isLate) return { events, position: textOf(scope, moment) };
+      if (isAtGap) settled = (await this.#waitAtGap(stalls++)) ?? settled;
+      else if (!isPage(found, limit)) await this.news.wait(count, until - performance.now());
     }
+  }
+
+  /** Most gaps are commits in flight, which a short wait resolves at no cost to the database. */
+  async #waitAtGap(stalls: number): Promise<number | undefined> {
+    const settled = stalls > 0 ? await this.#parts.order.settle() : undefined;
+    if (settled === undefined) await sleep(Math.min(GAP_MS * 2 ** stalls, LONG_GAP_MS));
+    return settled;
+  }
+
+  async #now(): Promise<Moment> {
+    const { reader, order } = this.#parts;
+    let moment = await reader.latest();
+    if (!isExact(moment) && (await order.settle()) !== undefined) moment = await reader.latest();
+    if (isExact(moment)) return moment;
+    throw new AyesError("store-away", IN_DOUBT, { next: "see `ayes doubt`" });
   }
 
   /** Throws `closed` when that has happened meanwhile. */
@@ -81,31 +105,66 @@ export class KeyChanges {
 
   /** The position before the oldest change that is kept. */
   async #begin(): Promise<Moment> {
-    const { tables } = this.#parts;
-    const [row] = await tables.ask([`select min(number) as number from ${(await tables.make()) + CHANGES_TABLE}`]);
-    return { number: Number(row?.[0] ?? 0), beyond: [] };
+    const oldest = await this.#oldest();
+    return { number: oldest && !oldest.isFirst ? oldest.number : 0, beyond: [] };
   }
 
-  /** Changes after a number, whose own must still be there: else some between them may be gone. */
+  /** `isFirst` says that no change was deleted before this one: deleting always leaves an expired change in front. */
+  async #oldest(): Promise<{ number: number; isFirst: boolean } | undefined> {
+    const { tables } = this.#parts;
+    const { asText, now, onPrimary } = tables.dialect;
+    const table = (await tables.make()) + CHANGES_TABLE;
+    const columns = `${asText("number")} as place, ${asText(`(${now} - made)`)} as age`;
+    const [row] = await tables.ask(onPrimary(`select ${columns} from ${table} order by number limit 1`));
+    return row && { number: Number(row[0]), isFirst: Number(row[1]) < KEPT_MS };
+  }
+
+  /** Reads the changes after a moment. The change of the moment itself must still exist, or later ones may be deleted as well. */
   async #after({ number, mark }: Moment, limit: number): Promise<Change[]> {
     const { tables } = this.#parts;
     const table = (await tables.make()) + CHANGES_TABLE;
-    const { asText, size } = tables.dialect;
+    const { asText, storedText, idIn, size, onPrimary } = tables.dialect;
     const before = "over (order by number rows between unbounded preceding and 1 preceding)";
-    const rows = await tables.ask([
-      `select ${asText("number")} as place, txn, changes from
+    const rows = await tables.ask(
+      onPrimary(`select ${asText("number")} as place, ${storedText("txn")} as txn, ${storedText("changes")} as changes from
         (select number, txn, changes, sum(case when number > ${number} then ${size("changes")} else 0 end) ${before} as above from
           (select * from ${table} where number >= ${number} order by number limit ${limit + 1}) r) s
-        where coalesce(above, 0) <= ${PAGE_BYTES} order by number`,
-    ]);
-    const [first, ...rest] = rows.map(([number, txn, changes]) => {
-      return { number: Number(number), txn: String(txn), changes: String(changes) };
-    });
-    if (first?.number !== number || (mark !== undefined && mark !== markOf(first.txn)))
-      throw new AyesError("watch-too-old");
+        where coalesce(above, 0) <= ${PAGE_BYTES} order by number`),
+    );
+    const all = rows.map(([place, txn, changes]) => ({
+      number: Number(place),
+      txn: idIn(txn),
+      changes: String(changes),
+    }));
+    const [first] = all;
+    const isKept =
+      number === 0
+        ? first === undefined || (await this.#oldest())?.isFirst
+        : first?.number === number && (mark === undefined || mark === markOf(first.txn));
+    if (!isKept) throw new AyesError("watch-too-old");
+    const rest = all.filter((change) => change.number > number).slice(0, limit);
     if (rest.length >= SEVERAL && !isPage(rest, limit)) this.#restsUntil = performance.now() + REST_MS;
     return rest;
   }
+}
+
+/** Passes changes up to the first gap that can still be filled. All numbers up to `settled` are final. */
+function eventsAfter(
+  moment: Moment,
+  found: readonly Change[],
+  { settled, scope, prefix }: { settled: number; scope: string; prefix: string },
+): { events: WatchEvent[]; passed: number; next: Moment } {
+  const events: WatchEvent[] = [];
+  let [next, passed] = [moment, 0];
+  for (const change of found) {
+    const { number, txn } = change;
+    if (number - 1 > Math.max(next.number, settled)) break;
+    const changes = includes(next, number) ? [] : changesIn(change, prefix);
+    next = movedTo(next, number, txn);
+    passed += 1;
+    if (changes.length > 0) events.push(Object.freeze({ position: textOf(scope, next), txn, changes }));
+  }
+  return { events, passed, next };
 }
 
 /** Whether these changes fill a page, so that there may be more. */

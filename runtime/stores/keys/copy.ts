@@ -17,7 +17,7 @@ export async function* entriesIn(tables: KeyTables, branch: KeyBranch): AsyncGen
   const { dialect } = tables;
   const table = (await tables.make()) + KEYS_TABLE;
   const lives = `(expires is null or expires > ${dialect.now})`;
-  const columns = `${dialect.hex("encoded")} as name, value, ${dialect.hex("bytes")} as bytes, expires`;
+  const columns = `${dialect.hex("encoded")} as name, ${dialect.storedText("value")} as value, ${dialect.hex("bytes")} as bytes, expires`;
   for (let last: Key | undefined, isWhole = false; !isWhole; ) {
     const after = last === undefined ? "" : `and encoded > ${dialect.bytes(Buffer.from(last))}`;
     const rows = await branch.ask([

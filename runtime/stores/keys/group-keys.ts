@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { fingerprint } from "../../../actors/hash.js";
-import type { Key } from "../../../actors/transaction.js";
+import type { Key, KeyRange } from "../../../actors/transaction.js";
 import type { OutcomeAnswer, Result } from "../../api/api.js";
 import { commitUnlessAborted } from "../../api/cancelling.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
@@ -10,25 +10,30 @@ import { hiddenKey } from "../../api/hidden-keys.js";
 import type { CheckedTransaction } from "../../api/validation.js";
 import type { ChangesPage } from "../../api/watching-api.js";
 import type { CheckedChanges } from "../../api/watching-query.js";
+import { pauseMs } from "../../contention/retries.js";
 import { Branches } from "../branches.js";
-import type { DecidingCluster, KeyCommit } from "../commit.js";
+import { type DecidingCluster, type KeyCommit, LATE, within } from "../commit.js";
+import { isReadOnly, isStandby } from "../read-only.js";
 import type { StoreService } from "../store-service.js";
 import { KeyChanges } from "./changes.js";
+import { CommitOrder } from "./commit-order.js";
 import { type CopiedEntry, entriesIn } from "./copy.js";
 import type { KeyHome } from "./home.js";
+import { KeyMaintenance } from "./maintenance.js";
 import { type Moment, markOf, textOf } from "./positions.js";
 import { type Found, KeyReader, type Question } from "./reading.js";
 import { CHANGES_TABLE, type KeyBranch } from "./tables.js";
-import { KeyUpkeep } from "./upkeep.js";
 import { type KeyPart, KeyWriter, requireKeys } from "./writing.js";
 
 const PAUSE_MS = 20;
+/** The backoff after a standby has answered. Each attempt opens a new connection. */
+const STANDBY_MS = 100;
 const EXPIRE_MS = 5000;
 const COPY_MS = 24 * 60 * 60 * 1000;
 /** How long an id of a program's own is known. */
 const REMEMBERED_MS = 24 * 60 * 60 * 1000;
 
-type Home = KeyHome & { reader: KeyReader; writer: KeyWriter; changes: KeyChanges; upkeep: KeyUpkeep };
+type Home = KeyHome & { reader: KeyReader; writer: KeyWriter; changes: KeyChanges; maintenance: KeyMaintenance };
 type Seen = Found & { moment: Moment; scope: string; store: string };
 
 export class GroupKeys {
@@ -46,20 +51,45 @@ export class GroupKeys {
     this.#service = service;
   }
 
-  /** Reads are tried again while the database is away. */
+  /** Outside of a transaction, a read is retried while the database is unavailable. */
   async read(question: Question, withinMs: number, branch?: KeyBranch): Promise<Seen> {
+    const read = async ({ reader, member }: Home) => {
+      const ask = branch && ((texts: readonly string[]) => branch.ask(texts));
+      return { ...(await reader.read(question, ask)), scope: member.scope ?? "", store: member.name };
+    };
+    return branch ? this.#during(read) : this.#persist(read, withinMs);
+  }
+
+  count(range: KeyRange, withinMs: number): Promise<number> {
+    return this.#persist(({ reader }) => reader.count(range), withinMs);
+  }
+
+  async #persist<Answer>(read: (home: Home) => Promise<Answer>, withinMs: number): Promise<Answer> {
     const until = performance.now() + withinMs;
-    for (;;) {
+    for (let failures = 1, lastError: unknown; ; failures += 1) {
+      const backoffMs = PAUSE_MS + pauseMs(failures);
       try {
-        return await this.#during(async ({ reader, scope, member }) => {
-          const ask = branch && ((texts: readonly string[]) => branch.ask(texts));
-          return { ...(await reader.read(question, ask)), scope, store: member.name };
-        });
+        const answer = await within(Math.max(1, until - performance.now()), this.#during(read));
+        if (answer !== LATE) return answer;
       } catch (error) {
-        if (branch || asAyesError(error).code !== "store-away" || performance.now() + PAUSE_MS >= until) throw error;
+        const { code, why } = asAyesError(error);
+        // Where serializable is the default, even a single query can be aborted for a conflict.
+        const isTransient = code === "conflict" || (code === "store-away" && !isReadOnly(why));
+        if (!isTransient || performance.now() + backoffMs >= until) throw error;
+        lastError = error;
+        await sleep(backoffMs);
+        continue;
       }
-      await sleep(PAUSE_MS);
+      throw lastError ?? this.#timedOut(withinMs);
     }
+  }
+
+  #timedOut(withinMs: number): AyesError {
+    const name = this.#found?.member.name;
+    const database = name === undefined ? "the database with the keys" : `database ${JSON.stringify(name)}`;
+    const isBusy = name !== undefined && this.#service.isExhausted(name);
+    const reason = isBusy ? "had no free connection" : "did not respond";
+    return new AyesError("store-away", `${database} ${reason} within ${Math.round(withinMs)} ms`);
   }
 
   /** Commits keys alone. What others have kept from committing is tried again. */
@@ -85,10 +115,9 @@ export class GroupKeys {
       if (result.outcome === "aborted" && result.why.code === "repeated") return { outcome: "committed", txn };
       if (result.outcome === "aborted" && result.why.code === "id-reused")
         throw new AyesError("id-reused", result.why.detail);
-      if (result.outcome === "unknown" || result.why.code !== "conflict" || performance.now() >= until) {
-        return { ...result, txn };
-      }
-      await sleep(Math.random() * PAUSE_MS);
+      const backoffMs = backoffAfter(result);
+      if (performance.now() + backoffMs + PAUSE_MS >= until) return { ...result, txn };
+      await sleep(backoffMs);
     }
   }
 
@@ -112,7 +141,8 @@ export class GroupKeys {
     const { moment: _, values } = await reader.read({ keys: [noteOf(txn)], ranges: [], checks: [] });
     const said = tables.dialect.text(txn);
     const table = (await tables.make()) + CHANGES_TABLE;
-    const isThere = values[0] ?? (await tables.ask([`select 1 as one from ${table} where txn = ${said} limit 1`]))[0];
+    const query = tables.dialect.onPrimary(`select 1 as one from ${table} where txn = ${said} limit 1`);
+    const isThere = values[0] ?? (await tables.ask(query))[0];
     if (isThere) return { outcome: "committed", txn };
     const attempts = this.#unknown.get(txn);
     if (!attempts) return { outcome: "expired", txn };
@@ -125,7 +155,7 @@ export class GroupKeys {
 
   /** The id of the keys. */
   async scope(): Promise<string> {
-    return (await this.#open()).scope;
+    return (await this.#open()).member.scope ?? "";
   }
 
   /** All keys as they were at one moment. */
@@ -143,7 +173,7 @@ export class GroupKeys {
   async close(): Promise<void> {
     const home = await this.#home?.catch(() => undefined);
     home?.changes.close();
-    await home?.upkeep.close();
+    await home?.maintenance.close();
   }
 
   /** `id`: by which the program knows it. */
@@ -160,14 +190,14 @@ export class GroupKeys {
     }
   }
 
-  async #expire(home: Omit<Home, "upkeep">, keys: readonly Key[]): Promise<void> {
+  async #expire(home: Omit<Home, "maintenance">, keys: readonly Key[]): Promise<void> {
     const txn = this.#service.newTxn();
     const until = performance.now() + EXPIRE_MS;
     const enter: KeyCommit["enter"] = (branch) => home.writer.expire(branch, txn, keys);
     const committed = () => void home.changes.news.note();
     const expiring = { store: home.member.name, enter, committed };
     const result = await this.#commit(txn, expiring, () => until - performance.now());
-    // The upkeep pauses then.
+    // The maintenance reports it, and backs off.
     if (result.outcome === "aborted") throw new AyesError(result.why.code, result.why.detail);
   }
 
@@ -181,16 +211,26 @@ export class GroupKeys {
 
   async #find(): Promise<Home> {
     const found = await this.#service.keys.find();
-    const { tables, scope, member } = found;
+    const { tables, member } = found;
     const { name } = member;
-    const reader = new KeyReader(tables, (statements) =>
+    const reportOf = (task: string) => (error: unknown) => this.#service.noteTask(name, task, error);
+    const place = await tables.make();
+    const order = new CommitOrder(tables, place, reportOf("checking the change feed"));
+    const reader = new KeyReader(tables, order, (statements) =>
       this.#service.admission.second(name, tables.ask(statements), () => this.#service.isExhausted(name)),
     );
-    const writer = new KeyWriter(tables, await tables.make(), reader);
-    const home = { ...found, reader, writer, changes: new KeyChanges({ tables, reader, scope }) };
-    const upkeep = new KeyUpkeep(tables, (keys) => this.#expire(home, keys));
-    upkeep.wake(0);
-    this.#found = { ...home, upkeep };
+    const scope = () => member.scope ?? "";
+    const changes = new KeyChanges({ tables, reader, order, scope, report: reportOf("notifying watches") });
+    const home = { ...found, reader, writer: new KeyWriter(tables, place, reader), changes };
+    const maintenance = new KeyMaintenance({
+      tables,
+      expire: (keys) => this.#expire(home, keys),
+      // The read keeps the known position recent, so that no read within a transaction has to search for it.
+      refresh: () => Promise.resolve(tables.refresh?.()).then(() => reader.latest()),
+      report: reportOf("the maintenance of keys"),
+    });
+    maintenance.wake(0);
+    this.#found = { ...home, maintenance };
     return this.#found;
   }
 
@@ -201,12 +241,20 @@ export class GroupKeys {
       return await work(await this.#open());
     } catch (error) {
       const why = error instanceof AyesError ? undefined : this.#service.explain(member.name, error);
-      throw why ? new AyesError(why.code, why.detail) : error;
+      if (!why) throw error;
+      const { code, detail, ...about } = why;
+      throw new AyesError(code, detail, about);
     }
   }
 }
 
-function commitIn({ member, scope, writer, changes, upkeep }: Home, part: KeyPart): KeyCommit {
+/** Infinite for a result that is not retried. */
+function backoffAfter({ outcome, why }: Exclude<Result, { outcome: "committed" }>): number {
+  if (outcome === "aborted" && why.code === "conflict") return Math.random() * PAUSE_MS;
+  return outcome === "aborted" && isStandby(why) ? STANDBY_MS : Number.POSITIVE_INFINITY;
+}
+
+function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart): KeyCommit {
   let numbered: number | undefined;
   return {
     store: member.name,
@@ -216,10 +264,10 @@ function commitIn({ member, scope, writer, changes, upkeep }: Home, part: KeyPar
       }),
     committed: () => {
       if (part.operations.length > 0) changes.news.note();
-      for (const operation of part.operations) if ("ttlMs" in operation) upkeep.wake(operation.ttlMs ?? 0);
+      for (const operation of part.operations) if ("ttlMs" in operation) maintenance.wake(operation.ttlMs ?? 0);
       return numbered === undefined
         ? undefined
-        : textOf(scope, { number: numbered, mark: markOf(part.txn), beyond: [] });
+        : textOf(member.scope ?? "", { number: numbered, mark: markOf(part.txn), beyond: [] });
     },
   };
 }

@@ -4,19 +4,20 @@ import { AyesError } from "../../api/errors.js";
 import type { Member } from "../members.js";
 import { type KeyTables, tablesOf } from "./tables.js";
 
-export type KeyHome = { member: Member; tables: KeyTables; scope: string };
-type Able = { member: Member; tables: KeyTables };
+export type KeyHome = { member: Member; tables: KeyTables };
 
 export class KeyHomes {
   readonly #members: readonly Member[];
   readonly #decider: () => Member | undefined;
+  readonly #isLazy: boolean;
   #found: KeyHome | undefined;
   /** Why the last search has found nothing. */
   #failure: unknown;
   #finding: Promise<KeyHome> | undefined;
 
-  /** `decider` tells which store decides when no other one has to. */
-  constructor(members: readonly Member[], decider: () => Member | undefined) {
+  /** `decider` tells which store decides when no other one has to. With `isLazy`, nothing is added to existing tables. */
+  constructor(members: readonly Member[], decider: () => Member | undefined, isLazy: boolean) {
+    this.#isLazy = isLazy;
     this.#members = members;
     this.#decider = decider;
   }
@@ -40,8 +41,13 @@ export class KeyHomes {
 
   /** Gets the keys ready if there are any. A group that uses none needs no tables. */
   async look(): Promise<void> {
-    const having = await this.#having().catch(() => undefined);
-    if (having) await this.find().catch(() => undefined);
+    // The first use of a key reports a failure.
+    await this.findExisting().catch(() => undefined);
+  }
+
+  /** Like `find`, but resolves with undefined where that would create the tables. */
+  async findExisting(): Promise<KeyHome | undefined> {
+    return (await this.#having()) && this.find();
   }
 
   /** Finds the store that has the tables, or makes them in the one that decides. */
@@ -63,11 +69,17 @@ export class KeyHomes {
     const { member, tables } = keeping;
     await member.makeScope();
     await tables.make();
-    this.#found = { member, tables, scope: member.scope ?? "" };
-    return this.#found;
+    if (!this.#isLazy) await tables.optimize?.();
+    this.#found = keeping;
+    return keeping;
   }
 
-  get #able(): Able[] {
+  /** The SQL for the key tables in this database, unless some database of the group has them. */
+  async migrationFor(member: Member): Promise<string | undefined> {
+    return (await this.#having()) ? undefined : tablesOf(member.decider)?.migration?.();
+  }
+
+  get #able(): KeyHome[] {
     return this.#members.flatMap((member) => {
       const tables = tablesOf(member.decider);
       return tables ? [{ member, tables }] : [];
@@ -75,7 +87,7 @@ export class KeyHomes {
   }
 
   /** The store that has the tables. All are asked: the order of names must not hide any key. */
-  async #having(): Promise<Able | undefined> {
+  async #having(): Promise<KeyHome | undefined> {
     const able = this.#able;
     const are = await Promise.all(able.map(isThere));
     const [found, another] = able.filter((_, index) => are[index]);
@@ -86,7 +98,7 @@ export class KeyHomes {
   }
 }
 
-async function isThere({ member, tables }: Able): Promise<boolean> {
+async function isThere({ member, tables }: KeyHome): Promise<boolean> {
   try {
     return (await tables.find()) !== undefined;
   } catch (error) {

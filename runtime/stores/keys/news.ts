@@ -15,6 +15,7 @@ const DEAF_MS = 30_000;
 
 export class News {
   readonly #tables: KeyTables;
+  readonly #report: (error: unknown) => void;
   readonly #waiting = new Set<() => void>();
   #count = 0;
   #listening: Listening | undefined;
@@ -23,8 +24,10 @@ export class News {
   #telling: NodeJS.Timeout | undefined;
   #isClosed = false;
 
-  constructor(tables: KeyTables) {
+  /** `report` receives failures. They only delay watches until their next poll. */
+  constructor(tables: KeyTables, report: (error: unknown) => void) {
     this.#tables = tables;
+    this.#report = report;
   }
 
   /** How many there were so far. */
@@ -71,16 +74,15 @@ export class News {
     clearTimeout(this.#telling);
     this.#telling = undefined;
     this.#toldAt = performance.now();
-    this.#tables.tell?.().catch(() => undefined);
+    this.#tables.tell?.().catch(this.#report);
   }
 
   #listen(): void {
     if (performance.now() - this.#triedAt < DEAF_MS || this.#isClosed) return;
     this.#triedAt = performance.now();
-    const listening = this.#tables.listen?.(this.#hear).catch(() => undefined);
-    void listening?.then((found) => {
+    this.#tables.listen?.(this.#hear).then((found) => {
       if (this.#isClosed) found?.close();
       else this.#listening = found;
-    });
+    }, this.#report);
   }
 }

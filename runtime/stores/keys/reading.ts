@@ -6,18 +6,16 @@ import type { Page } from "../../../actors/message.js";
 import { pageOf } from "../../../actors/page.js";
 import type { Check, Entry, Key, KeyRange, Stored } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
-import { Gaps } from "./gaps.js";
-import { type Moment, momentAfter } from "./positions.js";
+import type { CommitOrder } from "./commit-order.js";
+import type { Moment } from "./positions.js";
 import { SharedReads } from "./shared-reads.js";
-import { type Ask, CHANGES_TABLE, KEYS_TABLE, type KeyTables, keyIn, type Row } from "./tables.js";
+import { type Ask, type Dialect, KEYS_TABLE, type KeyTables, keyIn, type Row } from "./tables.js";
 
 /** The size of a list that fills a page in any case, and that of a whole answer. */
 const PAGE_BYTES = 8 * 1024 * 1024;
 const ALL_BYTES = 32 * 1024 * 1024;
 /** Keys whose values are together not too large, whatever they are. */
 const FEW = 16;
-/** Changes that are read to find out where the moment is. */
-const TAIL = 1000;
 
 export type Question = { keys: readonly Key[]; ranges: readonly RangeQuery[]; checks: readonly Check[] };
 export type Found = {
@@ -35,16 +33,14 @@ const [TAKEN, IS_BEHIND, VALUE, VERSION] = [-4, -3, -2, -1];
 export class KeyReader {
   readonly #tables: KeyTables;
   readonly #elsewhere: Ask;
-  readonly gaps: Gaps;
+  readonly #order: CommitOrder;
   readonly #shared = new SharedReads(FEW, (keys) => this.#read({ keys, ranges: [], checks: [] }));
-  /** The number up to which all changes are there. */
-  #base: number | undefined;
 
   /** `elsewhere` asks for a transaction that keeps its own connection. */
-  constructor(tables: KeyTables, elsewhere: Ask) {
+  constructor(tables: KeyTables, order: CommitOrder, elsewhere: Ask) {
     this.#tables = tables;
     this.#elsewhere = elsewhere;
-    this.gaps = new Gaps(tables);
+    this.#order = order;
   }
 
   /** With `branch`, over a connection that has a transaction already: there may be no other one. */
@@ -57,25 +53,23 @@ export class KeyReader {
   async #read(question: Question, branch?: Ask): Promise<Seen> {
     const ask: Ask = branch ?? ((texts) => this.#tables.ask(texts));
     const place = await this.#tables.make();
-    for (;;) {
-      const base = this.#base ?? (await this.gaps.endOfRun(0, ask));
-      const tail = `select ${TAKEN} as part, ${this.#tables.dialect.asText("number")} as name, txn as version, null as value, null as bytes
-        from (select number, txn from ${place}${CHANGES_TABLE} where number >= ${base} order by number limit ${TAIL}) c`;
-      const rows = await ask([[...this.#parts(question, place), tail].join(" union all ")]);
-      const taken = rowsOf(rows, TAKEN).map(([, number, txn]) => ({ number: Number(number), txn: String(txn) }));
-      const [first] = taken.sort((one, other) => one.number - other.number);
-      // Others may have deleted changes that this program has not seen, or a backup was restored that has fewer.
-      const isBack = first === undefined && branch === undefined;
-      const isGone = first !== undefined && first.number !== base;
-      if (isBack || isGone || taken.length === TAIL) {
-        this.#base = await this.gaps.endOfRun(isBack ? 0 : base, ask);
-        if (this.#base !== base) continue;
-      }
-      const moment = momentAfter({ number: base, beyond: [] }, taken);
-      this.#base = Math.max(this.#base ?? 0, moment.number);
-      this.gaps.note(moment);
-      return { ...foundIn(question, rows), moment };
-    }
+    const { dialect } = this.#tables;
+    const columns = `${dialect.asText("number")} as name, ${dialect.storedText("txn")} as version, null as value, null as bytes`;
+    const { answer, moment } = await this.#order.locate(async (queries) => {
+      const tails = queries.map((query) => `select ${TAKEN} as part, ${columns} from (${query}) c`);
+      const rows = await ask(dialect.onPrimary([...this.#parts(question, place), ...tails].join(" union all ")));
+      return { answer: rows, changes: rowsOf(rows, TAKEN).map((row) => row.slice(1)) };
+    }, branch);
+    return { ...foundIn(question, answer, dialect), moment };
+  }
+
+  /** Counts the keys of a range without fetching them. */
+  async count(range: KeyRange): Promise<number> {
+    const tables = this.#tables;
+    const { asText, now, onPrimary } = tables.dialect;
+    const where = `(expires is null or expires > ${now}) and ${this.#within(range)}`;
+    const query = `select ${asText("count(*)")} as number from ${await tables.make()}${KEYS_TABLE} where ${where}`;
+    return Number((await tables.ask(onPrimary(query)))[0]?.[0]);
   }
 
   /** The newest moment. */
@@ -86,16 +80,18 @@ export class KeyReader {
   /** Reads within a transaction, after statements that take its locks. */
   async readLocked(question: Question, locks: readonly string[], ask: Ask): Promise<Found> {
     const { dialect, isSingle } = this.#tables;
-    const parts = this.#parts(question, await this.#tables.make(), dialect.latest);
-    const asked = parts.join(" union all ");
-    const behind = !isSingle && dialect.isBehind;
-    if (!behind) return foundIn(question, await ask([...locks, asked]));
-    const rows = await ask([
-      ...locks,
-      `${asked} union all select ${IS_BEHIND}, null, null, null, null where ${behind}`,
-    ]);
-    // The locks hold, so another connection sees what this transaction may not.
-    return foundIn(question, rowsOf(rows, IS_BEHIND).length > 0 ? await this.#elsewhere([asked]) : rows);
+    const place = await this.#tables.make();
+    const asked = this.#parts(question, place, dialect.latest).join(" union all ");
+    const snapshots = isSingle ? undefined : dialect.snapshots;
+    const behind = snapshots ? ` union all select ${IS_BEHIND}, null, null, null, null where ${snapshots.isUsed}` : "";
+    const rows = await ask([...locks, asked + behind]);
+    if (!snapshots || rowsOf(rows, IS_BEHIND).length === 0) return foundIn(question, rows, dialect);
+    // No statement can find keys that were added to a range since the snapshot. Another connection can, and the locks keep them as they are.
+    if (rangesIn(question.checks).length > 0)
+      return foundIn(question, await this.#elsewhere(dialect.onPrimary(asked)), dialect);
+    const { valued, versioned } = keysIn(question.keys, question.checks);
+    await ask(snapshots.requireUnchanged(place + KEYS_TABLE, [...valued, ...versioned]));
+    return foundIn(question, rows, dialect);
   }
 
   /** A statement for each part of the question: the part, the key, its version, and its value as text or bytes. */
@@ -142,11 +138,13 @@ export class KeyReader {
 
   #shown(part: number, rows: string): string {
     const { dialect } = this.#tables;
-    return `select ${part} as part, ${dialect.hex("encoded")} as name, version, value, ${dialect.hex("bytes")} as bytes from (${rows}) r`;
+    const texts = `${dialect.storedText("version")} as version, ${dialect.storedText("value")} as value`;
+    return `select ${part} as part, ${dialect.hex("encoded")} as name, ${texts}, ${dialect.hex("bytes")} as bytes from (${rows}) r`;
   }
 
   #bare(part: number, rows: string): string {
-    return `select ${part} as part, ${this.#tables.dialect.hex("encoded")} as name, version, null as value, null as bytes from (${rows}) r`;
+    const { hex, storedText } = this.#tables.dialect;
+    return `select ${part} as part, ${hex("encoded")} as name, ${storedText("version")} as version, null as value, null as bytes from (${rows}) r`;
   }
 
   /** The first rows up to this size, and one more. */
@@ -181,14 +179,14 @@ function rowsOf(rows: readonly Row[], part: number): readonly Row[] {
   return rows.filter((row) => Number(row[0]) === part);
 }
 
-function foundIn({ keys, ranges, checks }: Question, rows: readonly Row[]): Found {
+function foundIn({ keys, ranges, checks }: Question, rows: readonly Row[], { idIn }: Dialect): Found {
   const stored = new Map<Key, Stored>();
   const lists = new Map<number, Entry[]>();
   let bytes = 0;
   for (const [part, key, version, value, hex] of rows) {
     const place = Number(part);
     if (place === TAKEN || place === IS_BEHIND) continue;
-    const entry = entryOf(key, version, value, hex);
+    const entry = entryOf(key, idIn(version), value, hex);
     bytes += entry.stored.value.length;
     if (place < 0) stored.set(entry.key, entry.stored);
     else if (!lists.get(place)?.push(entry)) lists.set(place, [entry]);
@@ -205,11 +203,11 @@ function foundIn({ keys, ranges, checks }: Question, rows: readonly Row[]): Foun
   };
 }
 
-function entryOf(key: unknown, version: unknown, value: unknown, hex: unknown): Entry {
+function entryOf(key: unknown, version: string, value: unknown, hex: unknown): Entry {
   const bytes = typeof hex === "string" ? new Uint8Array(Buffer.from(hex, "hex")) : "";
   return {
     key: keyIn(key),
-    stored: { version: String(version), value: typeof value === "string" ? value : bytes },
+    stored: { version, value: typeof value === "string" ? value : bytes },
   };
 }
 

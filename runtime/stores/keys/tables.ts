@@ -1,6 +1,8 @@
 /** What keys need of a database that keeps them beside its rows. */
 
 import type { Key, Value } from "../../../actors/transaction.js";
+import { AyesError } from "../../api/errors.js";
+import type { Run } from "./positions.js";
 
 /** The values of a row, in the order of its columns. */
 export type Row = readonly unknown[];
@@ -41,22 +43,38 @@ export type Dialect = {
   /** Shows bytes as digits of base 16. */
   hex(column: string): string;
   asText(expression: string): string;
+  /** Selects a text column so that the character set of the connection cannot change it. */
+  storedText(column: string): string;
+  /** The id of a transaction, from what `storedText` has selected. */
+  idIn(selected: unknown): string;
+  /** The statements that run a query on the primary, and fail on a standby. */
+  onPrimary(query: string): readonly string[];
   /** The number of bytes in a column. */
   size(column: string): string;
   /** Milliseconds since 1970. */
   now: string;
   /** Inserts rows, or replaces those that have the same key. */
   replace(table: string, columns: readonly string[], rows: readonly string[]): string;
-  /** Ignores a row whose number is there. Waits a moment for one that is being written, and fails if that is not enough. */
-  insertMissing(table: string, columns: readonly string[], rows: readonly string[]): string;
   /** Inserts a change with the next number, and gives that. */
   insertChange(table: string, txn: string, changes: string): readonly string[];
   /** Takes locks until the transaction ends. */
   lock(locks: Locks, place: string): readonly string[];
-  /** Whether a statement in this transaction may see an older moment than that of its locks. */
-  isBehind?: string;
+  /** Present where a statement can see a snapshot that is older than the locks of its transaction. */
+  snapshots?: Snapshots;
+  /** Whether a transaction of the application can see rows that are not committed. */
+  canReadUncommitted?: boolean;
   /** Has a search see the latest moment, whatever its transaction sees. */
   latest?: string;
+};
+
+/** The statements fail with a conflict where a snapshot would give a wrong result. They are run under the locks of the keys. */
+export type Snapshots = {
+  /** The condition that the transaction reads from a snapshot. */
+  isUsed: string;
+  /** Fails if one of these keys was written since the snapshot. Each key that the snapshot lacks gets a row, which must be deleted. */
+  reserve(table: string, keys: readonly Key[]): string;
+  /** Fails if one of these keys was written or deleted since the snapshot. */
+  requireUnchanged(table: string, keys: readonly Key[]): readonly string[];
 };
 
 export type Listening = { readonly isOver: boolean; close(): void };
@@ -68,6 +86,17 @@ export interface KeyTables {
   find(): Promise<string | undefined>;
   /** Makes the tables where there are none. */
   make(): Promise<string>;
+  /** Installs what makes commits faster, if the role may. */
+  optimize?(): Promise<void>;
+  /** Checks again what `make` has found out about the database, and repairs what it can. Rejects when keys cannot be used. */
+  refresh?(): Promise<void>;
+  /** The SQL that creates the tables and lets this role use them. */
+  migration?(): Promise<string>;
+  /**
+   * Waits for the transactions that hold the lock of a written key now, or one of these numbers. It does not block transactions on
+   * other keys. Resolves with false when one of them has not ended within about a second.
+   */
+  waitForWriters(numbers: Run): Promise<boolean>;
   /** Does the same as the statements of the dialect, in less time. There once the tables are, if this database can. */
   readonly write?: WriteKeys | undefined;
   /** Runs a statement outside of any transaction. */
@@ -98,6 +127,15 @@ export function tablesOf(store: object | undefined): KeyTables | undefined {
 
 export const KEYS_TABLE = "ayes_keys";
 export const CHANGES_TABLE = "ayes_changes";
+/** How long a change is kept for watches. */
+export const KEPT_MS = 60 * 60 * 1000;
+
+/** Refuses a database that speaks the protocol of a supported one, and would give wrong answers about keys. */
+export function unsupported(database: string, reason: string): AyesError {
+  const next =
+    "Nothing was written. Keep keys and jobs in a cluster, in etcd, or in PostgreSQL, MariaDB, MySQL or SQLite";
+  return new AyesError("invalid", `${database} cannot hold keys or jobs, because ${reason}. ${next}`);
+}
 
 /** A key from its digits of base 16. */
 export function keyIn(hex: unknown): Key {

@@ -59,7 +59,8 @@ export class KeyWriter {
     const { operations, checks, once } = part;
     branch.seal();
     const locks = locksOf(part);
-    const write = locks.isAlone ? undefined : this.#tables.write;
+    const { write: stored } = this.#tables;
+    const write = locks.isAlone ? undefined : stored;
     const added = write ? [] : operations.flatMap(({ op, key }) => (op === "add" ? [key] : []));
     const append = (seen?: Seen) => {
       if (operations.length === 0) return;
@@ -111,7 +112,7 @@ export class KeyWriter {
   #steps(table: string, txn: string, written: readonly WrittenKey[]): string[] {
     const { dialect } = this.#tables;
     const bytes = (key: Key) => dialect.bytes(Buffer.from(key));
-    const gone = written.flatMap(({ key, value }) => (value === undefined ? [bytes(key)] : []));
+    const gone = written.flatMap(({ key, value }) => (value === undefined ? [key] : []));
     const rows = written.flatMap(({ key, name, value, ttlMs, expiresAt }) => {
       if (value === undefined) return [];
       const [text, raw] = typeof value === "string" ? [dialect.text(value), "null"] : ["null", dialect.bytes(value)];
@@ -122,7 +123,9 @@ export class KeyWriter {
     });
     return [
       ...(rows.length > 0 ? [dialect.replace(table, COLUMNS, rows)] : []),
-      ...(gone.length > 0 ? [`delete from ${table} where encoded in (${gone.join(", ")})`] : []),
+      // A delete alone would miss a key that is newer than the snapshot.
+      ...(gone.length > 0 && dialect.snapshots ? [dialect.snapshots.reserve(table, gone)] : []),
+      ...(gone.length > 0 ? [`delete from ${table} where encoded in (${gone.map(bytes).join(", ")})`] : []),
     ];
   }
 }

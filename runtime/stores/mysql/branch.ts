@@ -2,6 +2,7 @@
 
 import type { Branch, Ending } from "../../api/participant-api.js";
 import type { NamedBranch } from "../branch-name.js";
+import { requireAcknowledged } from "../commit.js";
 import type { KeyBranch, Row } from "../keys/tables.js";
 import type { LostPromises } from "./lost-promises.js";
 import type { Connection } from "./server.js";
@@ -11,8 +12,8 @@ type BranchParts = {
   connection: Connection;
   id: NamedBranch;
   lost: LostPromises;
-  /** Ends the promise over another connection. */
-  endElsewhere(ending: Ending): Promise<void>;
+  /** Resolves the prepared transaction over another connection. Resolves with whether the server has acknowledged that. */
+  endElsewhere(ending: Ending): Promise<boolean>;
 };
 
 export class MysqlBranch implements Branch<object>, KeyBranch {
@@ -67,6 +68,7 @@ export class MysqlBranch implements Branch<object>, KeyBranch {
       if (vote === "unchanged") this.#leave("release");
       return vote;
     } catch (error) {
+      this.#connection.guarded.noteFailure(error);
       // What cannot be ended here is left to recovery.
       await this.end("aborted").catch(() => undefined);
       throw error;
@@ -82,12 +84,12 @@ export class MysqlBranch implements Branch<object>, KeyBranch {
     try {
       if (state === "promised") await end(this.#connection, this.#id, ending);
       else await rollBack(this.#connection, this.#id);
-      this.#leave("release");
+      this.#leave(this.#connection.guarded.hasMetReadOnly ? "destroy" : "release");
     } catch (error) {
       const { lost, endElsewhere } = this.#parts;
       if (ending === "committed" && lost.keep(this.#id, error, this.#connection)) this.#state = "over";
       this.#leave("destroy");
-      if (state !== "working") await endElsewhere(ending);
+      if (state !== "working") requireAcknowledged(ending, await endElsewhere(ending));
     }
   }
 

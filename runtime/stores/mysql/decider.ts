@@ -1,14 +1,22 @@
 /** MariaDB or MySQL as the database that decides for others: it commits its own work together with the outcome. */
 
-import { AyesError } from "../../api/errors.js";
-import type { BranchOptions, Decider, DecidingBranch, Decision, Ending, Finding } from "../../api/participant-api.js";
-import { DECISIONS_TABLE, decisionIn, newScope, RULED_OUT_S, SCOPE_ROW } from "../decision-rows.js";
+import { AyesError, type Why } from "../../api/errors.js";
+import type {
+  BranchOptions,
+  Decider,
+  DecidingBranch,
+  Decision,
+  Ending,
+  Finding,
+  Isolation,
+} from "../../api/participant-api.js";
+import { DECISIONS_TABLE, decisionIn, MissingTable, newScope, RULED_OUT_S, SCOPE_ROW } from "../decision-rows.js";
 import { findingsOf } from "./check.js";
 import { MysqlDecidingBranch } from "./deciding-branch.js";
 import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
 import { MysqlKeys } from "./keys.js";
 import { listed } from "./promises.js";
-import type { Connection, Server } from "./server.js";
+import { type Connection, ON_PRIMARY, type Server } from "./server.js";
 import { end, limit, unlimit } from "./statements.js";
 
 /** How long a question waits for a commit that is under way. */
@@ -27,7 +35,7 @@ type Group = { scope: string; table: string };
 
 export class MysqlDecider implements Decider<object> {
   readonly decides = true;
-  readonly explain: typeof explain = explain;
+  readonly explain = (error: unknown): Why | undefined => this.keys.explain(error) ?? explain(error);
   readonly keys: MysqlKeys;
   readonly #server: Server;
   #group: Promise<Group> | undefined;
@@ -61,6 +69,7 @@ export class MysqlDecider implements Decider<object> {
   async verdict(txn: string): Promise<Ending> {
     const { table } = await this.#known();
     return this.#server.use(async (connection) => {
+      await connection.send([ON_PRIMARY]);
       const known = await read(connection, table, txn);
       if (known === undefined) await ruleOut(connection, table, txn);
       const said = known ?? (await read(connection, table, txn));
@@ -72,8 +81,12 @@ export class MysqlDecider implements Decider<object> {
   async decisions(): Promise<Decision[]> {
     const { table, scope } = await this.#known();
     const rows = await this.#server.use(async (connection) => {
+      await connection.send([ON_PRIMARY]);
+      // The table was emptied or replaced, so the next use reads its scope again.
+      if ((await read(connection, table, SCOPE_ROW)) !== scope) this.#group = undefined;
       await endLeft(connection, scope, table);
-      return connection.ask(`select txn, said from ${table} where said like 'committed%'`);
+      const query = `select txn, said from ${table} where said like 'committed%'`;
+      return connection.send(["set transaction isolation level read committed", query, "rollback"]);
     });
     return rows.map(([txn, said]) => decisionIn(String(txn), String(said)));
   }
@@ -82,6 +95,7 @@ export class MysqlDecider implements Decider<object> {
   async forget(txns: readonly string[]): Promise<void> {
     const { table } = await this.#known();
     await this.#server.use(async (connection) => {
+      await connection.send([ON_PRIMARY]);
       // Found first and deleted by their keys: a search that deletes would lock the rows of commits under way.
       const old = await connection.ask(`select txn from ${table} where said like 'aborted %'
         and cast(substring(said, 9) as unsigned) < ${NOW_MS} - ${RULED_OUT_S * 1000} limit ${MANY}`);
@@ -117,11 +131,16 @@ async function groupOf(connection: Connection): Promise<Group> {
   }
   const table = tableIn(row[0]);
   const found = await read(connection, table, SCOPE_ROW).catch(async (error) => {
-    if (numberOf(error) !== SERVER_ERRORS.noSuchTable) throw error;
+    // A user with privileges on single tables is not told that a table is missing.
+    if (![SERVER_ERRORS.noSuchTable, ...SERVER_ERRORS.mayNotCreate].includes(numberOf(error) ?? 0)) throw error;
     await makeTable(connection, table);
   });
   if (found !== undefined) return { scope: found, table };
-  await connection.send([`insert ignore into ${table} values (${quoted(SCOPE_ROW)}, ${quoted(newScope())})`, "commit"]);
+  await connection.send([
+    ON_PRIMARY,
+    `insert ignore into ${table} values (${quoted(SCOPE_ROW)}, ${quoted(newScope())})`,
+    "commit",
+  ]);
   return { scope: String(await read(connection, table, SCOPE_ROW)), table };
 }
 
@@ -133,15 +152,22 @@ async function makeTable(connection: Connection, table: string): Promise<void> {
   const create = `create table if not exists ${table} (${COLUMNS}) engine = innodb`;
   await connection.ask(create).catch((error) => {
     if (!SERVER_ERRORS.mayNotCreate.includes(numberOf(error) ?? 0)) throw error;
-    throw new AyesError(
-      "invalid",
-      `its user may not create the table of decisions; let an administrator run: ${create}`,
-    );
+    throw new MissingTable(`its user may not create the table of decisions; let an administrator run: ${create}`);
   });
 }
 
-async function read(connection: Connection, table: string, key: string): Promise<string | undefined> {
-  const [row] = await connection.ask(`select said from ${table} where txn = ${quoted(key)}`);
+/**
+ * The default isolation level of the server may show a decision that is not committed, so the level is explicit. Without
+ * `autocommit`, the rollbacks keep a snapshot from outliving its query.
+ */
+async function read(
+  connection: Connection,
+  table: string,
+  key: string,
+  level: Isolation = "read committed",
+): Promise<string | undefined> {
+  const query = `select said from ${table} where txn = ${quoted(key)}`;
+  const [row] = await connection.send(["rollback", `set transaction isolation level ${level}`, query, "rollback"]);
   return row && String(row[0]);
 }
 
@@ -153,8 +179,7 @@ async function endLeft(connection: Connection, scope: string, table: string): Pr
   if (!connection.isMariadb) return;
   const left = (await listed(connection, scope)).filter(({ store }) => store === DECIDES);
   for (const branch of left) {
-    await connection.ask("set transaction isolation level read uncommitted");
-    const said = await read(connection, table, branch.txn);
+    const said = await read(connection, table, branch.txn, "read uncommitted");
     if (said === undefined) continue;
     const { outcome, stores } = decisionIn(branch.txn, said);
     if (outcome === "committed" && !stores.includes(DECIDES))

@@ -4,7 +4,7 @@ import { AyesError } from "../../api/errors.js";
 import type { BranchOptions, DecidingBranch, Ending } from "../../api/participant-api.js";
 import { committedText, OLDEST_S } from "../decision-rows.js";
 import type { KeyBranch, Row } from "../keys/tables.js";
-import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
+import { explain, isRefusal, numberOf, SERVER_ERRORS } from "./failures.js";
 import { beginPlain, commitPlain, requireNoCommit, rollBackPlain } from "./plain-transaction.js";
 import type { Connection } from "./server.js";
 
@@ -76,7 +76,7 @@ export class MysqlDecidingBranch implements DecidingBranch<object>, KeyBranch {
     } catch (error) {
       // Closed, it commits nothing that it has not committed already.
       this.#leave("destroy");
-      const ending = await verdict().catch(() => "unknown" as const);
+      const ending = isRefusal(error) ? "aborted" : await verdict().catch(() => "unknown" as const);
       if (ending !== "aborted") return ending;
       const number = numberOf(error) ?? 0;
       // After a deadlock, also one that the function has caught, it may run again.
@@ -91,6 +91,7 @@ export class MysqlDecidingBranch implements DecidingBranch<object>, KeyBranch {
     connection.guarded.close();
     if (this.#state !== "working") return this.#leave("destroy");
     this.#state = "ending";
+    if (connection.guarded.hasMetReadOnly) return this.#leave("destroy");
     await connection.send(rollBackPlain(connection)).then(
       () => this.#leave("release"),
       () => this.#leave("destroy"),

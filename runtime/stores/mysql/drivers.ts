@@ -132,8 +132,11 @@ function ownerOf(key: object): string {
 function rowsIn(result: unknown): readonly Row[] {
   if (!Array.isArray(result)) return [];
   const [first] = result as unknown[];
+  if (!Array.isArray(first)) return [];
   // No row is without columns.
-  return Array.isArray(first) && (first.length === 0 || Array.isArray(first[0])) ? first : (result as Row[]);
+  const rows: Row[] = first.length === 0 || Array.isArray(first[0]) ? first : result;
+  // Stored texts are selected as bytes, which no character set converts.
+  return rows.map((row) => row.map((value) => (Buffer.isBuffer(value) ? value.toString() : value)));
 }
 
 /** Tries whether a pool of mariadb resets its connections, since it shows no options: the locks of one go with a reset. */

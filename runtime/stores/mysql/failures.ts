@@ -2,6 +2,7 @@
 
 import type { Why } from "../../api/errors.js";
 import { causesOf } from "../causes.js";
+import { readOnly } from "../read-only.js";
 
 /** Numbers of the server's errors, as both servers have them. */
 export const SERVER_ERRORS = {
@@ -14,6 +15,10 @@ export const SERVER_ERRORS = {
   mayNotCreate: [1044, 1142] as readonly number[],
   noSuchTable: 1146,
   isNull: 1048,
+  lockTimeout: 1205,
+  deadlock: 1213,
+  severalRows: 1242,
+  readOnly: 1290,
   noSavepoint: 1305,
   duplicate: 1062,
   noSuchThread: 1094,
@@ -40,6 +45,36 @@ const LOST_CODES = [
   /^ER_(SOCKET_\w+|CONNECTION_\w+|CMD_\w+|GET_CONNECTION_TIMEOUT|POOL_NO_CONNECTION)$/,
 ];
 
+/** The server, the session or the storage engine is read-only. The first number is also used for other options. */
+const READ_ONLY = new Set([SERVER_ERRORS.readOnly, 1792, 1836, 1874]);
+
+/**
+ * Errors that prove that a batch has not reached its COMMIT, or that the COMMIT has rolled back: a missing privilege, table or
+ * savepoint, a violated constraint, a value that does not fit, a full table, a lock conflict, and a read-only server.
+ */
+const REFUSALS = new Set([
+  1044,
+  1142,
+  1143,
+  1054,
+  1146,
+  1305,
+  1048,
+  1062,
+  1242,
+  1366,
+  1406,
+  1114,
+  1020,
+  1205,
+  1213,
+  ...READ_ONLY,
+]);
+
+export function isRefusal(error: unknown): boolean {
+  return REFUSALS.has(numberOf(error) ?? 0);
+}
+
 type DriverError = { errno?: unknown; code?: unknown; message?: unknown };
 
 export function numberOf(error: unknown): number | undefined {
@@ -52,6 +87,7 @@ export function explain(error: unknown): Why | undefined {
     const [errno, code, message] = [Number(cause.errno), String(cause.code), String(cause.message)];
     const conflict = CONFLICTS[errno];
     if (conflict !== undefined) return { code: "conflict", detail: `${conflict}: ${message}` };
+    if (READ_ONLY.has(errno) && /read.only/i.test(message)) return readOnly(message);
     // After a deadlock the server refuses everything but a rollback.
     if (errno === SERVER_ERRORS.wrongState && message.includes("ROLLBACK ONLY")) {
       return { code: "conflict", detail: `the database has rolled it back, after a deadlock: ${message}` };

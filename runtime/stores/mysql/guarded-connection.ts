@@ -6,6 +6,8 @@
 import { Readable } from "node:stream";
 import { Gate, refused } from "../gate.js";
 import { type Call, lend, type Refuse } from "../lent.js";
+import { isReadOnly } from "../read-only.js";
+import { explain } from "./failures.js";
 
 const IGNORED = ["release", "end", "close", "destroy", Symbol.dispose, Symbol.asyncDispose];
 /** By which mysql2 gives the same connection with callbacks, or with promises. */
@@ -45,6 +47,17 @@ export class GuardedConnection {
   /** What the first statement of the function was refused for. */
   get failure(): unknown {
     return this.#gate.failure;
+  }
+
+  /** Records the failure of one of our own statements. */
+  noteFailure(error: unknown): void {
+    this.#gate.noteFailure(error);
+  }
+
+  /** Such a connection is closed after its transaction, so that the pool opens one to the new primary. */
+  get hasMetReadOnly(): boolean {
+    const why = this.failure === undefined ? undefined : explain(this.failure);
+    return why !== undefined && isReadOnly(why);
   }
 
   /** Whether this is the error of a statement of the function. */

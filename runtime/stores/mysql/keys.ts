@@ -4,11 +4,13 @@
  */
 
 import { Hash } from "../../../actors/hash.js";
-import { AyesError } from "../../api/errors.js";
+import { AyesError, type Why } from "../../api/errors.js";
+import { reasonIn } from "../causes.js";
+import type { Run } from "../keys/positions.js";
 import { insert, plainText } from "../keys/statements.js";
-import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type KeyTables, type Row } from "../keys/tables.js";
+import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type KeyTables, type Row, unsupported } from "../keys/tables.js";
 import { numberOf, SERVER_ERRORS } from "./failures.js";
-import type { Connection, Server } from "./server.js";
+import { type Connection, ON_PRIMARY, type Server } from "./server.js";
 
 const LOCKS_TABLE = "ayes_locks";
 const LOCKS = 4096;
@@ -18,16 +20,20 @@ const DIGITS =
 const NOW = "(timestampdiff(microsecond, '1970-01-01', utc_timestamp(3)) div 1000)";
 const TEXT = "character set utf8mb4 collate utf8mb4_bin";
 
+/** Fails with the error of a subquery that has several rows. MySQL cannot raise an error outside of stored programs. */
+const FAILURE = "(select 1 union all select 2)";
+const READ_COMMITTED = ["set transaction isolation level read committed", "start transaction"];
+
 const DIALECT: Dialect = {
   now: NOW,
+  canReadUncommitted: true,
   create: (place) => [
     `create table if not exists ${place}${KEYS_TABLE} (encoded varbinary(1100) primary key, name text ${TEXT} not null,
       value longtext ${TEXT}, bytes longblob, version varchar(128) ${TEXT} not null, expires bigint, index (expires)) engine = innodb`,
     `create table if not exists ${place}${CHANGES_TABLE} (number bigint auto_increment primary key, txn varchar(128) ${TEXT} not null,
       changes longtext ${TEXT} not null, made bigint not null) engine = innodb`,
     `create table if not exists ${place}${LOCKS_TABLE} (number int primary key) engine = innodb`,
-    `insert ignore into ${place}${LOCKS_TABLE} select a.n + 8 * b.n + 64 * c.n + 512 * d.n
-      from ${DIGITS} a, ${DIGITS} b, ${DIGITS} c, ${DIGITS} d`,
+    lockRowsIn(place),
     `insert into ${place}${CHANGES_TABLE} (txn, changes, made)
       select '', '', ${NOW} from (select 1) one where not exists (select 1 from ${place}${CHANGES_TABLE})`,
   ],
@@ -35,14 +41,14 @@ const DIALECT: Dialect = {
   bytes: bytesOf,
   hex: (column) => `hex(${column})`,
   asText: (expression) => `cast(${expression} as char)`,
+  storedText: (column) => `cast(${column} as binary)`,
+  idIn: String,
+  onPrimary: (query) => [ON_PRIMARY, query],
   size: (column) => `octet_length(${column})`,
   replace: (table, columns, rows) => {
     const set = columns.slice(1).map((column) => `${column} = values(${column})`);
     return `${insert(table, columns, rows)} on duplicate key update ${set.join(", ")}`;
   },
-  // MySQL takes the first part for a comment, and waits as long as the server says.
-  insertMissing: (...row) =>
-    `/*M! set statement innodb_lock_wait_timeout = 1 for */ ${insert(...row).replace("insert", "insert ignore")}`,
   insertChange: (table, txn, changes) => [
     insert(table, ["txn", "changes", "made"], [`(${DIALECT.text(txn)}, ${DIALECT.text(changes)}, ${NOW})`]),
     "select last_insert_id() as number",
@@ -50,7 +56,9 @@ const DIALECT: Dialect = {
   lock: ({ written, read, isAlone }, place) => {
     const among = (numbers: readonly number[], how: string) => {
       const rows = `${place}${LOCKS_TABLE} where number in (${numbers.join(", ")}) order by number ${how}`;
-      return numbers.length === 0 ? [] : [`set @ayes_locked = (select count(*) from (select number from ${rows}) l)`];
+      // A row that is missing would lock nothing.
+      const locked = `select if(count(*) = ${numbers.length}, 1, ${FAILURE}) from (select number from ${rows}) l`;
+      return numbers.length === 0 ? [] : [`set @ayes_locked = (${locked})`];
     };
     if (isAlone) return among([0], "for update");
     const own = new Set(written.map(numberIn));
@@ -66,6 +74,10 @@ export class MysqlKeys implements KeyTables {
   readonly #place: () => Promise<string>;
   #making: Promise<string> | undefined;
   #mostBytes: number | undefined;
+  #readsUncommitted = false;
+  #refilling: Promise<void> | undefined;
+  /** Why the rows of the locks could not be inserted again. */
+  #refillFailure: unknown;
 
   /** `place` tells the database, and makes it ready to decide. */
   constructor(server: Server, place: () => Promise<string>) {
@@ -76,9 +88,64 @@ export class MysqlKeys implements KeyTables {
   /** Without `autocommit`, a connection goes on showing the moment of its first read until that is undone. */
   ask(statements: readonly string[]): Promise<readonly Row[]> {
     return this.#server.use((connection) => {
-      const isReading = statements.every((text) => text.startsWith("select"));
-      return connection.send(["rollback", ...statements, ...(isReading ? [] : ["commit"])]);
+      if (this.#readsUncommitted) return connection.send(["rollback", ...READ_COMMITTED, ...statements, "commit"]);
+      const isReading = statements.every((text) => text === ON_PRIMARY || text.startsWith("select"));
+      return connection.send(
+        isReading ? ["rollback", ...statements] : ["rollback", ON_PRIMARY, ...statements, "commit"],
+      );
     });
+  }
+
+  /**
+   * In read committed, a locking query releases each row that does not match. So it waits for every lock in turn and holds almost none.
+   * A transaction that was prepared before a restart has lost its lock rows, and still holds its change.
+   */
+  async waitForWriters({ first, last }: Run): Promise<boolean> {
+    const place = await this.make();
+    const queries = [
+      `select number from ${place}${LOCKS_TABLE} where number + 0 < 0 lock in share mode`,
+      `select number from ${place}${CHANGES_TABLE} where number > ${first} and number < ${last} and made < 0 lock in share mode`,
+    ];
+    const limit = "set @ayes_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 1";
+    const restore = "set innodb_lock_wait_timeout = @ayes_wait";
+    try {
+      const all = ["rollback", ON_PRIMARY, limit, ...READ_COMMITTED, ...queries, "commit", restore];
+      await this.#server.use((connection) => connection.send(all));
+      return true;
+    } catch (error) {
+      if (numberOf(error) === SERVER_ERRORS.lockTimeout || numberOf(error) === SERVER_ERRORS.deadlock) return false;
+      throw error;
+    }
+  }
+
+  /** Explains an error of our own statements. Missing lock rows are inserted again, and the transaction is retried. */
+  explain(error: unknown): Why | undefined {
+    if (!this.#making || !isOfLocks(error)) return undefined;
+    this.#refilling ??= this.#refill().finally(() => {
+      this.#refilling = undefined;
+    });
+    const detail = `rows of the table ${LOCKS_TABLE} are missing`;
+    if (this.#refillFailure === undefined)
+      return { code: "conflict", detail: `${detail}, and are being inserted again` };
+    return { code: "store-refused", detail: `${detail} (${reasonIn(this.#refillFailure)}); run: ${lockRowsIn("")}` };
+  }
+
+  async #refill(): Promise<void> {
+    try {
+      await this.ask([lockRowsIn(await this.make())]);
+      this.#refillFailure = undefined;
+    } catch (error) {
+      this.#refillFailure = error;
+    }
+  }
+
+  refresh(): Promise<void> {
+    return this.#server.use((connection) => this.#readSettings(connection));
+  }
+
+  async migration(): Promise<string> {
+    const [row] = await this.ask(["select database()"]);
+    return DIALECT.create(`\`${String(row?.[0]).replaceAll("`", "``")}\`.`).join("; ");
   }
 
   get mostBytes(): number | undefined {
@@ -101,32 +168,62 @@ export class MysqlKeys implements KeyTables {
   }
 
   async #make(): Promise<string> {
+    await this.#server.use(async (connection) => {
+      await requireSupported(connection);
+      await this.#readSettings(connection);
+    });
     const place = await this.#place();
     const statements = DIALECT.create(place);
     await this.#server.use(async (connection) => {
-      await requireOwnNumbers(connection);
-      this.#mostBytes = Number((await connection.ask("select @@max_allowed_packet"))[0]?.[0]);
-      for (const statement of (await areMade(connection, place)) ? [] : statements)
+      const missing = { nothing: [], rows: statements.filter((text) => text.startsWith("insert")), tables: statements };
+      for (const statement of missing[await whatIsMissing(connection, place)]) {
+        await connection.send([ON_PRIMARY]);
         await connection.ask(statement).catch((error) => explainRights(error, statements));
+      }
       await connection.ask("commit");
     });
     return place;
   }
+
+  async #readSettings(connection: Connection): Promise<void> {
+    const names = "'max_allowed_packet', 'tx_isolation', 'transaction_isolation'";
+    const settings = await connection.ask(`show session variables where variable_name in (${names})`);
+    this.#mostBytes = Number(settings.find(([name]) => name === "max_allowed_packet")?.[1]);
+    this.#readsUncommitted = settings.some(([, value]) => value === "READ-UNCOMMITTED");
+  }
 }
 
-/** The first change is written last. Asked first, since `create table if not exists` needs the right to create one that exists, too. */
-async function areMade(connection: Connection, place: string): Promise<boolean> {
+function lockRowsIn(place: string): string {
+  return `insert ignore into ${place}${LOCKS_TABLE} select a.n + 8 * b.n + 64 * c.n + 512 * d.n
+      from ${DIGITS} a, ${DIGITS} b, ${DIGITS} c, ${DIGITS} d`;
+}
+
+/** The application's own statements can fail with the same number, so the text of the statement must be ours. */
+function isOfLocks(error: unknown): boolean {
+  return numberOf(error) === SERVER_ERRORS.severalRows && String(Object(error).statement).includes("@ayes_locked");
+}
+
+/**
+ * The first change is written last. The migrations of an ORM create the tables without their rows. `create table if not exists`
+ * cannot do the checking, because it needs the privilege even for a table that exists.
+ */
+async function whatIsMissing(connection: Connection, place: string): Promise<"nothing" | "rows" | "tables"> {
+  const tables = [CHANGES_TABLE, LOCKS_TABLE, KEYS_TABLE].map((table) => `(select 1 from ${place}${table} limit 1)`);
   try {
-    return (await connection.send(["rollback", `select 1 as one from ${place}${CHANGES_TABLE} limit 1`])).length > 0;
+    const [row] = await connection.send(["rollback", `select ${tables.join(", ")}`]);
+    return row?.[0] && row[1] ? "nothing" : "rows";
   } catch (error) {
-    if ([SERVER_ERRORS.noSuchTable, ...SERVER_ERRORS.mayNotCreate].includes(numberOf(error) ?? 0)) return false;
+    if ([SERVER_ERRORS.noSuchTable, ...SERVER_ERRORS.mayNotCreate].includes(numberOf(error) ?? 0)) return "tables";
     throw error;
   }
 }
 
-/** Nodes of a cluster of servers number their rows apart, and out of order. */
-async function requireOwnNumbers(connection: Connection): Promise<void> {
-  const [row] = await connection.ask("select @@auto_increment_increment as step");
+/** The change feed needs numbers that rise in the order in which they are taken. */
+async function requireSupported(connection: Connection): Promise<void> {
+  const [row] = await connection.ask("select @@auto_increment_increment as step, version() as version");
+  if (/TiDB/i.test(String(row?.[1]))) {
+    throw unsupported("TiDB", "it allocates ids in blocks, and its shared locks can silently lock nothing");
+  }
   if (Number(row?.[0]) === 1) return;
   throw new AyesError(
     "invalid",

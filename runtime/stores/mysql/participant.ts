@@ -1,5 +1,6 @@
 /** MariaDB or MySQL as a store that promises. */
 
+import type { Why } from "../../api/errors.js";
 import type {
   Branch,
   BranchId,
@@ -12,14 +13,13 @@ import type {
 import { MysqlBranch } from "./branch.js";
 import { findingsOf, RESETS } from "./check.js";
 import { MysqlDecider } from "./decider.js";
-import { explain } from "./failures.js";
 import { LostPromises } from "./lost-promises.js";
 import { endPromise, promisesOf } from "./promises.js";
-import type { Server } from "./server.js";
+import { ON_PRIMARY, type Server } from "./server.js";
 import { begin } from "./statements.js";
 
 export class MysqlParticipant implements Participant<object> {
-  readonly explain: typeof explain = explain;
+  readonly explain = (error: unknown): Why | undefined => this.decider.explain(error);
   readonly decider: MysqlDecider;
   readonly #server: Server;
   readonly #lost = new LostPromises();
@@ -33,21 +33,29 @@ export class MysqlParticipant implements Participant<object> {
     return this.#server.open(options.deadlineMs, async (connection) => {
       const named = { ...id, owner: connection.owner };
       await begin(connection, named, options);
-      const endElsewhere = (ending: Ending) => this.end(id, ending);
+      const endElsewhere = (ending: Ending) => this.endAcknowledged(id, ending);
       return new MysqlBranch({ connection, id: named, lost: this.#lost, endElsewhere });
     });
   }
 
   promised(scope?: string): Promise<PromisedBranch[]> {
     return this.#server.use(async (connection) => {
+      await connection.send([ON_PRIMARY]);
       const listed = await promisesOf(connection, scope);
       return [...listed, ...(await this.#lost.besides(listed, connection, scope))];
     });
   }
 
   async end(id: BranchId, ending: Ending): Promise<void> {
+    await this.endAcknowledged(id, ending);
+  }
+
+  async endAcknowledged(id: BranchId, ending: Ending): Promise<boolean> {
     this.#lost.requireListed(id);
-    await this.#server.use((connection) => endPromise(connection, id, ending));
+    return this.#server.use(async (connection) => {
+      await connection.send([ON_PRIMARY]);
+      return endPromise(connection, id, ending);
+    });
   }
 
   async check(): Promise<Finding[]> {

@@ -5,7 +5,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { BranchOptions } from "../../api/participant-api.js";
-import type { Connection } from "./server.js";
+import { type Connection, ON_PRIMARY } from "./server.js";
 import { limit, unlimit } from "./statements.js";
 
 /** It goes with the transaction: by it a commit finds out whether that is still the same one. */
@@ -36,7 +36,7 @@ export function beginPlain(connection: Connection, { isolation, deadlineMs }: Br
 
 /** Commits it together with last statements, unless it is another transaction by now. */
 export function commitPlain(connection: Connection, last: readonly string[]): string[] {
-  return [`release savepoint ${MARK}`, ...last, "commit", restore(connection)];
+  return [ON_PRIMARY, `release savepoint ${MARK}`, ...last, "commit", restore(connection)];
 }
 
 export function rollBackPlain(connection: Connection): string[] {

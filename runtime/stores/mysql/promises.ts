@@ -27,31 +27,37 @@ export async function promisesOf(connection: DriverConnection, scope?: string): 
   });
 }
 
-/** Ends a promise, and resolves when the server lists it no more: its answers do not tell "ended" from "taken". */
-export async function endPromise(connection: DriverConnection, id: BranchId, ending: Ending): Promise<void> {
+/**
+ * Resolves a prepared transaction, and waits until the server lists it no more: its errors do not tell "ended" from "taken". Resolves
+ * with whether the server has acknowledged our statement.
+ */
+export async function endPromise(connection: DriverConnection, id: BranchId, ending: Ending): Promise<boolean> {
+  let isAcknowledged = false;
   const giveUpAt = performance.now() + PATIENCE_MS;
   for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, 100)) {
     const left = (await listed(connection, id.scope)).filter(({ txn, store }) => txn === id.txn && store === id.store);
-    if (left.length === 0) return;
+    if (left.length === 0) return isAcknowledged;
     if (performance.now() > giveUpAt) {
       throw new AyesError("in-doubt", `the database does not let go of ${id.txn} in store ${JSON.stringify(id.store)}`);
     }
-    for (const branch of left) await endOne(connection, branch, ending);
+    for (const branch of left) isAcknowledged = await endOne(connection, branch, ending);
     await sleep(pauseMs);
   }
 }
 
-async function endOne(connection: DriverConnection, branch: NamedBranch, ending: Ending): Promise<void> {
+async function endOne(connection: DriverConnection, branch: NamedBranch, ending: Ending): Promise<boolean> {
   try {
     await end(connection, branch, ending);
+    return true;
   } catch (error) {
     const number = numberOf(error);
-    if (number === undefined) throw error;
+    if (number === undefined || number === SERVER_ERRORS.readOnly) throw error;
     // Any other answer of the server is one of a branch that has ended meanwhile, or has only read.
-    if (number !== SERVER_ERRORS.unknownXid) return;
+    if (number !== SERVER_ERRORS.unknownXid) return false;
     // Only the connection that promised can end it, and it does not.
     const holder = (await holdersOf(connection, [branch])).get(branch.owner);
     if (holder) await connection.ask(`kill ${holder.id}`).catch(ignoreGone);
+    return false;
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import { LATE, within } from "../commit.js";
+import { isReadOnly } from "../read-only.js";
 import type { DriverConnection, DriverPool, Row } from "./drivers.js";
 import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
 
@@ -10,6 +11,15 @@ export type Connection = DriverConnection & {
   /** Sends statements in one round trip where the server takes a block of them: MariaDB does, MySQL does not. */
   send(texts: readonly string[]): Promise<readonly Row[]>;
 };
+
+const IS_READ_ONLY = "concat(@@global.read_only) not in ('0', 'OFF')";
+const READ_ONLY = "read_only is set, as on a replica";
+/**
+ * A statement for `send` that fails on a replica. A replica can lag, so what it lacks proves nothing. The server itself would let an
+ * administrator write there, and anybody read.
+ */
+export const ON_PRIMARY = `if ${IS_READ_ONLY} then
+  signal sqlstate 'HY000' set mysql_errno = ${SERVER_ERRORS.readOnly}, message_text = '${READ_ONLY}'; end if`;
 
 /** How long a question outside of any transaction waits for a connection. */
 const PATIENCE_MS = 10_000;
@@ -57,7 +67,9 @@ export class Server {
         throw new AyesError("unavailable", `the database has not answered within ${Math.round(withinMs)} ms`);
       } catch (error) {
         connection.destroy();
-        const isUseless = explain(error)?.code === "unavailable" || numberOf(error) === SERVER_ERRORS.leftInTransaction;
+        const why = explain(error);
+        const isLost = why?.code === "unavailable" && !isReadOnly(why);
+        const isUseless = isLost || numberOf(error) === SERVER_ERRORS.leftInTransaction;
         if (!isUseless || tries === TRIES) throw error;
       }
     }
@@ -78,12 +90,24 @@ export class Server {
   }
 }
 
+/** MySQL has no IF outside of stored programs. */
+async function requirePrimary(connection: DriverConnection): Promise<readonly Row[]> {
+  const [row] = await connection.ask(`select ${IS_READ_ONLY}`);
+  if (Number(row?.[0]) === 0) return [];
+  throw Object.assign(new Error(READ_ONLY), { errno: SERVER_ERRORS.readOnly });
+}
+
 function knowing(connection: DriverConnection, isMariadb: boolean): Connection {
+  // The drivers differ in whether an error names its statement. The property is hidden, because the statement holds values.
+  const ask = (text: string) =>
+    connection.ask(text).catch((error: unknown) => {
+      throw Object.defineProperty(Object(error), "statement", { value: text, configurable: true });
+    });
   const send = async (texts: readonly string[]) => {
-    if (isMariadb) return connection.ask(`begin not atomic ${texts.join("; ")}; end`);
+    if (isMariadb) return ask(`begin not atomic ${texts.join("; ")}; end`);
     let rows: readonly Row[] = [];
     for (const text of texts) {
-      const answer = await connection.ask(text);
+      const answer = await (text === ON_PRIMARY ? requirePrimary(connection) : ask(text));
       if (answer.length > 0) rows = answer;
     }
     return rows;

@@ -5,7 +5,7 @@ import type { BranchOptions, Ending } from "../../api/participant-api.js";
 import { branchIn, type NamedBranch, nameOf } from "../branch-name.js";
 import { lockMsOf } from "../lock-time.js";
 import type { DriverConnection } from "./drivers.js";
-import type { Connection } from "./server.js";
+import { type Connection, ON_PRIMARY } from "./server.js";
 
 /** Marks our branches among those of others: "Ayes". */
 export const FORMAT_ID = 0x41796573;
@@ -31,8 +31,11 @@ function limitsOf({ isMariadb }: Connection, deadlineMs: number): [name: string,
   const milliseconds = Math.max(1, Math.ceil(deadlineMs));
   const seconds = Math.ceil(milliseconds / 1000);
   const locks: [string, number] = ["innodb_lock_wait_timeout", Math.ceil(lockMsOf(milliseconds) / 1000)];
-  if (!isMariadb) return [locks, ["max_execution_time", milliseconds]];
-  // By the last one, a program that is stopped does not keep its locks for ever.
+  // The last setting closes the connection of a frozen process, which releases its locks.
+  // MySQL's limit for statements covers only queries, so the wait for the lock of a table needs its own.
+  if (!isMariadb) {
+    return [locks, ["max_execution_time", milliseconds], ["lock_wait_timeout", seconds], ["wait_timeout", seconds]];
+  }
   return [locks, ["max_statement_time", milliseconds / 1000], ["idle_transaction_timeout", seconds]];
 }
 
@@ -73,8 +76,13 @@ export async function promise(connection: Connection, branch: NamedBranch): Prom
   const xid = xidOf(branch);
   const prepare = `xa prepare ${xid}`;
   const vote = `if @ayes_writes = ${WRITES} then xa commit ${xid} one phase; select 'unchanged';
-    else ${prepare}; select 'promised'; end if`;
-  const texts = [`xa end ${xid}`, writes === "counted" ? vote : prepare, unlimit(connection)];
+    else ${ON_PRIMARY}; ${prepare}; select 'promised'; end if`;
+  const texts = [
+    ...(writes === "counted" ? [] : [ON_PRIMARY]),
+    `xa end ${xid}`,
+    writes === "counted" ? vote : prepare,
+    unlimit(connection),
+  ];
   const [row] = await connection.send(texts);
   return row?.[0] === "unchanged" ? "unchanged" : "promised";
 }

@@ -17,5 +17,10 @@ export async function beginIn<Handle>(
   const begun = await within(leftMs, beginning);
   if (begun !== LATE) return begun;
   beginning.then(({ session }) => session.rollback()).catch(() => undefined);
-  throw new AyesError("unavailable", "no connection was free in time");
+  throw new AyesError(
+    "unavailable",
+    database.isSingle
+      ? "another transaction has kept its only connection"
+      : "no connection was free in time: the pool may be too small",
+  );
 }

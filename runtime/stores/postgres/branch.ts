@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Branch, BranchId, Ending } from "../../api/participant-api.js";
+import { requireAcknowledged } from "../commit.js";
 import type { Closing, KeyBranch, Row } from "../keys/tables.js";
 import { isRefusal, requireIntact, stateOf } from "./failures.js";
 import { refusedIn } from "./key-function.js";
@@ -20,8 +21,8 @@ export type BranchParts<Handle> = {
   connection: number;
   /** Connections that hold the lock of their number. */
   holding: Set<number>;
-  /** Ends the promise over another connection. */
-  endElsewhere(ending: Ending): Promise<void>;
+  /** Resolves the prepared transaction over another connection. Resolves with whether the server has acknowledged that. */
+  endElsewhere(ending: Ending): Promise<boolean>;
 };
 
 export class PostgresBranch<Handle> implements Branch<Handle>, KeyBranch {
@@ -103,7 +104,7 @@ export class PostgresBranch<Handle> implements Branch<Handle>, KeyBranch {
       const first = holding.has(connection) ? "" : `, ${hold(connection)}`;
       const { rows } = await requireIntact(session.run(`${examination(id.txn)}${first}`), session);
       holding.add(connection);
-      if (!rows[0]?.written) return false;
+      if (rows[0]?.written !== "true") return false;
     }
     await requireIntact(session.run(promise({ ...id, owner: ownerOf(connection) })), session);
     return true;
@@ -116,16 +117,17 @@ export class PostgresBranch<Handle> implements Branch<Handle>, KeyBranch {
     this.#state = "over";
     if (state === "over") return;
     if (state === "open") return session.rollback();
-    try {
-      await this.#finish(ending);
-    } catch {
+    const isAcknowledged = await this.#finish(ending).catch(() => {
       session.drop();
-      if (ending !== "unknown") await endElsewhere(ending);
-    }
+      return ending !== "unknown" && endElsewhere(ending);
+    });
+    if (ending !== "unknown") requireAcknowledged(ending, isAcknowledged);
   }
 
-  async #finish(ending: Ending | "unknown"): Promise<void> {
+  /** Resolves with whether the server has acknowledged the commit or the rollback. */
+  async #finish(ending: Ending | "unknown"): Promise<boolean> {
     const { session, id, connection, holding } = this.#parts;
+    let isAcknowledged = ending !== "unknown";
     if (ending === "unknown") {
       holding.delete(connection);
       const late = sleep(LET_GO_MS, undefined, { ref: false }).then(() => Promise.reject(new Error("no answer")));
@@ -134,9 +136,11 @@ export class PostgresBranch<Handle> implements Branch<Handle>, KeyBranch {
       const branch = { ...id, owner: ownerOf(connection) };
       await session.run(finish(branch, ending)).catch((error: unknown) => {
         if (stateOf(error) !== NOT_THERE) throw error;
+        isAcknowledged = false;
       });
     }
     await session.release();
+    return isAcknowledged;
   }
 
   async #during<T>(call: Promise<T>): Promise<T> {

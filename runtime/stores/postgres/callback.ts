@@ -1,10 +1,13 @@
 /** Libraries that run a transaction as a callback: it stays open until the branch ends, and so does the connection. */
 
+import { randomUUID } from "node:crypto";
 import type { BranchOptions } from "../../api/participant-api.js";
+import { LATE, within } from "../commit.js";
 import { Gate } from "../gate.js";
-import { Unproved } from "./failures.js";
+import { STANDBY } from "../read-only.js";
+import { explain, Unproved } from "./failures.js";
 import { type Answer, answered, type Begun, type Database, type Session } from "./session.js";
-import { opening, type Settings } from "./statements.js";
+import { LEAVE_STANDBY, opening, type Settings } from "./statements.js";
 
 /** How a library begins a transaction, and how it runs a text in one, or outside of any. */
 export type Library<Tx extends object> = {
@@ -16,6 +19,10 @@ export type Library<Tx extends object> = {
   isExhausted?(): boolean;
   readonly isSingle?: boolean;
 };
+
+/** How long the probe for a shared connection waits. A pool of one connection answers only after the probe's transaction. */
+const PROBE_MS = 200;
+const PROBE_DEADLINE_MS = 10_000;
 
 export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   readonly #library: Library<Tx>;
@@ -38,8 +45,20 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
       return { session, connection: Number(rows[0]?.connection) };
     } catch (error) {
       await session.rollback();
-      throw error;
+      return this.#fail(error);
     }
+  }
+
+  /** Sets a variable within a transaction, and checks whether a statement outside of that transaction sees it. */
+  async isShared(): Promise<boolean> {
+    if (this.isSingle) return false;
+    const probe = randomUUID();
+    const { session } = await this.begin({ "ayes.probe": probe }, { deadlineMs: PROBE_DEADLINE_MS });
+    const seeing = this.run("select current_setting('ayes.probe', true) as probe");
+    await within(PROBE_MS, seeing).catch(() => LATE);
+    // On a shared connection, a rollback would undo the statements of the application.
+    await session.commit();
+    return (await seeing).rows[0]?.probe === probe;
   }
 
   isExhausted(): boolean {
@@ -47,8 +66,14 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   }
 
   run(statement: string): Promise<Answer> {
-    return answered(this.#sharing?.run(statement) ?? this.#library.run(undefined, statement));
+    return answered(this.#sharing?.run(statement) ?? this.#library.run(undefined, statement)).catch(this.#fail);
   }
+
+  /** The pool chooses the connection that is dropped. Each failure drops one, so none to a standby stays in use. */
+  readonly #fail = async (error: unknown): Promise<never> => {
+    if (explain(error) === STANDBY) await answered(this.#library.run(undefined, LEAVE_STANDBY)).catch(() => undefined);
+    throw error;
+  };
 }
 
 /** Thrown in the callback to have the library roll back. */

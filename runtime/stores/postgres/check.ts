@@ -6,26 +6,28 @@ import type { Database } from "./session.js";
 /** Whether it promises, or decides for all. */
 export type Role = "promises" | "decides";
 
-const SETTINGS = `select current_setting('server_version_num')::int as version, pg_is_in_recovery() as standby,
-  current_setting('max_prepared_transactions')::int as promises, current_setting('fsync') as fsync,
-  current_setting('synchronous_commit') as synchronous, version() like '%PGlite%' as pglite`;
+const SETTINGS = `select current_setting('server_version_num') as version, pg_is_in_recovery()::text as standby,
+  current_setting('max_prepared_transactions') as promises, current_setting('fsync') as fsync,
+  current_setting('synchronous_commit') as synchronous, version() as product`;
 const OLDEST = 130_000;
 
 /** What a server has to change, as the answer to `SETTINGS` tells. */
 export async function findingsOf(database: Database<unknown>, role: Role): Promise<Finding[]> {
   const { rows } = await database.run(SETTINGS);
-  const { version, standby, promises, fsync, synchronous, pglite } = rows[0] ?? {};
+  const { version, standby, promises, fsync, synchronous, product } = rows[0] ?? {};
+  const pglite = String(product).includes("PGlite");
   const findings: (Finding | false)[] = [
     Number(version) < OLDEST && {
       prevents: true,
       says: "this PostgreSQL is older than 13",
       next: "use a newer one",
     },
-    standby === true && {
+    standby === "true" && {
       prevents: true,
       says: "this PostgreSQL is a standby, which only reads",
       next: "connect to the primary server",
     },
+    standby !== "true" && (await database.isShared?.()) === true && SHARED,
     role === "promises" && Number(promises) === 0 && (pglite ? PGLITE_CANNOT_PROMISE : CANNOT_PROMISE),
     role === "promises" && (await database.isMultiplexed?.()) === true && OWNERS_UNKNOWN,
     fsync === "off" && (pglite ? PGLITE_NEVER_FLUSHES : NEVER_FLUSHES),
@@ -34,6 +36,12 @@ export async function findingsOf(database: Database<unknown>, role: Role): Promi
   return findings.filter((finding) => finding !== false);
 }
 
+/** Why a library over a single client, or an open transaction, cannot take part. */
+export const SHARED: Finding = {
+  prevents: true,
+  says: "this object sends all statements over one shared connection, so other statements would commit or roll back with our transactions",
+  next: "create it over a pool, and pass that object instead of one of its transactions",
+};
 const CANNOT_PROMISE: Finding = {
   prevents: true,
   mayDecide: true,

@@ -1,15 +1,23 @@
 /** PostgreSQL as the database that decides for others: it commits its own work together with the outcome. */
 
-import { AyesError } from "../../api/errors.js";
+import { AyesError, type Why } from "../../api/errors.js";
 import type { BranchOptions, Decider, DecidingBranch, Decision, Ending, Finding } from "../../api/participant-api.js";
-import { DECISIONS_TABLE, decisionIn, newScope, OLDEST_S, RULED_OUT_S, SCOPE_ROW } from "../decision-rows.js";
+import {
+  DECISIONS_TABLE,
+  decisionIn,
+  MissingTable,
+  newScope,
+  OLDEST_S,
+  RULED_OUT_S,
+  SCOPE_ROW,
+} from "../decision-rows.js";
 import { beginIn } from "./begin.js";
 import { findingsOf } from "./check.js";
 import { decisionOf, PostgresDecidingBranch } from "./deciding-branch.js";
 import { explain, messageOf, stateOf } from "./failures.js";
 import { PostgresKeys } from "./keys.js";
 import { type Database, grantOn } from "./session.js";
-import { endIdle, FLUSHED } from "./statements.js";
+import { endIdle, FLUSHED, onPrimary } from "./statements.js";
 
 /** How long a question waits for a commit that is under way. */
 const PATIENCE_MS = 5000;
@@ -29,7 +37,7 @@ type Group = { scope: string; table: string };
 
 export class PostgresDecider<Handle> implements Decider<Handle> {
   readonly decides = true;
-  readonly explain: typeof explain = explain;
+  readonly explain = (error: unknown): Why | undefined => this.keys.explain(error) ?? explain(error);
   readonly keys: PostgresKeys;
   readonly #database: Database<Handle>;
   readonly #oldestS: number;
@@ -71,9 +79,12 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
   }
 
   async decisions(): Promise<Decision[]> {
-    const { table } = await this.#known();
-    const { rows } = await this.#database.run(`select txn, said from ${table} where said like 'committed%'`);
-    return rows.map(({ txn, said }) => decisionIn(String(txn), String(said)));
+    const { table, scope } = await this.#known();
+    const kept = `select txn, said from ${table} where said like 'committed%' or txn = '${SCOPE_ROW}'`;
+    const { rows } = await this.#database.run(onPrimary(kept));
+    // The table was emptied or replaced, so the next use reads its scope again.
+    if (rows.find(({ txn }) => txn === SCOPE_ROW)?.said !== scope) this.#group = undefined;
+    return rows.filter(({ txn }) => txn !== SCOPE_ROW).map(({ txn, said }) => decisionIn(String(txn), String(said)));
   }
 
   /** Now and then also forgets transactions that were ruled out long ago. */
@@ -123,7 +134,7 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
   }
 
   async #read(table: string, key: string): Promise<string | undefined> {
-    const { rows } = await this.#database.run(`select said from ${table} where txn = ${quoted(key)}`);
+    const { rows } = await this.#database.run(onPrimary(`select said from ${table} where txn = ${quoted(key)}`));
     return rows[0] && String(rows[0].said);
   }
 
@@ -142,11 +153,13 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
     if (found !== undefined) return { scope: found, table };
     const row = `${quoted(SCOPE_ROW)}, ${quoted(newScope())}`;
     await this.#database.run(`insert into ${table} select ${row} where ${FLUSHED} on conflict do nothing`);
-    return { scope: String(await this.#read(table, SCOPE_ROW)), table };
+    const scope = await this.#read(table, SCOPE_ROW);
+    if (scope !== undefined) return { scope, table };
+    throw new AyesError("invalid", `${table} hides its rows from this role; disable its row-level security`);
   }
 
   async #table(): Promise<string | undefined> {
-    const { rows } = await this.#database.run(FIND);
+    const { rows } = await this.#database.run(onPrimary(FIND));
     return rows[0] && String(rows[0].name);
   }
 
@@ -161,7 +174,7 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
     if (table !== undefined) return table;
     if (explain(refusal)) throw refusal;
     const detail = `PostgreSQL cannot decide without its table: ${messageOf(refusal)}; run this as the owner of its schema: ${statement}; ${await grantOn(this.#database, DECISIONS_TABLE)}`;
-    throw new AyesError("invalid", detail);
+    throw new MissingTable(detail);
   }
 }
 

@@ -3,7 +3,7 @@
 import { AyesError } from "../../api/errors.js";
 import type { DecidingBranch, Ending } from "../../api/participant-api.js";
 import { committedText, DECISIONS_TABLE } from "../decision-rows.js";
-import { CHANGES_TABLE, type Closing, type KeyBranch, type Row } from "../keys/tables.js";
+import type { Closing, KeyBranch, Row } from "../keys/tables.js";
 import { explain, isRefusal, messageOf, requireIntact, stateOf } from "./failures.js";
 import { refusedIn } from "./key-function.js";
 import { rowsOf } from "./keys.js";
@@ -19,8 +19,6 @@ const REFUSALS: Readonly<Record<string, AyesError["why"]>> = {
   },
   "23505": { code: "abandoned", detail: "it took so long that another program has ruled it out" },
 };
-
-const OVERTAKEN = "it was so slow that others have gone on without its keys";
 
 /** How the statement begins that writes a decision. */
 export function decisionOf(table: string, txn: string): string {
@@ -146,7 +144,7 @@ export class PostgresDecidingBranch<Handle> implements DecidingBranch<Handle>, K
   async #hasWritten(): Promise<boolean> {
     if (this.#session.hasWritten) return true;
     const { rows } = await requireIntact(this.#session.run(examination(this.#parts.txn)), this.#session);
-    return rows[0]?.written === true;
+    return rows[0]?.written === "true";
   }
 
   /** Null is refused: an older transaction may have been ruled out by a row that is forgotten. */
@@ -160,12 +158,10 @@ export class PostgresDecidingBranch<Handle> implements DecidingBranch<Handle>, K
 
 /** Why it has certainly not committed. */
 function explained(error: unknown): unknown {
-  if (stateOf(error) === "23505" && messageOf(error).includes(CHANGES_TABLE))
-    return new AyesError("conflict", OVERTAKEN);
   const refused = refusedIn(error);
   if (refused) return refused;
   const { code, detail } = (messageOf(error).includes(DECISIONS_TABLE) && REFUSALS[stateOf(error) ?? ""]) || {};
   if (code !== undefined) return new AyesError(code, detail);
-  if (explain(error)?.code !== "unavailable") return error;
+  if (explain(error)?.code !== "unavailable" || isRefusal(error)) return error;
   return new AyesError("abandoned", `its connection was lost before its commit: ${messageOf(error)}`);
 }

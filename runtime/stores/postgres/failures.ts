@@ -3,6 +3,7 @@
 import type { Why } from "../../api/errors.js";
 import { causesOf } from "../causes.js";
 import type { Gate } from "../gate.js";
+import { readOnly, STANDBY } from "../read-only.js";
 import type { Answer } from "./session.js";
 
 /** A statement took too long. */
@@ -33,6 +34,9 @@ const STATE = /^[0-9A-Z]{5}$/;
 /** Classes of PostgreSQL's own states: Prisma leaves out the severity, and has codes such as P1001, and Node has EPERM. */
 const OWN_STATE = /^(?:\d\d|F0|HV|P0|XX)[0-9A-Z]{3}$/;
 
+export const READ_ONLY = "25006";
+/** Only a statement can fail like this: the transaction is read-only, or a privilege, a table or a function is missing. */
+const NEVER_OF_COMMITS = [READ_ONLY, "42501", "42P01", "42883"];
 const FAILED_BEFORE = "25P02";
 const ENDED_BEFORE = "2D000";
 const AFTER_FAILURE = "PostgreSQL then undoes the whole transaction; run what may fail behind a savepoint";
@@ -44,6 +48,8 @@ type Failure = { [name in "code" | "kind" | "message" | "originalCode" | "origin
 /** Explains an error that is due to others. */
 export function explain(error: unknown): Why | undefined {
   const state = stateOf(error);
+  if (state === READ_ONLY)
+    return messageOf(error).includes("pg_current_xact_id()") ? STANDBY : readOnly(messageOf(error));
   if (state !== undefined) {
     const [, known] = DUE_TO_OTHERS.find(([begin]) => state.startsWith(begin)) ?? [];
     const code = known ?? (ENDS.test(state) && severityOf(error) !== "ERROR" ? "unavailable" : undefined);
@@ -88,7 +94,7 @@ export async function requireIntact(
     throw stateOf(error) === FAILED_BEFORE ? afterFailure(gate) : error;
   }
   if (answer.command === "ROLLBACK") throw afterFailure(gate);
-  if (answer.rows[0]?.ours === false) throw refusal(ENDED_BEFORE, ENDED);
+  if (answer.rows[0]?.ours === "false") throw refusal(ENDED_BEFORE, ENDED);
   return answer;
 }
 
@@ -107,9 +113,9 @@ function refusal(code: string, message: string): Error {
  * says for a server that it has lost, errors of Node, a severity in another language, or one that a library has left out.
  */
 export function isRefusal(error: unknown): boolean {
-  return (
-    !(error instanceof Unproved) && severityOf(error) === "ERROR" && !/^(?:08|57P|58|XX|$)/.test(stateOf(error) ?? "")
-  );
+  const state = stateOf(error) ?? "";
+  if (error instanceof Unproved) return false;
+  return NEVER_OF_COMMITS.includes(state) || (severityOf(error) === "ERROR" && !/^(?:08|57P|58|XX|$)/.test(state));
 }
 
 /** An error of a library after its COMMIT was sent: it may be that of code which runs afterwards. */

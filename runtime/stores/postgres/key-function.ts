@@ -9,13 +9,14 @@ import { DECISIONS_TABLE } from "../decision-rows.js";
 import { CHANGES_TABLE, type Closing, KEYS_TABLE, keyIn, type WrittenKey } from "../keys/tables.js";
 import { refusal } from "../keys/writing.js";
 import { messageOf } from "./failures.js";
+import { escapeForeign, type Facts, literalOf, NOW, reserving, USES_SNAPSHOT } from "./key-dialect.js";
+import { KEY_LOCKS, ORDER_LOCKS } from "./key-locks.js";
+import { highestOf, numberAbove } from "./numbering.js";
 import type { Database } from "./session.js";
 import { FLUSHED } from "./statements.js";
 
-/** The first number of our advisory locks: on keys, and on the order of commits. */
-export const KEY_LOCKS = 0x61796b73;
-export const ORDER_LOCKS = 0x61796f72;
-export const NOW = "floor(date_part('epoch', clock_timestamp()) * 1000)::bigint";
+/** How the name begins. The rest is a hash of the text, because processes of several releases use one database. */
+export const FUNCTION_NAME = "ayes_write_";
 
 const PARAMETERS = "decided text, decision text, oldest interval, id text, locks int[], written text";
 /** Plans outlive the size of their table: one for a queue that was empty would read all jobs of a burst, for each key. */
@@ -26,12 +27,13 @@ const PARTS = 6;
 const [END, BACKSLASH] = ["\n", "\t"];
 
 /** Each operator on the way is prepared again in each transaction. So a plain value, a text that does not expire, has a short way. */
-function bodyIn(place: string, decisions: string): string {
+function bodyIn(place: string, decisions: string, sequence: string): string {
+  const numbering = { table: place + CHANGES_TABLE, sequence };
   const insert = `insert into ${place}${KEYS_TABLE} (encoded, name, value, bytes, version, expires) values`;
   return `
 declare
   parts text[] := string_to_array(translate(written, chr(9), chr(92)), chr(10));
-  result text; base float8; delta float8; told text[]; is_set bool; lock_number int; numbered bigint;
+  result text; base float8; delta float8; told text[]; is_set bool; lock_number int; numbered bigint; highest bigint;
 begin
   insert into ${decisions} select decided, case when current_setting('ayes.txn', true) = decided
     and clock_timestamp() - now() < oldest and ${FLUSHED} then decision end where decided is not null;
@@ -42,7 +44,7 @@ begin
   for i in 1 .. cardinality(parts) by ${PARTS} loop
     if parts[i] <> 'plain' then
       if parts[i] = 'del' then
-        delete from ${place}${KEYS_TABLE} where encoded = decode(parts[i + 1], 'hex');
+${deletionIn(place)}
         told := told || ('[' || parts[i + 2] || ']');
         continue;
       elsif parts[i] <> 'add' then
@@ -59,8 +61,13 @@ ${additionIn(place)}
     ${insert} (decode(parts[i + 1], 'hex'), parts[i + 3], parts[i + 4], null, id, null) ${REPLACING};
     told := told || format('[%s,%s]', parts[i + 2], to_json(parts[i + 4]));
   end loop;
-  insert into ${place}${CHANGES_TABLE} (txn, changes, made) values (id, format('[%s]', array_to_string(told, ',')), ${NOW})
-    returning number into numbered;
+  highest := ${highestOf(numbering)};
+  numbered := nextval(${sequence});
+  if numbered <= highest then
+    numbered := ${numberAbove(numbering, "highest")};
+  end if;
+  insert into ${place}${CHANGES_TABLE} (number, txn, changes, made) overriding system value
+    values (numbered, id, format('[%s]', array_to_string(told, ',')), ${NOW});
   return numbered;
 end`;
 }
@@ -68,9 +75,25 @@ end`;
 const REPLACING = `on conflict (encoded) do update set name = excluded.name, value = excluded.value, bytes = excluded.bytes,
         version = excluded.version, expires = excluded.expires`;
 
-/** Adds as the core does it. */
+/** A delete that finds no row proves nothing where a snapshot or row-level security can hide one. */
+function deletionIn(place: string): string {
+  const [table, encoded] = [place + KEYS_TABLE, "decode(parts[i + 1], 'hex')"];
+  return `        delete from ${table} where encoded = ${encoded};
+        if not found and (${USES_SNAPSHOT} or row_security_active(${literalOf(table)})) then
+          ${reserving(table, `${encoded} encoded`)} on conflict do nothing;
+          delete from ${table} where encoded = ${encoded};
+          if not found then
+            raise exception 'row-level security keeps this role from deleting rows of ${KEYS_TABLE}';
+          end if;
+        end if;`;
+}
+
+/** Adds as the core does it. Locking the row fails with a serialization error if the row was deleted since the snapshot. */
 function additionIn(place: string): string {
   return `      delta := parts[i + 4];
+      if ${USES_SNAPSHOT} then
+        perform from ${place}${KEYS_TABLE} where encoded = decode(parts[i + 1], 'hex') for update;
+      end if;
       select coalesce(value, '""') into result from ${place}${KEYS_TABLE}
         where encoded = decode(parts[i + 1], 'hex') and (expires is null or expires > ${NOW});
       if json_typeof(result::json) <> 'number' then
@@ -89,42 +112,36 @@ function additionIn(place: string): string {
 }
 
 export class KeyFunction {
+  readonly #database: Database<unknown>;
+  readonly #facts: Facts;
+  readonly #body: string;
   readonly #name: string;
-  readonly #text: (value: string) => string;
 
-  private constructor(name: string, text: (value: string) => string) {
-    this.#name = name;
-    this.#text = text;
+  constructor(database: Database<unknown>, places: { keys: string; decisions: string }, facts: Facts) {
+    this.#database = database;
+    this.#facts = facts;
+    this.#body = bodyIn(places.keys, places.decisions + DECISIONS_TABLE, facts.sequence);
+    const hash = new Hash().text(PARAMETERS).text(SETTINGS).text(this.#body).digest().toString(36);
+    this.#name = places.keys + FUNCTION_NAME + hash;
   }
 
-  /**
-   * Finds the function beside the tables, or makes it. Undefined where this role may not. Its name tells its text: programs of several
-   * releases use one database.
-   */
-  static async in(
-    database: Database<unknown>,
-    places: { keys: string; decisions: string },
-    text: (value: string) => string,
-  ): Promise<KeyFunction | undefined> {
-    const body = bodyIn(places.keys, places.decisions + DECISIONS_TABLE);
-    const name = `${places.keys}ayes_write_${new Hash().text(PARAMETERS).text(SETTINGS).text(body).digest().toString(36)}`;
-    const isThere = async () => {
-      const found = `oid = to_regproc(${text(name)}) and has_function_privilege(oid, 'execute')`;
-      return (await database.run(`select 1 as one from pg_proc where ${found}`)).rows.length > 0;
-    };
-    const create = `create function ${name}(${PARAMETERS}) returns bigint language plpgsql ${SETTINGS} as $ayes$${body}$ayes$`;
-    // Another program may be faster.
-    if (!(await isThere())) await database.run(create).catch(() => undefined);
-    return (await isThere()) ? new KeyFunction(name, text) : undefined;
+  /** Whether the function exists, and this role may call it. */
+  async exists(): Promise<boolean> {
+    const found = `oid = to_regproc(${literalOf(this.#name)}) and has_function_privilege(oid, 'execute')`;
+    return (await this.#database.run(`select 1 as one from pg_proc where ${found}`)).rows.length > 0;
+  }
+
+  /** A failure is harmless: another process was faster, or the role lacks the privilege and sends plain statements. */
+  async create(): Promise<void> {
+    const head = `create function ${this.#name}(${PARAMETERS}) returns bigint language plpgsql ${SETTINGS}`;
+    await this.#database.run(`${head} as $ayes$${this.#body}$ayes$`).catch(() => undefined);
   }
 
   /** Makes the statement that writes these keys and gives the number of their change. It takes the locks, unless they are held. */
   call(txn: string, written: readonly WrittenKey[], locks: readonly number[] | undefined): Closing {
-    const parts = written
-      .map((one) => partsOf(one).join(END))
-      .join(END)
-      .replaceAll("\\", BACKSLASH);
-    const rest = `${this.#text(txn)}, '{${locks?.join(",") ?? ""}}', ${this.#text(parts)}`;
+    const joined = written.map((one) => partsOf(one).join(END)).join(END);
+    const parts = escapeForeign(joined, this.#facts).replaceAll("\\", BACKSLASH);
+    const rest = `${literalOf(escapeForeign(txn, this.#facts))}, '{${locks?.join(",") ?? ""}}', ${literalOf(parts)}`;
     return (decision) => {
       const decided = decision ? `'${decision.txn}', '${decision.said}', '${decision.oldestS} s'` : "null, null, null";
       return `select ${this.#name}(${decided}, ${rest})::text as number`;

@@ -1,9 +1,7 @@
 /** Keys in tables of PostgreSQL and PGlite. */
 
-import { Hash } from "../../../actors/hash.js";
-import { AyesError } from "../../api/errors.js";
+import { AyesError, type Why } from "../../api/errors.js";
 import { LATE, within } from "../commit.js";
-import { insertOrReplace, plainText } from "../keys/statements.js";
 import {
   CHANGES_TABLE,
   type Dialect,
@@ -14,66 +12,36 @@ import {
   type WriteKeys,
 } from "../keys/tables.js";
 import { beginIn } from "./begin.js";
-import { explain, messageOf } from "./failures.js";
-import { KEY_LOCKS, KeyFunction, NOW, ORDER_LOCKS } from "./key-function.js";
+import { explain, messageOf, stateOf } from "./failures.js";
+import { requireSupported, rowSecurityIn } from "./key-checks.js";
+import { dialectOf, type Facts, foreignIn, literalOf } from "./key-dialect.js";
+import { FUNCTION_NAME, KeyFunction } from "./key-function.js";
+import { locking, numbersOf, ORDER_LOCKS, waitForWriters } from "./key-locks.js";
+import { catchUp, type Numbering, repairOf } from "./numbering.js";
 import { type Answer, type Database, grantOn } from "./session.js";
+import { onPrimary } from "./statements.js";
 
 const MAKE_MS = 10_000;
 /** The channel on which programs say that they have committed keys. */
 const NEWS = "ayes_changes";
 const HEARD_MS = 1000;
-/** How long to wait for a change that is being written: one that a store has promised may take for ever. */
-const FILL_MS = 100;
-
-const DIALECT: Dialect = {
-  now: NOW,
-  isBehind: "current_setting('transaction_isolation') <> 'read committed'",
-  create: (place) => [
-    `create table if not exists ${place}${KEYS_TABLE}
-      (encoded bytea primary key, name text not null, value text, bytes bytea, version text not null, expires bigint)`,
-    `create index if not exists ${KEYS_TABLE}_expires on ${place}${KEYS_TABLE} (expires) where expires is not null`,
-    `create table if not exists ${place}${CHANGES_TABLE}
-      (number bigserial primary key, txn text not null, changes text not null, made bigint not null)`,
-    // What comes before the first number that is there is over.
-    `insert into ${place}${CHANGES_TABLE} (txn, changes, made) values ('', '', ${NOW})`,
-  ],
-  text: (value) => plainText(value) ?? `convert_from(${bytesOf(Buffer.from(value))}, 'UTF8')`,
-  bytes: bytesOf,
-  among: (values) => {
-    const list = values.map((value) => Buffer.from(value).toString("hex")).join(",");
-    return `= any(array(select decode(digits, 'hex') from unnest('{${list}}'::text[]) digits))`;
-  },
-  hex: (column) => `encode(${column}, 'hex')`,
-  asText: (expression) => `${expression}::text`,
-  size: (column) => `octet_length(${column})`,
-  replace: insertOrReplace,
-  insertMissing: (table, columns, rows) => `insert into ${table} (${columns.join(", ")})
-    select * from (values ${rows.join(", ")}) v where set_config('lock_timeout', '${FILL_MS}', true) is not null on conflict do nothing`,
-  insertChange: (table, txn, changes) => [
-    `insert into ${table} (txn, changes, made) values (${DIALECT.text(txn)}, ${DIALECT.text(changes)}, ${NOW}) returning number::text as number`,
-  ],
-  lock: ({ written, read, isAlone }) => {
-    const locks = new Map<number, string>();
-    if (!isAlone) for (const key of read) locks.set(numberOf(key), "_shared");
-    if (!isAlone) for (const key of written) locks.set(numberOf(key), "");
-    const sorted = [...locks].sort(([one], [other]) => one - other);
-    return [
-      locking([
-        `pg_advisory_xact_lock${isAlone ? "" : "_shared"}(${ORDER_LOCKS}, 0)`,
-        ...sorted.map(([number, how]) => `pg_advisory_xact_lock${how}(${KEY_LOCKS}, ${number})`),
-      ]),
-    ];
-  },
-};
+const [NOT_ALLOWED, NO_FUNCTION, DUPLICATE] = ["42501", "42883", "23505"];
 
 /** `place` tells the schema, and makes the database ready to decide. */
 export class PostgresKeys implements KeyTables {
-  readonly dialect: Dialect = DIALECT;
+  readonly #facts: Facts = { sequence: "", foreign: undefined };
+  readonly dialect: Dialect = dialectOf(this.#facts);
   readonly isSingle: boolean;
   readonly #database: Database<unknown>;
   readonly #place: () => Promise<string>;
   #making: Promise<string> | undefined;
+  #numbering: Numbering | undefined;
+  #function: KeyFunction | undefined;
   #write: WriteKeys | undefined;
+  /** Whether the function was dropped while this process used it. The next refresh creates it again. */
+  #isFunctionLost = false;
+  /** Why keys cannot be used, as the last check has found. */
+  #refusal: AyesError | undefined;
 
   constructor(database: Database<unknown>, place: () => Promise<string>) {
     this.#database = database;
@@ -86,6 +54,10 @@ export class PostgresKeys implements KeyTables {
     for (const statement of statements) rows = rowsOf(await this.#database.run(statement));
     return rows;
   };
+
+  waitForWriters(): Promise<boolean> {
+    return waitForWriters(this.#database);
+  }
 
   async tell(): Promise<void> {
     if (!this.isSingle) await this.#database.run(`notify ${NEWS}`);
@@ -117,10 +89,12 @@ export class PostgresKeys implements KeyTables {
   }
 
   get write(): WriteKeys | undefined {
+    if (this.#refusal) throw this.#refusal;
     return this.#write;
   }
 
   make(): Promise<string> {
+    if (this.#refusal) return Promise.reject(this.#refusal);
     this.#making ??= this.#prepare().catch((error: unknown) => {
       this.#making = undefined;
       throw error;
@@ -128,30 +102,92 @@ export class PostgresKeys implements KeyTables {
     return this.#making;
   }
 
+  async optimize(): Promise<void> {
+    await this.make();
+    if (this.#write) return;
+    await this.#function?.create();
+    await this.#findFunction();
+  }
+
+  async refresh(): Promise<void> {
+    const place = await this.#making;
+    if (place === undefined || !this.#numbering) return;
+    this.#refusal = await rowSecurityIn(this.#database, place);
+    if (this.#refusal) throw this.#refusal;
+    // This fails while the tables are missing, so the function is not created in the middle of a migration.
+    await this.#database.run(catchUp(this.#numbering));
+    if (this.#isFunctionLost) await this.optimize();
+    this.#isFunctionLost = false;
+  }
+
+  /** Explains an error of the statements that write keys. Without the function, the retry sends plain statements. */
+  explain(error: unknown): Why | undefined {
+    const [state, message] = [stateOf(error), messageOf(error)];
+    if ((state === NO_FUNCTION || state === NOT_ALLOWED) && message.includes(FUNCTION_NAME)) {
+      this.#isFunctionLost = true;
+      this.#write = undefined;
+      return { code: "conflict", detail: "the function that writes keys was dropped or revoked" };
+    }
+    // A watch of an older release fills a gap with a row, and a sequence that is behind repeats numbers.
+    if (state === DUPLICATE && message.includes(CHANGES_TABLE)) {
+      return { code: "conflict", detail: `its number from the sequence of ${CHANGES_TABLE} was already taken` };
+    }
+    if (state !== NOT_ALLOWED || !message.includes(`${CHANGES_TABLE}_number_seq`) || !this.#numbering) return undefined;
+    const next = `grant usage on the sequence; if it is far behind its table, run this as its owner: ${repairOf(this.#numbering)}`;
+    return { code: "store-refused", detail: message, next };
+  }
+
+  async migration(): Promise<string> {
+    return this.#migrationIn("");
+  }
+
   async #prepare(): Promise<string> {
+    const [[version, encoding] = []] = await this.ask([
+      "select version() as product, current_setting('server_encoding') as encoding",
+    ]);
+    requireSupported(String(version));
+    this.#facts.foreign = foreignIn(String(encoding));
     const place = await this.#make();
+    const refusal = await rowSecurityIn(this.#database, place);
+    if (refusal) throw refusal;
+    const table = place + CHANGES_TABLE;
+    const [[owned] = []] = await this.ask([
+      onPrimary(`select pg_get_serial_sequence(${literalOf(table)}, 'number') as name`),
+    ]);
+    this.#facts.sequence = `${literalOf(String(owned ?? `${table}_number_seq`))}::regclass`;
+    this.#numbering = { table, sequence: this.#facts.sequence };
+    // A role that only reads cannot move the sequence. A commit reports that failure, and so does the next refresh.
+    await this.#database.run(catchUp(this.#numbering)).catch(() => undefined);
     const places = { keys: place, decisions: await this.#place() };
-    const own = await KeyFunction.in(this.#database, places, DIALECT.text);
-    this.#write = own && ((txn, written, locks) => own.call(txn, written, locks && numbersOf(locks.written)));
+    this.#function = new KeyFunction(this.#database, places, this.#facts);
+    await this.#findFunction();
     return place;
+  }
+
+  async #findFunction(): Promise<void> {
+    const own = this.#function;
+    if (!(await own?.exists()) || !own) return;
+    this.#write = (txn, written, locks) => own.call(txn, written, locks && numbersOf(locks.written));
   }
 
   async #make(): Promise<string> {
     const found = await this.find();
     if (found !== undefined) return found;
     const place = await this.#place();
-    const statements = DIALECT.create(place);
     try {
-      await this.#create(statements);
+      await this.#create(this.dialect.create(place));
       return place;
     } catch (error) {
       if (explain(error)) throw error;
-      const tables = await grantOn(this.#database, `${place}${KEYS_TABLE}, ${place}${CHANGES_TABLE}`);
-      const sequence = await grantOn(this.#database, `sequence ${place}${CHANGES_TABLE}_number_seq`);
-      const texts = [...statements, tables, sequence].join("; ");
-      const detail = `PostgreSQL keeps no keys without their tables: ${messageOf(error)}; run this as the owner of their schema: ${texts}`;
+      const detail = `PostgreSQL keeps no keys without their tables: ${messageOf(error)}; run this as the owner of their schema: ${await this.#migrationIn(place)}`;
       throw new AyesError("invalid", detail);
     }
+  }
+
+  async #migrationIn(place: string): Promise<string> {
+    const tables = await grantOn(this.#database, `${place}${KEYS_TABLE}, ${place}${CHANGES_TABLE}`);
+    const sequence = await grantOn(this.#database, `sequence ${place}${CHANGES_TABLE}_number_seq`);
+    return [...this.dialect.create(place), tables, sequence].join("; ");
   }
 
   /** One program after the other, and all tables or none. */
@@ -172,23 +208,4 @@ export class PostgresKeys implements KeyTables {
 /** The values of the rows of an answer, in the order of their columns. */
 export function rowsOf({ rows }: Answer): readonly Row[] {
   return rows.map((row) => Object.values(row));
-}
-
-function bytesOf(value: Uint8Array): string {
-  return `decode('${Buffer.from(value).toString("hex")}', 'hex')`;
-}
-
-/** Takes locks one after the other, and gives no row: Prisma cannot read what these functions return. */
-function locking(locks: readonly string[]): string {
-  return `select 1 as locked where ${locks.map((lock) => `${lock} is null`).join(" or ")}`;
-}
-
-/** The locks of these keys, in the order in which all take them. */
-function numbersOf(keys: readonly string[]): number[] {
-  return keys.map(numberOf).sort((one, other) => one - other);
-}
-
-/** The lock of a key. Two keys may have the same. */
-function numberOf(key: string): number {
-  return new Hash().text(key).digest() % 2 ** 31;
 }

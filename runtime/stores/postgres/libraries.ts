@@ -1,10 +1,12 @@
 /** Libraries with transactions of their own, told apart by their shape: how each begins one, and runs a text in it. */
 
+import { AyesError } from "../../api/errors.js";
 import type { BranchOptions } from "../../api/participant-api.js";
 import type { Gate } from "../gate.js";
 import { isWaitedFor } from "../pools.js";
 import { call } from "./call.js";
 import type { Library } from "./callback.js";
+import { SHARED } from "./check.js";
 import { plainly } from "./failures.js";
 import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./guards.js";
 import { beginKnex, guardKnex, runKnex } from "./knex.js";
@@ -20,6 +22,8 @@ type Way = {
   /** Runs a text in a transaction, or outside of any. */
   run(at: object, text: string): unknown;
   guard: Guard;
+  /** Whether the object is visibly a single connection or an open transaction. `check` finds the other cases. */
+  isShared?(db: object): boolean;
   /** Finds its pool, where it shows one. */
   poolOf?(db: object): unknown;
 };
@@ -30,6 +34,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     begin: beginPrisma,
     run: (at, text) => call(at, "$queryRawUnsafe", text),
     guard: (tx) => tx,
+    isShared: (db) => !hasAll(db, ["$extends"]),
   },
   typeorm: {
     shape: ["createQueryRunner", "transaction", "query"],
@@ -48,6 +53,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     },
     run: (at, text) => call(at, "execute", text),
     guard: guardDrizzle,
+    isShared: (db) => hasAll(db, ["rollback"]) || isOneConnection(Object(Reflect.get(db, "$client"))),
     poolOf: (db) => Reflect.get(db, "$client"),
   },
   kysely: {
@@ -62,8 +68,11 @@ const WAYS: Readonly<Record<string, Way>> = {
     },
     run: (at, text) => {
       const query = { kind: "RawNode", sqlFragments: [text], parameters: [] };
-      return call(at, "executeQuery", { sql: text, parameters: [], query, queryId: { queryId: "ayes" } });
+      // A plugin would change our results, for example by parsing texts that look like JSON.
+      const plain = call(at, "withoutPlugins") as object;
+      return call(plain, "executeQuery", { sql: text, parameters: [], query, queryId: { queryId: "ayes" } });
     },
+    isShared: isTransaction,
     guard: guardKysely,
   },
   knex: {
@@ -71,6 +80,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     begin: (db, work, { isolation }) => beginKnex(db, work, isolation && { isolationLevel: isolation }),
     run: runKnex,
     guard: guardKnex,
+    isShared: isTransaction,
     poolOf: (db) => Reflect.get(Reflect.get(db, "client"), "pool"),
   },
   postgresJs: {
@@ -80,6 +90,16 @@ const WAYS: Readonly<Record<string, Way>> = {
     guard: guardPostgresJs,
   },
 };
+
+function isTransaction(db: object): boolean {
+  return Reflect.get(db, "isTransaction") === true;
+}
+
+/** Recognizes a client of `pg`, and a reserved connection or a transaction of postgres.js. */
+function isOneConnection(client: object): boolean {
+  const isOfPostgresJs = hasAll(client, ["unsafe"]) && (hasAll(client, ["release"]) || hasAll(client, ["savepoint"]));
+  return isOfPostgresJs || (hasAll(client, ["query", "escapeIdentifier"]) && !("totalCount" in client));
+}
 
 const calm = new WeakSet<object>();
 
@@ -100,6 +120,7 @@ function keepCalm(pool: unknown): void {
 /** Finds how the library works that has made this object; undefined when it is none of those. */
 export function libraryOf<Tx extends object>(db: object): Library<Tx> | undefined {
   const way = Object.values(WAYS).find(({ shape }) => hasAll(db, shape));
+  if (way?.isShared?.(db)) throw new AyesError("invalid", `postgres(): ${SHARED.says}; ${SHARED.next}`);
   return (
     way && {
       transaction: (work, options, gate) => plainly(async () => way.begin(db, (tx) => work(tx as Tx), options, gate)),

@@ -1,7 +1,7 @@
 /** PostgreSQL as a store that promises, by PREPARE TRANSACTION. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { AyesError } from "../../api/errors.js";
+import { AyesError, type Why } from "../../api/errors.js";
 import type {
   Branch,
   BranchId,
@@ -16,7 +16,7 @@ import { beginIn } from "./begin.js";
 import { PostgresBranch } from "./branch.js";
 import { findingsOf } from "./check.js";
 import { PostgresDecider } from "./decider.js";
-import { explain, stateOf } from "./failures.js";
+import { stateOf } from "./failures.js";
 import type { Answer, Database } from "./session.js";
 import { ANY_PROMISE, CHANGED_TABLES, finish, HOLDERS, ownerOf, promises } from "./statements.js";
 
@@ -28,7 +28,7 @@ const LEFT_BEHIND =
   "it holds a promise whose outcome is not known yet, and would wait for its locks for ever; this ends with the promise";
 
 export class PostgresParticipant<Handle> implements Participant<Handle> {
-  readonly explain: typeof explain = explain;
+  readonly explain = (error: unknown): Why | undefined => this.decider.explain(error);
   readonly decider: PostgresDecider<Handle>;
   readonly #database: Database<Handle>;
   /** Connections that hold the lock of their number. */
@@ -45,7 +45,7 @@ export class PostgresParticipant<Handle> implements Participant<Handle> {
       await session.rollback();
       throw new AyesError("unavailable", LEFT_BEHIND);
     }
-    const endElsewhere = (ending: Ending) => this.end(id, ending);
+    const endElsewhere = (ending: Ending) => this.endAcknowledged(id, ending);
     return new PostgresBranch({ id, session, connection, holding: this.#holding, endElsewhere });
   }
 
@@ -63,12 +63,17 @@ export class PostgresParticipant<Handle> implements Participant<Handle> {
     });
   }
 
-  async end({ scope, txn, store }: BranchId, ending: Ending): Promise<void> {
+  async end(id: BranchId, ending: Ending): Promise<void> {
+    await this.endAcknowledged(id, ending);
+  }
+
+  async endAcknowledged({ scope, txn, store }: BranchId, ending: Ending): Promise<boolean> {
     for (let tries = 0; ; tries += 1) {
       const found = (await this.#list(scope)).find(({ branch }) => branch.txn === txn && branch.store === store);
-      if (!found) return;
+      if (!found) return false;
       try {
         await this.#database.run(finish(found.branch, ending));
+        return true;
       } catch (error) {
         if (!BUSY_OR_GONE.has(stateOf(error) ?? "") || tries === AGAIN_MOST) throw error;
         await sleep(AGAIN_MS);

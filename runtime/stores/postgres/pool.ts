@@ -2,8 +2,11 @@
 
 import { LATE, within } from "../commit.js";
 import { Gate } from "../gate.js";
+import type { Listening } from "../keys/tables.js";
 import { isWaitedFor } from "../pools.js";
+import { READ_ONLY, stateOf } from "./failures.js";
 import { GuardedClient } from "./guarded-client.js";
+import { listenOn } from "./listener.js";
 import { type Answer, answered, type BeginOptions, type Begun, type Database, type Session } from "./session.js";
 import { opening, type Settings, shortOpening } from "./statements.js";
 
@@ -17,7 +20,7 @@ type Client = Listened & { query(text: string): Promise<unknown>; release(isLost
 type Take = (error: unknown, client?: unknown) => void;
 export type Pool = Partial<Listened> & { connect(take?: Take): unknown; query(text: string): Promise<unknown> };
 
-const SESSION = "select pg_backend_pid() as session";
+const SESSION = "select pg_backend_pid()::text as session";
 /** The size of a pool that can spare a connection. */
 const SPARE_FROM = 4;
 /** How long a pool may take to give a second client. */
@@ -69,9 +72,12 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
     }
   }
 
-  async listen(channel: string, hear: () => void) {
+  async listen(channel: string, hear: () => void): Promise<Listening | undefined> {
     const { max = 10 } = (Reflect.get(this.#pool, "options") ?? {}) as { max?: number };
-    if (max < SPARE_FROM) return undefined;
+    return max < SPARE_FROM ? undefined : listenOn(this.#pool, (hearAll) => this.#listen(channel, hearAll), hear);
+  }
+
+  async #listen(channel: string, hear: () => void): Promise<Listening> {
     const client = (await connected(this.#pool)) as Client & Listened;
     let isOver = false;
     const end = (isLost: boolean) => {
@@ -124,6 +130,7 @@ class ClientSession<Handle extends object> implements Session<Handle> {
   /** How it begins, until it has. */
   #begin: readonly string[] | undefined;
   #isBack = false;
+  #isReadOnly = false;
 
   constructor(client: Handle & Client) {
     this.#client = client;
@@ -153,7 +160,12 @@ class ClientSession<Handle extends object> implements Session<Handle> {
   }
 
   async ask(statements: readonly string[]): Promise<Answer> {
-    return answerIn(await this.#client.query([...(this.#takeBegin() ?? []), ...statements].join("; ")));
+    try {
+      return answerIn(await this.#client.query([...(this.#takeBegin() ?? []), ...statements].join("; ")));
+    } catch (error) {
+      this.#isReadOnly ||= stateOf(error) === READ_ONLY;
+      throw error;
+    }
   }
 
   #takeBegin(): readonly string[] | undefined {
@@ -173,6 +185,8 @@ class ClientSession<Handle extends object> implements Session<Handle> {
     // Its client may have another transaction by then.
     if (this.#isBack) return;
     if (this.#begin) return this.#giveBack();
+    // A session stays read-only after its database accepts writes again, and a new one may reach the primary.
+    if (this.#isReadOnly || stateOf(this.gate.failure) === READ_ONLY) return this.drop();
     try {
       await this.run("rollback");
       this.#giveBack();

@@ -27,6 +27,8 @@ export interface Database<Handle> {
   listen?(channel: string, hear: () => void): Promise<Listening | undefined>;
   /** See `Participant`. */
   isExhausted?(): boolean;
+  /** Whether statements outside of a transaction use the connection of that transaction. */
+  isShared?(): Promise<boolean>;
   /** Whether a pooler between here and the server gives each transaction any of its connections, where that can be seen. */
   isMultiplexed?(): Promise<boolean>;
 }

@@ -1,6 +1,7 @@
 /**
  * Statements that branches and recovery have in common. Each is a single one: some libraries take no more at a time. The names
- * of columns are single words: some libraries turn `two_words` into `twoWords`.
+ * of columns are single words: some libraries turn `two_words` into `twoWords`. Booleans are selected as text, because the
+ * application can replace the parser of any other type.
  */
 
 import type { Ending } from "../../api/participant-api.js";
@@ -11,9 +12,23 @@ import { lockMsOf } from "../lock-time.js";
 const OURS = 0x61796573;
 /** Numbers a connection by its process and by the start of the server, which may give a process the same id again. */
 const CONNECTION = `((pg_backend_pid()::bigint * 1000003
-  + (extract(epoch from pg_postmaster_start_time()) * 1000000)::bigint) % 16777216)::int`;
+  + (extract(epoch from pg_postmaster_start_time()) * 1000000)::bigint) % 16777216)::int::text`;
 /** A program that has stopped loses its locks this long after its transaction was to end. */
 const STOPPED_MS = 5000;
+
+/**
+ * True on a primary, and an error on a standby. A standby can lag, and lists no prepared transactions until it is promoted. As a
+ * subquery it is evaluated even when the statement finds no rows.
+ */
+const IS_PRIMARY = "(select case when pg_is_in_recovery() then pg_current_xact_id() is not null else true end)";
+
+/** The same query, which fails on a standby. */
+export function onPrimary(query: string): string {
+  return `select * from (${query}) primary_only where ${IS_PRIMARY}`;
+}
+
+/** Closes the connection that runs it, if that leads to a standby. Most libraries offer no other way to drop a connection. */
+export const LEAVE_STANDBY = "select pg_terminate_backend(pg_backend_pid())::text as ended where pg_is_in_recovery()";
 
 /** What is set for one transaction alone. */
 export type Settings = Readonly<Record<string, string | number>>;
@@ -30,7 +45,7 @@ export function settingsOf(txn: string, leftMs: number): Settings {
 /** The first statement of a transaction: it sets all, and numbers the connection. */
 export function opening(settings: Settings): string {
   const set = Object.entries(settings).map(([name, value]) => `set_config('${name}', '${value}', true)`);
-  return `select ${CONNECTION} as connection, concat(${set.join(", ")}) as settings`;
+  return `select ${CONNECTION} as connection, concat(${set.join(", ")}) as settings where ${IS_PRIMARY}`;
 }
 
 /** The same in a third of the time, as several statements, for a connection whose number is known. */
@@ -50,8 +65,8 @@ export function endIdle(statement: string): string {
 
 /** Tells what a transaction has done. Fails after a failed statement, also when the function has caught the error. */
 export function examination(txn: string): string {
-  return `select coalesce(current_setting('ayes.txn', true), '') = '${txn}' as ours,
-    pg_current_xact_id_if_assigned() is not null as written`;
+  return `select (coalesce(current_setting('ayes.txn', true), '') = '${txn}')::text as ours,
+    (pg_current_xact_id_if_assigned() is not null)::text as written`;
 }
 
 /** Has a connection hold the lock of its number, once, as long as it lives. */
@@ -83,14 +98,14 @@ export function finish(branch: NamedBranch, ending: Ending): string {
 /** Lists the promises of a scope, or all of ours. */
 export function promises(scope?: string): string {
   const prefix = scope === undefined ? "ayes:" : `ayes:${scope}:`;
-  return `select gid, (extract(epoch from prepared) * 1000)::float8 as since, owner::text, transaction::text as xid
-    from pg_prepared_xacts where database = current_database() and starts_with(gid, '${prefix}')`;
+  return onPrimary(`select gid, (extract(epoch from prepared) * 1000)::text as since, owner::text, transaction::text as xid
+    from pg_prepared_xacts where database = current_database() and starts_with(gid, '${prefix}')`);
 }
 
 export const ANY_PROMISE = "select gid from pg_prepared_xacts where database = current_database() limit 1";
 
 /** Lists the connections that hold the lock of their number. */
-export const HOLDERS = `select l.objid::bigint::int as connection,
+export const HOLDERS = `select l.objid::text as connection,
     concat_ws(' ', nullif(a.application_name, ''), 'process ' || l.pid, a.client_addr) as name
   from pg_locks l left join pg_stat_activity a on a.pid = l.pid
   where l.locktype = 'advisory' and l.classid = ${OURS} and l.objsubid = 2 and l.granted`;

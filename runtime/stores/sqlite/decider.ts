@@ -38,6 +38,12 @@ export class SqliteDecider<Handle> implements Decider<Handle> {
     return String(this.#scope);
   }
 
+  async formerScope(): Promise<string | undefined> {
+    if (!this.#file.exists) return undefined;
+    const made = `select 1 from main.sqlite_master where name = '${DECISIONS_TABLE}'`;
+    return this.#file.read((db) => (db.prepare(made).all().length > 0 ? saidOf(db, SCOPE_ROW) : undefined));
+  }
+
   async begin(txn: string, { deadlineMs }: BranchOptions): Promise<DecidingBranch<Handle>> {
     await this.scope();
     const held = await this.#file.begin(deadlineMs);
@@ -81,9 +87,7 @@ export class SqliteDecider<Handle> implements Decider<Handle> {
   }
 
   async check(): Promise<Finding[]> {
-    const { journal_mode: mode } = await this.#file.read(
-      (db) => db.prepare("pragma journal_mode").get() as { journal_mode: string },
-    );
+    const mode = await this.#file.journalMode();
     if (mode === "wal") return [];
     const says = `its journal is ${mode}, since the disk allows no WAL: who reads it stops all who write`;
     return [{ prevents: false, says, next: "put the file on a disk of this computer" }];

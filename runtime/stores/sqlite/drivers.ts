@@ -1,5 +1,6 @@
 /** Connections to a file by `better-sqlite3`, by `node:sqlite`, or by a library with the same calls. */
 
+import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { AyesError } from "../../api/errors.js";
@@ -20,21 +21,47 @@ export type SqliteStatement = {
 type Opens = new (file: string) => SqliteDatabase;
 
 const DRIVERS = ["better-sqlite3", "node:sqlite"];
-const NONE = "sqlite() needs better-sqlite3, or Node 22.5 and newer: npm install better-sqlite3@12";
+const NONE = "sqlite() needs better-sqlite3, or Node 22.13 and newer: npm install better-sqlite3@12";
 const WANTED = "sqlite() takes the path of a file, or a function that opens a connection to it";
 const SHARED =
   "it needs a connection of its own, since all that a program sends on a shared one becomes part of the transaction";
 
+const IN_MEMORY = "one in memory outlives no crash";
+
+/** `exists` is false for a path without a file, which `open` would create. */
+export type Opener = { open(): Promise<SqliteDatabase>; exists(): boolean };
+
 /** How to open a connection. Loads no driver yet. */
-export function openerOf(file: unknown): () => Promise<SqliteDatabase> {
-  if (typeof file === "function") return async () => file() as SqliteDatabase;
+export function openerOf(file: unknown): Opener {
+  if (typeof file === "function") return checked(() => file());
   if (typeof file !== "string") {
     const isDatabase = typeof (file as Partial<SqliteDatabase> | null)?.prepare === "function";
     throw new AyesError("invalid", isDatabase ? `${WANTED}: ${SHARED}` : `${WANTED}, not ${describe(file)}`);
   }
-  if (file === "" || file === ":memory:") throw new AyesError("invalid", `${WANTED}: one in memory outlives no crash`);
+  if (file === "" || file === ":memory:") throw new AyesError("invalid", `${WANTED}: ${IN_MEMORY}`);
   const path = resolve(file);
-  return async () => new (await driver())(path);
+  return { open: async () => new (await driver())(path), exists: () => existsSync(path) };
+}
+
+/** Refuses a function that does not open a new connection to a file. The application's own connection is left untouched. */
+function checked(open: () => SqliteDatabase | Promise<SqliteDatabase>): Opener {
+  let isChecked = false;
+  return {
+    exists: () => true,
+    async open() {
+      const db = await open();
+      if (isChecked) return db;
+      const other = await open();
+      if (other === db)
+        throw new AyesError("invalid", `${WANTED}, and this function returns the same one twice: ${SHARED}`);
+      other.close();
+      const databases = db.prepare("pragma database_list").all() as { name: string; file?: string }[];
+      isChecked = databases.some(({ name, file }) => name === "main" && file);
+      if (isChecked) return db;
+      db.close();
+      throw new AyesError("invalid", `${WANTED}: ${IN_MEMORY}`);
+    },
+  };
 }
 
 async function driver(): Promise<Opens> {

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../api/errors.js";
-import type { SqliteDatabase } from "./drivers.js";
+import type { Opener, SqliteDatabase } from "./drivers.js";
 import { isBusy } from "./failures.js";
 
 /** The most that is waited between two tries to get the lock of another program. */
@@ -16,23 +16,34 @@ const PATIENCE_MS = 5000;
 const REST_EVERY_MS = 1000;
 const REST_MS = 100;
 
+const WAL = "pragma journal_mode = wal";
 const SETTINGS = "pragma synchronous = full; pragma fullfsync = 1; pragma checkpoint_fullfsync = 1";
 
 /** The connection that writes, in a transaction, until it is given back. */
 export type Held = { db: SqliteDatabase; leave(): void };
 
 export class SqliteFile {
-  readonly #open: () => Promise<SqliteDatabase>;
+  readonly #opener: Opener;
   #writer: SqliteDatabase | undefined;
-  #reader: SqliteDatabase | undefined;
+  #reader: Promise<SqliteDatabase> | undefined;
   /** Settled when all have left that came before. */
   #queue: Promise<unknown> = Promise.resolve();
   #waiting = 0;
   #leftAt = Number.NEGATIVE_INFINITY;
   #restedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(open: () => Promise<SqliteDatabase>) {
-    this.#open = open;
+  constructor(opener: Opener) {
+    this.#opener = opener;
+  }
+
+  get exists(): boolean {
+    return this.#opener.exists();
+  }
+
+  /** Switches the file to WAL mode if its file system allows that, and resolves with the mode. The switch is permanent. */
+  async journalMode(): Promise<string> {
+    const switched = (db: SqliteDatabase) => db.prepare(WAL).all() as { journal_mode: string }[];
+    return String((await this.read(switched))[0]?.journal_mode);
   }
 
   /** Whether a transaction waits for another one of this program. */
@@ -46,7 +57,7 @@ export class SqliteFile {
     const leave = await this.#enter();
     try {
       await this.#rest();
-      this.#writer ??= await this.#connect();
+      this.#writer ??= await this.#connect(`${WAL}; ${SETTINGS}`);
       const db = this.#writer;
       await patiently(until, () => db.exec("begin immediate"));
       return { db, leave: () => this.#giveBack(db, leave) };
@@ -85,15 +96,18 @@ export class SqliteFile {
 
   /** Reads what is committed, also while a transaction is under way. */
   async read<Answer>(work: (db: SqliteDatabase) => Answer): Promise<Answer> {
-    this.#reader ??= await this.#connect();
-    const db = this.#reader;
+    this.#reader ??= this.#connect(SETTINGS).catch((error: unknown) => {
+      this.#reader = undefined;
+      throw error;
+    });
+    const db = await this.#reader;
     return patiently(performance.now() + PATIENCE_MS, () => work(db));
   }
 
   /** Closes it when nothing is under way. It opens again when it is used again. */
   async close(): Promise<void> {
     const leave = await this.#enter();
-    const open = [this.#writer, this.#reader];
+    const open = [this.#writer, await this.#reader?.catch(() => undefined)];
     this.#writer = undefined;
     this.#reader = undefined;
     for (const db of open) db?.close();
@@ -123,12 +137,11 @@ export class SqliteFile {
     this.#restedAt = performance.now();
   }
 
-  async #connect(): Promise<SqliteDatabase> {
-    const db = await this.#open();
+  async #connect(settings: string): Promise<SqliteDatabase> {
+    const db = await this.#opener.open();
     try {
       db.exec("pragma busy_timeout = 0");
-      await patiently(performance.now() + PATIENCE_MS, () => db.exec("pragma journal_mode = wal"));
-      db.exec(SETTINGS);
+      await patiently(performance.now() + PATIENCE_MS, () => db.exec(settings));
       return db;
     } catch (error) {
       db.close();

@@ -23,9 +23,11 @@ const DIALECT: Dialect = {
   bytes: (value) => `x'${Buffer.from(value).toString("hex")}'`,
   hex: (column) => `hex(${column})`,
   asText: (expression) => `cast(${expression} as text)`,
+  storedText: (column) => column,
+  idIn: String,
+  onPrimary: (query) => [query],
   size: (column) => `length(cast(${column} as blob))`,
   replace: insertOrReplace,
-  insertMissing: (...row) => `${insert(...row)} on conflict do nothing`,
   insertChange: (table, txn, changes) => [
     `${insert(table, ["txn", "changes", "made"], [`(${DIALECT.text(txn)}, ${DIALECT.text(changes)}, ${NOW})`])} returning number`,
   ],
@@ -34,6 +36,7 @@ const DIALECT: Dialect = {
 
 export class SqliteKeys implements KeyTables {
   readonly dialect: Dialect = DIALECT;
+  readonly isSingle = true;
   readonly #file: SqliteFile;
   #isMade = false;
 
@@ -51,7 +54,13 @@ export class SqliteKeys implements KeyTables {
     return rows;
   }
 
+  /** Commits take their numbers under the lock of the file, so none is in flight below a visible number. */
+  async waitForWriters(): Promise<boolean> {
+    return true;
+  }
+
   async find(): Promise<string | undefined> {
+    if (!this.#file.exists) return undefined;
     const rows = await this.ask([
       `select 1 from ${PLACE}sqlite_master where type = 'table' and name = '${KEYS_TABLE}'`,
     ]);
@@ -59,6 +68,8 @@ export class SqliteKeys implements KeyTables {
   }
 
   async make(): Promise<string> {
+    // Finding the tables needs no write lock.
+    this.#isMade ||= (await this.find()) !== undefined;
     if (this.#isMade) return PLACE;
     await this.#file.write((db) => {
       const there = `select 1 from ${PLACE}sqlite_master where type = 'table' and name = '${KEYS_TABLE}'`;

@@ -1,0 +1,106 @@
+/** The SQL for keys in PostgreSQL and PGlite. */
+
+import type { Key } from "../../../actors/transaction.js";
+import { insertOrReplace, plainText } from "../keys/statements.js";
+import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type Snapshots } from "../keys/tables.js";
+import { lockAll } from "./key-locks.js";
+import { highestOf, numberAbove } from "./numbering.js";
+import { onPrimary } from "./statements.js";
+
+export const NOW = "floor(date_part('epoch', clock_timestamp()) * 1000)::bigint";
+export const USES_SNAPSHOT = "current_setting('transaction_isolation') in ('repeatable read', 'serializable')";
+
+/** What the SQL depends on. It is read from the database before the first key is used. */
+export type Facts = {
+  /** The quoted name of the sequence of the changes. */
+  sequence: string;
+  /** The characters that the encoding of the database may lack. Undefined if it has all. */
+  foreign: RegExp | undefined;
+};
+
+export function foreignIn(encoding: string): RegExp | undefined {
+  if (encoding === "UTF8" || encoding === "SQL_ASCII") return undefined;
+  return encoding === "LATIN1" ? /[\u0100-\uffff]/g : /[\u0080-\uffff]/g;
+}
+
+/** Writes the characters that the database lacks as JSON does. Values and changes are JSON, so they keep their meaning. */
+export function escapeForeign(text: string, { foreign }: Facts): string {
+  return foreign ? text.replace(foreign, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`) : text;
+}
+
+export function literalOf(text: string): string {
+  return plainText(text) ?? `convert_from(${bytesOf(Buffer.from(text))}, 'UTF8')`;
+}
+
+/** Inserts an expired row for a key that seems absent. That fails with a serialization error if the snapshot hides a row. */
+export function reserving(table: string, encoded: string): string {
+  return `insert into ${table} (encoded, name, version, expires) select encoded, '', '', 0 from ${encoded}`;
+}
+
+const SNAPSHOTS: Snapshots = {
+  isUsed: USES_SNAPSHOT,
+  reserve: (table, keys) =>
+    `${reserving(table, `unnest(${arrayOf(keys)}) encoded`)} where ${USES_SNAPSHOT} order by encoded on conflict do nothing`,
+  requireUnchanged: (table, keys) => [
+    `select 1 as one from ${table} where encoded = any(${arrayOf(keys)}) for share`,
+    SNAPSHOTS.reserve(table, keys),
+    `delete from ${table} where encoded = any(${arrayOf(keys)}) and version = '' and expires = 0`,
+  ],
+};
+
+export function dialectOf(facts: Facts): Dialect {
+  const text = (value: string) => literalOf(escapeForeign(value, facts));
+  return {
+    now: NOW,
+    snapshots: SNAPSHOTS,
+    create,
+    text,
+    bytes: bytesOf,
+    among: (values) => `= any(${arrayOf(values)})`,
+    hex: (column) => `encode(${column}, 'hex')`,
+    asText: (expression) => `${expression}::text`,
+    storedText: (column) => column,
+    idIn: (selected) => (facts.foreign ? unescapeForeign(String(selected), facts) : String(selected)),
+    onPrimary: (query) => [onPrimary(query)],
+    size: (column) => `octet_length(${column})`,
+    replace: insertOrReplace,
+    insertChange: (table, txn, changes) => {
+      const numbering = { table, sequence: facts.sequence };
+      return [
+        `insert into ${table} (number, txn, changes, made) overriding system value
+          select ${numberAbove(numbering, "highest")}, ${text(txn)}, ${text(changes)}, ${NOW}
+          from (select ${highestOf(numbering)} as highest offset 0) h returning number::text as number`,
+      ];
+    },
+    lock: (locks) => [lockAll(locks)],
+  };
+}
+
+function create(place: string): string[] {
+  return [
+    `create table if not exists ${place}${KEYS_TABLE}
+      (encoded bytea primary key, name text not null, value text, bytes bytea, version text not null, expires bigint)`,
+    `create index if not exists ${KEYS_TABLE}_expires on ${place}${KEYS_TABLE} (expires) where expires is not null`,
+    `create table if not exists ${place}${CHANGES_TABLE}
+      (number bigserial primary key, txn text not null, changes text not null, made bigint not null)`,
+    // Watches of older releases need a change to start from.
+    `insert into ${place}${CHANGES_TABLE} (txn, changes, made) values ('', '', ${NOW})`,
+  ];
+}
+
+function unescapeForeign(text: string, facts: Facts): string {
+  return text.replace(/\\u([0-9a-f]{4})/g, (escaped, digits: string) => {
+    const unit = String.fromCharCode(Number.parseInt(digits, 16));
+    return escapeForeign(unit, facts) === escaped ? unit : escaped;
+  });
+}
+
+function bytesOf(value: Uint8Array): string {
+  return `decode('${Buffer.from(value).toString("hex")}', 'hex')`;
+}
+
+/** The planner weighs each item of a list that it can see, so a long list is passed as one text. */
+function arrayOf(values: readonly (Key | Uint8Array)[]): string {
+  const list = values.map((value) => Buffer.from(value).toString("hex")).join(",");
+  return `array(select decode(digits, 'hex') from unnest('{${list}}'::text[]) digits)`;
+}
