@@ -102,6 +102,11 @@ export interface Branch<Handle> {
   readonly hasWritten?: boolean;
   /** Whether the function has used the handle after its vote, which was refused. Then nothing is committed. */
   readonly wasCalledLate?: boolean;
+  /**
+   * Whether `end` has resolved only because the prepared transaction was not found. A replica that lags can have it later, so the
+   * decision is kept.
+   */
+  readonly isUnacknowledged?: boolean;
   /** Whether a statement of the function has failed with this error: then no other store is asked to explain it. */
   hasFailedWith?(error: unknown): boolean;
   /**

@@ -14,6 +14,8 @@ const MORE_EVERY_MS = 10_000;
 
 /** How long a second connection may take. */
 const SECOND_MS = 200;
+/** The same for a library that does not show whether its pool is exhausted. */
+const HIDDEN_POOL_MS = 2000;
 const NO_SECOND =
   "in repeatable read and serializable, a function that scans keys needs a second connection to check them, and the pool has none free. Give the pool more connections, or join with the isolation level read committed";
 
@@ -81,7 +83,8 @@ export class Admission {
    * this one gives up, and fewer are let in.
    */
   async second<Answer>(store: string, asking: Promise<Answer>, isExhausted: () => boolean): Promise<Answer> {
-    if ((await within(SECOND_MS, asking)) !== LATE || !isExhausted()) return asking;
+    if ((await within(SECOND_MS, asking)) !== LATE) return asking;
+    if (!isExhausted() && (await within(HIDDEN_POOL_MS, asking)) !== LATE) return asking;
     asking.catch(() => undefined);
     const held = [...this.#members.values()].filter(({ holds }) => holds.has(store)).length;
     this.#room = { count: Math.max(1, Math.floor(held / 2)), at: performance.now() };

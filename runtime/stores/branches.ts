@@ -10,7 +10,6 @@ import type {
   BranchId,
   BranchOptions,
   DecidingBranch,
-  Ending,
   Isolation,
   JoinOptions,
   Judge,
@@ -31,6 +30,7 @@ import {
 import { type KeyBranch, tablesOf } from "./keys/tables.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./members.js";
+import { votingOf } from "./participant-vote.js";
 import type { StoreService } from "./store-service.js";
 import { traced } from "./traced-branch.js";
 
@@ -307,17 +307,7 @@ export class Branches {
   }
 
   #voterOf(store: string, branch: Branch<unknown>): Voter {
-    const promise = async () => {
-      try {
-        if (this.#keys?.store === store) await this.#keys.enter(branch as unknown as KeyBranch);
-      } catch (error) {
-        // Nobody ends a branch that has voted no, so it must release its connection and its locks here.
-        await branch.end("aborted").catch(() => undefined);
-        throw error;
-      }
-      return branch.promise();
-    };
-    const voting = { promise, end: (ending: Ending | "unknown") => branch.end(ending) };
+    const voting = votingOf(branch, () => (this.#keys?.store === store ? this.#keys : undefined));
     const seen = traced(voting, store, (step) => void this.#steps.push(step));
     return {
       store,

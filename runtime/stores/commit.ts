@@ -133,15 +133,6 @@ export function impatient(branch: Voting, store: string, leftMs: () => number): 
   };
 }
 
-/**
- * Throws for a commit that the database has not acknowledged, so that its decision is kept. That the database does not list the
- * prepared transaction proves nothing: a replica that lags can list it after its promotion.
- */
-export function requireAcknowledged(ending: Ending, isAcknowledged: boolean): void {
-  if (ending === "aborted" || isAcknowledged) return;
-  throw new AyesError("store-away", "the database has not acknowledged the commit of its prepared transaction");
-}
-
 /** Ends the branch that decides. One that does not answer is asked again, which closes its connection. */
 export async function endDeciding(branch: DecidingBranch<unknown> | undefined): Promise<void> {
   if (!branch || branch.isOver) return;

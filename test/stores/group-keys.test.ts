@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import t from "tap";
-import { join, postgres } from "../../runtime/client.js";
+import { join, postgres, type Transaction } from "../../runtime/client.js";
 import { PlainStore } from "./plain-store.js";
 import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";
 
@@ -51,14 +51,18 @@ t.test("keys beside rows", { skip: NO_POSTGRES }, async (t) => {
       return (await t.get("sold")).value;
     });
     t.equal(sold, 1);
-    const older = shop.transaction(
-      async (t) => {
-        await t.join("orders", { isolation: "repeatable read" });
-        t.put("sold", (await t.get("sold")).value ?? 0);
-      },
-      { deadlineMs: 1000 },
-    );
-    await t.rejects(older, { message: /the pool/ }, "it needs a second one to check them");
+    const older = (read: (t: Pick<Transaction, "get" | "scan">) => Promise<unknown>, deadlineMs: number) =>
+      shop.transaction(
+        async (t) => {
+          await t.join("orders", { isolation: "repeatable read" });
+          await read(t);
+          t.put("sold", 1);
+        },
+        { deadlineMs },
+      );
+    await t.resolves(older((t) => t.get("sold"), PATIENT.deadlineMs));
+    const scanning = older((t) => t.scan({ prefix: "sold" }), 1000);
+    await t.rejects(scanning, { message: /the pool/ }, "a scan needs a second connection for its check");
   });
 
   await t.test("functions that see an older moment do not fill the pool for each other", async (t) => {
@@ -68,7 +72,7 @@ t.test("keys beside rows", { skip: NO_POSTGRES }, async (t) => {
     const count = () =>
       shop.transaction(async (t) => {
         await t.join("orders", { isolation: "repeatable read" });
-        t.put("older", Number((await t.get("older")).value ?? 0) + 1);
+        t.put("older", Number((await t.scan({ prefix: "older" })).entries[0]?.value ?? 0) + 1);
       }, PATIENT);
     await Promise.all([count(), count(), count(), count()]);
     t.equal((await shop.get("older")).value, 4);

@@ -20,14 +20,12 @@ async function use(stores: Stores): Promise<void> {
   await new Promise((done) => shop.work("mails", done));
 }
 
-/** One error names the table of decisions, the next one those of keys. */
+/** The first error has the whole migration. */
 async function migrate(t: Test, stores: () => Stores, run: (text: string) => Promise<unknown>): Promise<void> {
-  for (const table of ["ayes_decisions", "ayes_keys"]) {
-    const refusal = await use(stores()).catch((error: AyesError) => error);
-    const [text = ""] = /create table (?:if not exists )?\S*ayes_.*/s.exec(refusal?.message ?? "") ?? [];
-    t.match(text, table);
-    await run(text);
-  }
+  const refusal = await use(stores()).catch((error: AyesError) => error);
+  const [text = ""] = /create table (?:if not exists )?\S*ayes_.*/s.exec(refusal?.message ?? "") ?? [];
+  t.match(text, /ayes_decisions.*ayes_keys/s);
+  await run(text);
   await t.resolves(use(stores()));
 }
 

@@ -2,7 +2,6 @@
 
 import type { Branch, Ending } from "../../api/participant-api.js";
 import type { NamedBranch } from "../branch-name.js";
-import { requireAcknowledged } from "../commit.js";
 import type { KeyBranch, Row } from "../keys/tables.js";
 import type { LostPromises } from "./lost-promises.js";
 import type { Connection } from "./server.js";
@@ -17,6 +16,7 @@ type BranchParts = {
 };
 
 export class MysqlBranch implements Branch<object>, KeyBranch {
+  isUnacknowledged = false;
   readonly #connection: Connection;
   readonly #id: NamedBranch;
   readonly #parts: BranchParts;
@@ -89,7 +89,7 @@ export class MysqlBranch implements Branch<object>, KeyBranch {
       const { lost, endElsewhere } = this.#parts;
       if (ending === "committed" && lost.keep(this.#id, error, this.#connection)) this.#state = "over";
       this.#leave("destroy");
-      if (state !== "working") requireAcknowledged(ending, await endElsewhere(ending));
+      if (state !== "working") this.isUnacknowledged = !(await endElsewhere(ending));
     }
   }
 

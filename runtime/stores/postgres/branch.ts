@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Branch, BranchId, Ending } from "../../api/participant-api.js";
-import { requireAcknowledged } from "../commit.js";
 import type { Closing, KeyBranch, Row } from "../keys/tables.js";
 import { isRefusal, requireIntact, stateOf } from "./failures.js";
 import { refusedIn } from "./key-function.js";
@@ -26,6 +25,7 @@ export type BranchParts<Handle> = {
 };
 
 export class PostgresBranch<Handle> implements Branch<Handle>, KeyBranch {
+  isUnacknowledged = false;
   readonly #parts: BranchParts<Handle>;
   #state: "open" | "promised" | "over" = "open";
   #last: (() => Promise<void>) | undefined;
@@ -121,7 +121,7 @@ export class PostgresBranch<Handle> implements Branch<Handle>, KeyBranch {
       session.drop();
       return ending !== "unknown" && endElsewhere(ending);
     });
-    if (ending !== "unknown") requireAcknowledged(ending, isAcknowledged);
+    this.isUnacknowledged = !isAcknowledged;
   }
 
   /** Resolves with whether the server has acknowledged the commit or the rollback. */
