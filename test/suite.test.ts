@@ -1,19 +1,92 @@
-/** The time limit for long files: it skips only those, names them, and hides no failure. */
+/** The test runner: second runs, flaky files, skipped tests, missing servers, and files named by their source paths. */
 
 import { spawnSync } from "node:child_process";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import t from "tap";
+import t, { type Test } from "tap";
+import { temporaryFolder } from "./storage/folder.js";
 
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const SUITE = fileURLToPath(new URL("./suite.js", import.meta.url));
-const PASSES = 'console.log("# { total: 1, pass: 1 }");';
-const FAILS = 'console.log("# { total: 1, fail: 1 }");';
+/** Every generated file logs its start and its end, and knows whether this is its first run. */
+const PRELUDE = `
+  import { appendFileSync, readFileSync } from "node:fs";
+  import t from "${new URL("./node_modules/tap/index.js", import.meta.url)}";
+  import { skipUnlessChosen, skipWithout } from "${new URL("./requirements.js", import.meta.url)}";
+  const name = process.argv[1];
+  const isFirstRun = !readFileSync("runs", "utf8").includes("start " + name);
+  appendFileSync("runs", "start " + name + "\\n");
+  process.on("exit", () => appendFileSync("runs", "end " + name + "\\n"));`;
+const PASSES = "t.pass();";
+const FAILS_ONCE = 't.notOk(isFirstRun, "the first run fails");';
+const NEEDS_A_SERVER = 't.test("orders", { skip: skipWithout("Oracle", false) }, async (t) => t.pass()); t.pass();';
 
-const cwd = t.testdir({ "a.long.test.js": FAILS, "b.test.js": PASSES, "c.test.js": FAILS });
-const run = (...words: string[]) => spawnSync(process.execPath, [SUITE, ...words], { cwd, encoding: "utf8" });
+function runSuite(cwd: string, words: string[], variables: NodeJS.ProcessEnv = {}) {
+  const env = { ...process.env, CI: "", AYES_TEST_DATABASE: "", ...variables };
+  const { status, stdout, stderr } = spawnSync(process.execPath, [SUITE, ...words], { cwd, env, encoding: "utf8" });
+  return { status, stdout, stderr, lastLines: stdout.trimEnd().split("\n").slice(-2) };
+}
 
-const late = run("--long-until=0", "a.long.test.js", "b.test.js");
-t.equal(late.status, 0);
-t.match(late.stdout, /^ok \d - a\.long\.test\.js # SKIP not begun within 0 s$/m);
-t.match(late.stdout, "# { total: 2, pass: 1, skip: 1 }");
-t.equal(run("--long-until=0", "c.test.js").status, 1, "a short file runs after the limit");
-t.equal(run("--long-until=600", "a.long.test.js").status, 1, "a long file runs within the limit");
+function runFiles(t: Test, files: Record<string, string>, variables?: NodeJS.ProcessEnv) {
+  const cwd = temporaryFolder(t);
+  writeFileSync(join(cwd, "runs"), "");
+  for (const [name, code] of Object.entries(files)) {
+    mkdirSync(dirname(join(cwd, name)), { recursive: true });
+    writeFileSync(join(cwd, name), `${PRELUDE}\n${code}`);
+  }
+  const result = runSuite(cwd, Object.keys(files), variables);
+  const runs = readFileSync(join(cwd, "runs"), "utf8").trimEnd().split("\n");
+  return { ...result, runs: runs.map((line) => line.replace(/ .*\//, " ")) };
+}
+
+t.test("a file that passes in its second run is named as flaky", async (t) => {
+  const { status, stdout, lastLines, runs } = runFiles(t, { "a.mjs": FAILS_ONCE, "b.mjs": PASSES });
+  t.equal(status, 0);
+  t.match(stdout, "\n# { total: 2, pass: 2 }\n");
+  t.match(stdout, /^# FLAKY: a\.mjs\n# +not ok 1 - the first run fails$/m);
+  t.same(lastLines, ["# 1 flaky: a.mjs", "# 0 skipped"]);
+  t.same(runs.slice(4), ["start a.mjs", "end a.mjs"], "the second run begins after all other files have ended");
+});
+
+t.test("a file that fails twice fails the run, and counts once", async (t) => {
+  const { status, stdout, runs } = runFiles(t, { "a.mjs": "t.fail();" });
+  t.equal(status, 1);
+  t.match(stdout, "\n# { total: 1, pass: 0, fail: 1 }\n");
+  t.notMatch(stdout, /^# \d+ flaky/m);
+  t.equal(runs.length, 4);
+});
+
+t.test("a file that checks invariants gets no second run", async (t) => {
+  const names = ["combinations/a", "failover/b", "days/c", "stores/change-feed", "jobs/kills", "stores/histories"];
+  const { status, stdout, runs } = runFiles(t, Object.fromEntries(names.map((name) => [`${name}.mjs`, FAILS_ONCE])));
+  t.equal(status, 1);
+  t.match(stdout, "\n# { total: 6, pass: 0, fail: 6 }\n");
+  t.equal(runs.length, 2 * names.length);
+});
+
+t.test("a missing server is a named skip, and a failure under CI", async (t) => {
+  const local = runFiles(t, { "a.mjs": NEEDS_A_SERVER });
+  t.equal(local.status, 0);
+  t.equal(local.lastLines[1], "# 1 skipped: a.mjs: orders (Oracle is not installed)");
+  const inCi = runFiles(t, { "a.mjs": NEEDS_A_SERVER }, { CI: "true" });
+  t.equal(inCi.status, 1);
+  t.match(inCi.stdout, "Oracle is not installed. Under CI this is a failure");
+});
+
+t.test("AYES_TEST_DATABASE skips the tests of the other databases", async (t) => {
+  const code = `for (const database of ["sqlite", "etcd"])
+    t.test(database, { skip: skipUnlessChosen(database) }, async (t) => t.pass());`;
+  const limited = runFiles(t, { "a.mjs": code }, { AYES_TEST_DATABASE: "sqlite" });
+  t.equal(limited.lastLines[1], "# 1 skipped: a.mjs: etcd (AYES_TEST_DATABASE is sqlite)");
+  const misspelled = runFiles(t, { "a.mjs": code }, { AYES_TEST_DATABASE: "postgre" });
+  t.equal(misspelled.status, 1);
+  t.match(misspelled.stderr, 'AYES_TEST_DATABASE is "postgre", but it must be one of postgres, ');
+});
+
+t.test("a file is named by its source path", async (t) => {
+  const { status, stdout } = runSuite(ROOT, ["test/actors/value.test.ts"]);
+  t.equal(status, 0);
+  t.match(stdout, /^ok 1 - test\/actors\/value\.test\.ts /m);
+  t.match(runSuite(ROOT, ["test/absent.test.ts"]), { status: 2, stderr: /Not a test file or an option: test\/absent/ });
+});

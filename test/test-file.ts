@@ -26,8 +26,12 @@ export type Ended = {
   /** Of processors, with all processes below it but those that outlived their parents. Only Linux tells. */
   workedMs: number;
   totals: Totals;
+  /** The name of each skipped test, with the reason if the test gives one. */
+  skipped: string[];
   output: string;
 };
+type Run = Pick<Ended, "tookMs" | "workedMs" | "output"> & { code: number | null; signal: string | null };
+type Findings = Pick<Ended, "totals" | "skipped"> & { warning?: string | undefined };
 
 const OWN_TIMES = "/proc/self/stat";
 const TICK_MS = 10;
@@ -43,18 +47,26 @@ function takeWorkedMs(): number {
 }
 
 export async function runFile(file: string): Promise<Ended> {
+  const run = await runProgram([...process.execArgv, file], LIMIT_S);
+  const output = run.output.replace(/^TAP version 14\n/, "");
+  const findings = { totals: totalsIn(output), skipped: skippedIn(output), warning: WARNING.exec(output)?.[0] };
+  return endedWith(file, { ...run, output }, findings);
+}
+
+/** Runs Node with these arguments, and kills it if it exceeds the time limit. */
+export async function runProgram(words: readonly string[], limitS: number, cwd?: string): Promise<Run> {
   const beganAt = performance.now();
   // Authorities would be read by each of a thousand processes, and nothing here asks anybody elsewhere.
   const { NODE_OPTIONS: _options, NODE_EXTRA_CA_CERTS: _authorities, ...rest } = process.env;
-  const env = { ...rest, TAP_TIMEOUT: String(LIMIT_S) };
-  const child = spawn(process.execPath, [...process.execArgv, file], { env, stdio: ["ignore", "pipe", "pipe"] });
+  const env = { ...rest, TAP_TIMEOUT: String(limitS) };
+  const child = spawn(process.execPath, words, { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
   let workedMs = 0;
   child.once("exit", () => {
     workedMs = takeWorkedMs();
   });
   const said: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk: Buffer) => said.push(chunk));
-  const hanging = setTimeout(() => child.kill("SIGKILL"), LIMIT_S * 1000 + GRACE_MS);
+  const hanging = setTimeout(() => child.kill("SIGKILL"), limitS * 1000 + GRACE_MS);
   const [code, signal] = await new Promise<[number | null, string | null]>((resolve, reject) => {
     child.on("error", reject);
     child.on("close", (...how) => resolve(how));
@@ -63,19 +75,23 @@ export async function runFile(file: string): Promise<Ended> {
   });
   clearTimeout(hanging);
   for (const stream of [child.stdout, child.stderr]) stream.destroy();
-  const output = Buffer.concat(said)
-    .toString()
-    .replace(/^TAP version 14\n/, "");
-  const totals = totalsIn(output);
-  const warning = WARNING.exec(output)?.[0];
+  return { code, signal, tookMs: performance.now() - beganAt, workedMs, output: Buffer.concat(said).toString() };
+}
+
+export function endedWith(file: string, run: Run, { totals, skipped, warning }: Findings): Ended {
+  const { code, signal, tookMs, workedMs, output } = run;
   const passed = code === 0 && totals.fail === 0 && totals.total > 0 && warning === undefined;
-  const tookMs = performance.now() - beganAt;
-  if (passed) return { file, passed, tookMs, workedMs, totals, output };
+  if (passed) return { file, passed, tookMs, workedMs, totals, skipped, output };
   const end = signal ? `by ${signal}` : `with code ${code}${warning === undefined ? "" : ` and a warning: ${warning}`}`;
   const ending = `${output}\n# it ended ${end}\n`;
   // What ends without a statement that failed is a failure all the same.
   if (totals.fail === 0) for (const kind of ["total", "fail"] as const) totals[kind] += 1;
-  return { file, passed, tookMs, workedMs, totals, output: ending };
+  return { file, passed, tookMs, workedMs, totals, skipped, output: ending };
+}
+
+function skippedIn(output: string): string[] {
+  const lines = [...output.matchAll(/^ *ok \d+(?: - (.*?))? # SKIP(?: (.*))?$/gm)];
+  return lines.map(([, name = "a test without a name", reason]) => (reason ? `${name} (${reason})` : name));
 }
 
 /** As the library says them in its last lines, `# { total: 12, pass: 11, fail: 1 }`, or as `node:test` does, `# pass 11`. */

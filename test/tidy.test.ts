@@ -95,6 +95,7 @@ const entries = new Set([
   "test/golden/rewrite.ts",
   "test/bench/bench.ts",
   "test/browser/keep-pictures.ts",
+  "test/combinations/run.ts",
   "test/crash/backup-kills.ts",
   "test/days/run.ts",
   "test/runtime/bank.ts",

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import t from "tap";
 import { completionScript } from "../../cli/commands/completion.js";
 import { createProgram } from "../../cli/program.js";
+import { skipWithout } from "../requirements.js";
 import { temporaryFolder } from "../storage/folder.js";
 
 const folder = temporaryFolder(t);
@@ -50,7 +51,7 @@ const ASK: Record<string, (script: string, typed: string) => string> = {
 
 for (const [shell, ask] of Object.entries(ASK)) {
   const isThere = spawnSync(shell, ["-c", "true"]).status === 0;
-  t.test(shell, isThere ? {} : { skip: `${shell} is not installed` }, async (t) => {
+  t.test(shell, { skip: skipWithout(shell, isThere) }, async (t) => {
     const script = join(folder, `ayes.${shell}`);
     writeFileSync(script, completionScript(program, shell));
     for (const [typed, offered, not] of CASES) {

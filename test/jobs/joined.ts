@@ -9,6 +9,7 @@ import { Pool } from "pg";
 import type { Stores } from "../../runtime/api/participant-api.js";
 import { mysql, pglite, postgres, sqlite } from "../../runtime/client.js";
 import { MariadbServer, NO_MARIADB } from "../stores/mariadb-server.js";
+import { NO_PGLITE } from "../stores/pglite-folder.js";
 import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
 import { NO_SQLITE, openSqlite } from "../stores/sqlite-file.js";
 
@@ -67,7 +68,7 @@ const SQLITE: Database = {
 
 /** Both programs are in this process, as its users are. */
 const PGLITE: Database = {
-  skip: false,
+  skip: NO_PGLITE,
   async start() {
     const db = new PGlite();
     return { stores: () => ({ orders: pglite(db) }), end: () => db.close() };

@@ -5,12 +5,13 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { etcdAddress } from "../../runtime/etcd/address.js";
 import { EtcdClient } from "../../runtime/etcd/client.js";
+import { skipUnlessChosen, skipWithout } from "../requirements.js";
 import { ServerProcess } from "./server-process.js";
 
 const PROGRAM = "/usr/bin/etcd";
 
 /** For the tests of a file that needs a server: `t.test(name, { skip: NO_ETCD }, ...)`. */
-export const NO_ETCD = !existsSync(PROGRAM) && "etcd is not installed here";
+export const NO_ETCD = skipUnlessChosen("etcd") || skipWithout("etcd", existsSync(PROGRAM));
 
 type Ports = { client: number; peer: number };
 type Certificate = { certificate: string; key: string };

@@ -5,11 +5,12 @@ import { createPool } from "mysql2/promise";
 import t from "tap";
 import { join, type LogEntry, mysql } from "../../runtime/client.js";
 import { freePorts } from "../contract/ports.js";
+import { skipWithout } from "../requirements.js";
 import { MariadbServer, NO_MARIADB } from "./mariadb-server.js";
 import { PlainStore } from "./plain-store.js";
 
 const PROVIDER = "/usr/lib/galera/libgalera_smm.so";
-const skip = NO_MARIADB || (!existsSync(PROVIDER) && "Galera is not installed here");
+const skip = NO_MARIADB || skipWithout("Galera", existsSync(PROVIDER));
 
 t.test("it commits together with a store that promises", { skip }, async (t) => {
   const [port, receiving] = await freePorts(2);

@@ -2,13 +2,15 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { skipUnlessChosen, skipWithout } from "../requirements.js";
 import { ServerProcess } from "./server-process.js";
 
 const SERVER = "/usr/sbin/mariadbd";
 const INSTALLER = "/usr/bin/mariadb-install-db";
 
 /** For the tests of a file that needs a server: `t.test(name, { skip: NO_MARIADB }, ...)`. */
-export const NO_MARIADB = !(existsSync(SERVER) && existsSync(INSTALLER)) && "MariaDB is not installed here";
+export const NO_MARIADB =
+  skipUnlessChosen("mariadb") || skipWithout("MariaDB", existsSync(SERVER) && existsSync(INSTALLER));
 
 type Settings = Readonly<Record<string, string | number>>;
 

@@ -6,6 +6,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { PGlite } from "@electric-sql/pglite";
+import { skipUnlessChosen } from "../requirements.js";
+
+/** PGlite is a development dependency, so it is always installed. */
+export const NO_PGLITE = skipUnlessChosen("pglite");
 
 const PACKAGE = join(createRequire(import.meta.url).resolve("@electric-sql/pglite"), "../../package.json");
 const { version } = JSON.parse(readFileSync(PACKAGE, "utf8")) as { version: string };

@@ -5,7 +5,7 @@ import type { PGlite } from "@electric-sql/pglite";
 import t from "tap";
 import { participantContract, pglite } from "../../runtime/client.js";
 import { openPglite, read, readBeside, write } from "./pglite-entries.js";
-import { newPgliteFolder } from "./pglite-folder.js";
+import { NO_PGLITE, newPgliteFolder } from "./pglite-folder.js";
 import { startProgram } from "./promising-program.js";
 
 /** A start takes a second of processor time, and more on a busy machine. */
@@ -31,7 +31,7 @@ t.teardown(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-t.test("keeps the contract", async (t) => {
+t.test("keeps the contract", { skip: NO_PGLITE }, async (t) => {
   participantContract((name, work) => t.test(name, work), {
     isExclusive: true,
     patienceMs: PATIENCE_MS,

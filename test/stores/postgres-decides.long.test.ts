@@ -13,7 +13,7 @@ import { newId } from "../../runtime/api/ids.js";
 import { type Decider, join, type LogEntry, type Participant, pglite, postgres } from "../../runtime/client.js";
 import { PostgresDecider } from "../../runtime/stores/postgres/decider.js";
 import { type Pool as AnyPool, PoolDatabase } from "../../runtime/stores/postgres/pool.js";
-import { newPgliteFolder } from "./pglite-folder.js";
+import { NO_PGLITE, newPgliteFolder } from "./pglite-folder.js";
 import { PlainStore } from "./plain-store.js";
 import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";
 
@@ -50,7 +50,8 @@ async function poolOf(t: Test): Promise<Pool> {
 }
 
 for (const kind of KINDS) {
-  t.test(`${kind} with default settings decides`, { skip: kind === "PostgreSQL" && NO_POSTGRES }, async (t) => {
+  const skip = kind === "PostgreSQL" ? NO_POSTGRES : NO_PGLITE;
+  t.test(`${kind} with default settings decides`, { skip }, async (t) => {
     const { orders, client } = await sceneOf(t, kind);
     await client.query("create table orders (id text primary key deferrable initially deferred, item text)");
     const rows = async (text: string) => (await client.query(text)).rows;

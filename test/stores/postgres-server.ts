@@ -2,6 +2,7 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { skipUnlessChosen, skipWithout } from "../requirements.js";
 import { ServerProcess } from "./server-process.js";
 
 const PACKAGES = "/usr/lib/postgresql";
@@ -15,7 +16,7 @@ const programs = existsSync(PACKAGES)
   : undefined;
 
 /** For the tests of a file that needs a server: `t.test(name, { skip: NO_POSTGRES }, ...)`. */
-export const NO_POSTGRES = programs === undefined && "PostgreSQL is not installed here";
+export const NO_POSTGRES = skipUnlessChosen("postgres") || skipWithout("PostgreSQL", programs !== undefined);
 
 export class PostgresServer extends ServerProcess {
   private constructor() {

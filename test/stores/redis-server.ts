@@ -3,11 +3,12 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../contract/ports.js";
+import { skipWithout } from "../requirements.js";
 import { ServerProcess } from "./server-process.js";
 
 const PROGRAM = "/usr/bin/redis-server";
 
-export const NO_REDIS = !existsSync(PROGRAM) && "Redis is not installed here";
+export const NO_REDIS = skipWithout("Redis", existsSync(PROGRAM));
 
 export class RedisServer extends ServerProcess {
   readonly port: number;

@@ -1,6 +1,7 @@
 /** Files of SQLite for tests. Of the drivers, `npm ci` installs the last one: it needs no compiler. */
 
 import type { SqliteDatabase } from "../../runtime/client.js";
+import { skipUnlessChosen, skipWithout } from "../requirements.js";
 
 type Opens = new (file: string) => SqliteDatabase;
 
@@ -15,7 +16,7 @@ async function driver(): Promise<Opens | undefined> {
 const Opened = await driver();
 
 /** Why tests with SQLite are skipped, if they are. */
-export const NO_SQLITE: string | false = Opened ? false : "no driver of SQLite is installed";
+export const NO_SQLITE = skipUnlessChosen("sqlite") || skipWithout("A driver for SQLite", Opened !== undefined);
 
 export function openSqlite(file: string): SqliteDatabase {
   if (!Opened) throw new Error(String(NO_SQLITE));

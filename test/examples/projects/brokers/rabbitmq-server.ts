@@ -2,11 +2,12 @@
 
 import { existsSync } from "node:fs";
 import { freePorts } from "../../../contract/ports.js";
+import { skipWithout } from "../../../requirements.js";
 import { ServerProcess } from "../../../stores/server-process.js";
 
 const PROGRAM = "/usr/lib/rabbitmq/bin/rabbitmq-server";
 
-export const NO_RABBITMQ = !existsSync(PROGRAM);
+export const NO_RABBITMQ = skipWithout("RabbitMQ", existsSync(PROGRAM)) !== false;
 
 export class RabbitServer extends ServerProcess {
   /** The register of Erlang's nodes, which would go on for ever if the server started it. */
