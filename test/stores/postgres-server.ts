@@ -36,14 +36,29 @@ export class PostgresServer extends ServerProcess {
     const data = join(server.folder, "data");
     const how = ["-U", "ayes", "-A", "trust", "-E", "UTF8", "--locale=C", "-N"];
     server.prepare(join(programs ?? "", "initdb"), ["-D", data, ...how]);
+    await server.#run(settings, /database system is ready to accept connections/);
+    return server;
+  }
+
+  /** Starts a streaming standby from a base backup of the primary. */
+  static async startStandbyOf(primary: PostgresServer): Promise<PostgresServer> {
+    const server = new PostgresServer();
+    const source = ["--host", primary.folder, "--username", primary.options.user];
+    const how = ["--write-recovery-conf", "--no-sync", "--no-manifest", "--checkpoint=fast"];
+    server.prepare(join(programs ?? "", "pg_basebackup"), [...source, "--pgdata", "data", ...how]);
+    await server.#run({}, /database system is ready to accept read.only connections/);
+    return server;
+  }
+
+  async #run(settings: Readonly<Record<string, string | number>>, ready: RegExp): Promise<void> {
+    const data = join(this.folder, "data");
     const set = Object.entries({ fsync: "off", max_prepared_transactions: 100, ...settings });
-    await server.startWith({
+    await this.startWith({
       program: join(programs ?? "", "postgres"),
-      words: ["-D", data, "-h", "", "-k", server.folder, ...set.flatMap(([name, value]) => ["-c", `${name}=${value}`])],
-      ready: /database system is ready to accept connections/,
+      words: ["-D", data, "-h", "", "-k", this.folder, ...set.flatMap(([name, value]) => ["-c", `${name}=${value}`])],
+      ready,
       stillThere: /lock file|shared memory/,
     });
-    return server;
   }
 
   /** Options for a pool or a client of `pg`. */

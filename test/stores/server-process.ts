@@ -80,6 +80,14 @@ export class ServerProcess {
     await once(child, "exit");
   }
 
+  /** Kills the server together with its child processes, as the loss of its machine does. */
+  async killAll(): Promise<void> {
+    // A stopped server neither starts nor reaps children, so the list stays valid.
+    this.pause();
+    for (const id of this.processes.slice(1)) process.kill(id, "SIGKILL");
+    await this.kill();
+  }
+
   /** The server's processes. */
   get processes(): number[] {
     const id = this.#process?.pid;

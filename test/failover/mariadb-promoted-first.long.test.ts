@@ -1,0 +1,12 @@
+/** MariaDB fails over, and its address moves after the replica is promoted. */
+
+import { NO_MARIADB } from "../stores/mariadb-server.js";
+import { NO_POSTGRES } from "../stores/postgres-server.js";
+import { ReplicatedMariadb } from "./mariadb.js";
+import { testFailover } from "./scenario.js";
+
+testFailover({
+  skip: NO_MARIADB || NO_POSTGRES,
+  start: () => ReplicatedMariadb.start(),
+  addressMoves: "after the promotion",
+});

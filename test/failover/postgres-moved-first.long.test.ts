@@ -1,0 +1,11 @@
+/** PostgreSQL fails over, and its address points at the standby before the standby is promoted. */
+
+import { NO_POSTGRES } from "../stores/postgres-server.js";
+import { ReplicatedPostgres } from "./postgres.js";
+import { testFailover } from "./scenario.js";
+
+testFailover({
+  skip: NO_POSTGRES,
+  start: () => ReplicatedPostgres.start(),
+  addressMoves: "before the promotion",
+});

@@ -1,0 +1,100 @@
+/** PostgreSQL behind an address, alone or with a synchronous streaming standby. */
+
+import { join } from "node:path";
+import { Client, Pool } from "pg";
+import { until } from "../../cli/prove/torture/polling.js";
+import { postgres } from "../../runtime/client.js";
+import { PostgresServer } from "../stores/postgres-server.js";
+import { Address } from "./address.js";
+import type { Database, Replicated } from "./replicated.js";
+
+/** A pool has room for every transaction that a test holds at a breakpoint, and for recovery. */
+const POOL_SIZE = 24;
+
+export class SinglePostgres implements Database {
+  readonly statements = { prepare: /prepare transaction/, commitPrepared: /commit prepared/ };
+  readonly address: Address;
+  protected primary: PostgresServer;
+  readonly #pools: Pool[] = [];
+
+  protected constructor(primary: PostgresServer, address: Address) {
+    this.primary = primary;
+    this.address = address;
+  }
+
+  static async start(): Promise<SinglePostgres> {
+    const server = await PostgresServer.start();
+    return new SinglePostgres(server, await Address.of(socketOf(server)));
+  }
+
+  /** Options for a pool that connects through the address. */
+  get options(): PostgresServer["options"] & { port: number } {
+    return { ...this.primary.options, ...this.address.options };
+  }
+
+  store(role: "prepares" | "decides"): ReturnType<Database["store"]> {
+    // `pg` reports here each idle connection that the failover has closed.
+    const pool = new Pool({ ...this.options, max: POOL_SIZE }).on("error", () => undefined);
+    this.#pools.push(pool);
+    return postgres(pool, { decides: (role === "decides") as false });
+  }
+
+  async query(text: string): Promise<Record<string, unknown>[]> {
+    const client = new Client(this.primary.options);
+    await client.connect();
+    return (await client.query(text).finally(() => client.end())).rows;
+  }
+
+  preparedTransactions(): Promise<unknown[]> {
+    return this.query("select gid from pg_prepared_xacts");
+  }
+
+  async stop(): Promise<void> {
+    this.address.close();
+    await Promise.all(this.#pools.map((pool) => pool.end()));
+    await this.primary.stop();
+  }
+}
+
+export class ReplicatedPostgres extends SinglePostgres implements Replicated {
+  readonly #original: PostgresServer;
+  readonly #standby: PostgresServer;
+
+  private constructor(primary: PostgresServer, standby: PostgresServer, address: Address) {
+    super(primary, address);
+    this.#original = primary;
+    this.#standby = standby;
+  }
+
+  static override async start(): Promise<ReplicatedPostgres> {
+    const primary = await PostgresServer.start({ synchronous_standby_names: "*" });
+    const standby = await PostgresServer.startStandbyOf(primary);
+    const database = new ReplicatedPostgres(primary, standby, await Address.of(socketOf(primary)));
+    const synchronous = "select 1 from pg_stat_replication where sync_state = 'sync'";
+    await until("the standby is synchronous", async () => (await database.query(synchronous)).length > 0);
+    return database;
+  }
+
+  killPrimary(): Promise<void> {
+    return this.#original.killAll();
+  }
+
+  moveAddress(): void {
+    this.address.moveTo(socketOf(this.#standby));
+  }
+
+  async promote(): Promise<void> {
+    this.primary = this.#standby;
+    const [{ promoted } = {}] = await this.query("select pg_promote() as promoted");
+    if (promoted !== true) throw new Error("The standby was not promoted within a minute.");
+  }
+
+  override async stop(): Promise<void> {
+    await super.stop();
+    await Promise.all([this.#original.stop(), this.#standby.stop()]);
+  }
+}
+
+function socketOf({ folder }: PostgresServer): string {
+  return join(folder, ".s.PGSQL.5432");
+}

@@ -1,0 +1,26 @@
+/** A database with a primary and a synchronous standby, as the failover tests see it. */
+
+import type { Participant } from "../../runtime/client.js";
+import type { Address } from "./address.js";
+
+export type Client = { query(text: string): Promise<unknown> };
+
+export type Database = {
+  /** The application reaches the database through this address. */
+  readonly address: Address;
+  /** The statements by which a transaction is prepared, and by which a prepared transaction is committed. */
+  readonly statements: { prepare: RegExp; commitPrepared: RegExp };
+  /** Makes a store with its own pool, which `stop` closes. */
+  store(role: "prepares" | "decides"): Participant<Client>;
+  /** Runs a statement as an administrator on the current primary, without the address. */
+  query(text: string): Promise<Record<string, unknown>[]>;
+  preparedTransactions(): Promise<unknown[]>;
+  stop(): Promise<void>;
+};
+
+export type Replicated = Database & {
+  killPrimary(): Promise<void>;
+  moveAddress(): void;
+  /** Resolves when the standby has applied everything that it received, and accepts writes. */
+  promote(): Promise<void>;
+};
