@@ -60,11 +60,12 @@ async function sellOut<Tx>(database: ReplicatedPostgres, { store, insert }: Libr
     shop.transaction(
       async (t) => {
         const left = Number((await t.get("stock")).value);
+        // The row is written first, so that a refusal has something to roll back.
+        await insert(await t.join("orders"), id, `tea number ${STOCK - left + 1}.`);
         if (left === 0) {
           refusals.push(id);
           return t.abort("sold out");
         }
-        await insert(await t.join("orders"), id, `tea number ${STOCK - left + 1}.`);
         t.put("stock", left - 1);
         t.put(`sold/${id}`, true);
         t.send("bills", id);
