@@ -28,7 +28,7 @@ import {
   type Voter,
   within,
 } from "./commit.js";
-import type { KeyBranch } from "./keys/tables.js";
+import { type KeyBranch, tablesOf } from "./keys/tables.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./members.js";
 import type { StoreService } from "./store-service.js";
@@ -79,10 +79,13 @@ export class Branches {
     return this.#joined.size > 0;
   }
 
-  /** The branch in the store that keeps the keys, if the function has joined that. Throws why they cannot be had now. */
+  /**
+   * The open branch in the database that holds the keys, if the function has joined that database. Throws if the key tables are
+   * not ready. After the rollback the connection is back in its pool, so there is no branch.
+   */
   get keyBranch(): KeyBranch | undefined {
     const { keys, home } = this.#service;
-    if (!home || !this.isUsed) return undefined;
+    if (!home || !this.isUsed || this.#isEnded) return undefined;
     return this.#begun.get(keys.ready.member.name) as unknown as KeyBranch | undefined;
   }
 
@@ -110,7 +113,9 @@ export class Branches {
   /** Why the function may have waited in vain: it holds a connection, and has asked its pool for another one. */
   get shortage(): Why | undefined {
     const name = [...this.#begun.keys()].find((name) => this.#service.isExhausted(name));
-    return name === undefined ? undefined : { code: "abandoned", detail: exhausted(name) };
+    if (name === undefined) return undefined;
+    const isSingle = tablesOf(this.#service.known(name)?.decider)?.isSingle ?? false;
+    return { code: "abandoned", detail: exhausted(name, isSingle) };
   }
 
   /**
@@ -229,7 +234,7 @@ export class Branches {
       const detail = `store ${JSON.stringify(name)}: ${asAyesError(error).message}`;
       const isFull = error instanceof AyesError && error.code === "overloaded";
       this.#flaw ??= this.#service.explain(name, error) ?? { code: isFull ? error.code : "store-away", detail };
-      throw new AyesError(this.#flaw.code, this.#flaw.detail);
+      throw new AyesError(this.#flaw.code, this.#flaw.detail, compact({ next: this.#flaw.next }));
     });
     const joined = { isolation, begun };
     this.#joined.set(name, joined);
@@ -303,7 +308,13 @@ export class Branches {
 
   #voterOf(store: string, branch: Branch<unknown>): Voter {
     const promise = async () => {
-      if (this.#keys?.store === store) await this.#keys.enter(branch as unknown as KeyBranch);
+      try {
+        if (this.#keys?.store === store) await this.#keys.enter(branch as unknown as KeyBranch);
+      } catch (error) {
+        // Nobody ends a branch that has voted no, so it must release its connection and its locks here.
+        await branch.end("aborted").catch(() => undefined);
+        throw error;
+      }
       return branch.promise();
     };
     const voting = { promise, end: (ending: Ending | "unknown") => branch.end(ending) };
@@ -324,7 +335,7 @@ export class Branches {
       const result = await this.#commitIn(at, parties);
       if (result.outcome !== "aborted") return result.outcome;
       refused = result;
-      throw new AyesError(result.why.code, result.why.detail);
+      throw new AyesError(result.why.code, result.why.detail, compact({ next: result.why.next }));
     };
     // Where the cluster cannot promise, stores have promised to the one that decides.
     return cluster
@@ -375,7 +386,10 @@ function closedIn(store: string): AyesError {
   return new AyesError("invalid", detail);
 }
 
-function exhausted(store: string): string {
+function exhausted(store: string, isSingle: boolean): string {
+  if (isSingle) {
+    return `the function did not end in time: database ${JSON.stringify(store)} runs one transaction at a time, and another one waits for this one. Use what t.join gives`;
+  }
   return `the function did not end in time: the pool of store ${JSON.stringify(store)} has no free connection. Use what t.join gives, or a larger pool`;
 }
 

@@ -6,6 +6,8 @@
 import { Readable } from "node:stream";
 import { Gate, refused } from "../gate.js";
 import { type Call, lend, type Refuse } from "../lent.js";
+import { isReadOnly } from "../read-only.js";
+import { explain } from "./failures.js";
 
 const IGNORED = ["release", "end", "close", "destroy", Symbol.dispose, Symbol.asyncDispose];
 /** By which mysql2 gives the same connection with callbacks, or with promises. */
@@ -47,6 +49,17 @@ export class GuardedConnection {
     return this.#gate.failure;
   }
 
+  /** Records the failure of one of our own statements. */
+  noteFailure(error: unknown): void {
+    this.#gate.noteFailure(error);
+  }
+
+  /** Such a connection is closed after its transaction, so that the pool opens one to the new primary. */
+  get hasMetReadOnly(): boolean {
+    const why = this.failure === undefined ? undefined : explain(this.failure);
+    return why !== undefined && isReadOnly(why);
+  }
+
   /** Whether this is the error of a statement of the function. */
   hasFailedWith(error: unknown): boolean {
     return this.#gate.hasFailedWith(error);
@@ -54,6 +67,11 @@ export class GuardedConnection {
 
   get writes(): Writes {
     return this.#writes;
+  }
+
+  /** Records a write of keys. Those statements bypass the handle, and the branch must be prepared for them all the same. */
+  noteWrite(): void {
+    this.#writes = "something";
   }
 
   /** Has counters noted before the first statement, if that reads: it takes as long as a statement. */
