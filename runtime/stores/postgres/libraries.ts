@@ -7,6 +7,7 @@ import { isWaitedFor } from "../pools.js";
 import { call } from "./call.js";
 import type { Library } from "./callback.js";
 import { SHARED } from "./check.js";
+import { beginDrizzle } from "./drizzle.js";
 import { plainly } from "./failures.js";
 import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./guards.js";
 import { beginKnex, guardKnex, runKnex } from "./knex.js";
@@ -47,10 +48,7 @@ const WAYS: Readonly<Record<string, Way>> = {
   drizzle: {
     // The last one is known to PostgreSQL alone.
     shape: ["transaction", "execute", "refreshMaterializedView"],
-    begin: (db, work, { isolation }) => {
-      keepCalm(Reflect.get(db, "$client"));
-      return call(db, "transaction", work, isolation && { isolationLevel: isolation });
-    },
+    begin: (db, work, { isolation }) => beginDrizzle(db, work, isolation && { isolationLevel: isolation }),
     run: (at, text) => call(at, "execute", text),
     guard: guardDrizzle,
     isShared: (db) => hasAll(db, ["rollback"]) || isOneConnection(Object(Reflect.get(db, "$client"))),
@@ -99,22 +97,6 @@ function isTransaction(db: object): boolean {
 function isOneConnection(client: object): boolean {
   const isOfPostgresJs = hasAll(client, ["unsafe"]) && (hasAll(client, ["release"]) || hasAll(client, ["savepoint"]));
   return isOfPostgresJs || (hasAll(client, ["query", "escapeIdentifier"]) && !("totalCount" in client));
-}
-
-const calm = new WeakSet<object>();
-
-/**
- * Has a pool of `pg` and its clients bear the loss of a connection: where nobody else listens for that error, it would end the
- * program. The next statement tells of it.
- */
-function keepCalm(pool: unknown): void {
-  if (typeof pool !== "object" || pool === null || !("totalCount" in pool) || calm.has(pool)) return;
-  calm.add(pool);
-  call(pool, "on", "error", () => undefined);
-  call(pool, "on", "acquire", (client: object) => {
-    if (!calm.has(client)) call(client, "on", "error", () => undefined);
-    calm.add(client);
-  });
 }
 
 /** Finds how the library works that has made this object; undefined when it is none of those. */
