@@ -1,6 +1,6 @@
 /** Commands on keys that a database keeps. */
 
-import { mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { Pool } from "pg";
 import t from "tap";
@@ -27,6 +27,12 @@ t.test("a PostgreSQL is a place for keys", { skip: NO_POSTGRES }, async (t) => {
       `${command} makes no tables`,
     );
   }
+  t.match(await type("doubt"), { code: 0 });
+  t.same(
+    (await pool.query("select relname from pg_class where relname like 'ayes%'")).rows,
+    [],
+    "reading creates nothing",
+  );
   const empty = `${temporaryFolder(t)}/empty.jsonl`;
   writeFileSync(empty, "");
   await type("import", empty);
@@ -48,6 +54,8 @@ t.test("a file of SQLite is opened by the driver of the project in this folder",
   // It has the same calls, and needs no compiler.
   const driver = JSON.stringify(createRequire(import.meta.url).resolve("libsql"));
   writeFileSync(`${folder}/node_modules/better-sqlite3.js`, `module.exports = require(${driver});`);
+  for (const command of ["get a", "jobs", "doubt"]) await type(...command.split(" "));
+  t.notOk(existsSync(`${folder}/shop.db`), "reading creates no file");
   t.match(await type("put", "a", "7"), { code: 0 });
   t.match(await type("get", "a"), { code: 0, out: "7\n" });
 });

@@ -47,6 +47,11 @@ export class Address {
 
   close(): void {
     this.#listener.close();
+    this.disconnect();
+  }
+
+  /** Closes the connections that are open now. */
+  disconnect(): void {
     for (const client of this.#clients) client.destroy();
   }
 

@@ -1,0 +1,146 @@
+/** What an administrator or a migration changes under a running process: the process continues, or says what is wrong. */
+
+import t from "tap";
+import { until } from "../../cli/prove/torture/polling.js";
+import { join, type LogEntry } from "../../runtime/client.js";
+import { KINDS, SKIP, startSqlServer } from "./sql-servers.js";
+
+const PATIENT = { deadlineMs: 60_000 };
+
+for (const kind of KINDS) {
+  const isPostgres = kind === "PostgreSQL";
+  t.test(kind, { skip: SKIP[kind] }, async (t) => {
+    const server = await startSqlServer(t, kind);
+
+    await t.test("the tables are emptied, and the function is dropped", async (t) => {
+      const database = await server.database();
+      await using shop = await join({ db: database.store({}, true) }, { aborts: "throw" });
+      await shop.put("a", 1);
+      const functions = () =>
+        database.query("select oid::regprocedure::text as name from pg_proc where proname like 'ayes%'");
+      if (isPostgres) for (const { name } of await functions()) await database.query(`drop function ${name}`);
+      const tables = ["keys", "changes", "decisions", ...(isPostgres ? [] : ["locks"])];
+      for (const table of tables) await database.query(`truncate ayes_${table}`);
+      await using fresh = await join({ db: database.store() }, { aborts: "throw" });
+      const scopeOf = async (store: typeof shop) => (await store.changes()).position.split(".")[0];
+      if (!isPostgres) await fresh.get("a").then(() => database.query("truncate ayes_locks; truncate ayes_changes"));
+      await until("both agree on the scope", async () => (await scopeOf(shop)) === (await scopeOf(fresh)));
+      const { position } = await fresh.changes();
+      await shop.put("b", 2, PATIENT);
+      t.match((await shop.changes({ since: position, ...PATIENT })).events, [{ changes: [{ key: "b" }] }]);
+      if (!isPostgres) t.same(await database.query("select count(*) as n from ayes_locks"), [{ n: 4096 }]);
+    });
+
+    await t.test("a background task that fails is logged once", async (t) => {
+      const database = await server.database();
+      const log: LogEntry[] = [];
+      await using shop = await join({ db: database.store() }, { log: (entry) => log.push(entry) });
+      await shop.put("a", 1);
+      await database.query("drop table ayes_keys");
+      const failures = () => log.filter(({ event }) => event === "store-task-failed");
+      await until("the failure is logged", () => failures().length > 0);
+      t.match(failures(), [{ level: "warn", store: "db", says: /maintenance of keys has failed.*ayes_keys/ }]);
+      t.match(await shop.put("a", 2), { outcome: "aborted", why: { detail: /ayes_keys/ } });
+    });
+
+    await t.test(
+      "a database that becomes read-only refuses without a retry, and is used again afterwards",
+      async (t) => {
+        const database = await server.database();
+        await database.query("create table orders (id int)");
+        const [{ name } = {}] = await database.query(
+          `select ${isPostgres ? "current_database()" : "database()"} as name`,
+        );
+        const admin = isPostgres ? await server.database() : database;
+        const setReadOnly = async (value: string) => {
+          if (!isPostgres) return admin.query(`set global read_only = ${value}`);
+          await admin.query(`alter database ${name} set default_transaction_read_only = ${value}`);
+          if (value === "on")
+            await admin.query(`select pg_terminate_backend(pid) from pg_stat_activity where datname = '${name}'`);
+        };
+        await using shop = await join({ db: database.store() });
+        await shop.put("a", 1);
+        await setReadOnly("on");
+        const refused = { outcome: "aborted", why: { code: "store-away", detail: /"db": the database is read-only/ } };
+        t.match(await shop.send("mails", 1), refused);
+        const order = () =>
+          shop.transaction(
+            async (t) => void (await (await t.join("db")).query("insert into orders values (1)")),
+            PATIENT,
+          );
+        t.match(await order(), { ...refused, attempts: 1 });
+        await setReadOnly("off");
+        await until("an order commits", async () => (await order()).outcome === "committed");
+      },
+    );
+
+    await t.test("a frozen transaction loses its locks after its deadline", async (t) => {
+      const database = await server.database();
+      await database.query("create table stock (id int primary key, n int); insert into stock values (1, 9)");
+      // Nothing in this process ends the branch, so the server must.
+      const { decider } = database.store();
+      const branch = await decider?.begin("frozen", { deadlineMs: 2000 });
+      t.teardown(() => branch?.end());
+      await branch?.handle.query("update stock set n = 0");
+      await database.query("update stock set n = n - 1");
+      t.same(await database.query("select n from stock"), [{ n: 8 }]);
+    });
+  });
+}
+
+t.test("PostgreSQL, for a role with the documented privileges", { skip: SKIP.PostgreSQL }, async (t) => {
+  const server = await startSqlServer(t, "PostgreSQL");
+  await (await server.database()).query("create role clerk login");
+  const migrated = async () => {
+    const database = await server.database();
+    await using owner = await join({ db: database.store() }, { aborts: "throw" });
+    await owner.put("a", 1);
+    await database.query(`grant select, insert, update, delete on all tables in schema public to clerk;
+      grant usage on ayes_changes_number_seq to clerk`);
+    return { database, open: () => join({ db: database.store({ user: "clerk" }) }) };
+  };
+
+  await t.test("row-level security", async (t) => {
+    const { database, open } = await migrated();
+    await using running = await open();
+    await running.get("a");
+    await database.query(`alter table ayes_keys enable row level security;
+      create policy reads on ayes_keys for select using (true); create policy inserts on ayes_keys for insert with check (true)`);
+    const deleting = await running.del("a").catch((error) => error);
+    t.match(deleting.why?.detail, /row-level security/, "a delete without effect does not commit");
+    await using started = await open();
+    await t.rejects(started.get("a"), { code: "invalid", message: /alter table ayes_keys disable row level security/ });
+    await database.query("create policy everything on ayes_keys to clerk using (true)");
+    for (const shop of [started, running]) {
+      await until(
+        "keys can be used",
+        async () => (await shop.del("a").catch(() => undefined))?.outcome === "committed",
+      );
+    }
+    t.same(await database.query("select name from ayes_keys"), []);
+  });
+
+  await t.test("a sequence that is behind", async (t) => {
+    const { database, open } = await migrated();
+    await using shop = await open();
+    await database.query("insert into ayes_changes select 5000, '', '', max(made) from ayes_changes");
+    t.match(await shop.put("a", 2, PATIENT), { outcome: "committed", position: /\.500[1-9]$/ });
+    await database.query("insert into ayes_changes select 10 ^ 12, '', '', max(made) from ayes_changes");
+    const refusal = await shop.put("a", 3, PATIENT);
+    t.match(refusal, { outcome: "aborted", why: { detail: /ayes_changes_number_seq/ } });
+    await database.query(/select setval.*/.exec(String(Object(refusal).why?.next))?.[0] ?? "no advice");
+    t.match(await shop.put("a", 3, PATIENT), { outcome: "committed" });
+  });
+});
+
+t.test("the stored function is created again", { skip: SKIP.PostgreSQL }, async (t) => {
+  const database = await (await startSqlServer(t, "PostgreSQL")).database();
+  await using shop = await join({ db: database.store() }, { aborts: "throw" });
+  await shop.put("a", 1);
+  const functions = () =>
+    database.query("select oid::regprocedure::text as name from pg_proc where proname like 'ayes%'");
+  for (const { name } of await functions()) await database.query(`drop function ${name}`);
+  await shop.transaction((t) => t.add("a", 1), PATIENT);
+  t.equal((await shop.get("a")).value, 2);
+  await t.resolves(until("it is there", async () => (await functions()).length === 1));
+});

@@ -1,0 +1,66 @@
+/** The SQL servers that can hold keys, behind one interface, for tests that need many databases on one server. */
+
+import { createPool } from "mysql2/promise";
+import { Pool } from "pg";
+import type { Test } from "tap";
+import { mysql, type Participant, postgres } from "../../runtime/client.js";
+import { MariadbServer, NO_MARIADB } from "./mariadb-server.js";
+import { MysqlServer, NO_MYSQL } from "./mysql-server.js";
+import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";
+import type { ServerProcess } from "./server-process.js";
+
+export type Handle = { query(text: string): Promise<unknown> };
+export type Kind = "PostgreSQL" | "MariaDB" | "MySQL";
+
+export const SKIP = { PostgreSQL: NO_POSTGRES, MariaDB: NO_MARIADB, MySQL: NO_MYSQL };
+export const KINDS = Object.keys(SKIP) as Kind[];
+
+export type Database = {
+  /** A participant with a pool of its own. `options` are those of the driver's pool. */
+  store(options?: object, decides?: boolean): Participant<Handle>;
+  /** Runs statements as the administrator, and resolves with the rows of a single query. */
+  query(text: string): Promise<Record<string, unknown>[]>;
+};
+export type SqlServer = { process: ServerProcess; database(how?: string): Promise<Database> };
+
+/** Starts a server that stops with the test. `database` creates a new one, with these clauses. */
+export async function startSqlServer(t: Test, kind: Kind, settings = {}): Promise<SqlServer> {
+  const server = await { PostgreSQL: PostgresServer, MariaDB: MariadbServer, MySQL: MysqlServer }[kind].start(settings);
+  const pools: { end(): Promise<void> }[] = [];
+  t.teardown(async () => {
+    await Promise.all(pools.map((pool) => pool.end().catch(() => undefined)));
+    await server.stop();
+  });
+  const kept = <Kept extends (typeof pools)[number]>(pool: Kept) => {
+    pools.push(pool);
+    return pool;
+  };
+  const ofPostgres = (database: string): Database => {
+    const poolOf = (more = {}) => kept(new Pool({ ...server.options, database, ...more }).on("error", () => undefined));
+    const admin = poolOf({ idleTimeoutMillis: 500 });
+    return {
+      store: (options, decides = false) => postgres(poolOf(options), { decides: decides as false }),
+      query: async (text) => (await admin.query(text)).rows,
+    };
+  };
+  const ofMysql = (database: string): Database => {
+    const poolOf = (more = {}) => kept(createPool({ ...server.options, database, ...more }));
+    const admin = poolOf({ multipleStatements: true });
+    return {
+      store: (options, decides = false) => mysql(poolOf(options), { decides: decides as false }),
+      query: async (text) => (await admin.query(text))[0] as [],
+    };
+  };
+  const databaseOf = kind === "PostgreSQL" ? ofPostgres : ofMysql;
+  const first = databaseOf(server.options.database);
+  let count = 0;
+  return {
+    process: server,
+    async database(how = "") {
+      count += 1;
+      const name = `shop${count}`;
+      await first.query(`create database ${name} ${how}`);
+      return databaseOf(name);
+    },
+  };
+}
