@@ -129,7 +129,7 @@ t.test("records in JSON, in an array or one a line", async (t) => {
 
 /** A table or records, and what is said of it with the key `no/{id}`. */
 const REFUSED: [string | Uint8Array, RegExp][] = [
-  ["ID,name\n1,a\n", /^line 1: there is no column "id" among ID, name; did you mean ID\?/],
+  ["ids,name\n1,a\n", /^line 1: there is no column "id" among ids, name; did you mean ids\?/],
   ["a,b\n1,2\nid,name\n1,a\n", /^line 1: it stands above the header in line 3 and is no title; take it out/],
   ["\nid,name,name\n", /^line 2: two columns are called "name"; rename one/],
   ["```\nid,name\n1,a\n```\n", /^line 1: it begins with a Markdown code fence/],
@@ -203,4 +203,26 @@ t.test("the header has all fields, and a column of keys where no field has them"
   t.equal(text, "\ufeffid,'=a\n1,'=1+1\n2,'-2+3\n3,-\n4,'x\n5,'+1\n", "no formula");
   const counts = await exporting(exported, '["count"]', true);
   t.equal(counts.text, '\ufeffkey;value;name\n"[""count"",1]";2,5;\n"[""count"",""b""]";;"x;y"\n');
+});
+
+t.test("a field is found in another case, unless that is ambiguous", async (t) => {
+  await importing("SKU,Price\n7,2\n", "upper/{sku}", "price:number");
+  await importing('{"SKU":"8"}\n', "upper/{sku}");
+  await importing("SKU\n9\n10\n", "upper/{sku}");
+  const records = [{ SKU: "10" }, { SKU: "7", Price: 2 }, { SKU: "8" }, { SKU: "9" }];
+  t.strictSame(await valuesOf("upper/"), records, "the fields keep the spelling of the file");
+  await importing("SKU\nsku,Sku\n1,2\n", "exact/{sku}");
+  t.same(await entriesOf("exact/"), [{ key: "exact/1", value: { sku: "1", Sku: "2" } }], "a title is no header");
+  await t.rejects(importing("SKU,Sku\n1,2\n", "either/{sku}"), /there is no column "sku"/);
+});
+
+t.test("a date may have the name of its month", async (t) => {
+  const dates = ["31 Dec 2024", "31-DEC-2024", '"December 31st, 2024"', "2024-Dec-31", "1 Sept 2024 9:30"];
+  const rows = dates.map((date, index) => `${index},${date}`);
+  await importing(["id,on", ...rows].join("\n"), "named/{id}", "on:date");
+  const read = (await valuesOf("named/")).map((value) => (value as { on: string }).on);
+  t.same(read, ["2024-12-31", "2024-12-31", "2024-12-31", "2024-12-31", "2024-09-01T09:30"]);
+  for (const date of ["31 Feb 2024", "31 Dec 24", "1 Mai 2024"]) {
+    await t.rejects(importing(`id,on\n1,${date}`, "wrong/{id}", "on:date"), /is not a date/, date);
+  }
 });

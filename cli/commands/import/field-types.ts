@@ -78,16 +78,29 @@ function numberIn(text: string, pointed: string, example: string): number {
 
 const YEAR_FIRST = /^(?<year>\d{4})([-/.])(?<month>\d{1,2})\2(?<day>\d{1,2})/;
 const TIME = /^(?:[T ]\s*(\d{1,2})(:\d{2}(?::\d{2}(?:\.\d+)?)?)(Z|[+-]\d{2}:?\d{2})?)?$/;
+const MONTHS = "january february march april may june july august september october november december".split(" ");
+/** Dates with the English name of the month and a year of four digits can be read in only one way. */
+const NAMED_MONTH = [
+  /^(?<day>\d{1,2})(?:st|nd|rd|th|\.)?[-/ ]?(?<month>[a-z]{3,9})\.?,?[-/ ]?(?<year>\d{4})/i,
+  /^(?<month>[a-z]{3,9})\.?[-/ ](?<day>\d{1,2})(?:st|nd|rd|th)?(?:, ?|[-/ ])(?<year>\d{4})/i,
+  /^(?<year>\d{4})[-/ ](?<month>[a-z]{3,9})\.?[-/ ](?<day>\d{1,2})/i,
+];
+
+/** Returns a month as two digits. An unknown name becomes "00", which is no month. */
+function monthIn(text: string): string {
+  if (/^\d*$/.test(text)) return text.padStart(2, "0");
+  return String(MONTHS.findIndex((name) => name.startsWith(text.toLowerCase())) + 1).padStart(2, "0");
+}
 
 /** A date as `2024-02-01`, and with its time as `2024-02-01T09:30`. */
 function dateIn(text: string, column: string, form?: RegExp): string {
-  const found = YEAR_FIRST.exec(text) ?? form?.exec(text);
+  const found = YEAR_FIRST.exec(text) ?? form?.exec(text) ?? NAMED_MONTH.map((named) => named.exec(text)).find(Boolean);
   if (!found && !form && /^\d{1,2}([-/.])\d{1,2}\1\d{4}/.test(text)) {
     const types = `${column}:dmy for day/month/year, or ${column}:mdy for month/day/year`;
     throw new Unreadable(`${quoted(text)} may begin with the day or the month; say with --types ${types}`);
   }
   const { year = "", month = "", day = "" } = found?.groups ?? {};
-  const date = `${year}-${month.padStart(2, "0")}-${day.padStart(2, "0")}`;
+  const date = `${year}-${monthIn(month)}-${day.padStart(2, "0")}`;
   const time = TIME.exec(text.slice(found?.[0].length));
   if (!time || !isDate(date)) {
     throw new Unreadable(`${quoted(text)} is not a date such as 2024-12-31; correct it, or give its column no type`);

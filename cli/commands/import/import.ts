@@ -17,7 +17,7 @@ const TYPES_HELP = `
 Types
   number        1234.5; refuses 1.234 and 1,234, which may be fractions or thousands
   point, comma  numbers whose fraction begins with a point (1,234.56) or a comma (1.234,56)
-  date          2024-12-31, also with a time; refuses 01/02/2024
+  date          2024-12-31 or 31 Dec 2024, also with a time; refuses 01/02/2024
   dmy, mdy      dates that begin with the day (31/12/2024) or the month (12/31/2024)
   boolean       true or false
   json          a list, an object or another value in JSON

@@ -35,13 +35,20 @@ export class KeyTemplate {
   /** The key and the value of a record. Throws `Unreadable` when a field is missing. */
   entryOf(record: Fields): { key: Key; value: Fields } {
     if (this.#isWhole) {
-      const { key, ...value } = record;
+      const { [fieldNamed("key", Object.keys(record)) ?? "key"]: key, ...value } = record;
       return { key: keyIn(String(partIn({ key }, "key")), "the key"), value };
     }
     const parts = this.#parts;
     const key = typeof parts === "string" ? textOf(parts, record) : parts.map((part) => filled(part, record));
     return { key, value: record };
   }
+}
+
+/** Returns the field that an option means by `name`: the field with that spelling, or else the only one that differs in case alone. */
+export function fieldNamed(name: string, fields: readonly string[]): string | undefined {
+  if (fields.includes(name)) return name;
+  const alike = fields.filter((field) => field.toLowerCase() === name.toLowerCase());
+  return alike.length === 1 ? alike[0] : undefined;
 }
 
 function partsIn(list: string): Key {
@@ -65,7 +72,8 @@ function filled(part: KeyPart, record: Fields): KeyPart {
 }
 
 function partIn(record: Fields, name: string): KeyPart {
-  const part = Object.hasOwn(record, name) ? record[name] : undefined;
+  const field = Object.hasOwn(record, name) ? name : fieldNamed(name, Object.keys(record));
+  const part = field === undefined ? undefined : record[field];
   if (part === undefined || part === null || (typeof part === "string" && part.trim() === "")) {
     throw new Unreadable(`${JSON.stringify(name)} is empty, and the key is made of it; fill it in`);
   }

@@ -6,7 +6,7 @@ import { causeIn, Unreadable } from "../../../runtime/api/text/unreadable.js";
 import { Problem } from "../../terminal/problem.js";
 import { fieldsIn, SEPARATORS } from "../csv.js";
 import { type Types, typed } from "./field-types.js";
-import type { Fields } from "./key-template.js";
+import { type Fields, fieldNamed } from "./key-template.js";
 import { LINE_MOST } from "./objects.js";
 
 /** A record with its first and last line, or a line and why it cannot be read. */
@@ -27,27 +27,59 @@ export async function* recordsOfTable(
   types: Types,
 ): AsyncGenerator<FoundRecord> {
   const rows = rowsIn(source);
-  const header = await headerOf(rows, names, types);
-  for await (const row of rows) {
-    if (row.flaw === undefined) yield* header.read(row);
-    else yield row;
+  const { header, below } = await headerOf(rows, names, types);
+  for (const source of [below, rows]) {
+    for await (const row of source) {
+      if (row.flaw === undefined) yield* header.read(row);
+      else yield row;
+    }
   }
 }
 
+/** `below` holds the rows after the header that the search has already read. */
+type FoundHeader = { header: Header; below: readonly RowText[] };
+
 /** The first row that has all fields of the key. This also tells the separator, and that a title stands above. */
-async function headerOf(rows: AsyncGenerator<RowText>, names: readonly string[], types: Types): Promise<Header> {
+async function headerOf(rows: AsyncGenerator<RowText>, names: readonly string[], types: Types): Promise<FoundHeader> {
   const above: WholeRow[] = [];
+  let maybeTitle: WholeRow | undefined;
+  const unreadable: RowText[] = [];
   while (above.length < HEAD_ROWS) {
     const { value: row, done } = await rows.next();
     if (done) break;
-    const flaw = row.flaw ?? (above.length === 0 ? causeIn(row.text.slice(0, 1024), "it") : undefined);
-    if (row.flaw !== undefined || flaw !== undefined) throw new Problem(`line ${row.number}: ${flaw}`);
-    const header = headerIn(row, names, types);
-    header?.refuseDataIn(above);
-    if (header) return header;
+    if (row.flaw !== undefined && maybeTitle) {
+      unreadable.push(row);
+      break;
+    }
+    requireReadable(row, above.length === 0);
+    const match = matchOf(row, names);
+    if (match === "header") return { header: headerAt(row, above, names, types), below: [] };
+    if (match === "header-or-title") maybeTitle ??= row;
     above.push(row);
   }
-  throw new Problem(withoutHeader(above, names));
+  if (!maybeTitle) throw new Problem(withoutHeader(above, names));
+  const index = above.indexOf(maybeTitle);
+  const header = headerAt(maybeTitle, above.slice(0, index), names, types);
+  return { header, below: [...above.slice(index + 1), ...unreadable] };
+}
+
+function requireReadable(row: RowText, isFirst: boolean): asserts row is WholeRow {
+  const flaw = row.flaw ?? (isFirst ? causeIn(row.text.slice(0, 1024), "it") : undefined);
+  if (flaw !== undefined) throw new Problem(`line ${row.number}: ${flaw}`);
+}
+
+/** A single field that matches only in another case may be a title, such as "Product" above the header "product,price". */
+function matchOf(row: WholeRow, names: readonly string[]): "header" | "header-or-title" | "none" {
+  const separators = separatorsOf(row, names);
+  if (separators.length === 0) return "none";
+  const [first = "", ...others] = columnsIn(row.text, ...separators).filter((column) => column !== "");
+  return others.length > 0 || names.includes(first) ? "header" : "header-or-title";
+}
+
+function headerAt(row: WholeRow, above: readonly WholeRow[], names: readonly string[], types: Types): Header {
+  const header = new Header(row, separatorsOf(row, names), types);
+  header.refuseDataIn(above);
+  return header;
 }
 
 /** Joins lines while a quoted field is open. */
@@ -91,13 +123,12 @@ function hasOddQuotes(text: string): boolean {
   return isOdd;
 }
 
-/** `separators`: several when the header is one field, so that a longer row is noticed. */
-function headerIn(row: WholeRow, names: readonly string[], types: Types): Header | undefined {
-  const separators = SEPARATORS.filter((separator) => {
+/** Returns the separators with which a row has all these columns: several when it is one field, so that a longer row is noticed. */
+function separatorsOf(row: WholeRow, names: readonly string[]): string[] {
+  return SEPARATORS.filter((separator) => {
     const columns = columnsIn(row.text, separator);
-    return names.every((name) => columns.includes(name));
+    return names.every((name) => fieldNamed(name, columns) !== undefined);
   });
-  return separators.length === 0 ? undefined : new Header(row, separators, types);
 }
 
 function columnsIn(text: string, ...separators: string[]): string[] {
@@ -117,7 +148,6 @@ class Header {
   constructor({ begun, text }: WholeRow, separators: string[], types: Types) {
     this.#line = begun;
     this.#separators = separators;
-    this.#types = types;
     const columns = columnsIn(text, ...separators);
     this.#columns = columns;
     // Spreadsheets may end all rows with separators.
@@ -126,8 +156,9 @@ class Header {
     if (unnamed >= 0) throw this.#problem(`column ${unnamed + 1} has no name; name it in the header, or delete it`);
     const twice = columns.find((name, index) => columns.indexOf(name) < index);
     if (twice !== undefined) throw this.#problem(`two columns are called ${JSON.stringify(twice)}; rename one of them`);
-    const unknown = [...types.keys()].find((name) => !columns.includes(name));
+    const unknown = [...types.keys()].find((name) => fieldNamed(name, columns) === undefined);
     if (unknown !== undefined) throw this.#problem(`${missing([unknown], columns)} (--types)`);
+    this.#types = new Map([...types].map(([name, type]) => [fieldNamed(name, columns) ?? name, type]));
   }
 
   #problem(says: string): Problem {
@@ -188,7 +219,7 @@ function withoutHeader(rows: readonly WholeRow[], names: readonly string[]): str
 }
 
 function missing(names: readonly string[], columns: readonly string[]): string {
-  const name = names.find((one) => !columns.includes(one)) ?? "";
+  const name = names.find((one) => fieldNamed(one, columns) === undefined) ?? "";
   const shown = columns.slice(0, 20).join(", ").slice(0, 300);
   return `there is no column ${JSON.stringify(name)} among ${shown}${didYouMean(name, columns)}`;
 }
