@@ -1,7 +1,7 @@
 /** Run or imported, puts all programs that we ship into few files, unless they are made of what is here. */
 
 import { renameSync, rmSync, writeFileSync } from "node:fs";
-import { join, relative, sep } from "node:path";
+import { isAbsolute, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { OutputOptions, Plugin } from "rolldown";
 import { bundleName, bundlesOf, digestOf, isCurrent, MADE_OF } from "../../runtime/node/programs.js";
@@ -40,7 +40,7 @@ const KEPT = "compiled";
 const KEEPING = `require("node:module").enableCompileCache?.(require("node:path").join(__dirname, "..", "${KEPT}"));`;
 
 /** How modules are put together, and how they then find the files that lay beside them. */
-type Form = { output: OutputOptions; placeOf(module: string): string };
+type Form = { output: OutputOptions; placeOf(module: string): string; hasRealTimers?: true };
 
 /** They load faster when they are required, as do packages. */
 const PROGRAM: Form = {
@@ -61,7 +61,19 @@ const LIBRARY: Form = {
     intro: 'const $here = import.meta.url;\nconst $placeOf = (module) => $here && new URL("../" + module, $here).href;',
   },
   placeOf: (module) => `$$placeOf("${module}")`,
+  // Only the library runs in the application's thread, where a test can install fake timers.
+  hasRealTimers: true,
 };
+
+const REAL_TIMERS = fileURLToPath(new URL("../../runtime/api/real-timers.js", import.meta.url));
+const TIMER_NAMES = ["Timeout", "Interval", "Immediate"].flatMap((kind) => [`set${kind}`, `clear${kind}`]);
+/** The globals that fake timers replace, and the exports that the library uses in their place. */
+const REAL_GLOBALS: Record<string, [string, string]> = {
+  ...Object.fromEntries([...TIMER_NAMES, "queueMicrotask"].map((name) => [name, [REAL_TIMERS, name]])),
+  "performance.now": [REAL_TIMERS, "now"],
+};
+const TIMER_PROMISES = "node:timers/promises";
+const REAL_PROMISES = "\0real-timer-promises";
 
 if (!isCurrent(COMPILED)) await bundleAll();
 
@@ -77,15 +89,20 @@ async function bundleAll(): Promise<void> {
 }
 
 /** Packages stay outside: some are native, and all are updated without us. */
-async function bundle(entries: readonly string[], dir: string, { output, placeOf }: Form): Promise<void> {
+async function bundle(
+  entries: readonly string[],
+  dir: string,
+  { output, placeOf, hasRealTimers }: Form,
+): Promise<void> {
   const { rolldown } = await import("rolldown");
   const input = Object.fromEntries(entries.map((entry) => [nameOf(entry), entry]));
   const build = await rolldown({
     cwd: FOLDER,
     input,
-    external: /^[^./]/,
+    external: (id) => /^[^./\0]/.test(id) && !isAbsolute(id) && !(hasRealTimers && id === TIMER_PROMISES),
     platform: "node",
-    plugins: [places(placeOf)],
+    plugins: [places(placeOf), ...(hasRealTimers ? [realTimerPromises()] : [])],
+    ...(hasRealTimers && { transform: { inject: REAL_GLOBALS } }),
   });
   const banner = ({ name, isEntry }: { name: string; isEntry: boolean }) => {
     if (!isEntry || output.format !== "cjs" || name === nameOf(VERSIONS)) return "";
@@ -108,4 +125,17 @@ function places(placeOf: Form["placeOf"]): Plugin {
     return code.replaceAll("import.meta.url", placeOf(module));
   };
   return { name: "places", transform };
+}
+
+/** Redirects the library's imports of `node:timers/promises` to the functions that `real-timers.ts` has saved. */
+function realTimerPromises(): Plugin {
+  const exports = "promisedTimeout as setTimeout, promisedImmediate as setImmediate";
+  return {
+    name: "real-timer-promises",
+    resolveId: (id, importer) => {
+      if (id !== TIMER_PROMISES) return undefined;
+      return importer === REAL_TIMERS ? { id, external: true } : REAL_PROMISES;
+    },
+    load: (id) => (id === REAL_PROMISES ? `export { ${exports} } from ${JSON.stringify(REAL_TIMERS)};` : undefined),
+  };
 }

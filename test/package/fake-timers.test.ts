@@ -1,0 +1,83 @@
+/** The published library keeps working while a test of the application has installed fake timers, and afterwards. */
+
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import t from "tap";
+import { inCluster } from "../jobs/shops.js";
+import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
+import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
+import "./bundle.js";
+
+const LIBRARY = new URL("../../bundled/runtime-client.js", import.meta.url).href;
+
+/** Replaces what `@sinonjs/fake-timers` replaces, with a clock that nobody advances, and runs a job before and after restoring. */
+const APPLICATION = `
+import { syncBuiltinESMExports } from "node:module";
+import timers from "node:timers";
+import promises from "node:timers/promises";
+const ayes = await import(process.argv[1]);
+const shop = await eval(process.argv[2]);
+const keepAlive = setInterval(() => {}, 1000);
+const restorers = [];
+function fake(owner, name, replacement) {
+  const real = owner[name];
+  owner[name] = replacement;
+  restorers.push(() => (owner[name] = real));
+}
+for (const name of ["setTimeout", "setInterval", "setImmediate"]) {
+  for (const owner of [globalThis, timers]) fake(owner, name, () => ({ ref() { return this; }, unref() { return this; } }));
+  fake(promises, name, () => new Promise(() => {}));
+}
+fake(globalThis, "queueMicrotask", () => {});
+fake(performance, "now", () => 0);
+syncBuiltinESMExports();
+async function runJob() {
+  let worker;
+  const ran = new Promise((resolve) => {
+    worker = shop.work("counts", async (job) => {
+      await job.transaction(async (t) => t.put("count", ((await t.get("count")).value ?? 0) + 1));
+      resolve();
+    });
+  });
+  await shop.send("counts", 1, { delayMs: 50 });
+  await shop.send("others", 1);
+  await ran;
+  await worker.close();
+}
+await runJob();
+for (const restore of restorers) restore();
+syncBuiltinESMExports();
+await runJob();
+console.log((await shop.get("count")).value);
+await shop.close();
+process.exit();
+`;
+
+async function countAfter(opening: string): Promise<string> {
+  const words = ["--input-type=module", "-e", APPLICATION, LIBRARY, opening];
+  const { stdout } = await promisify(execFile)(process.execPath, words, { timeout: 60_000 });
+  return stdout.trim();
+}
+
+t.test("open", async (t) => {
+  t.equal(await countAfter("ayes.open({ temporary: true, replicas: 1 })"), "2");
+});
+
+t.test("connect", async (t) => {
+  const { url, close } = await inCluster();
+  t.teardown(close);
+  t.equal(await countAfter(`ayes.connect("${url}")`), "2");
+});
+
+t.test("etcd", { skip: NO_ETCD }, async (t) => {
+  const server = await EtcdServer.start();
+  t.teardown(() => server.stop());
+  t.equal(await countAfter(`ayes.connect("${server.url()}")`), "2");
+});
+
+t.test("join", { skip: NO_POSTGRES }, async (t) => {
+  const server = await PostgresServer.start();
+  t.teardown(() => server.stop());
+  const pool = `new pg.default.Pool(${JSON.stringify(server.options)})`;
+  t.equal(await countAfter(`import("pg").then((pg) => ayes.join({ db: ayes.postgres(${pool}) }))`), "2");
+});
