@@ -7,11 +7,13 @@ import type { Cluster } from "./api/api.js";
 import { CONNECT_RULES, type ConnectOptions } from "./api/connect-options.js";
 import { GROUP_RULES, type Group, type GroupOptions, type ThrowingGroup } from "./api/group-api.js";
 import { handled } from "./api/handled-promises.js";
+import type { Log } from "./api/log.js";
 import { warnOfOptions } from "./api/option-rules.js";
 import type { NoStores, Stores } from "./api/participant-api.js";
 import { requireUnbundled } from "./api/refuse-bundles.js";
 import type { EtcdUrl, Store, ThrowingStore } from "./api/store-api.js";
 import type { ThrowingCluster, ThrowingOptions } from "./api/throwing-api.js";
+import { guardLog } from "./api/warnings.js";
 import { OPEN_RULES, type OpenOptions } from "./cluster/open-options.js";
 import { isEtcd } from "./etcd/address.js";
 import { connectLink } from "./server/link/link.js";
@@ -84,7 +86,7 @@ export function open({
   ...options
 }: OpenOptions | ThrowingOptions<OpenOptions> = {}): Promise<Cluster | ThrowingCluster> {
   warnOfOptions("open", { aborts, ...options }, OPEN_RULES, options.log);
-  return handled(handOut(() => embed(options), aborts));
+  return handled(handOut(() => embed(withGuardedLog(options)), aborts));
 }
 
 /** Loads the engine when it is first needed: programs that only connect start in half the time, and may be bundled. */
@@ -126,7 +128,8 @@ export function connect(
   { aborts, ...options }: ConnectOptions | ThrowingOptions<ConnectOptions> = {},
 ): Promise<Cluster | ThrowingCluster | Store | ThrowingStore> {
   warnOfOptions("connect", { aborts, ...options }, CONNECT_RULES, options.log);
-  return handled(handOut<Store>(() => (isEtcd(url) ? toEtcd(url, options) : link(url, options)), aborts));
+  const guarded = withGuardedLog(options);
+  return handled(handOut<Store>(() => (isEtcd(url) ? toEtcd(url, guarded) : link(url, guarded)), aborts));
 }
 
 /** Loaded when it is needed, like the engine. */
@@ -154,5 +157,9 @@ export function join<Joined extends Stores>(
   { aborts, ...options }: GroupOptions | ThrowingOptions<GroupOptions> = {},
 ): Promise<Group<Joined> | ThrowingGroup<Joined>> {
   warnOfOptions("join", { aborts, ...options }, GROUP_RULES, options.log);
-  return handled(handOut<Store>(() => joinStores(stores, options), aborts)) as Promise<Group<Joined>>;
+  return handled(handOut<Store>(() => joinStores(stores, withGuardedLog(options)), aborts)) as Promise<Group<Joined>>;
+}
+
+function withGuardedLog<Options extends { log?: Log | undefined }>(options: Options): Options {
+  return typeof options.log === "function" ? { ...options, log: guardLog(options.log) } : options;
 }

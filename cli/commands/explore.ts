@@ -1,6 +1,7 @@
 /** `ayes explore`: visits every state that a small cluster, or a published specification, can reach. */
 
 import { writeFileSync } from "node:fs";
+import { messageOf } from "../../runtime/api/thrown.js";
 import type { ClusterReport, ExplorationReport, Progress, SpecificationName } from "../prove/exploration/report.js";
 import { TooManyStates } from "../prove/exploration/transition-system.js";
 import type { Command } from "../terminal/command.js";
@@ -240,7 +241,7 @@ function keep(file: string | undefined, conversation: readonly string[] | null):
   try {
     writeFileSync(file, `${conversation.join("\n")}\n`);
   } catch (error) {
-    throw new Problem(`cannot write ${file}: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Problem(`cannot write ${file}: ${messageOf(error)}`);
   }
 }
 

@@ -1,5 +1,6 @@
 /** `ayes replay`: runs a recording again, node by node and turn by turn, and compares the results. */
 
+import { messageOf } from "../../runtime/api/thrown.js";
 import type { Difference, NodeReport, Rerun } from "../../runtime/history/rerun.js";
 import { jsonLine } from "../statements/json.js";
 import { counted } from "../terminal/amounts.js";
@@ -55,7 +56,7 @@ function begun(make: () => Rerun, path: string): Rerun {
   try {
     return make();
   } catch (error) {
-    throw new Problem(`${path} is no recording: ${error instanceof Error ? error.message : error}`);
+    throw new Problem(`${path} is no recording: ${messageOf(error)}`);
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { messageOf } from "../../runtime/api/thrown.js";
 import { type Saved, savedPage } from "../diagram/saved.js";
 import { Problem } from "../terminal/problem.js";
 
@@ -13,7 +14,7 @@ export function savePage(file: string, saved: Saved): void {
   try {
     writeFileSync(file, page);
   } catch (error) {
-    throw new Problem(`cannot write ${file}: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Problem(`cannot write ${file}: ${messageOf(error)}`);
   }
   if (process.stderr.isTTY) process.stderr.write(`saved ${file}: open it in a browser\n`);
 }

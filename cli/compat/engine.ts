@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Message } from "../../actors/message.js";
 import type { Settings } from "../../actors/timeouts.js";
 import type { NodeId } from "../../actors/transaction.js";
+import { messageOf } from "../../runtime/api/thrown.js";
 import { Problem } from "../terminal/problem.js";
 import type { Flag } from "./command.js";
 import { Flags } from "./flags.js";
@@ -141,7 +142,7 @@ class Replica implements Player, Companion {
   }
 
   fail(error: unknown): void {
-    this.#options.complain(error instanceof Error ? error.message : String(error));
+    this.#options.complain(messageOf(error));
     this.#options.die();
   }
 }

@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
+import { messageOf } from "../../runtime/api/thrown.js";
 import { Problem } from "../terminal/problem.js";
 import type { Credentials } from "./mutual-tls.js";
 import { isOfThisMachine } from "./tcp.js";
@@ -60,6 +61,6 @@ function read(option: string, path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch (error) {
-    throw new Problem(`${option}: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Problem(`${option}: ${messageOf(error)}`);
   }
 }

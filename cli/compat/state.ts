@@ -3,6 +3,7 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { newId } from "../../runtime/api/ids.js";
+import { messageOf } from "../../runtime/api/thrown.js";
 import { lockFolder, ownerOf } from "../../runtime/cluster/lock-file.js";
 import { linkOrCopy } from "../../storage/system.js";
 import { Problem } from "../terminal/problem.js";
@@ -38,7 +39,7 @@ export function takeState(data: string, id: number, n: number, cluster?: string)
     mkdirSync(folder, { recursive: true, mode: 0o700 });
   } catch (error) {
     if (error instanceof Problem) throw error;
-    throw new Problem(`${data} cannot be written: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Problem(`${data} cannot be written: ${messageOf(error)}`);
   }
   lockFolder(folder);
   return { folder, isFounder: shape.founder === id, cluster: shape.cluster };

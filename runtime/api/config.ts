@@ -7,6 +7,7 @@ import type { NodeId, ProtocolName } from "../../actors/transaction.js";
 import { isFile, readText, writeDurably } from "../../storage/guard.js";
 import { AyesError, asAyesError } from "./errors.js";
 import type { MachineAddress } from "./machines.js";
+import { messageOf } from "./thrown.js";
 import { VERSION } from "./version.js";
 
 export type Shape = {
@@ -272,6 +273,6 @@ function writable(folder: string, work: () => void): void {
   try {
     work();
   } catch (error) {
-    throw new AyesError("not-writable", `${folder}: ${error instanceof Error ? error.message : String(error)}`);
+    throw new AyesError("not-writable", `${folder}: ${messageOf(error)}`);
   }
 }

@@ -6,6 +6,7 @@ import { compact } from "./compact.js";
 import type { Key } from "./composite.js";
 import { ERRORS, type ErrorCode, type ErrorKind, isErrorCode } from "./error-table.js";
 import { rangeText } from "./range-text.js";
+import { isInstance, messageOf, propertyOf } from "./thrown.js";
 
 /** The reason why something did not happen, or may not have. */
 export type Why = Omit<CoreWhy, "code" | "key" | "range"> & {
@@ -76,11 +77,11 @@ const OF_DISKS: ReadonlySet<unknown> = new Set(["EACCES", "EPERM", "EROFS", "ENO
 
 /** Turns any thrown value into an error of the table. An unknown one is a broken assumption. */
 export function asAyesError(error: unknown): AyesError {
-  if (error instanceof AyesError) return error;
-  const { code, message, path } = Object(error) as { code?: unknown; message?: unknown; path?: unknown };
-  const isOfDisk = typeof path === "string" && OF_DISKS.has(code);
+  if (isInstance(error, AyesError)) return error;
+  const code = propertyOf(error, "code");
+  const isOfDisk = typeof propertyOf(error, "path") === "string" && OF_DISKS.has(code);
   const known = isErrorCode(code) ? code : isOfDisk ? "storage-failed" : "assertion";
-  return new AyesError(known, typeof message === "string" ? message : String(error));
+  return new AyesError(known, messageOf(error));
 }
 
 /** Explains a reason in one sentence: what happened, to what, and what to do next. */

@@ -6,9 +6,12 @@
 import { describe } from "./json-shape.js";
 import type { Log } from "./log.js";
 import { nearest } from "./text/nearest.js";
+import { warn } from "./warnings.js";
 
 const KINDS = {
   text: { allows: "a text", fits: (value: unknown) => typeof value === "string" },
+  /** An empty path, which is usually an unset variable, means the current folder. */
+  path: { allows: "a path that is not empty", fits: (value: unknown) => typeof value === "string" && value !== "" },
   flag: { allows: "true or false", fits: (value: unknown) => typeof value === "boolean" },
   number: { allows: "a number, 0 or more", fits: (value: unknown) => typeof value === "number" && value >= 0 },
   function: { allows: "a function", fits: (value: unknown) => typeof value === "function" },
@@ -32,7 +35,7 @@ export function warnOfOptions(call: string, options: object, rules: Rules, log?:
   if (typeof log === "function") return (log as Log)({ level: "warn", event: "wrong-option", says });
   if (told.has(says)) return;
   told.add(says);
-  process.emitWarning(says, { type: "AyesWarning", code: "AYES_OPTION" });
+  warn("AYES_OPTION", says);
 }
 
 function flawsIn(options: object, rules: Rules, within = ""): string[] {

@@ -21,6 +21,7 @@ import { fileOf } from "../../storage/environment.js";
 import { openLocked, pause, removeLocked } from "../../storage/system.js";
 import { ERRORS } from "../api/error-table.js";
 import { AyesError } from "../api/errors.js";
+import { messageOf } from "../api/thrown.js";
 import { nodeEnvironment, programOf } from "../node/programs.js";
 
 /** Content of the lock file, written by the owner. Earlier releases know `pid` and `startedAt` only. */
@@ -248,7 +249,7 @@ function writable<T>(folder: string, work: () => T): T {
     return work();
   } catch (error) {
     if (error instanceof AyesError) throw error;
-    throw new AyesError("not-writable", `${folder}: ${error instanceof Error ? error.message : String(error)}`);
+    throw new AyesError("not-writable", `${folder}: ${messageOf(error)}`);
   }
 }
 

@@ -93,7 +93,7 @@ const SETTING_RULES: OptionRules<Settings> = {
 };
 
 export const OPEN_RULES: OptionRules<OpenOptions> = {
-  data: "text",
+  data: "path",
   mustExist: "flag",
   temporary: "flag",
   replicas: "checked",

@@ -12,6 +12,7 @@ import { AyesError } from "../api/errors.js";
 import { describe } from "../api/json-shape.js";
 import { LIMITS } from "../api/limits.js";
 import { proposalOf } from "../api/proposal.js";
+import { messageOf, truncate } from "../api/thrown.js";
 import { checkRule, checkVoter } from "../api/validator-rules.js";
 import type { Clock } from "../node/clock.js";
 import { BallotBox } from "./ballot-box.js";
@@ -111,7 +112,7 @@ export class Validators {
   async #consider(question: Consider, node: NodeId): Promise<VerdictReport> {
     const { txn, attempt } = question;
     const said = (yes: boolean, detail = ""): VerdictReport => {
-      return { kind: "verdict", txn, attempt, yes, detail: detail.slice(0, LIMITS.reasonCharacters) };
+      return { kind: "verdict", txn, attempt, yes, detail: truncate(detail, LIMITS.reasonCharacters) };
     };
     const vote = this.#functions.get(node);
     if (!vote) return said(false, "whoever was to judge it is gone");
@@ -121,7 +122,7 @@ export class Validators {
       if (typeof answer === "string") return said(false, answer);
       return said(false, `its function answered ${describe(answer)}`);
     } catch (error) {
-      return said(false, error instanceof Error ? error.message : describe(error));
+      return said(false, messageOf(error));
     }
   }
 

@@ -5,6 +5,7 @@ import { isOwnKey } from "../../actors/key-order.js";
 import type { NodeId } from "../../actors/transaction.js";
 import { LEAP } from "../../storage/copy.js";
 import { FORMAT, type Heading, type RecordingEntry, type Standpoint, textOf } from "../api/recording.js";
+import { messageOf } from "../api/thrown.js";
 import { type Begun, type Contents, type Deviation, RecordedLife } from "./incarnation.js";
 
 /** The turn of a node that differs from the recording. */
@@ -149,7 +150,7 @@ function attempted(work: () => Deviation | undefined): Deviation | undefined {
   try {
     return work();
   } catch (error) {
-    return { what: `it broke: ${error instanceof Error ? error.message : error}`, cutShort: false };
+    return { what: `it broke: ${messageOf(error)}`, cutShort: false };
   }
 }
 

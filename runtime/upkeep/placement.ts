@@ -11,6 +11,7 @@ import { join } from "node:path";
 import type { NodeId } from "../../actors/transaction.js";
 import { flushFolder } from "../../storage/system.js";
 import { AyesError } from "../api/errors.js";
+import { messageOf } from "../api/thrown.js";
 
 /** Refuses a mounted folder, which cannot be moved, before a store is copied. */
 export function requireMovable(folder: string): void {
@@ -35,7 +36,7 @@ export function place(folder: string, became: "damaged" | "replaced" | "removed"
     renameSync(complete, folder);
     flushFolder(parent);
   } catch (error) {
-    throw new AyesError("not-writable", `${folder}: ${error instanceof Error ? error.message : error}`);
+    throw new AyesError("not-writable", `${folder}: ${messageOf(error)}`);
   }
   return kept;
 }

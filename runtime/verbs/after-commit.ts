@@ -2,6 +2,8 @@
 
 import { AyesError } from "../api/errors.js";
 import { describe } from "../api/json-shape.js";
+import { reportOf } from "../api/thrown.js";
+import { warn } from "../api/warnings.js";
 
 export class AfterCommit {
   readonly #all: (() => unknown)[] = [];
@@ -22,9 +24,8 @@ export class AfterCommit {
       try {
         await work();
       } catch (error) {
-        const says = error instanceof Error ? (error.stack ?? error.message) : describe(error);
-        const about = { type: "AyesWarning", code: "AYES_AFTER_COMMIT" };
-        process.emitWarning(`the transaction has committed, and what was to be done after it failed: ${says}`, about);
+        const says = "the transaction has committed, and what was to be done after it failed";
+        warn("AYES_AFTER_COMMIT", `${says}: ${reportOf(error)}`);
       }
     }
   }

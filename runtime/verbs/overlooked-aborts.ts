@@ -4,6 +4,7 @@
  */
 
 import type { Why } from "../api/errors.js";
+import { warn } from "../api/warnings.js";
 
 type Missed = { says: string };
 type Uncommitted = { outcome: "aborted" | "unknown"; why: Why };
@@ -70,7 +71,7 @@ export class Overlooked {
     this.#missed.clear();
     if (this.#hasTold) return;
     this.#hasTold = true;
-    process.emitWarning(says, { type: "AyesWarning", code: "AYES_OVERLOOKED" });
+    warn("AYES_OVERLOOKED", says);
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { nodeAdvice } from "../../../runtime/api/node-version.js";
+import { messageOf } from "../../../runtime/api/thrown.js";
 import { bytesText } from "../../terminal/amounts.js";
 import type { Check, CheckResult } from "./check.js";
 import { lastWrittenAt } from "./folder.js";
@@ -25,7 +26,7 @@ export async function nodeVerdict(version: string): Promise<CheckResult> {
     await import("../../../storage/environment.js");
     return { says };
   } catch (error) {
-    const [reason] = (error instanceof Error ? error.message : String(error)).split("\n");
+    const [reason] = messageOf(error).split("\n");
     const fix = "install again on this computer, with optional dependencies: npm ci";
     return { says: `the store cannot be loaded: ${reason}`, fix };
   }

@@ -3,6 +3,7 @@
 import { existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve, sep } from "node:path";
+import { messageOf } from "../../../runtime/api/thrown.js";
 
 /** What a submission has in its folder. */
 export const PROGRAMS = ["process", "stopall", "participant"] as const;
@@ -60,7 +61,7 @@ async function judge({ name: submission, folder }: Submission, script: Case, lan
   const begun = performance.now();
   const why = await script.play(place, lane).then(
     () => "",
-    (error: unknown) => (error instanceof Error ? error.message : String(error)),
+    (error: unknown) => messageOf(error),
   );
   rmSync(place, { recursive: true, force: true });
   return { submission, script: script.name, passed: why === "", seconds: (performance.now() - begun) / 1000, why };

@@ -8,6 +8,7 @@ import type { Settings } from "../../../actors/timeouts.js";
 import type { Address, Millis, NodeId } from "../../../actors/transaction.js";
 import type { Strike } from "../../../runtime/api/faults.js";
 import { Journal, type JournalLine } from "../../../runtime/api/journal.js";
+import { messageOf } from "../../../runtime/api/thrown.js";
 import { Loop } from "../../../runtime/node/loop.js";
 import { NodeContents } from "../../../runtime/node/node-contents.js";
 import { MemoryContents, MemoryStorage } from "../../../storage/memory.js";
@@ -209,7 +210,7 @@ export class Actor {
   #fail(error: unknown): void {
     const isMeant = error instanceof Broken && error.code === "storage-failed";
     if (isMeant) this.die("dies of its disk");
-    else this.die(`is broken: ${error instanceof Error ? error.message : error}`, error);
+    else this.die(`is broken: ${messageOf(error)}`, error);
   }
 }
 

@@ -8,6 +8,7 @@ import { REMEMBERED_LEAST } from "../../../actors/two-phase/by-votes.js";
 import { REGISTER } from "../../../actors/two-phase/register.js";
 import type { Membership } from "../../../runtime/api/config.js";
 import { type JournalLine, released } from "../../../runtime/api/journal.js";
+import { messageOf } from "../../../runtime/api/thrown.js";
 import { journalText, messageText } from "../../../runtime/node/journal-text.js";
 import type { MemoryStorage } from "../../../storage/memory.js";
 import type { Batch } from "../../../storage/storage.js";
@@ -143,7 +144,7 @@ export class SimulatedCluster {
       actor.start();
     } catch (error) {
       const isMeant = error instanceof Broken && error.code === "storage-failed";
-      this.note(`${node} does not start: ${error instanceof Error ? error.message : error}`);
+      this.note(`${node} does not start: ${messageOf(error)}`);
       if (isMeant) this.#restartLater(node);
       else this.#watcher.broken(node, error);
       return;

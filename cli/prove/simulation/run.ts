@@ -1,6 +1,7 @@
 /** Runs one simulation: a faulty phase in which every promise holds, then a healed one in which all settles. */
 
 import type { Address, Millis, ProtocolName } from "../../../actors/transaction.js";
+import { messageOf } from "../../../runtime/api/thrown.js";
 import type { Seen } from "../traces.js";
 import { SimulatedClient } from "./client.js";
 import { SimulatedCluster } from "./cluster.js";
@@ -83,7 +84,7 @@ class Simulation {
         lookAt(line.node);
       },
       started: lookAt,
-      broken: (node, error) => this.#break(`${node}: ${error instanceof Error ? error.message : error}`),
+      broken: (node, error) => this.#break(`${node}: ${messageOf(error)}`),
     });
     this.#cluster.trace = trace;
     this.#cluster.seen = seen;

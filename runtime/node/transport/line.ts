@@ -12,6 +12,7 @@ import { type Fields, isNumber, isOne, isText, record } from "../../../actors/sh
 import type { Millis, NodeId } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
 import { endpointOf, type MachineAddress } from "../../api/machines.js";
+import { messageOf } from "../../api/thrown.js";
 import type { Certificates } from "./certificates.js";
 import { encodeFrame, FrameReader } from "./frames.js";
 
@@ -119,7 +120,7 @@ export class Line {
         else this.#early.push(frame);
       }
     } catch (error) {
-      this.end(`it says what cannot be understood: ${error instanceof Error ? error.message : error}`);
+      this.end(`it says what cannot be understood: ${messageOf(error)}`);
     }
   }
 

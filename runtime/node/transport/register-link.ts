@@ -12,6 +12,7 @@ import type { NodeId, TxnId } from "../../../actors/transaction.js";
 import { REGISTER, standing } from "../../../actors/two-phase/register.js";
 import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
+import { messageOf } from "../../api/thrown.js";
 import { EtcdClient } from "../../etcd/client.js";
 import type { Deliver, Transport } from "./transport.js";
 
@@ -179,7 +180,7 @@ export class RegisterLink implements Transport {
       if (this.#isClosed || performance.now() - this.#toldAt < TELL_EVERY_MS) return;
       this.#toldAt = performance.now();
       const { self: node, log } = this.#options;
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       const says = `${node} gets no answer from the register, and transactions wait for it: ${reason}`;
       log({ level: "warn", event: "register-away", says, node });
     }

@@ -6,6 +6,7 @@ import type { Server } from "node:https";
 import { isIP } from "node:net";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
+import { messageOf } from "../../api/thrown.js";
 import type { Ending } from "./endings.js";
 import type { Names } from "./guard.js";
 
@@ -114,7 +115,7 @@ function textOf(what: string, path: string): Buffer {
 }
 
 function says(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return messageOf(error);
 }
 
 function stampOf({ cert, key, ca }: TlsFiles): string {

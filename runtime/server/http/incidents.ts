@@ -8,6 +8,8 @@ import { ERRORS, type ErrorCode, LOST_DATA } from "../../api/error-table.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
 import { newId } from "../../api/ids.js";
 import type { Log, LogEntry } from "../../api/log.js";
+import { propertyOf, reportOf } from "../../api/thrown.js";
+import { printable } from "../../api/warnings.js";
 
 /** The servers of this process log what is published here. */
 const incidents = channel("ayes:incident");
@@ -43,9 +45,9 @@ export function logIncidents(log: Log): () => void {
 
 function tell(errorId: string, thrown: unknown, { detail, ...why }: Why): void {
   const says = detail ?? ERRORS[why.code].says;
-  const stack = thrown instanceof Error ? thrown.stack : undefined;
+  const stack = propertyOf(thrown, "stack") === undefined ? undefined : reportOf(thrown);
   const entry: LogEntry = { level: "error", event: "inside-error", says, errorId, ...why, ...(stack && { stack }) };
   if (incidents.hasSubscribers) incidents.publish(entry);
   // Without a log the id would lead nowhere.
-  else process.emitWarning(`${errorId}: ${stack ?? says}`, "AyesIncident");
+  else process.emitWarning(printable(`${errorId}: ${stack ?? says}`), "AyesIncident");
 }

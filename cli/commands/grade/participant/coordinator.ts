@@ -8,6 +8,7 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../../../runtime/api/thrown.js";
 import { signal } from "../../../prove/torture/nodes.js";
 import { until } from "../../../prove/torture/polling.js";
 import { type Case, environmentOf, WrongLine } from "../grading.js";
@@ -74,9 +75,7 @@ class Coordinator {
 
   /** Rejects with the line if the participant does not do what it expects. */
   async take(step: Step): Promise<void> {
-    const why = await this.#do(step).catch((error: unknown) =>
-      error instanceof Error ? error.message : String(error),
-    );
+    const why = await this.#do(step).catch((error: unknown) => messageOf(error));
     if (why === undefined) return;
     const said = this.#said.trim().slice(-LAST_WORDS);
     throw new WrongLine(step.number, step.text, said === "" ? why : `${why}; it wrote: ${said}`);

@@ -3,6 +3,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../../../runtime/api/thrown.js";
 import type { Framing } from "../../../compat/lines.js";
 
 const AGAIN_MS = 20;
@@ -55,7 +56,7 @@ export async function converse(
     try {
       for (const answer of reader.push(chunk)) hear(answer);
     } catch (error) {
-      broken(error instanceof Error ? error.message : String(error));
+      broken(messageOf(error));
       socket.destroy();
     }
   });
