@@ -163,7 +163,7 @@ export class Assembly {
     const seen = { cluster, tracer: this.tracing, reports: this.#stores, claims: this.#claims };
     this.decisions = new DecisionService({ ask, run, runner: this.runner, ...seen, checkOpen });
     this.folders = this.#foldersOf(parts);
-    this.expirer = new Expirer({ ask, run, now: () => dateBy(this.#clock) });
+    this.expirer = new Expirer({ ask, run, log: parts.options.log, now: () => dateBy(this.#clock) });
   }
 
   /** What the operator is told of, without the figures that take long to count. */
@@ -184,6 +184,7 @@ export class Assembly {
       distance,
       cluster: shape.cluster,
       replicas: shape.replicas,
+      log: this.#parts.options.log,
       snapshot: async (query, how) => this.sharing.snapshot(query, how),
       host: (node) => this.supervisor.host(node),
     });

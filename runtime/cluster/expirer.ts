@@ -6,7 +6,10 @@ import { afterKey } from "../../actors/key-order.js";
 import { withExpiry } from "../../actors/timestamps.js";
 import type { Check, Expire, Key, KeyRange, Millis, Operation, TxnId } from "../../actors/transaction.js";
 import type { Result } from "../api/api.js";
+import { ERRORS } from "../api/error-table.js";
 import { AyesError } from "../api/errors.js";
+import type { Log } from "../api/log.js";
+import { type LoopHealth, Outages } from "../api/outages.js";
 import type { ReadAnswer } from "../api/results.js";
 import { type Due, DueKeys } from "./due-keys.js";
 import { Rounds } from "./rounds.js";
@@ -18,6 +21,7 @@ export type ExpirerOptions = {
   run(transaction: { protocol: undefined; operations: Expire[]; checks: []; deadlineMs: number }): Promise<Result>;
   /** The clock by which keys expire. */
   now(): Millis;
+  log?: Log | undefined;
 };
 
 /** A transaction that is about to begin. */
@@ -47,14 +51,18 @@ const LOOK_AT_CLOCK_MS = 1000;
 export class Expirer {
   readonly #options: ExpirerOptions;
   readonly #rounds = new Rounds(() => this.#round());
+  readonly #health: LoopHealth;
   readonly due: DueKeys;
   /** By how much the time of the day is ahead of a clock that never jumps. */
   #aheadMs = 0;
   #watch: NodeJS.Timeout | undefined;
+  /** Why the latest removal has not committed. */
+  #refusal: AyesError | undefined;
   #closed = false;
 
   constructor(options: ExpirerOptions) {
     this.#options = options;
+    this.#health = Outages.inLog(options.log).loop("expired keys cannot be removed");
     this.due = new DueKeys(options.now);
   }
 
@@ -123,12 +131,19 @@ export class Expirer {
   /** Removes all that is due. What fails is tried again, and is never done twice. */
   async #round(): Promise<Millis> {
     this.due.tidy();
+    const startedAt = performance.now();
+    this.#refusal = undefined;
     try {
       await this.#find();
       const isWhole = await this.#removeAll(this.due.over(this.#options.now()));
-      return isWhole && this.due.size === 0 ? await this.#restMs() : PAUSE_MS;
-    } catch {
-      return PAUSE_MS; // No replica answers at the moment.
+      const restMs = isWhole && this.due.size === 0 ? await this.#restMs() : PAUSE_MS;
+      if (isWhole || !this.#refusal) this.#health.reset();
+      else this.#health.failed(this.#refusal, startedAt);
+      return restMs;
+    } catch (error) {
+      if (!this.#closed) this.#health.failed(error, startedAt);
+      // There is no backoff: a round also finds the keys that reads must hide, and these must not be read after their end.
+      return PAUSE_MS;
     }
   }
 
@@ -191,13 +206,15 @@ export class Expirer {
   async #remove(due: readonly Due[]): Promise<boolean> {
     // Puts of a key that end in the same millisecond share a row.
     const rows = new Map(due.map(({ key, at }) => [expiryKey(at, key), { op: "expire", key, at } as const]));
-    const { outcome } = await this.#options.run({
+    const result = await this.#options.run({
       protocol: undefined,
       operations: [...rows.values()],
       checks: [],
       deadlineMs: WITHIN_MS,
     });
+    const { outcome } = result;
     if (outcome === "committed") this.due.remove(due);
+    else if (ERRORS[result.why.code].kind !== "conflict") this.#refusal = AyesError.ofResult(result);
     const keys = [...new Set(due.map(({ key }) => key))];
     if (outcome === "committed" || keys.length === 1) return outcome === "committed";
     const middle = due.findIndex(({ key }) => key === keys[Math.ceil(keys.length / 2)]);

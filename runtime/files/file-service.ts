@@ -6,6 +6,8 @@ import { contentIn, pathIn } from "../../actors/file.js";
 import type { Millis, NodeId, Operation } from "../../actors/transaction.js";
 import { clearStaged } from "../../storage/staging.js";
 import type { FileTraffic } from "../api/files-api.js";
+import type { Log } from "../api/log.js";
+import { Outages } from "../api/outages.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reading-api.js";
 import type { Distance } from "../node/hosts/distance.js";
 import type { Host } from "../node/hosts/host.js";
@@ -26,6 +28,7 @@ export type FileServiceOptions = {
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot>;
   /** A node, if it is up. */
   host(node: NodeId): Host | undefined;
+  log?: Log | undefined;
 };
 
 export class FileService {
@@ -45,7 +48,8 @@ export class FileService {
     this.#options = options;
     this.#keepers = this.#keepersOf(replicas);
     const uploads = new Uploads(this.#keepers);
-    this.mender = new Mender({ keepers: this.#keepers, host });
+    const health = Outages.inLog(options.log).loop("a damaged copy of a file cannot be repaired");
+    this.mender = new Mender({ keepers: this.#keepers, host, health });
     this.restorer = new Restorer({ replicas, mender: this.mender, snapshot, host });
     const open = new OpenFiles({ keepers: this.#keepers, snapshot, onDamage: this.mender.report });
     this.uploads = uploads;

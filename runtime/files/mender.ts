@@ -10,6 +10,7 @@ import type { Content } from "../api/content.js";
 import { AyesError, asAyesError } from "../api/errors.js";
 import type { Task } from "../api/healing-api.js";
 import { newId } from "../api/ids.js";
+import type { LoopHealth } from "../api/outages.js";
 import type { Host } from "../node/hosts/host.js";
 import type { Keeper } from "./keeper.js";
 import { VerifiedContent } from "./verified.js";
@@ -18,6 +19,8 @@ export type MenderOptions = {
   keepers: readonly Keeper[];
   /** A node, if it is up. */
   host(node: NodeId): Host | undefined;
+  /** Is told of failed repairs that no caller awaits. */
+  health?: LoopHealth | undefined;
 };
 
 /** Result of mending a content. `lost`: no replica has it. `unwanted`: no file of the node needs it. */
@@ -46,7 +49,12 @@ export class Mender {
 
   /** Repairs a content that a reader has found lost or damaged at this node, and whole at another one. */
   readonly report = (node: NodeId, content: Content): void => {
-    if (this.#queueOf(node).size < REPORTS_MOST) void this.mend(node, content).catch(() => undefined);
+    if (this.#queueOf(node).size >= REPORTS_MOST) return;
+    const { health } = this.#options;
+    this.mend(node, content).then(
+      () => health?.reset(),
+      (error: unknown) => health?.failed(error),
+    );
   };
 
   /** Resolves when a content is whole at this node, or cannot be. Rejects when its disk refuses, or the node is down. */

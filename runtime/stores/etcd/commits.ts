@@ -9,6 +9,7 @@ import type { Outcome, Stored } from "../../../actors/transaction.js";
 import type { OutcomeAnswer, Result } from "../../api/api.js";
 import { commitUnlessAborted } from "../../api/cancelling.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
+import type { Outages } from "../../api/outages.js";
 import { shownWhy } from "../../api/shown.js";
 import type { CheckedTransaction } from "../../api/validation.js";
 import type { Answer, EtcdClient } from "../../etcd/client.js";
@@ -44,6 +45,7 @@ const CONTENDED: Why = { code: "conflict", detail: "others have changed its keys
 
 export type Parts = {
   etcd: EtcdClient;
+  outages?: Outages;
   life: Life;
   known: Known;
   moments: Moments;
@@ -83,7 +85,7 @@ export class EtcdCommits {
     this.#parts = parts;
     this.#kept = new LastingLease(parts.etcd, KEPT_S);
     this.#steps = new Steps(parts.etcd, this.#kept);
-    this.#forgetting = new Forgetting(parts.judge);
+    this.#forgetting = new Forgetting(parts.judge, parts.outages?.loop("old decisions cannot be removed from etcd"));
     this.#remembered = new LastingLease(parts.etcd, REMEMBERED_S);
   }
 

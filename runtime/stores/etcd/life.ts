@@ -4,6 +4,7 @@
  */
 
 import { namedIds, newProgram, programIn } from "../../api/ids.js";
+import type { LoopHealth } from "../../api/outages.js";
 import type { EtcdClient } from "../../etcd/client.js";
 import { PROGRAMS } from "./layout.js";
 import { grantLease, revokeLease } from "./leases.js";
@@ -15,8 +16,8 @@ const RENEW_MS = (LEASE_S * 1000) / 3;
 const PULSE_MS = 30_000;
 
 type Lease = { ID: string; TTL?: string };
-/** `onWake`: others may have taken this program for dead. `onSign`: etcd has heard of it, every two seconds. */
-type LifeEvents = { onWake(): void; onSign(): Promise<void> };
+/** `onWake`: others may have taken this program for dead. `onSign`: etcd has heard of it, every two seconds. `health` is told of failed renewals. */
+type LifeEvents = { onWake(): void; onSign(): Promise<void>; health?: LoopHealth };
 
 export class Life {
   readonly #etcd: EtcdClient;
@@ -116,6 +117,7 @@ export class Life {
   }
 
   async #renew(): Promise<void> {
+    const startedAt = performance.now();
     try {
       const asked = { isRepeatable: true, withinMs: RENEW_MS };
       const body = { ID: this.#lease };
@@ -126,8 +128,10 @@ export class Life {
       }
       if (performance.now() - this.#pulsedAt > PULSE_MS) await this.#pulse();
       await this.#events.onSign();
-    } catch {
-      // Tried again soon.
+      this.#events.health?.reset();
+    } catch (error) {
+      // The next renewal follows without backoff, because the lease is short.
+      if (!this.#isClosed) this.#events.health?.failed(error, startedAt);
     }
   }
 
