@@ -35,6 +35,17 @@ export function decodeValue(value: CoreValue): Value {
   return JSON.parse(value, value.includes(SIGN) ? unsigned : undefined) as Json;
 }
 
+/** Returns a deep copy of decoded values, or of plain data that contains them. The application may change what it is handed. */
+export function copyOf<T>(data: T): T {
+  if (typeof data !== "object" || data === null) return data;
+  if (Array.isArray(data)) return data.map(copyOf) as T;
+  if (isUint8Array(data)) return ("toJSON" in data ? withJson(new Uint8Array(data)) : new Uint8Array(data)) as T;
+  // The spread defines a field named "__proto__" as an own property, so assigning to it does not change the prototype.
+  const copy = { ...data } as Record<string, unknown>;
+  for (const name of Object.keys(copy)) if (typeof copy[name] === "object") copy[name] = copyOf(copy[name]);
+  return copy as T;
+}
+
 // A method, since only `this` has bytes as they were: `JSON.stringify` passes a Buffer as an object.
 function signed(this: unknown, name: string, value: unknown): unknown {
   const given = (this as Record<string, unknown>)[name];
@@ -47,6 +58,10 @@ function unsigned(_name: string, value: unknown): unknown {
   const bytes = new Uint8Array(Buffer.from(text, "base64"));
   // Anything else under this name is data of the program.
   if (signOf(bytes)[BYTES] !== text) return value;
+  return withJson(bytes);
+}
+
+function withJson(bytes: Uint8Array): Uint8Array {
   // What a program prints as JSON can be stored again. It is hidden, so that the bytes equal any others.
   return Object.defineProperty(bytes, "toJSON", { value: () => signOf(bytes) });
 }

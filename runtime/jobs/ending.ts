@@ -2,54 +2,87 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError, asAyesError } from "../api/errors.js";
-import type { Store } from "../api/store-api.js";
+import { isRefusal, type LoopHealth } from "../api/outages.js";
+import type { Store, StoreFunction } from "../api/store-api.js";
+import { truncate } from "../api/thrown.js";
+import { unicodeEscape } from "../api/warnings.js";
 import { leave, letGo, putBack, type Taken } from "./moves.js";
 import type { Policy } from "./requests.js";
 
 const LONGEST_PAUSE_MS = 5000;
 const PATIENCE_MS = 30_000;
 const REASON_CHARACTERS = 2000;
+const UNSTORABLE = "the database refused to store the text of the error; the worker has written it to stderr";
 
-/** Removes a job that is done. Resolves with `lost` when another worker has it. */
-export function finish(store: Pick<Store, "transaction">, taken: Taken): Promise<"done" | "lost"> {
-  return settle(store, async (t) => {
+/** `health` is told of each failed write. `patienceMs` is how long the write is retried. */
+export type Retrying = { health?: LoopHealth; patienceMs?: number };
+
+/** Removes a job that is done. Resolves with `lost` when another worker has it. Rejects when the write keeps failing. */
+export function finish(store: Pick<Store, "transaction">, taken: Taken, how?: Retrying): Promise<"done" | "lost"> {
+  const work: StoreFunction<"done" | "lost"> = async (t) => {
     if (!(await letGo(t, taken))) return "lost";
     await leave(t, taken.queue, taken.id, taken.row);
     return "done";
-  });
+  };
+  return settle(() => commit(store, work), how);
 }
 
-/** Has a job tried again, if it may be. Resolves with when that is; with `lost` when another worker has it. */
+/**
+ * Has a job tried again, if it may be. Resolves with when that is; with `lost` when another worker has it. Rejects when the write
+ * keeps failing.
+ */
 export function fail(
   store: Pick<Store, "transaction">,
   taken: Taken,
-  error: string,
+  reason: string,
   { maxAttempts, pauseMs }: Pick<Policy, "maxAttempts" | "pauseMs">,
+  how?: Retrying,
 ): Promise<{ dueAt: number | undefined } | "lost"> {
   const { queue, id, row } = taken;
-  const dueAt = row.attempt >= maxAttempts ? undefined : Date.now() + pauseMs(row.attempt);
-  return settle(store, async (t) => {
-    if (!(await letGo(t, taken))) return "lost";
-    putBack(t, queue, id, { ...row, error: error.slice(0, REASON_CHARACTERS) }, dueAt);
-    return { dueAt };
-  });
+  const delayedAt = Date.now();
+  const dueAt = row.attempt >= maxAttempts ? undefined : delayedAt + pauseMs(row.attempt);
+  const record = (error: string): Promise<{ dueAt: number | undefined } | "lost"> =>
+    commit(store, async (t) => {
+      if (!(await letGo(t, taken))) return "lost";
+      putBack(t, queue, id, { ...row, error, delayedAt }, dueAt);
+      return { dueAt };
+    });
+  return settle(async () => {
+    // A database can refuse the text alone: its character set may lack a character, or a constraint may limit the size.
+    for (const text of new Set([reason, reason.replace(/[^\t\n -~]/g, unicodeEscape)])) {
+      try {
+        return await record(truncate(text, REASON_CHARACTERS));
+      } catch (error) {
+        if (!isRefusal(asAyesError(error))) throw error;
+      }
+    }
+    return record(UNSTORABLE);
+  }, how);
+}
+
+async function commit<T>(store: Pick<Store, "transaction">, work: StoreFunction<T>): Promise<T> {
+  const ended = await store.transaction(work);
+  if (ended.outcome === "committed") return ended.value;
+  throw AyesError.ofResult(ended);
 }
 
 /**
  * Tries until the outcome is known: a second try finds that this worker does not hold the job. It gives up when others may
  * have taken it.
  */
-async function settle<T>(
-  store: Pick<Store, "transaction">,
-  work: Parameters<typeof store.transaction<T>>[0],
-): Promise<T | "lost"> {
-  const until = performance.now() + PATIENCE_MS;
-  for (let pauseMs = 50; performance.now() < until; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
-    const ended = await store.transaction(work).catch(asAyesError);
-    if (ended instanceof AyesError) {
-      if (ended.kind === "request" || ended.code === "closed") return "lost";
-    } else if (ended.outcome === "committed") return ended.value;
+async function settle<T>(write: () => Promise<T>, { health, patienceMs = PATIENCE_MS }: Retrying = {}): Promise<T> {
+  const startedAt = performance.now();
+  for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+    try {
+      const value = await write();
+      health?.reset();
+      return value;
+    } catch (thrown) {
+      const error = asAyesError(thrown);
+      health?.failed(error, startedAt);
+      const isFinal = error.kind === "request" || error.code === "closed";
+      if (isFinal || performance.now() + pauseMs >= startedAt + patienceMs) throw error;
+    }
     await sleep(pauseMs);
   }
-  return "lost";
 }

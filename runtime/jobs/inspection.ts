@@ -3,6 +3,7 @@
 import { prefixRange } from "../../actors/key-order.js";
 import type { Cluster, Value } from "../api/api.js";
 import { compact } from "../api/compact.js";
+import { eachOf } from "../api/each-of.js";
 import { AyesError } from "../api/errors.js";
 import { hiddenKey, hiddenParts } from "../api/hidden-keys.js";
 import { LIMITS } from "../api/limits.js";
@@ -38,13 +39,19 @@ export type JobStatus = Omit<JobRow, "place"> & { id: string; state: "waiting" |
 const STATES = ["failed", "running", "waiting"] as const;
 /** The id by which people see a schedule. */
 const SCHEDULE_SHOWN = "-";
+/** How many queues are counted concurrently. Each takes six requests. */
+const QUEUE_CONCURRENCY = 4;
 
 /** A cluster counts without reading. */
 type Seen = Pick<Store, "snapshot"> & (Pick<Store, "scanAll"> | Pick<Cluster, "count">);
 
 export async function queuesOf(store: Seen): Promise<QueueStatus[]> {
   const names = await Promise.all(STATES.map((state) => namesUnder(store, state)));
-  return Promise.all([...new Set(names.flat())].sort().map((queue) => statusOf(store, queue)));
+  const found: QueueStatus[] = [];
+  await eachOf([...[...new Set(names.flat())].sort().entries()], QUEUE_CONCURRENCY, async ([index, queue]) => {
+    found[index] = await statusOf(store, queue);
+  });
+  return found;
 }
 
 /** Finds each queue by its first key. */

@@ -1,46 +1,82 @@
 /** The workers of a program, which give signs of life together. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Value } from "../api/api.js";
 import { AyesError } from "../api/errors.js";
+import { handled } from "../api/handled-promises.js";
 import type { JobHandler, JobWorker, WorkOptions } from "../api/jobs-api.js";
+import { Outages } from "../api/outages.js";
 import type { Store } from "../api/store-api.js";
+import { warn } from "../api/warnings.js";
+import { HandlerScope } from "./handler-scope.js";
 import { News } from "./news.js";
 import { Program } from "./program.js";
 import { checkWork } from "./requests.js";
-import { type Ground, Worker } from "./worker.js";
+import { Semaphore } from "./semaphore.js";
+import { type Ground, type Shared, Worker } from "./worker.js";
+
+/** How many polls all workers of a process run concurrently. It is below 10, the default size of most connection pools. */
+const POLL_CONCURRENCY = 6;
+/** The same for the writes that end jobs. Heartbeats and the handlers' own transactions wait for neither limit. */
+const COMPLETION_CONCURRENCY = 32;
+/** A handler that is still running this long after its `close()` could have resolved is taken to be awaiting it. */
+const HANDLER_GRACE_MS = 1000;
 
 export class Jobs {
-  readonly #store: Ground;
-  readonly #program: Program;
+  readonly #shared: Shared;
   readonly #news: News;
   readonly #workers = new Set<Worker>();
   #isClosed = false;
 
   constructor(store: Ground) {
-    this.#store = store;
-    this.#program = new Program(store);
-    this.#news = new News(store);
+    const outages = new Outages((message) => warn("AYES_JOB", message));
+    const completions = new Semaphore(COMPLETION_CONCURRENCY);
+    this.#shared = {
+      store,
+      outages,
+      program: new Program(store, outages),
+      polls: new Semaphore(POLL_CONCURRENCY),
+      completing: {
+        transact: (operations, options) => completions.run(() => store.transact(operations, options)),
+        transaction: (work, options) => completions.run(() => store.transaction(work, options)),
+      },
+    };
+    this.#news = new News(store, outages);
   }
 
   work(queue: string, handler: JobHandler<Value, Store["transaction"]>, options?: WorkOptions): JobWorker {
     const task = checkWork(queue, handler, options);
     if (this.#isClosed) throw new AyesError("closed");
-    const worker = new Worker(this.#store, this.#program, task);
+    const worker = new Worker(this.#shared, task);
     this.#workers.add(worker);
     this.#news.add(worker);
-    const close = () => this.#end(worker);
+    const close = (): Promise<void> => withoutDeadlock(this.#end(worker), [worker]);
     return { close, [Symbol.asyncDispose]: close };
   }
 
-  /** Resolves when all workers have ended their jobs. Undefined if there are none, and nothing to wait for. */
-  close(): Promise<unknown> | undefined {
+  /** Closes all workers, and calls `closeStore` when their jobs have ended. Without workers, it calls `closeStore` synchronously. */
+  close(closeStore: () => Promise<void>): Promise<void> {
     this.#isClosed = true;
-    if (this.#workers.size === 0) return undefined;
-    return Promise.all([...this.#workers].map((worker) => this.#end(worker)));
+    const workers = [...this.#workers];
+    if (workers.length === 0) return closeStore();
+    return withoutDeadlock(Promise.all(workers.map((worker) => this.#end(worker))).then(closeStore), workers);
   }
 
   async #end(worker: Worker): Promise<void> {
     await Promise.all([this.#news.remove(worker), worker.close()]);
     this.#workers.delete(worker);
   }
+}
+
+/**
+ * Returns `closed`, unless a handler is the caller. A handler that awaits it would wait for itself, so it is released when only
+ * handlers that have called `close()` are left. Closing then continues in the background. The grace period is for a handler that
+ * does not await the promise but passes it on, as in `close().then(() => pool.end())`: there it must resolve after the job's end.
+ */
+function withoutDeadlock(closed: Promise<void>, workers: readonly Worker[]): Promise<void> {
+  if (!HandlerScope.noteClose()) return closed;
+  const released = Promise.all(workers.map((worker) => worker.othersEnded())).then(() =>
+    sleep(HANDLER_GRACE_MS, undefined, { ref: false }),
+  );
+  return Promise.race([handled(closed), released]);
 }

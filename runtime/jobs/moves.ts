@@ -6,6 +6,7 @@
 import type { Value } from "../api/api.js";
 import { AyesError } from "../api/errors.js";
 import type { KeyOperation, Store, StoreTransaction } from "../api/store-api.js";
+import { copyOf } from "../api/value-text.js";
 import type { Sent } from "./requests.js";
 import {
   dataKey,
@@ -47,7 +48,7 @@ async function writeInTurn(t: Keys, all: readonly Sent[]): Promise<void> {
 }
 
 /** False if a job was sent under this id already. */
-async function noteId(t: Keys, { queue, id, row }: Sent): Promise<boolean> {
+export async function noteId(t: Keys, { queue, id, row }: Sent): Promise<boolean> {
   const earlier = await t.read([sentKey(queue, id), dataKey(queue, id)]);
   if (earlier.some(({ value }) => value !== undefined)) return false;
   t.put(sentKey(queue, id), row.sentAt, { ttlMs: DAY_MS });
@@ -71,7 +72,7 @@ async function writeInLine(t: Keys, { queue, id, data, row }: Sent, group: strin
 
 /**
  * Takes all of these jobs or none, or the first of them where they are too many for a store. Resolves with those taken; with none
- * when another worker was first.
+ * when another worker was first. Rejects when the claim fails for any other reason.
  */
 export async function take(
   store: Pick<Store, "transact">,
@@ -92,10 +93,13 @@ export async function take(
     throw error;
   });
   if (!result) return take(store, queue, found.slice(0, found.length >> 1), by);
-  return result.outcome === "committed" ? begun.map((job) => ({ queue, ...job, version: result.txn })) : [];
+  if (result.outcome === "committed") return begun.map((job) => ({ queue, ...job, version: result.txn }));
+  const error = AyesError.ofResult(result);
+  if (error.kind === "conflict") return [];
+  throw error;
 }
 
-/** The data of jobs; undefined for those that another worker has ended meanwhile. */
+/** The data of jobs; undefined for those that another worker has ended meanwhile. Each is a copy: a retry writes the row back. */
 export async function dataOf(
   store: Pick<Store, "read">,
   jobs: readonly Pick<Taken, "queue" | "id" | "row">[],
@@ -103,7 +107,7 @@ export async function dataOf(
   const apart = jobs.filter(({ row }) => row.data === undefined);
   const read = apart.length === 0 ? [] : await store.read(apart.map(({ queue, id }) => dataKey(queue, id)));
   const found = new Map(apart.map((job, index) => [job, read[index]?.value]));
-  return jobs.map((job) => (job.row.data === undefined ? found.get(job) : job.row.data));
+  return jobs.map((job) => (job.row.data === undefined ? found.get(job) : copyOf(job.row.data)));
 }
 
 /** Ends the hold of a worker on its job. False when it has lost it. */

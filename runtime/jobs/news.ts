@@ -1,7 +1,9 @@
 /** One watch for all workers of a program: it tells them of jobs that come to their queues, and that others take some. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { asAyesError } from "../api/errors.js";
 import { hiddenKey } from "../api/hidden-keys.js";
+import type { LoopHealth, Outages } from "../api/outages.js";
 import type { Store } from "../api/store-api.js";
 import type { Watch, WatchEvent } from "../api/watching-api.js";
 import { allOf } from "./rows.js";
@@ -21,9 +23,11 @@ export class News {
   readonly #hearers = new Set<Hearer>();
   #watch: Watch | undefined;
   #listening: Promise<void> | undefined;
+  readonly #health: LoopHealth;
 
-  constructor(store: Pick<Store, "watch">) {
+  constructor(store: Pick<Store, "watch">, outages: Outages) {
     this.#store = store;
+    this.#health = outages.loop("workers are not notified of new jobs, and find them only by polling");
   }
 
   add(hearer: Hearer): void {
@@ -41,16 +45,24 @@ export class News {
   async #listen(): Promise<void> {
     while (this.#hearers.size > 0) {
       this.#watch = this.#store.watch({ prefix: hiddenKey(["waiting"]) });
-      await this.#hear(this.#watch).catch(() => undefined);
-      if (this.#hearers.size > 0) await sleep(PAUSE_MS, undefined, { ref: false });
+      const backoffMs = await this.#hear(this.#watch).then(
+        () => 0,
+        // A watch that has fallen behind is no outage: the next watch starts at the present.
+        (error: unknown) => (asAyesError(error).code === "watch-too-old" ? 0 : this.#health.failed(error)),
+      );
+      if (this.#hearers.size > 0) await sleep(Math.max(PAUSE_MS, backoffMs), undefined, { ref: false });
     }
+    this.#health.reset();
     this.#listening = undefined;
   }
 
   async #hear(watch: Watch): Promise<void> {
     await watch.started;
     for (const hearer of this.#hearers) hearer.come();
-    for await (const { changes } of watch) this.#tell(changes);
+    for await (const { changes } of watch) {
+      this.#health.reset();
+      this.#tell(changes);
+    }
   }
 
   #tell(changes: WatchEvent["changes"]): void {

@@ -1,6 +1,8 @@
 /** This program as other workers see it: while it has jobs, it gives signs of life, a key that changes every two seconds. */
 
+import { AyesError } from "../api/errors.js";
 import { newProgram } from "../api/ids.js";
+import type { LoopHealth, Outages } from "../api/outages.js";
 import type { Store } from "../api/store-api.js";
 import { signKey } from "./rows.js";
 
@@ -8,6 +10,8 @@ import { signKey } from "./rows.js";
 export const SIGN_MS = 2000;
 /** After it a sign is removed. */
 const KEPT_MS = 60_000;
+/** Further heartbeats would only pile up behind those that wait for a connection. */
+const MAX_PENDING = 4;
 
 export class Program {
   readonly name = newProgram();
@@ -16,9 +20,13 @@ export class Program {
   readonly #jobs = new Set<string>();
   #timer: NodeJS.Timeout | undefined;
   #count = 0;
+  readonly #health: LoopHealth;
+  /** The heartbeats that have no answer yet. */
+  #pending = 0;
 
-  constructor(store: Pick<Store, "transact">) {
+  constructor(store: Pick<Store, "transact">, outages: Outages) {
     this.#store = store;
+    this.#health = outages.loop("the heartbeat of this process cannot be written, so other workers may claim its jobs");
   }
 
   begin(job: string): void {
@@ -41,10 +49,24 @@ export class Program {
     if (this.#jobs.size === 0) {
       clearInterval(this.#timer);
       this.#timer = undefined;
-      return;
-    }
+      this.#health.reset();
+    } else if (this.#pending < MAX_PENDING) void this.#write();
+  }
+
+  /** A failed heartbeat gets no backoff, because the leases of running jobs depend on the next one. */
+  async #write(): Promise<void> {
     this.#count += 1;
     const sign = { op: "put", key: signKey(this.name), value: this.#count, ttlMs: KEPT_MS } as const;
-    this.#store.transact([sign], { deadlineMs: SIGN_MS }).catch(() => undefined);
+    const startedAt = performance.now();
+    this.#pending += 1;
+    try {
+      const result = await this.#store.transact([sign], { deadlineMs: SIGN_MS });
+      if (result.outcome === "committed") this.#health.reset();
+      else this.#health.failed(AyesError.ofResult(result), startedAt);
+    } catch (error) {
+      this.#health.failed(error, startedAt);
+    } finally {
+      this.#pending -= 1;
+    }
   }
 }

@@ -6,6 +6,7 @@
 import { hiddenParts } from "../api/hidden-keys.js";
 import type { Entry } from "../api/reading-api.js";
 import type { Store } from "../api/store-api.js";
+import { ClockCheck } from "./clock-check.js";
 import type { Waiting } from "./moves.js";
 import { type JobRow, laterOf, readyOf, SCHEDULE } from "./rows.js";
 
@@ -13,15 +14,17 @@ import { type JobRow, laterOf, readyOf, SCHEDULE } from "./rows.js";
 const FRONT_MS = 1000;
 
 export class Queue {
-  readonly #store: Pick<Store, "snapshot" | "transaction">;
+  readonly #store: Pick<Store, "snapshot" | "read" | "transaction">;
   readonly #name: string;
+  readonly #clockCheck: ClockCheck;
   /** No job that is ready comes before it, unless its news are late. */
   #from: string;
   #frontAt = performance.now();
 
-  constructor(store: Pick<Store, "snapshot" | "transaction">, name: string) {
+  constructor(store: Pick<Store, "snapshot" | "read" | "transaction">, name: string) {
     this.#store = store;
     this.#name = name;
+    this.#clockCheck = new ClockCheck(store, name);
     this.#from = readyOf(name).start;
   }
 
@@ -41,7 +44,8 @@ export class Queue {
     const [first = [], then = []] = pages.map(({ entries }) => entries.map(jobIn));
     if (first[0]) this.#from = first[0].key;
     const now = Date.now();
-    const isDue = ({ row: { dueAt = 0 } }: Waiting) => dueAt <= now;
+    const times = await this.#clockCheck.dueTimes(then, now);
+    const isDue = (_: Waiting, index: number): boolean => (times[index] ?? 0) <= now;
     const due = [...first, ...then.filter(isDue)].sort((left, right) => sinceOf(left) - sinceOf(right));
     const plan = due.find(({ id }) => id === SCHEDULE);
     if (plan) {
@@ -49,7 +53,7 @@ export class Queue {
       await (await import("./schedule.js")).begin(this.#store, this.#name, plan);
       return this.look(limit);
     }
-    return { due: due.slice(0, limit), nextAt: then.find((job) => !isDue(job))?.row.dueAt ?? Number.POSITIVE_INFINITY };
+    return { due: due.slice(0, limit), nextAt: Math.min(...times.filter((time) => time > now)) };
   }
 }
 

@@ -3,6 +3,7 @@
 import type { Value } from "../api/api.js";
 import { compact } from "../api/compact.js";
 import { AyesError } from "../api/errors.js";
+import { handled } from "../api/handled-promises.js";
 import { newId } from "../api/ids.js";
 import type { JobHandler, SendOptions, WorkOptions } from "../api/jobs-api.js";
 import { describe } from "../api/json-shape.js";
@@ -46,6 +47,7 @@ export function checkSent(queue: unknown, data: unknown = null, options: unknown
   const name = checkQueue(queue);
   const sentAt = Date.now();
   const dueAt = dueIn(record, sentAt);
+  const delayedAt = record.delayMs === undefined ? undefined : sentAt;
   const stored = encodeValue(data, "the data of a job");
   // Whether an id was sent before is seen by its data, and the row of a group stands in two places.
   const isLight = typeof stored === "string" && stored.length <= LIGHT && id === undefined && group === undefined;
@@ -56,8 +58,24 @@ export function checkSent(queue: unknown, data: unknown = null, options: unknown
     isNamed: id !== undefined,
     ...(!isLight && held),
     group: group === undefined ? undefined : checkId(group, "the group of a job"),
-    row: { attempt: 0, sentAt, ...(dueAt !== undefined && { dueAt }), ...(isLight && held) },
+    row: { attempt: 0, sentAt, ...compact({ dueAt, delayedAt }), ...(isLight && held) },
   };
+}
+
+export type ScheduleRequest = { queue: string; pattern: string; timeZone: string; data: Value };
+
+/** Checks the arguments of `schedule` and copies its data. The cron library checks the pattern and the name of the zone later. */
+export function checkSchedule(queue: unknown, pattern: unknown, options: unknown = {}): ScheduleRequest {
+  const name = checkQueue(queue);
+  const record = requireObject(options, "the options", ["timeZone", "data"]);
+  if (typeof pattern !== "string") throw new AyesError("invalid", `a schedule is a text, not ${describe(pattern)}`);
+  // An unset environment variable often arrives as "" or null.
+  const timeZone = record.timeZone || "UTC";
+  if (typeof timeZone !== "string") {
+    throw new AyesError("invalid", `timeZone must be a name such as "Europe/Berlin", not ${describe(timeZone)}`);
+  }
+  const data = decodeValue(encodeValue(record.data ?? null, "the data of a schedule"));
+  return { queue: name, pattern, timeZone, data };
 }
 
 function dueIn({ delayMs, at }: SendOptions, now: number): number | undefined {
@@ -100,7 +118,10 @@ function always(ms: number): () => number {
 function checked(pauseMs: (attempt: number) => number): (attempt: number) => number {
   return (attempt) => {
     try {
-      return whole(Math.round(pauseMs(attempt)), "pauseMs", 0, LIMITS.ttlMs);
+      const ms: unknown = pauseMs(attempt);
+      // The rejection of an async function would otherwise end the process.
+      if (ms instanceof Promise) handled(ms);
+      return whole(Math.round(ms as number), "pauseMs", 0, LIMITS.ttlMs);
     } catch {
       return growingPause(attempt);
     }

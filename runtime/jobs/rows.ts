@@ -15,6 +15,8 @@ export type JobRow = {
   sentAt: number;
   /** Absent: at once, whatever the clock of a worker says. */
   dueAt?: number;
+  /** The writer's clock when it computed `dueAt` from a delay or a backoff. Absent if the application gave the time itself. */
+  delayedAt?: number;
   group?: string;
   /** Its place in the line of its group. */
   place?: number;

@@ -4,7 +4,10 @@ import type { Value } from "../api/api.js";
 import { AyesError } from "../api/errors.js";
 import type { FunctionResult } from "../api/function-api.js";
 import type { Job, JobHandler } from "../api/jobs-api.js";
+import type { LoopHealth } from "../api/outages.js";
 import type { Store, StoreFunction, StoreFunctionOptions } from "../api/store-api.js";
+import { reportOf } from "../api/thrown.js";
+import { warn } from "../api/warnings.js";
 import { fail } from "./ending.js";
 import { leave, letGo, type Taken } from "./moves.js";
 import type { Policy } from "./requests.js";
@@ -15,9 +18,12 @@ type Run = Store["transaction"];
 const LOST = "another worker has this job: it took too long, or its program gave no sign of life";
 const UNFINISHED = "the handler has returned, and its job.transaction has not committed";
 
+/** How a worker records the end of its jobs. `store` limits the concurrency of these writes. */
+export type Completion = { store: Pick<Store, "transaction">; removal: Removal; health: LoopHealth };
+
 export class RunningJob {
   readonly #store: Pick<Store, "transaction">;
-  readonly #removal: Removal;
+  readonly #completion: Completion;
   readonly #taken: Taken;
   readonly #policy: Policy;
   readonly #late = new AbortController();
@@ -26,9 +32,9 @@ export class RunningJob {
   /** Those that it has begun, which it may have forgotten to await. */
   readonly #begun: Promise<unknown>[] = [];
 
-  constructor(store: Pick<Store, "transaction">, removal: Removal, taken: Taken, policy: Policy) {
+  constructor(store: Pick<Store, "transaction">, completion: Completion, taken: Taken, policy: Policy) {
     this.#store = store;
-    this.#removal = removal;
+    this.#completion = completion;
     this.#taken = taken;
     this.#policy = policy;
   }
@@ -43,10 +49,10 @@ export class RunningJob {
     });
   }
 
-  /** Removes the job, or has it tried again. Resolves when that is written, or another worker has it. */
+  /** Removes the job, or has it tried again. Resolves when that is written, another worker has it, or the write is given up. */
   async end(flaw: string | undefined): Promise<void> {
     if (this.#own !== "committed") await this.#end(flaw);
-    else if (flaw !== undefined) warn(`${this.#name} is done, and then its handler failed: ${flaw}`);
+    else if (flaw !== undefined) warn("AYES_JOB", `${this.#name} is done, and then its handler failed: ${flaw}`);
   }
 
   #with(data: Value): Job<Value, Run> {
@@ -89,7 +95,7 @@ export class RunningJob {
       await ending;
       return this.#own === "refused" ? UNFINISHED : undefined;
     } catch (error) {
-      return error instanceof Error ? (error.stack ?? error.message) : String(error);
+      return reportOf(error);
     } finally {
       clearTimeout(timer);
     }
@@ -111,16 +117,18 @@ export class RunningJob {
     return ended;
   }
 
+  /** When the write fails, `health` has the database's reason. The job stays claimed until a worker rescues it. */
   async #end(flaw: string | undefined): Promise<void> {
-    if (flaw === undefined) return void (await this.#removal.remove(this.#taken));
-    const ended = await fail(this.#store, this.#taken, flaw, this.#policy);
+    const { store, removal, health } = this.#completion;
+    if (flaw === undefined) return void (await removal.remove(this.#taken).catch(() => undefined));
+    const ended = await fail(store, this.#taken, flaw, this.#policy, { health }).catch(() => undefined);
     if (ended === "lost") return;
-    const next =
-      ended.dueAt === undefined ? "is kept as failed" : `is tried again at ${new Date(ended.dueAt).toISOString()}`;
-    warn(`${this.#name} has failed at attempt ${this.#taken.row.attempt} and ${next}: ${flaw}`);
+    warn("AYES_JOB", `${this.#name} has failed at attempt ${this.#taken.row.attempt} and ${fateOf(ended)}: ${flaw}`);
   }
 }
 
-export function warn(says: string): void {
-  process.emitWarning(says, { type: "AyesWarning", code: "AYES_JOB" });
+function fateOf(recorded: { dueAt: number | undefined } | undefined): string {
+  if (!recorded) return "stays claimed until its lease expires, because the failure could not be recorded";
+  const { dueAt } = recorded;
+  return dueAt === undefined ? "is kept as failed" : `is tried again at ${new Date(dueAt).toISOString()}`;
 }

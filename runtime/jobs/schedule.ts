@@ -5,33 +5,47 @@
 
 import { Cron } from "croner";
 import type { Value } from "../api/api.js";
-import { AyesError, asAyesError } from "../api/errors.js";
+import { AyesError } from "../api/errors.js";
 import { hiddenKey } from "../api/hidden-keys.js";
-import type { ScheduleOptions } from "../api/jobs-api.js";
 import { describe } from "../api/json-shape.js";
 import type { Store } from "../api/store-api.js";
-import { requireObject } from "../api/validation.js";
-import { encodeValue } from "../api/value-text.js";
-import { type Keys, type Waiting, write } from "./moves.js";
-import { checkQueue } from "./requests.js";
+import { messageOf } from "../api/thrown.js";
+import { type Keys, noteId, type Waiting, write } from "./moves.js";
+import { checkQueue, type ScheduleRequest } from "./requests.js";
 import { type JobRow, SCHEDULE, waitingKey } from "./rows.js";
 
-type Plan = { pattern: string; timeZone: string; dueAt: number };
+/** `replaces` is the later time that was stored before `schedule` moved it forward to `dueAt`. */
+type Plan = { pattern: string; timeZone: string; dueAt: number; replaces?: number };
 
-/** Sets the schedule of a queue, and returns its next time. One that is there already keeps its time, which may have passed. */
-export async function schedule(t: Keys, queue: unknown, pattern: unknown, options: unknown = {}): Promise<Date> {
-  const name = checkQueue(queue);
-  const record = requireObject(options, "the options", ["timeZone", "data"]);
-  const { timeZone = "UTC", data = null } = record as ScheduleOptions<Value>;
+/** How long the id of a job prevents a second job for the same time. */
+const DEDUPLICATION_MS = 24 * 60 * 60 * 1000;
+
+/**
+ * Sets the schedule of a queue, and returns its next time. One that is there already keeps its time, which may have passed. A stored
+ * time beyond the pattern's next time was computed by a clock that is ahead of this one, and is replaced.
+ */
+export async function schedule(t: Keys, { queue, pattern, timeZone, data }: ScheduleRequest): Promise<Date> {
   const dueAt = nextTime(pattern, timeZone);
-  encodeValue(data, "the data of a schedule");
-  const earlier = (await t.get<Plan>(planKey(name))).value;
-  t.put(dataKeyOf(name), data);
-  if (earlier?.pattern === pattern && earlier?.timeZone === timeZone) return new Date(earlier.dueAt);
+  const earlier = (await t.get<Plan>(planKey(queue))).value;
+  t.put(dataKeyOf(queue), data);
+  const kept = earlier?.pattern === pattern && earlier.timeZone === timeZone ? earlier.dueAt : undefined;
+  if (kept !== undefined && kept <= (dueAt ?? kept)) return new Date(kept);
   if (dueAt === undefined) throw new AyesError("invalid", `the schedule ${describe(pattern)} has no next time`);
-  if (earlier) t.del(placeOf(name, earlier.dueAt));
-  wait(t, name, { pattern: String(pattern), timeZone, dueAt });
+  if (earlier) t.del(placeOf(queue, earlier.dueAt));
+  wait(t, queue, { pattern, timeZone, dueAt, ...(kept !== undefined && { replaces: kept }) });
   return new Date(dueAt);
+}
+
+/**
+ * Returns the milliseconds until the second next time of a queue's schedule. If the stored time has not changed by then, no process
+ * is left whose clock agrees with it. One time would not be enough: a worker with a slow clock would overrule all others.
+ */
+export async function longestWait(store: Pick<Store, "read">, queue: string): Promise<number> {
+  const [stored] = await store.read([planKey(queue)]);
+  const plan = stored?.value as Plan | undefined;
+  const first = plan && nextTime(plan.pattern, plan.timeZone);
+  const second = plan && first !== undefined ? nextTime(plan.pattern, plan.timeZone, first) : undefined;
+  return second === undefined ? Number.POSITIVE_INFINITY : second - Date.now();
 }
 
 /** Ends the schedule of a queue. Jobs that it has sent stay. False if there was none. */
@@ -47,18 +61,40 @@ export async function unschedule(t: Keys, queue: unknown): Promise<boolean> {
 export async function begin(store: Pick<Store, "transaction">, queue: string, found: Waiting): Promise<void> {
   const ended = await store.transaction(async (t) => {
     t.del(found.key);
-    const [plan, data] = await t.read([planKey(queue), dataKeyOf(queue)]);
-    const { pattern, timeZone, dueAt } = (plan?.value ?? {}) as Partial<Plan>;
-    // Another program was first, or the schedule has changed.
-    if (pattern === undefined || timeZone === undefined || dueAt !== found.row.dueAt) return;
-    const row = { attempt: 0, sentAt: Date.now() };
-    const id = new Date(dueAt ?? 0).toISOString();
-    await write(t, [{ queue, id, isNamed: true, data: data?.value ?? null, group: undefined, row }]);
-    const next = nextTime(pattern, timeZone);
-    if (next === undefined) await unschedule(t, queue);
-    else wait(t, queue, { pattern, timeZone, dueAt: next });
+    const [stored, data] = await t.read([planKey(queue), dataKeyOf(queue)]);
+    const plan = stored?.value as Plan | undefined;
+    // Otherwise another process was first, or the schedule has changed.
+    if (plan !== undefined && plan.dueAt === found.row.dueAt) await advance(t, queue, plan, data?.value ?? null);
   });
   if (ended.outcome !== "committed") throw new AyesError(ended.why.code, ended.why.detail);
+}
+
+async function advance(
+  t: Keys,
+  queue: string,
+  { pattern, timeZone, dueAt, replaces }: Plan,
+  data: Value,
+): Promise<void> {
+  const now = Date.now();
+  const next = nextTime(pattern, timeZone, now);
+  // The clock that moved the time forward was the wrong one: it was far behind, and the job of that time was sent long ago.
+  if (replaces !== undefined && now - dueAt > DEDUPLICATION_MS) {
+    return wait(t, queue, { pattern, timeZone, dueAt: Math.min(replaces, next ?? replaces) });
+  }
+  // A stored time in the future has been overruled by `longestWait`, so the job is that of the latest time that was missed.
+  const time = dueAt <= now ? dueAt : cronOf(pattern, timeZone).previousRuns(1, new Date(now))[0]?.getTime();
+  if (time !== undefined) await send(t, queue, time, data);
+  if (next === undefined) await unschedule(t, queue);
+  else wait(t, queue, { pattern, timeZone, dueAt: next });
+}
+
+/** The id names the queue because receivers use it as an idempotency key. Its form is one that `new Date(job.id)` can parse. */
+async function send(t: Keys, queue: string, time: number, data: Value): Promise<void> {
+  const iso = new Date(time).toISOString();
+  const job = { queue, data, group: undefined, row: { attempt: 0, sentAt: Date.now() } };
+  // Earlier releases use the bare time as the id. Deduplicating by it keeps one job for each time during a rolling deploy.
+  if (!(await noteId(t, { ...job, id: iso, isNamed: true }))) return;
+  await write(t, [{ ...job, id: `${iso.replace("T", " ")} (${queue})`, isNamed: true }]);
 }
 
 function wait(t: Keys, queue: string, plan: Plan): void {
@@ -68,16 +104,20 @@ function wait(t: Keys, queue: string, plan: Plan): void {
 }
 
 /** Undefined when there is none: a pattern can name a year, or be one date. */
-function nextTime(pattern: unknown, timeZone: string): number | undefined {
-  if (typeof pattern !== "string") throw new AyesError("invalid", `a schedule is a text, not ${describe(pattern)}`);
+function nextTime(pattern: string, timeZone: string, after: number = Date.now()): number | undefined {
   try {
-    return new Cron(pattern, { timezone: timeZone }).nextRun()?.getTime();
+    return cronOf(pattern, timeZone).nextRun(new Date(after))?.getTime();
   } catch (error) {
     throw new AyesError(
       "invalid",
-      `no schedule can be made of ${describe(pattern)} in ${describe(timeZone)}: ${asAyesError(error).message}`,
+      `no schedule can be made of ${describe(pattern)} in ${describe(timeZone)}: ${messageOf(error)}`,
     );
   }
+}
+
+function cronOf(pattern: string, timeZone: string): Cron {
+  // Earlier releases stored an empty zone, which the library would take for the zone of this machine.
+  return new Cron(pattern, { timezone: timeZone || "UTC" });
 }
 
 function planKey(queue: string): string {

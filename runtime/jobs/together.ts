@@ -1,6 +1,7 @@
 /** Removes jobs that are done, those that end while an earlier removal is under way in one transaction. */
 
 import { setImmediate } from "node:timers/promises";
+import type { LoopHealth } from "../api/outages.js";
 import type { KeyOperation, Store } from "../api/store-api.js";
 import { finish } from "./ending.js";
 import type { Taken } from "./moves.js";
@@ -9,23 +10,25 @@ import { dataKey, runningKey } from "./rows.js";
 /** Jobs that are taken or removed in one transaction, unless that is too much for a store. */
 export const TOGETHER = 100;
 
-type Ended = { job: Taken; resolve(): void };
+type Ended = { job: Taken; resolve(): void; reject(error: unknown): void };
 
 export class Removal {
   readonly #store: Pick<Store, "transact" | "transaction">;
+  readonly #health: LoopHealth;
   #waiting: Ended[] = [];
   #isBusy = false;
 
-  constructor(store: Pick<Store, "transact" | "transaction">) {
+  constructor(store: Pick<Store, "transact" | "transaction">, health: LoopHealth) {
     this.#store = store;
+    this.#health = health;
   }
 
-  /** Resolves when the job is gone, or another worker has it. */
+  /** Resolves when the job is gone, or another worker has it. Rejects when the write keeps failing. */
   remove(job: Taken): Promise<unknown> {
     // Others of its group may wait for it.
-    if (job.row.group !== undefined) return finish(this.#store, job);
-    return new Promise<void>((resolve) => {
-      this.#waiting.push({ job, resolve });
+    if (job.row.group !== undefined) return finish(this.#store, job, { health: this.#health });
+    return new Promise<void>((resolve, reject) => {
+      this.#waiting.push({ job, resolve, reject });
       if (!this.#isBusy) void this.#go();
     });
   }
@@ -40,9 +43,12 @@ export class Removal {
 
   async #end(some: readonly Ended[]): Promise<void> {
     const [first] = some;
-    if (await this.#removed(some.map(({ job }) => job))) for (const { resolve } of some) resolve();
-    else if (first && some.length === 1) void finish(this.#store, first.job).then(first.resolve);
-    else {
+    if (await this.#removed(some.map(({ job }) => job))) {
+      this.#health.reset();
+      for (const { resolve } of some) resolve();
+    } else if (first && some.length === 1) {
+      finish(this.#store, first.job, { health: this.#health }).then(first.resolve, first.reject);
+    } else {
       // They are too many for this store, or one of them is lost, which says nothing of the others.
       const half = some.length >> 1;
       await Promise.all([this.#end(some.slice(0, half)), this.#end(some.slice(half))]);

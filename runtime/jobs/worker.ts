@@ -2,18 +2,21 @@
 
 import { setImmediate } from "node:timers/promises";
 import type { Value } from "../api/api.js";
-import { asAyesError } from "../api/errors.js";
+import { eachOf } from "../api/each-of.js";
 import type { JobHandler } from "../api/jobs-api.js";
+import type { LoopHealth, Outages } from "../api/outages.js";
 import type { Store } from "../api/store-api.js";
 import { Bell } from "./bell.js";
 import { fail } from "./ending.js";
+import { HandlerScope } from "./handler-scope.js";
 import { dataOf, type Taken, take, type Waiting } from "./moves.js";
 import type { Hearer } from "./news.js";
 import { type Program, SIGN_MS } from "./program.js";
 import { Queue } from "./queue.js";
 import type { Policy } from "./requests.js";
 import { Rescue } from "./rescue.js";
-import { RunningJob, warn } from "./running-job.js";
+import { type Completion, RunningJob } from "./running-job.js";
+import type { Semaphore } from "./semaphore.js";
 import { Removal, TOGETHER } from "./together.js";
 
 /** The keys that a worker reads and writes. */
@@ -21,17 +24,27 @@ export type Ground = Pick<Store, "transact" | "transaction" | "snapshot" | "read
   /** The most keys of a commit that does not block all other commits. Absent: no limit. */
   readonly keysBesideOthers?: number;
 };
+/** What the workers of one process share. `completing` is the store, with a limit on the concurrency of its calls. */
+export type Shared = {
+  store: Ground;
+  completing: Pick<Store, "transact" | "transaction">;
+  program: Program;
+  polls: Semaphore;
+  outages: Outages;
+};
 export type Task = { queue: string; handler: JobHandler<Value, Store["transaction"]>; policy: Policy };
 
 /** How often an idle worker looks, if no news come. */
 const SLOW_MS = 30_000;
-const PAUSE_MS = 1000;
 const LOST = "its program has died or hung, or it was not finished in time";
 /** The longest pause after another worker was first. */
 const JOSTLE_MS = 20;
 const JOSTLED_MS = 1000;
 /** Jobs that it looks for at once: etcd goes through all that wait to find the first ones. */
 const AHEAD = 200;
+/** A worker stops claiming while this many of its jobs wait for their end to be written. */
+const MAX_UNRECORDED = 1000;
+const UNRECORDED_PAUSE_MS = 50;
 
 export class Worker implements Hearer {
   readonly queue: string;
@@ -40,13 +53,14 @@ export class Worker implements Hearer {
   readonly #task: Task;
   readonly #waiting: Queue;
   readonly #rescue: Rescue;
-  readonly #removal: Removal;
+  readonly #completion: Completion;
+  readonly #polls: Semaphore;
   /** Rings when there may be something to take. */
   readonly #bell = new Bell();
   /** Rings when other programs may have jobs, which could get lost. */
   readonly #alarm = new Bell();
   /** Jobs that have not ended, and the number of those whose handler runs. */
-  readonly #running = new Set<Promise<void>>();
+  readonly #running = new Map<Promise<void>, HandlerScope>();
   #busy = 0;
   /** The last rounds of its loops. */
   readonly #loops: Promise<unknown>[];
@@ -59,36 +73,56 @@ export class Worker implements Hearer {
   #isAlert = true;
   #isClosed = false;
 
-  constructor(store: Ground, program: Program, task: Task) {
+  constructor({ store, completing, program, polls, outages }: Shared, task: Task) {
     this.#store = store;
     this.#program = program;
     this.#task = task;
     this.queue = task.queue;
     this.#waiting = new Queue(store, task.queue);
-    this.#removal = new Removal(store);
+    this.#polls = polls;
+    const health = outages.loop(`the end of a job of queue ${task.queue} cannot be recorded, so the job may run again`);
+    this.#completion = { store: completing, removal: new Removal(completing, health), health };
     this.#rescue = new Rescue(store, program, task.queue);
-    this.#loops = [this.#repeat(this.#bell, () => this.#round()), this.#repeat(this.#alarm, () => this.#save())];
+    this.#loops = [
+      this.#repeat(this.#bell, outages.loop(`no job of queue ${task.queue} can be worked`), () => this.#round()),
+      this.#repeat(this.#alarm, outages.loop(`abandoned jobs of queue ${task.queue} cannot be rescued`), () =>
+        this.#save(),
+      ),
+    ];
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const bell of [this.#bell, this.#alarm]) bell.ring();
     await Promise.all(this.#loops);
-    await Promise.all(this.#running);
+    await Promise.all(this.#running.keys());
+    this.#completion.health.reset();
   }
 
-  /** Does this again and again: after the pause that it wants, or when the bell rings. */
-  async #repeat(bell: Bell, work: () => Promise<number>): Promise<void> {
-    let lastFlaw: string | undefined;
+  /** After `close`, resolves when each job has ended or its handler has called a `close()` itself. */
+  async othersEnded(): Promise<void> {
+    await Promise.all(this.#loops);
+    await Promise.all([...this.#running].map(([ended, scope]) => Promise.race([ended, scope.closing])));
+  }
+
+  /** Does this again and again: after the pause that it wants, or when the bell rings. After a failure it backs off. */
+  async #repeat(bell: Bell, health: LoopHealth, work: () => Promise<number>): Promise<void> {
     while (!this.#isClosed) {
-      const pauseMs = await work().catch((error: unknown) => {
-        const { code, message, kind } = asAyesError(error);
-        if (kind === "request" && code !== lastFlaw) warn(`no job of queue ${this.queue} can be worked: ${message}`);
-        lastFlaw = code;
-        return PAUSE_MS;
-      });
-      if (!this.#isClosed) await bell.wait(pauseMs);
+      let startedAt = 0;
+      try {
+        const pauseMs = await this.#polls.run(async () => {
+          startedAt = performance.now();
+          return this.#isClosed ? 0 : work();
+        });
+        health.reset();
+        if (!this.#isClosed) await bell.wait(pauseMs);
+      } catch (error) {
+        const until = performance.now() + health.failed(error, startedAt);
+        // Notifications do not end the backoff: on a busy queue, each of them would cause another failing request.
+        while (!this.#isClosed && performance.now() < until) await bell.wait(until - performance.now());
+      }
     }
+    health.reset();
   }
 
   come(first?: string): void {
@@ -107,7 +141,10 @@ export class Worker implements Hearer {
     this.#hasNews = false;
     this.#isAlert = true;
     const { lost, isOver } = await this.#rescue.look();
-    await Promise.all(lost.map((job) => fail(this.#store, job, LOST, this.#task.policy)));
+    // The loop retries a failed write, so that no poll of another queue waits for these retries.
+    await eachOf(lost, TOGETHER, (job) =>
+      fail(this.#completion.store, job, LOST, this.#task.policy, { patienceMs: 0 }),
+    );
     this.#isAlert = hasNews || !isOver;
     return this.#isAlert ? SIGN_MS : SLOW_MS;
   }
@@ -118,6 +155,7 @@ export class Worker implements Hearer {
     const most = Math.min(TOGETHER, (this.#store.keysBesideOthers ?? Number.POSITIVE_INFINITY) / 2);
     const room = Math.min(most, this.#task.policy.atOnce - this.#busy);
     if (room === 0) return SLOW_MS;
+    if (this.#running.size - this.#busy >= MAX_UNRECORDED) return UNRECORDED_PAUSE_MS;
     const isJostled = performance.now() - this.#jostledAt < JOSTLED_MS;
     if (isJostled || this.#ahead.length < room) {
       const { due, nextAt } = await this.#waiting.look(isJostled ? 4 * room : AHEAD);
@@ -126,39 +164,46 @@ export class Worker implements Hearer {
     }
     const first = isJostled ? room * Math.floor(Math.random() * Math.ceil(this.#ahead.length / room)) : 0;
     const wanted = this.#ahead.slice(first, first + room);
+    const found = this.#ahead;
+    // After a failed claim, the next round starts with a new poll.
+    this.#ahead = [];
     const taken = await take(this.#store, this.queue, wanted, { program: this.#program.name });
-    this.#ahead = isJostled || taken.length === 0 ? [] : this.#ahead.slice(taken.length);
+    if (!isJostled && taken.length > 0) this.#ahead = found.slice(taken.length);
     if (taken.length === 0) {
       this.#jostledAt = performance.now();
       return Math.random() * JOSTLE_MS;
     }
-    this.#begin(taken);
+    const reading = dataOf(this.#store, taken);
+    this.#begin(taken, reading);
+    // The read counts as part of this poll. If it fails, the jobs fail with its error.
+    await reading.catch(() => undefined);
     // Quick handlers end meanwhile. Else it would take the few for which there is room, while the room of all others stands empty.
     await setImmediate();
     return 0;
   }
 
-  #begin(taken: readonly Taken[]): void {
-    const reading = dataOf(this.#store, taken);
+  #begin(taken: readonly Taken[], reading: Promise<(Value | undefined)[]>): void {
     for (const [index, job] of taken.entries()) {
       const name = job.version + job.id;
       this.#program.begin(name);
+      const scope = new HandlerScope();
       const running = this.#run(
         job,
+        scope,
         reading.then((found) => found[index]),
       ).finally(() => {
         this.#program.end(name);
         this.#running.delete(running);
       });
-      this.#running.add(running);
+      this.#running.set(running, scope);
       this.#busy += 1;
     }
   }
 
-  async #run(job: Taken, reading: Promise<Value | undefined>): Promise<void> {
+  async #run(job: Taken, scope: HandlerScope, reading: Promise<Value | undefined>): Promise<void> {
     const { handler, policy } = this.#task;
-    const running = new RunningJob(this.#store, this.#removal, job, policy);
-    const flaw = await running.work(handler, reading);
+    const running = new RunningJob(this.#store, this.#completion, job, policy);
+    const flaw = await scope.run(() => running.work(handler, reading));
     this.#busy -= 1;
     this.#bell.ring();
     await running.end(flaw);

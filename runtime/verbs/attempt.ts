@@ -29,6 +29,7 @@ import type {
 } from "../api/reading-api.js";
 import { shownKey } from "../api/shown.js";
 import { asArgument, checkChecks } from "../api/validation.js";
+import { copyOf } from "../api/value-text.js";
 import { checkScan, scanOf } from "../cluster/snapshots.js";
 import { flawOf } from "../contention/retries.js";
 import { Sending } from "../jobs/sending.js";
@@ -117,7 +118,7 @@ export class Attempt implements Transaction {
     const asked = checkScan(given);
     const query = scanOf(asked);
     if (!this.#reads.page(query)) await this.#wish({ keys: [], scans: [query] });
-    return this.#draft.overlay(this.#reads.page(query) as ScanPage, asked);
+    return this.#draft.overlay(copyOf(this.#reads.page(query) as ScanPage), asked);
   }
 
   /** Pages grow, unless their size is named: with each one all pages before it are checked again. */
@@ -152,7 +153,7 @@ export class Attempt implements Transaction {
   }
 
   put<T>(key: Key, value: Storable<T>, options: { ttlMs?: number } = {}): void {
-    this.write({ op: "put", key, value: value as Value, ...options });
+    this.write({ ...options, op: "put", key, value: value as Value });
   }
 
   del(key: Key): void;
@@ -199,7 +200,7 @@ export class Attempt implements Transaction {
     } catch (error) {
       throw asArgument(error);
     }
-    this.#checks.push(check);
+    this.#checks.push(copyOf(check));
   }
 
   abort(reason: string): never {
@@ -294,7 +295,7 @@ export class Attempt implements Transaction {
   /** Its own writes have no version yet. */
   #result(key: string): ReadResult {
     const seen = this.#reads.key(key);
-    if (seen && !this.#draft.has(key)) return { ...seen };
+    if (seen && !this.#draft.has(key)) return copyOf(seen);
     return { ...(seen ?? OWN), key: shownKey(key), value: this.#draft.see(key, seen?.value), version: undefined };
   }
 

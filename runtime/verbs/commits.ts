@@ -10,10 +10,11 @@ import { AyesError, explain } from "../api/errors.js";
 import type { Files } from "../api/files-api.js";
 import type { Folders } from "../api/folders-api.js";
 import type { FunctionResult } from "../api/function-api.js";
-import { facadeOf, type Method, type Methods } from "../api/handled-promises.js";
+import { facadeOf, handled, type Method, type Methods } from "../api/handled-promises.js";
 import type { Job, JobHandler, WorkOptions } from "../api/jobs-api.js";
 import { describe } from "../api/json-shape.js";
 import type { Store } from "../api/store-api.js";
+import { messageOf } from "../api/thrown.js";
 import { withPlainWrites } from "../contention/plain-writes.js";
 import { Overlooked } from "./overlooked-aborts.js";
 import type { Verbs } from "./verbs.js";
@@ -63,21 +64,23 @@ export async function handOut<Of extends Store>(open: () => Promise<Of>, aborts?
   const commits = new Commits(checkAborts(aborts));
   // A store lacks some of its parts.
   const cluster = withSignals(withPlainWrites((await open()) as Store as Cluster));
-  const close = async () => {
-    const working = (cluster as Partial<Pick<Verbs, "jobs">>).jobs?.close();
-    // Without workers the cluster takes no more calls from here on.
-    if (working) await working;
+  const closeStore = async (): Promise<void> => {
     await cluster.close();
     commits.close();
   };
+  const { jobs } = cluster as Partial<Pick<Verbs, "jobs">>;
+  const close = (): Promise<void> => (jobs ? jobs.close(closeStore) : closeStore());
   const collection = (name: unknown, schema: unknown) => {
     const made = cluster.collection(name as CollectionName, schema as Schema);
     return facadeOf(made, commits.of(made, OF_COLLECTION, `${name}.`));
   };
   const work: Method = (queue, handler, options) => {
     const handle = handler as JobHandler<Value, unknown>;
-    const own = (job: Job<Value, unknown>) =>
-      handle(Object.assign(job, commits.of(job, { transaction: true }, "job.")));
+    const own = (job: Job<Value, unknown>): unknown => {
+      const { transaction } = commits.of(job, { transaction: true }, "job.") as { transaction: Method };
+      const guarded: Method = (...asked) => handled(transaction(...asked) as Promise<unknown>);
+      return handle(Object.assign(job, { transaction: guarded }));
+    };
     return cluster.work(queue as string, typeof handler === "function" ? own : handle, options as WorkOptions);
   };
   const own = { ...commits.of(cluster, OF_CLUSTER), work, collection, close, [Symbol.asyncDispose]: close };
@@ -122,9 +125,8 @@ class Commits {
   #hand(call: string, said: unknown, ending: Promise<Ended>): Promise<unknown> {
     const about = () => `${call}${subjectIn(said)}`;
     const read = (result: Ended) => this.#answerOf(result, about);
-    return this.#overlooked.promise(ending, read, (error) => {
-      return `${about()} has failed, and nothing awaits it: ${error instanceof Error ? error.message : error}`;
-    });
+    const says = (error: unknown): string => `${about()} has failed, and nothing awaits it: ${messageOf(error)}`;
+    return this.#overlooked.promise(ending, read, says);
   }
 
   #answerOf(result: Ended, about: () => string): unknown {
@@ -143,7 +145,12 @@ class Commits {
 /** The key or path that a call begins with, or that of its first operation. */
 function subjectIn(said: unknown): string {
   if (typeof said === "function") return "";
-  const [first] = Array.isArray(said) ? said : [];
-  const { key, path } = Object(first) as { key?: unknown; path?: unknown };
-  return ` ${JSON.stringify(key ?? path ?? said)}`;
+  try {
+    const [first] = Array.isArray(said) ? said : [];
+    const { key, path } = Object(first) as { key?: unknown; path?: unknown };
+    return ` ${JSON.stringify(key ?? path ?? said)}`;
+  } catch {
+    // The call may have failed because its argument is not JSON, such as a bigint or an object with a cycle.
+    return "";
+  }
 }

@@ -45,6 +45,7 @@ import type { Watch, Watching, WatchOptions } from "../api/watching-api.js";
 import { checkWatcher } from "../api/watching-query.js";
 import { checkScan } from "../cluster/snapshots.js";
 import { Jobs } from "../jobs/jobs.js";
+import { checkSchedule } from "../jobs/requests.js";
 import { Bursts } from "../jobs/sending.js";
 import { Answers } from "./answers.js";
 import { clear } from "./clearing.js";
@@ -178,9 +179,10 @@ export abstract class Verbs extends ReadingVerbs {
   }
 
   async schedule<T>(queue: string, pattern: string, options?: ScheduleOptions<Storable<T>>) {
+    const checked = checkSchedule(queue, pattern, options);
     // The library is loaded when it is needed.
     const { schedule } = await import("../jobs/schedule.js");
-    return this.transaction((t) => schedule(t, queue, pattern, options));
+    return this.transaction((t) => schedule(t, checked));
   }
 
   async unschedule(queue: string): Promise<FunctionResult<boolean>> {

@@ -15,7 +15,7 @@ everywhere(t, "each time is one job", async (t, [shop, other]) => {
   const workers = [shop, other].map((program) => program.work<number>("often", note));
   await until("three times came", () => seen.length >= 3);
   t.equal(new Set(seen).size, seen.length, "each once");
-  t.match(seen[0], /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.000Z 7$/, "a job has its time as id");
+  t.match(seen[0], /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.000Z \(often\) 7$/, "a job has its time and its queue as id");
   t.match(await other.unschedule("often"), { value: true });
   t.match(await shop.unschedule("often"), { value: false });
   await Promise.all(workers.map((worker) => worker.close()));

@@ -1,0 +1,112 @@
+/** Schedules and delayed jobs, with processes whose clocks, time zones or releases differ. */
+
+import t from "tap";
+import { until } from "../../cli/prove/torture/polling.js";
+import { hiddenKey } from "../../runtime/api/hidden-keys.js";
+import type { Store } from "../../runtime/client.js";
+import { jobsOf } from "../../runtime/jobs/inspection.js";
+import { write } from "../../runtime/jobs/moves.js";
+import { Queue } from "../../runtime/jobs/queue.js";
+import { checkSchedule, checkSent } from "../../runtime/jobs/requests.js";
+import { SCHEDULE, sentKey, waitingKey } from "../../runtime/jobs/rows.js";
+import { schedule } from "../../runtime/jobs/schedule.js";
+import { everywhere, type Tried } from "./shops.js";
+
+const DAY_MS = 24 * 60 * 60 * 1000;
+const EVERY_SECOND = "* * * * * *";
+const YEARLY = "0 0 1 1 *";
+
+process.env.TZ = "Asia/Tokyo";
+
+/** Runs a synchronous function as a process whose clock is off by `offsetMs` would. */
+function withClock<T>(offsetMs: number, run: () => T): T {
+  const { now } = Date;
+  Date.now = () => now() + offsetMs;
+  try {
+    return run();
+  } finally {
+    Date.now = now;
+  }
+}
+
+/** `schedule` reads the clock before its first `await`. */
+function scheduleWithClock(shop: Store, offsetMs: number, queue: string, pattern: string): Promise<unknown> {
+  return shop.transaction((t) => withClock(offsetMs, () => schedule(t, checkSchedule(queue, pattern))));
+}
+
+/** Writes a schedule as earlier releases store it. */
+function storePlan(shop: Store, queue: string, timeZone: string, dueAt: number): Promise<unknown> {
+  const row = { attempt: 0, sentAt: dueAt, dueAt };
+  return shop.transaction((t) => {
+    t.put(hiddenKey(["schedule", queue]), { pattern: YEARLY, timeZone, dueAt });
+    t.put(waitingKey(queue, SCHEDULE, row), row);
+  });
+}
+
+async function pollIds(shop: Store, queue: string): Promise<string[]> {
+  return (await new Queue(shop, queue).look(10)).due.map(({ id }) => id);
+}
+
+async function nextTimeOf(shop: Store, queue: string): Promise<string> {
+  const plan = (await jobsOf(shop, queue, 10)).find(({ state }) => state === "scheduled");
+  return new Date(plan?.dueAt ?? 0).toISOString();
+}
+
+const NEXT_NEW_YEAR = `${new Date().getUTCFullYear() + 1}-01-01T00:00:00.000Z`;
+const PAST = "2020-01-01T00:00:00.000Z";
+
+const ids: Tried = async (t, [shop]) => {
+  const longest = "q".repeat(64);
+  for (const queue of ["sales", longest, "deployed"]) await storePlan(shop, queue, "UTC", Date.parse(PAST));
+  const [sales = ""] = await pollIds(shop, "sales");
+  const [other = ""] = await pollIds(shop, longest);
+  t.not(sales, other, "two schedules with the same time have different ids");
+  t.ok(other.length <= 128);
+  t.equal(new Date(other).toISOString(), PAST, "the id still parses as its time");
+  t.not((await shop.get(sentKey("sales", PAST))).value, undefined, "an earlier release finds that this time was sent");
+  await shop.send("deployed", null, { id: PAST });
+  t.same(await pollIds(shop, "deployed"), [PAST], "a time that an earlier release has sent is not sent again");
+};
+
+const zones: Tried = async (t, [shop]) => {
+  for (const timeZone of ["", null]) {
+    await shop.schedule("zoned", YEARLY, { timeZone: timeZone as string });
+    t.equal(await nextTimeOf(shop, "zoned"), NEXT_NEW_YEAR, `${JSON.stringify(timeZone)} means UTC`);
+  }
+  await t.rejects(shop.schedule("zoned", YEARLY, { timeZone: 9 as never }), { code: "invalid", message: /timeZone/ });
+  await storePlan(shop, "stored", "", Date.parse(PAST));
+  await pollIds(shop, "stored");
+  t.equal(await nextTimeOf(shop, "stored"), NEXT_NEW_YEAR, "so does an empty zone that is already stored");
+};
+
+const clockAhead: Tried = async (t, [shop]) => {
+  await scheduleWithClock(shop, 800 * DAY_MS, "reset", YEARLY);
+  await shop.schedule("reset", YEARLY);
+  t.equal(await nextTimeOf(shop, "reset"), NEXT_NEW_YEAR, "schedule() replaces the time");
+
+  await scheduleWithClock(shop, DAY_MS, "ticks", EVERY_SECOND);
+  const sentAt = performance.now();
+  const delayed = withClock(DAY_MS, () => checkSent("ticks", "delayed", { delayMs: 500 }));
+  await shop.transaction((t) => write(t, [delayed]));
+  await shop.send("ticks", "tomorrow", { at: Date.now() + DAY_MS });
+  const seen = new Map<unknown, number[]>();
+  const worker = shop.work("ticks", ({ data }) => seen.set(data, [...(seen.get(data) ?? []), performance.now()]));
+  await until("a worker continues the schedule", () => (seen.get(null)?.length ?? 0) >= 2 && seen.has("delayed"));
+  await worker.close();
+  t.ok((seen.get("delayed")?.[0] ?? 0) - sentAt >= 500, "a delayed job runs after its delay");
+  t.notOk(seen.has("tomorrow"), "a time that the application has given is kept");
+};
+
+const clockBehind: Tried = async (t, [shop]) => {
+  await shop.schedule("bills", YEARLY);
+  await scheduleWithClock(shop, -800 * DAY_MS, "bills", YEARLY);
+  t.same(await pollIds(shop, "bills"), [], "no job is sent for a time long past");
+  t.equal(await nextTimeOf(shop, "bills"), NEXT_NEW_YEAR);
+};
+
+everywhere(t, "stored times", async (t, programs) => {
+  await t.test("ids of scheduled jobs", (t) => ids(t, programs));
+  await t.test("empty time zones", (t) => zones(t, programs));
+  await t.test("a clock that was ahead", (t) => clockAhead(t, programs));
+  await t.test("a clock that was behind", (t) => clockBehind(t, programs));
+});

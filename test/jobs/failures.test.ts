@@ -1,0 +1,106 @@
+/** A failed attempt is recorded with its reason, whatever the handler throws, and it leaves the data of its job unchanged. */
+
+import t from "tap";
+import { until } from "../../cli/prove/torture/polling.js";
+import type { Store } from "../../runtime/client.js";
+import { jobsOf } from "../../runtime/jobs/inspection.js";
+import { ODD_VALUES } from "../runtime/odd-values.js";
+import { everywhere, type Tried } from "./shops.js";
+import { takeWarning } from "./warnings.js";
+
+/** Lets one job fail, and returns the reason that is stored. */
+async function storedReason(shop: Store, queue: string, make: () => unknown): Promise<string | undefined> {
+  const worker = shop.work(queue, () => Promise.reject(make()), { maxAttempts: 1 });
+  await shop.send(queue, 1);
+  await until("the job has failed", async () => (await jobsOf(shop, queue, 1))[0]?.state === "failed");
+  await worker.close();
+  return (await jobsOf(shop, queue, 1))[0]?.error;
+}
+
+const anyThrownValue: Tried = async (t, [shop]) => {
+  for (const [index, [name, { make, shows }]] of Object.entries(ODD_VALUES).entries()) {
+    t.match(await storedReason(shop, `odd-${index}`, make), shows, name);
+  }
+  const wrapped = (): Error => new TypeError("fetch failed", { cause: new Error("certificate has expired") });
+  t.match(await storedReason(shop, "cause", wrapped), /^TypeError: fetch failed .*certificate has expired/);
+  t.equal(await storedReason(shop, "emoji", () => `!${"🎈".repeat(1100)}`), `!${"🎈".repeat(999)}`);
+  t.equal(await storedReason(shop, "half", () => "half \ud83c"), "half \ufffd");
+  await storedReason(shop, "escapes", () => "\u001b[2J\rgone\u202e");
+  t.match(
+    await takeWarning("of queue escapes"),
+    /: \\u001b\[2J\\u000dgone\\u202e$/,
+    "a warning cannot control a terminal",
+  );
+};
+
+const unawaitedPromises: Tried = async (t, [shop]) => {
+  const refuse = (): Promise<never> => Promise.reject(new Error("no"));
+  let attempts = 0;
+  const worker = shop.work(
+    "unawaited",
+    (job) => {
+      attempts = job.attempt;
+      if (job.attempt === 1) void job.transaction(refuse);
+    },
+    { pauseMs: refuse as never },
+  );
+  await shop.send("unawaited", 1);
+  await until("the job is retried", () => attempts === 2);
+  await worker.close();
+  t.match(await takeWarning("of queue unawaited"), /job.transaction has not committed/);
+};
+
+const unchangedJobData: Tried = async (t, [shop]) => {
+  type Payout = { amounts: number[]; bytes: Uint8Array };
+  const seen: string[] = [];
+  const worker = shop.work<Payout>(
+    "payouts",
+    ({ data, attempt }) => {
+      seen.push(`${data.amounts} ${data.bytes}`);
+      data.amounts.push(1200);
+      data.bytes.fill(0);
+      if (attempt === 1) throw new Error("the bank is busy");
+    },
+    { pauseMs: 0 },
+  );
+  await shop.send("payouts", { amounts: [12], bytes: new Uint8Array([7]) });
+  await until("the job is retried", () => seen.length === 2);
+  await worker.close();
+  t.same(seen, ["12 7", "12 7"]);
+};
+
+const unchangedReads: Tried = async (t, [shop, other]) => {
+  await shop.put(["cart", 1], { items: ["tea"] });
+  const reread = await shop.transaction(async (t) => {
+    (await t.get<{ items: string[] }>(["cart", 1])).value?.items.push("never written");
+    (await t.scan({ prefix: ["cart"] })).entries.pop();
+    return [(await t.get(["cart", 1])).value, (await t.scan({ prefix: ["cart"] })).entries.length];
+  });
+  t.same("value" in reread && reread.value, [{ items: ["tea"] }, 1], "a second read returns what is stored");
+
+  const changedKey = await shop.transaction(
+    async (t) => {
+      const { key } = await t.get(["cart", 2]);
+      (key as unknown[]).pop();
+      await other.put(["cart", 2], "taken");
+      t.put(["cart", 2], "mine");
+    },
+    { maxAttempts: 1 },
+  );
+  t.match(changedKey, { outcome: "aborted" }, "a read is checked under the key that was read");
+
+  const reusedCheck = await shop.transaction((t) => {
+    const check = { key: ["cart", 1], is: "absent" as const };
+    t.check(check);
+    check.key = ["cart", 3];
+    t.put("unchecked", 1);
+  });
+  t.match(reusedCheck, { why: { code: "check-failed" } }, "a check is kept as it was at the call");
+};
+
+everywhere(t, "failed attempts", async (t, programs) => {
+  await t.test("any thrown value is recorded", (t) => anyThrownValue(t, programs));
+  await t.test("promises that a handler does not await end no process", (t) => unawaitedPromises(t, programs));
+  await t.test("each attempt gets the data that was sent", (t) => unchangedJobData(t, programs));
+  await t.test("a transaction function cannot change its own reads", (t) => unchangedReads(t, programs));
+});
