@@ -97,9 +97,16 @@ async function answer({ doubt }: Cluster, statement: DoubtStatement): Promise<Re
 
 export function doubtsText(view: View, doubts: readonly Doubt[]): Shown {
   if (doubts.length === 0) return view.terminal ? { remark: "nothing is in doubt" } : {};
-  if (!view.terminal)
-    return { result: harmlessTable(view, ["transaction", "state", "seconds", "waits for", "keys"], doubts.map(row)) };
+  if (!view.terminal) {
+    const result = harmlessTable(view, ["transaction", "state", "seconds", "waits for", "keys"], doubts.map(row));
+    const remark = `if a database that a transaction waits for was removed for good, end the wait with: ${view.prefix}doubt forget TXN`;
+    return doubts.some(waitsForMissingStore) ? { result, remark } : { result };
+  }
   return { result: doubts.map((doubt) => paragraph(view, doubt)).join("\n\n") };
+}
+
+function waitsForMissingStore({ state, logs }: Doubt): boolean {
+  return state === "ending" && logs.some(({ isUp }) => !isUp);
 }
 
 function row({ txn, state, ageMs, waitingFor, keys }: Doubt): string[] {

@@ -31,7 +31,7 @@ export function withStoreDoubts(
   doubts: readonly Doubt[],
   stores: readonly KnownPromises[],
   decisions: readonly Decision[],
-  ifGone = BY_ITSELF,
+  ifGone?: string,
 ): Doubt[] {
   const promised = stores.flatMap(branchesIn);
   const known = new Map(doubts.map((doubt) => [doubt.txn, doubt]));
@@ -39,7 +39,7 @@ export function withStoreDoubts(
     const found = promised.filter(({ branch }) => branch.txn === txn);
     const isDecided = decisions.some((decision) => decision.txn === txn);
     const isStrange = found.some((one) => one.isStrange);
-    const objection = isStrange ? STRANGE : objectionOf(found, ifGone);
+    const objection = isStrange ? STRANGE : objectionOf(found, ifGone ?? BY_ITSELF);
     const doubt = known.get(txn) ?? ofStores(txn, isDecided ? "ending" : "undecided", objection);
     const branches = found.map(({ branch }) => branch);
     known.set(txn, {
@@ -55,9 +55,15 @@ export function withStoreDoubts(
     const ageMs = Date.now() - (timeOf(txn) ?? 0);
     if (known.has(txn) || away.length === 0 || ageMs < LATE_MS) continue;
     const logs = away.map((name) => ({ node: laneOf(name), isUp: false, proves: "no program that has it can ask it" }));
-    known.set(txn, { ...ofStores(txn, "ending", ifGone), ageMs, waitingFor: away.map(laneOf), logs });
+    const isRemoved = away.some((name) => !stores.some(({ store }) => store === name));
+    const objection = ifGone ?? (isRemoved ? ifRemoved(txn) : BY_ITSELF);
+    known.set(txn, { ...ofStores(txn, "ending", objection), ageMs, waitingFor: away.map(laneOf), logs });
   }
   return [...known.values()].sort((one, other) => other.ageMs - one.ageMs);
+}
+
+function ifRemoved(txn: string): string {
+  return `it has committed, and any process that has the missing database finishes it there. If that database was removed for good, end the wait with \`ayes doubt forget ${txn}\`; a part that is still prepared there would then be rolled back`;
 }
 
 /** Why nobody has to force an outcome, or why that would not help. */

@@ -2,9 +2,11 @@
 
 import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../api/api.js";
 import type { ConnectOptions } from "../api/connect-options.js";
+import type { Doubts } from "../api/doubt-api.js";
 import { AyesError } from "../api/errors.js";
 import type { FileTraffic } from "../api/files-api.js";
 import type { Folders } from "../api/folders-api.js";
+import { Outages } from "../api/outages.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reading-api.js";
 import { checkReadOptions } from "../api/requests.js";
 import { readOf } from "../api/results.js";
@@ -27,6 +29,7 @@ import { requireStores } from "../stores/members.js";
 import { StoreService } from "../stores/store-service.js";
 import { withAnswer } from "./answers.js";
 import { doubtsOf, refusing } from "./group.js";
+import { forgetRemovedStores } from "./removed-stores.js";
 import { Verbs } from "./verbs.js";
 
 /** What reads name as their replica. */
@@ -45,9 +48,11 @@ export async function connectEtcd(url: string, options: Omit<ConnectOptions, "ab
     const scope = await new EtcdJudge(etcd).scope();
     const known = new Known();
     const history = new History(etcd, () => known.forget());
-    const life = await Life.begin(etcd, { onWake: () => known.forgetRanges(), onSign: () => history.look() });
+    const outages = Outages.inLog(log);
+    const health = outages.loop("the lease of this process in etcd cannot be renewed");
+    const life = await Life.begin(etcd, { onWake: () => known.forgetRanges(), onSign: () => history.look(), health });
     const judge = new EtcdJudge(etcd, life);
-    const parts = { etcd, life, judge, known, moments: new Moments(etcd, known, history), history, scope };
+    const parts = { etcd, life, judge, known, moments: new Moments(etcd, known, history), history, scope, outages };
     const newTxn = () => life.newTxn();
     const service = stores && new StoreService({ stores, scope, judge, isAlone: false, log, newTxn });
     const store = new EtcdStore(parts, service);
@@ -66,7 +71,7 @@ export class EtcdStore extends Verbs {
   readonly traffic: FileTraffic = refusing(NO_FILES);
   readonly folders: Folders = refusing(NO_FILES);
   readonly stores: StoreService | undefined;
-  readonly doubt: ReturnType<typeof doubtsOf>;
+  readonly doubt: Doubts;
   readonly #parts: Parts;
   readonly #commits: EtcdCommits;
   readonly #changes: EtcdChanges;
@@ -78,7 +83,7 @@ export class EtcdStore extends Verbs {
     this.#commits = new EtcdCommits(parts);
     this.#changes = new EtcdChanges(parts);
     this.stores = stores;
-    this.doubt = doubtsOf(stores, parts.judge);
+    this.doubt = { ...doubtsOf(stores, parts.judge), forget: (txn) => forgetRemovedStores(txn, stores, parts.judge) };
   }
 
   async snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
