@@ -1,0 +1,36 @@
+/** A cluster logs a background task that keeps failing, and an option that is empty by mistake. */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t from "tap";
+import { until } from "../../cli/prove/torture/polling.js";
+import { type LogEntry, open } from "../../runtime/client.js";
+
+t.test("expired keys that cannot be removed are logged", async (t) => {
+  const entries: LogEntry[] = [];
+  const cluster = await open({ temporary: true, replicas: 1, chaos: true, log: (entry) => void entries.push(entry) });
+  t.teardown(() => cluster.close());
+  // A key that expires soon keeps the loop running. If it is removed before the crash, the next key takes its place.
+  const operations = Array.from(
+    { length: 60 },
+    (_, index) => ({ op: "put", key: `session-${index}`, value: 1, ttlMs: 1000 * (index + 1) }) as const,
+  );
+  await cluster.transact(operations);
+  await cluster.crash("n1", { restart: false });
+  const failures = (): LogEntry[] => entries.filter(({ event }) => event === "background-failed");
+  await until("the failure is logged", () => failures().length > 0);
+  t.match(failures(), [{ level: "warn", says: /^expired keys cannot be removed: / }]);
+  t.notMatch(failures()[0]?.says, "session-", "the log contains no keys");
+});
+
+t.test("an empty path for the data folder is reported", async (t) => {
+  const [before, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), "ayes-empty-path-"))];
+  process.chdir(folder);
+  const entries: LogEntry[] = [];
+  const cluster = await open({ data: "", replicas: 1, log: (entry) => void entries.push(entry) });
+  await cluster.close();
+  process.chdir(before);
+  rmSync(folder, { recursive: true });
+  t.match(entries[0], { event: "wrong-option", says: 'open: data is a path that is not empty, not ""' });
+});
