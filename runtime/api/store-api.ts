@@ -62,7 +62,7 @@ export interface Store<Joined = NoStores>
   extends AsyncDisposable,
     Watching,
     Working<Run<Joined>, FunctionResult<string>, FunctionResult<Date>, FunctionResult<boolean>> {
-  readonly doubt: Pick<Doubts, "list" | "resolve">;
+  readonly doubt: Doubts;
   get<T = Value>(key: Key, options?: StoreReadOptions): Promise<ReadResult<T>>;
   read(keys: readonly Key[], options?: StoreReadOptions): Promise<ReadResult[]>;
   scan(query?: ScanQuery, options?: StoreReadOptions): Promise<ScanPage>;

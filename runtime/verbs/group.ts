@@ -24,6 +24,7 @@ import { LOCKS_MOST } from "../stores/keys/writing.js";
 import { requireStores } from "../stores/members.js";
 import { StoreService } from "../stores/store-service.js";
 import { withAnswer } from "./answers.js";
+import { forgetRemovedStores } from "./removed-stores.js";
 import { Verbs } from "./verbs.js";
 
 /** Opens a group. Rejects with `invalid` when no store can decide, or one cannot take part. */
@@ -43,7 +44,7 @@ export class Group extends Verbs {
   readonly folders: Folders = refusing("a group of databases has no folders");
   readonly keysBesideOthers = LOCKS_MOST;
   readonly stores: StoreService;
-  readonly doubt: ReturnType<typeof doubtsOf>;
+  readonly doubt: Doubts;
   readonly #keys: GroupKeys;
   #isClosed = false;
 
@@ -51,7 +52,7 @@ export class Group extends Verbs {
     super();
     this.stores = stores;
     this.#keys = new GroupKeys(stores);
-    this.doubt = doubtsOf(stores, stores);
+    this.doubt = { ...doubtsOf(stores, stores), forget: (txn) => forgetRemovedStores(txn, stores) };
   }
 
   async snapshot(query: SnapshotQuery, options?: ReadOptions, branch?: KeyBranch): Promise<Snapshot> {

@@ -1,0 +1,30 @@
+/** `ayes doubt forget --url` ends the wait of a commit for a database that was removed from a `join`. */
+
+import { Pool } from "pg";
+import t from "tap";
+import { join, postgres } from "../../runtime/client.js";
+import { committedText } from "../../runtime/stores/decision-rows.js";
+import { openAsCluster } from "../../runtime/verbs/plain-store.js";
+import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";
+
+/** The id of a transaction of the year 2024. */
+const OLD = "01JDXK7C9P3Q0000000000000A";
+
+t.test("the wait for a removed database can be ended", { skip: NO_POSTGRES }, async (t) => {
+  const server = await PostgresServer.start();
+  const pool = new Pool(server.options);
+  const shop = await join({ orders: postgres(pool) });
+  const shell = await openAsCluster(`postgres://ayes@/postgres?host=${server.options.host}`, {});
+  t.teardown(async () => {
+    await shell.close();
+    await shop.close();
+    await pool.end();
+    await server.stop();
+  });
+  await pool.query("insert into ayes_decisions values ($1, $2)", [OLD, committedText(["archive"])]);
+  const [doubt] = await shop.doubt.list();
+  t.match(doubt?.objections.commit, `ayes doubt forget ${OLD}`);
+  t.same(await shell.doubt.forget(OLD), { txn: OLD, nodes: doubt?.waitingFor });
+  t.same(await shop.doubt.list(), []);
+  await t.rejects(shop.doubt.forget(OLD), { code: "contradicted" });
+});
