@@ -51,6 +51,8 @@ export type RecoveryOptions = {
   isAlone: boolean;
   /** Whether a transaction is under way here. */
   isLive(txn: string): boolean;
+  /** Logs a task that keeps failing. `error` is undefined after a success. */
+  note(task: string, error: unknown): void;
   /** Deletes decisions, and logs a failure. */
   forget(judge: Judge, txns: readonly string[]): Promise<void>;
   /** Resolves with what replicas of the cluster wait for. */
@@ -323,7 +325,7 @@ export class Recovery {
     const reports = seen.map(({ promised, strange = [], ...one }): StoreReport => {
       return { ...one, promised: promised.slice(0, NAMED), strange: strange.slice(0, NAMED) };
     });
-    const claims = await this.#options.report(reports).catch(() => []);
+    const claims = (await this.#noted("reporting to the cluster", this.#options.report(reports))) ?? [];
     if (claims.length > 0) this.#hadNews = true;
     await Promise.all(claims.map((claim) => this.#answer(claim)));
   }
@@ -332,10 +334,19 @@ export class Recovery {
   async #answer({ txn, scope }: Claim): Promise<void> {
     const judge = this.#judges.get(scope);
     if (!judge || this.#options.isLive(txn)) return;
-    await within(
-      ANSWER_MS,
-      this.#decide(txn, judge).catch(() => undefined),
-    );
+    await within(ANSWER_MS, this.#noted("passing a decision to the cluster", this.#decide(txn, judge)));
+  }
+
+  /** Resolves with undefined after a failure. The next round tries again. */
+  async #noted<Result>(task: string, work: Promise<Result>): Promise<Result | undefined> {
+    try {
+      const result = await work;
+      this.#options.note(task, undefined);
+      return result;
+    } catch (error) {
+      this.#options.note(task, error);
+      return undefined;
+    }
   }
 
   async #decide(txn: string, judge: Judge): Promise<void> {

@@ -2,13 +2,10 @@
 
 import type { StoreReport } from "../api/decisions-api.js";
 import type { Log } from "../api/log.js";
-import { reasonIn } from "./causes.js";
+import { type LoopHealth, Outages } from "../api/outages.js";
 
 /** How long a promise may resist: its decider may just be busy. */
 const STUCK_MS = 5000;
-
-/** How long a background task may keep failing for the same reason before that is logged again. */
-const REPEAT_MS = 10 * 60_000;
 
 type Stuck = { since: number; isLogged: boolean };
 
@@ -16,10 +13,12 @@ export class StoreLog {
   readonly #log: Log | undefined;
   readonly #away = new Set<string>();
   readonly #stuck = new Map<string, Stuck>();
-  readonly #failed = new Map<string, { reason: string; at: number }>();
+  readonly #outages: Outages;
+  readonly #tasks = new Map<string, LoopHealth>();
 
   constructor(log: Log | undefined) {
     this.#log = log;
+    this.#outages = Outages.inLog(log);
   }
 
   take(reports: readonly StoreReport[]): void {
@@ -47,15 +46,13 @@ export class StoreLog {
     this.#log?.({ level: "warn", event: "store-away", says, store });
   }
 
-  /** Logs the failure of a background task once. `error` is undefined after a success. An unavailable database has its own entry. */
-  noteTask(store: string, task: string, error: unknown): void {
-    const key = `${store} ${task}`;
-    if (error === undefined) return void this.#failed.delete(key);
-    const [reason, last] = [reasonIn(error), this.#failed.get(key)];
-    if (this.#away.has(store) || (last?.reason === reason && performance.now() - last.at < REPEAT_MS)) return;
-    this.#failed.set(key, { reason, at: performance.now() });
-    const says = `database ${JSON.stringify(store)}: ${task} has failed and will be retried: ${reason}`;
-    this.#log?.({ level: "warn", event: "store-task-failed", says, store });
+  /** Logs a background task that keeps failing. `error` is undefined after a success. An unavailable database has its own entry. */
+  noteTask(store: string | undefined, task: string, error: unknown): void {
+    const consequence = `${store === undefined ? "" : `database ${JSON.stringify(store)}: `}${task} fails`;
+    const health = this.#tasks.get(consequence) ?? this.#outages.loop(consequence);
+    this.#tasks.set(consequence, health);
+    if (error === undefined) health.reset();
+    else if (store === undefined || !this.#away.has(store)) health.failed(error);
   }
 
   #noteStuck(store: string, branch: StoreReport["promised"][number] | undefined): void {

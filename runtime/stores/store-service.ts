@@ -76,6 +76,7 @@ export class StoreService {
       ...options,
       members,
       isLive: (txn) => this.#live.has(txn) || this.#forgetting.has(txn),
+      note: (task, error) => this.noteTask(undefined, task, error),
       forget: (judge, txns) => this.#delete(judge, txns),
       report: (seen) => this.#report(seen),
       settle: async (...decided) => options.audience?.settle?.(...decided),
@@ -220,7 +221,7 @@ export class StoreService {
   }
 
   /** Logs the failure of a background task. `error` is undefined after a success. */
-  noteTask(name: string, task: string, error: unknown): void {
+  noteTask(name: string | undefined, task: string, error: unknown): void {
     if (!this.#isClosed) this.#log.noteTask(name, task, error);
   }
 
@@ -315,7 +316,7 @@ export class StoreService {
   async #delete(judge: Judge, txns: readonly string[]): Promise<void> {
     const failure = await judge.forget(txns).catch((error: unknown) => error);
     const member = [...this.#members.values()].find(({ decider }) => decider === judge);
-    if (member) this.noteTask(member.name, "deleting old decisions", failure);
+    this.noteTask(member?.name, "deleting old decisions", failure);
   }
 }
 

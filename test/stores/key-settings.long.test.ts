@@ -3,6 +3,7 @@
 import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
 import { join, type Transaction } from "../../runtime/client.js";
+import { ODD_VALUES } from "../runtime/odd-values.js";
 import { KINDS, SKIP, startSqlServer } from "./sql-servers.js";
 
 const PATIENT = { deadlineMs: 60_000 };
@@ -100,6 +101,27 @@ for (const kind of KINDS) {
         const { events } = await shop.changes({ since: position });
         t.has(events[0], { txn, changes: [{ key: NAME, value: { [NAME]: NAME } }] });
         t.equal(events[1]?.changes[0]?.value, NAME);
+      }
+    });
+
+    await t.test("whatever a function throws reaches the caller", async (t) => {
+      await using shop = await join({ db: (await server.database()).store() });
+      for (const [name, { make }] of Object.entries(ODD_VALUES)) {
+        const thrown = make();
+        const failing = shop.transaction(
+          async (t) => {
+            await t.join("db");
+            throw thrown;
+          },
+          { id: name, ...PATIENT },
+        );
+        t.ok(
+          await failing.then(
+            () => false,
+            (error) => error === thrown,
+          ),
+          name,
+        );
       }
     });
 

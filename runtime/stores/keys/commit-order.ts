@@ -38,7 +38,7 @@ export class CommitOrder {
   #settling: Promise<number | undefined> | undefined;
   #notBefore = 0;
 
-  /** `place` stands before the names of the tables. `report` receives the failures of background work. */
+  /** `place` stands before the names of the tables. `report` receives the failure of background work, or undefined after a success. */
   constructor(tables: KeyTables, place: string, report: (error: unknown) => void) {
     this.#tables = tables;
     this.#table = place + CHANGES_TABLE;
@@ -129,7 +129,9 @@ export class CommitOrder {
     const [{ last }, beyond] = visible;
     if (!beyond || last !== this.#gap.number) this.#gap = { number: last, since: performance.now() };
     const isStale = !isCommitted && (fetched > STALE_TAIL || !this.#visible);
-    if (isStale || performance.now() - this.#gap.since >= IN_FLIGHT_MS) this.settle().catch(this.#report);
+    if (isStale || performance.now() - this.#gap.since >= IN_FLIGHT_MS) {
+      this.settle().then(() => this.#report(undefined), this.#report);
+    }
   }
 
   #runOf(first: unknown, last: unknown, txn: unknown): Marked {

@@ -24,7 +24,7 @@ export class News {
   #telling: NodeJS.Timeout | undefined;
   #isClosed = false;
 
-  /** `report` receives failures. They only delay watches until their next poll. */
+  /** `report` receives a failure, or undefined after a success. A failure only delays watches until their next poll. */
   constructor(tables: KeyTables, report: (error: unknown) => void) {
     this.#tables = tables;
     this.#report = report;
@@ -74,7 +74,7 @@ export class News {
     clearTimeout(this.#telling);
     this.#telling = undefined;
     this.#toldAt = performance.now();
-    this.#tables.tell?.().catch(this.#report);
+    this.#tables.tell?.().then(() => this.#report(undefined), this.#report);
   }
 
   #listen(): void {

@@ -1,7 +1,7 @@
 /** Explains errors of MariaDB, MySQL and their drivers: which are due to others, so that a function runs again. */
 
 import type { Why } from "../../api/errors.js";
-import { causesOf } from "../causes.js";
+import { failuresIn } from "../causes.js";
 import { readOnly } from "../read-only.js";
 
 /** Numbers of the server's errors, as both servers have them. */
@@ -75,15 +75,13 @@ export function isRefusal(error: unknown): boolean {
   return REFUSALS.has(numberOf(error) ?? 0);
 }
 
-type DriverError = { errno?: unknown; code?: unknown; message?: unknown };
-
 export function numberOf(error: unknown): number | undefined {
-  const numbers = causesOf(error).map((cause) => (cause as DriverError).errno);
+  const numbers = failuresIn(error).map(({ errno }) => errno);
   return numbers.find((errno): errno is number => typeof errno === "number" && errno > 0);
 }
 
 export function explain(error: unknown): Why | undefined {
-  for (const cause of causesOf(error) as readonly DriverError[]) {
+  for (const cause of failuresIn(error)) {
     const [errno, code, message] = [Number(cause.errno), String(cause.code), String(cause.message)];
     const conflict = CONFLICTS[errno];
     if (conflict !== undefined) return { code: "conflict", detail: `${conflict}: ${message}` };

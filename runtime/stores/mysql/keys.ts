@@ -5,6 +5,7 @@
 
 import { Hash } from "../../../actors/hash.js";
 import { AyesError, type Why } from "../../api/errors.js";
+import { propertyOf } from "../../api/thrown.js";
 import { reasonIn } from "../causes.js";
 import type { Run } from "../keys/positions.js";
 import { insert, plainText } from "../keys/statements.js";
@@ -200,7 +201,9 @@ function lockRowsIn(place: string): string {
 
 /** The application's own statements can fail with the same number, so the text of the statement must be ours. */
 function isOfLocks(error: unknown): boolean {
-  return numberOf(error) === SERVER_ERRORS.severalRows && String(Object(error).statement).includes("@ayes_locked");
+  return (
+    numberOf(error) === SERVER_ERRORS.severalRows && String(propertyOf(error, "statement")).includes("@ayes_locked")
+  );
 }
 
 /**

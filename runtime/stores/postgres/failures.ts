@@ -1,7 +1,8 @@
 /** Errors of PostgreSQL, as libraries wrap them: which are due to others, and which mean that the connection is lost. */
 
 import type { Why } from "../../api/errors.js";
-import { causesOf } from "../causes.js";
+import { isInstance, messageOf as textOf } from "../../api/thrown.js";
+import { failuresIn } from "../causes.js";
 import type { Gate } from "../gate.js";
 import { readOnly, STANDBY } from "../read-only.js";
 import type { Answer } from "./session.js";
@@ -43,8 +44,6 @@ const AFTER_FAILURE = "PostgreSQL then undoes the whole transaction; run what ma
 const ENDED =
   "the function has ended the transaction by itself, so what it wrote until then may be committed; leave out its COMMIT or ROLLBACK";
 
-type Failure = { [name in "code" | "kind" | "message" | "originalCode" | "originalMessage" | "severity"]?: unknown };
-
 /** Explains an error that is due to others. */
 export function explain(error: unknown): Why | undefined {
   const state = stateOf(error);
@@ -57,7 +56,7 @@ export function explain(error: unknown): Why | undefined {
     return code && { code, detail: `${messageOf(error)}${limit}` };
   }
   // What `fetch` says of its own connections is not about the database.
-  if (error instanceof TypeError) return undefined;
+  if (isInstance(error, TypeError)) return undefined;
   const all = failuresIn(error);
   if (all.some(({ code }) => code === "P2034")) return { code: "conflict", detail: messageOf(error) };
   const isLost = all.some(({ code, kind, message }) => {
@@ -128,7 +127,7 @@ export class Unproved extends Error {
 /** What the server has said, without the statement that libraries put before it. */
 export function messageOf(error: unknown): string {
   const messages = failuresIn(error).map(({ originalMessage, message }) => originalMessage ?? message);
-  return String(messages.findLast((message) => typeof message === "string" && message !== "") ?? error);
+  return String(messages.findLast((message) => typeof message === "string" && message !== "") ?? textOf(error));
 }
 
 /** Has an error say what the server has said, where a library says something else in its place. */
@@ -139,8 +138,4 @@ export async function plainly<Answer>(work: () => Promise<Answer>): Promise<Answ
     const message = messageOf(error);
     throw error instanceof Error && error.message !== message ? new Error(message, { cause: error }) : error;
   }
-}
-
-function failuresIn(error: unknown): readonly Failure[] {
-  return causesOf(error);
 }

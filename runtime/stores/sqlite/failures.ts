@@ -1,16 +1,14 @@
 /** Errors of SQLite, as its drivers tell them: which are due to others. */
 
 import type { Why } from "../../api/errors.js";
-import { causesOf } from "../causes.js";
+import { failuresIn, reasonIn } from "../causes.js";
 
 /** By their name and number. */
 const BUSY = [/^SQLITE_(?:BUSY|LOCKED)/, 5, 6] as const;
 const FULL = [/^SQLITE_FULL/, 13] as const;
 
-type DriverError = { code?: unknown; errcode?: unknown; message?: unknown };
-
 export function explain(error: unknown): Why | undefined {
-  const detail = String((error as DriverError | undefined)?.message);
+  const detail = reasonIn(error);
   if (isBusy(error)) return { code: "conflict", detail };
   return isOne(error, FULL) ? { code: "disk-full", detail } : undefined;
 }
@@ -22,7 +20,7 @@ export function isBusy(error: unknown): boolean {
 
 /** node:sqlite has the extended number, whose last byte is the error. */
 function isOne(error: unknown, [name, ...numbers]: readonly [RegExp, ...number[]]): boolean {
-  return (causesOf(error) as readonly DriverError[]).some(
+  return failuresIn(error).some(
     ({ code, errcode }) => name.test(String(code)) || numbers.includes(Number(errcode) & 0xff),
   );
 }

@@ -37,9 +37,9 @@ for (const kind of KINDS) {
       await using shop = await join({ db: database.store() }, { log: (entry) => log.push(entry) });
       await shop.put("a", 1);
       await database.query("drop table ayes_keys");
-      const failures = () => log.filter(({ event }) => event === "store-task-failed");
+      const failures = () => log.filter(({ event }) => event === "background-failed");
       await until("the failure is logged", () => failures().length > 0);
-      t.match(failures(), [{ level: "warn", store: "db", says: /maintenance of keys has failed.*ayes_keys/ }]);
+      t.match(failures(), [{ level: "warn", says: /"db": the maintenance of keys fails.*ayes_keys/ }]);
       t.match(await shop.put("a", 2), { outcome: "aborted", why: { detail: /ayes_keys/ } });
     });
 
