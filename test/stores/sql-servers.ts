@@ -15,9 +15,11 @@ export type Kind = "PostgreSQL" | "MariaDB" | "MySQL";
 export const SKIP = { PostgreSQL: NO_POSTGRES, MariaDB: NO_MARIADB, MySQL: NO_MYSQL };
 export const KINDS = Object.keys(SKIP) as Kind[];
 
+const ADAPTERS = { postgres, mysql };
+
 export type Database = {
-  /** A participant with a pool of its own. `options` are those of the driver's pool. */
-  store(options?: object, decides?: boolean): Participant<Handle>;
+  /** A participant with a pool of its own. `options` are those of the driver's pool. `adapters` can be another release's. */
+  store(options?: object, decides?: boolean, adapters?: typeof ADAPTERS): Participant<Handle>;
   /** Runs statements as the administrator, and resolves with the rows of a single query. */
   query(text: string): Promise<Record<string, unknown>[]>;
 };
@@ -39,7 +41,8 @@ export async function startSqlServer(t: Test, kind: Kind, settings = {}): Promis
     const poolOf = (more = {}) => kept(new Pool({ ...server.options, database, ...more }).on("error", () => undefined));
     const admin = poolOf({ idleTimeoutMillis: 500 });
     return {
-      store: (options, decides = false) => postgres(poolOf(options), { decides: decides as false }),
+      store: (options, decides = false, adapters = ADAPTERS) =>
+        adapters.postgres(poolOf(options), { decides: decides as false }),
       query: async (text) => (await admin.query(text)).rows,
     };
   };
@@ -47,7 +50,8 @@ export async function startSqlServer(t: Test, kind: Kind, settings = {}): Promis
     const poolOf = (more = {}) => kept(createPool({ ...server.options, database, ...more }));
     const admin = poolOf({ multipleStatements: true });
     return {
-      store: (options, decides = false) => mysql(poolOf(options), { decides: decides as false }),
+      store: (options, decides = false, adapters = ADAPTERS) =>
+        adapters.mysql(poolOf(options), { decides: decides as false }),
       query: async (text) => (await admin.query(text))[0] as [],
     };
   };

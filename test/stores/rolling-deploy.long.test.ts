@@ -1,0 +1,89 @@
+/** A process of the release e813e223 and one of this checkout share a database, as they do during a rolling deploy. */
+
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdirSync } from "node:fs";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { build } from "esbuild";
+import t from "tap";
+import { until } from "../../cli/prove/torture/polling.js";
+import * as current from "../../runtime/client.js";
+import { KINDS, SKIP, startSqlServer } from "./sql-servers.js";
+
+const RELEASE = "e813e223";
+const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
+const PATIENT = { deadlineMs: 60_000 };
+const ORDERS = 60;
+
+const NO_HISTORY =
+  spawnSync("git", ["cat-file", "-e", `${RELEASE}^{commit}`], { cwd: ROOT }).status !== 0 &&
+  `this clone does not have the commit ${RELEASE}`;
+
+/** Builds the released library within `dist`, where it finds the packages of this checkout. */
+async function released(): Promise<typeof current> {
+  const folder = `${ROOT}dist/.release-${RELEASE}`;
+  mkdirSync(folder, { recursive: true });
+  const paths = ["actors", "storage", "runtime", "tsconfig.json"];
+  const input = execFileSync("git", ["archive", RELEASE, ...paths], { cwd: ROOT, maxBuffer: 2 ** 28 });
+  execFileSync("tar", ["-x", "-C", folder], { input });
+  const [entryPoints, outdir] = [[`${folder}/runtime/client.ts`], `${folder}/built`];
+  await build({
+    entryPoints,
+    outdir,
+    bundle: true,
+    splitting: true,
+    format: "esm",
+    platform: "node",
+    packages: "external",
+  });
+  return import(pathToFileURL(`${outdir}/client.js`).href);
+}
+
+for (const kind of KINDS) {
+  t.test(kind, { skip: SKIP[kind] || NO_HISTORY }, async (t) => {
+    const old = await released();
+    // Each statement uses up a number, as a refused commit does.
+    const gap =
+      kind === "PostgreSQL"
+        ? "select nextval('ayes_changes_number_seq')"
+        : "begin; insert ignore into ayes_changes (txn, changes, made) values ('', '', 0); rollback";
+    const server = await startSqlServer(t, kind);
+    for (const [name, releases] of Object.entries({ released: [old, current], current: [current, old] })) {
+      await t.test(`the ${name} version has created the tables`, async (t) => {
+        const database = await server.database();
+        const shops: current.Group<current.Stores>[] = [];
+        for (const release of releases) {
+          const shop = await release.join({ db: database.store({}, false, release) });
+          t.teardown(() => shop.close());
+          await shop.put("sold", 0, PATIENT);
+          shops.push(shop);
+        }
+        // Each version starts from a position of the other one.
+        const positions = await Promise.all(shops.map(async (shop) => String((await shop.get("sold")).position)));
+        const watched = shops.map((shop, index) => {
+          const [watch, values] = [shop.watch({ prefix: "sold", since: positions[1 - index] }), [] as unknown[]];
+          const following = async () => {
+            for await (const { changes } of watch) if (values.push(changes[0]?.value) === 2 * ORDERS) break;
+            return values;
+          };
+          return following();
+        });
+        for (const shop of shops) shop.work("mails", (job) => job.transaction((t) => t.add("mailed", 1), PATIENT));
+        const sell = async (shop: (typeof shops)[number]) => {
+          for (let order = 0; order < ORDERS; order += 1) {
+            await shop.transaction(async (t) => {
+              t.add("sold", 1);
+              t.send("mails", order);
+            }, PATIENT);
+            if (order % 6 === 0) await database.query(gap);
+          }
+        };
+        await Promise.all(shops.map(sell));
+        const all = Array.from({ length: 2 * ORDERS }, (_, index) => index + 1);
+        t.same(await Promise.all(watched), [all, all], "both watches report every commit in order");
+        const mailed = async () => Number((await shops[0]?.get("mailed"))?.value);
+        await until("the jobs are done", async () => (await mailed()) >= 2 * ORDERS);
+        t.equal(await mailed(), 2 * ORDERS);
+      });
+    }
+  });
+}
