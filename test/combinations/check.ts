@@ -1,0 +1,114 @@
+/** Runs scenarios in one configuration and lists every difference from the model. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import { until } from "../../cli/prove/torture/polling.js";
+import { type Application, type Defer, startApplication } from "./application.js";
+import type { Configuration } from "./configurations.js";
+import { JobCaller } from "./job-caller.js";
+import { type Expected, expectedOf, type State } from "./model.js";
+import { Play } from "./play.js";
+import { type Scenario, titleOf } from "./scenarios.js";
+import type { Servers } from "./servers.js";
+import { readKeys, readState, writeInitialState } from "./state.js";
+
+/** A broken configuration can wait for a deadline in every scenario. After this much time in failed scenarios it is given up. */
+const FAILING_MS_MOST = 45_000;
+const CLOSE_MS = 20_000;
+
+/** Many scenarios fail a job on purpose. Every other warning is printed as Node prints it, which fails the test file. */
+export function ignoreWarningsOfJobs(): void {
+  const listeners = process.listeners("warning");
+  process.removeAllListeners("warning");
+  process.on("warning", (warning: Error & { code?: string }) => {
+    if (warning.code === "AYES_JOB" || warning.name === "ExperimentalWarning") return;
+    for (const listener of listeners) listener(warning);
+  });
+}
+
+export async function differencesIn(
+  configuration: Configuration,
+  scenarios: readonly Scenario[],
+  servers: Servers,
+): Promise<string[]> {
+  const closers: Parameters<Defer>[] = [];
+  const differences: string[] = [];
+  try {
+    const application = await startApplication(configuration, servers, (...closer) => closers.unshift(closer));
+    const jobs = new JobCaller(application);
+    closers.unshift(["the worker", () => jobs.close()]);
+    await writeInitialState(application, scenarios);
+    differences.push(...(await playAll(application, jobs, scenarios)));
+    await requireNoOpenTransaction(application);
+  } catch (error) {
+    differences.push(`outside of a scenario: ${error}`);
+  }
+  for (const [what, close] of closers) {
+    // A pool does not close while Ayes holds one of its connections, so this also finds connections that leak.
+    const late = sleep(CLOSE_MS, `it took more than ${CLOSE_MS} ms`, { ref: false });
+    const closing = Promise.resolve().then(close);
+    const failure = await Promise.race([closing.then(() => undefined, String), late]);
+    if (failure) differences.push(`${what} did not close: ${failure}`);
+  }
+  return differences;
+}
+
+/** Background work opens short transactions, so only a transaction that stays open is a leak. */
+async function requireNoOpenTransaction({ parts }: Application): Promise<void> {
+  for (const [side, { database }] of Object.entries(parts)) {
+    await until(
+      `no transaction is open in the ${side} database`,
+      async () => !(await database.openTransactions?.()),
+      CLOSE_MS,
+    );
+  }
+}
+
+async function playAll(application: Application, jobs: JobCaller, scenarios: readonly Scenario[]): Promise<string[]> {
+  const differences: string[] = [];
+  let failingMs = 0;
+  for (const scenario of scenarios) {
+    const began = performance.now();
+    const found = await playOne(application, jobs, scenario).catch((error: unknown) => [String(error)]);
+    differences.push(...found.map((difference) => `${titleOf(scenario)}: ${difference}`));
+    if (found.length > 0) failingMs += performance.now() - began;
+    if (failingMs > FAILING_MS_MOST) return [...differences, "the remaining scenarios were not run"];
+  }
+  return differences;
+}
+
+async function playOne(application: Application, jobs: JobCaller, scenario: Scenario): Promise<string[]> {
+  const { configuration, shop } = application;
+  const play = new Play(application, scenario);
+  const job = scenario.caller === "job.transaction" ? await jobs.call(play, scenario) : undefined;
+  if (!job) await play.call((work, options) => shop.transaction(work, options));
+  const state = { ...(await readState(application, scenario)), ...(job && { job }) };
+  const expected = expectedOf(configuration, scenario);
+  return [
+    ...answerDifferences(play, expected),
+    ...(Object.keys(expected.state) as (keyof State)[]).flatMap((part) =>
+      difference(part, state[part], expected.state[part]),
+    ),
+    // The application reads through its own library, pool and character set.
+    ...difference("keys as the application reads them", await readKeys(shop, scenario), state.keys),
+  ];
+}
+
+function answerDifferences({ answers, runs }: Play, expected: Expected): string[] {
+  const fits = (wanted: string | RegExp, place: number) =>
+    typeof wanted === "string" ? wanted === answers[place] : wanted.test(answers[place] ?? "");
+  const { least, most } = expected.runs;
+  const differences: string[] = [];
+  if (!expected.answers.some((list) => list.every(fits))) {
+    differences.push(`answers: ${JSON.stringify(answers)}, expected ${expected.answers.join(" or ")}`);
+  }
+  if (runs < least || runs > most)
+    differences.push(`runs: ${runs}, expected ${least === most ? least : `${least} to ${most}`}`);
+  return differences;
+}
+
+function difference(what: string, actual: unknown, expected: unknown): string[] {
+  return isDeepStrictEqual(actual, expected)
+    ? []
+    : [`${what}: ${JSON.stringify(actual)}, expected ${JSON.stringify(expected)}`];
+}

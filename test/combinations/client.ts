@@ -1,0 +1,48 @@
+/** What the scenarios need from a client library, and how the libraries of the example projects are loaded. */
+
+import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
+import { fileURLToPath } from "node:url";
+import type { Stores } from "../../runtime/client.js";
+
+export type Address = { host?: string; port?: number; socketPath?: string; user: string; database: string };
+
+export type ClientOptions = {
+  /** For SQLite, `database` is the path of the file. */
+  address: Address;
+  decides: boolean;
+  connections: number;
+  isBehindPooler?: boolean;
+  charset?: "utf8" | undefined;
+  /** A pool that resets its connections keeps MariaDB and MySQL from preparing. */
+  resets?: boolean;
+};
+
+export type Row = { id: string; item: string };
+
+/** `Tx` is what `t.join` returns. Inserts and updates use the library's query builder, which wraps errors in its own way. */
+export type Client<Tx = unknown> = {
+  /** Makes a new store over the same pool. */
+  store(): Stores[string];
+  insert(tx: Tx, row: Row): unknown;
+  update(tx: Tx, row: Row): unknown;
+  run(tx: Tx, text: string): unknown;
+  /** Holds one connection of the pool, without Ayes, until `work` has ended. */
+  occupy(work: () => Promise<void>): PromiseLike<unknown>;
+  close(): unknown;
+};
+
+export type Library = (options: ClientOptions) => Client<never> | Promise<Client<never>>;
+
+const PROJECTS = new URL("../../../test/examples/projects/", import.meta.url);
+const BUILT = [".prisma/client", "better-sqlite3/build/Release/better_sqlite3.node"];
+
+export const HAS_LIBRARIES = BUILT.every((path) => existsSync(new URL(`node_modules/${path}`, PROJECTS)));
+
+/** The compiler must not need these libraries, so callers declare the few methods that they use. */
+export const load: <Module>(name: string) => Module = createRequire(fileURLToPath(new URL("package.json", PROJECTS)));
+
+/** The overloads of `postgres`, `mysql` and `pglite` take only a literal for `decides`, and only the types of the real libraries. */
+export function storeOf(make: (db: never, options: never) => unknown, db: unknown, decides: boolean): Stores[string] {
+  return make(db as never, { decides } as never) as Stores[string];
+}

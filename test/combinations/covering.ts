@@ -1,0 +1,74 @@
+/** Chooses the configurations that CI runs: a covering array of all pairs, and of the triples in which defects are likely. */
+
+import { allConfigurations, type Configuration, DIMENSIONS, type Dimension } from "./configurations.js";
+import { refusalOf } from "./model.js";
+import type { Scenario } from "./scenarios.js";
+
+const NAMES = Object.keys(DIMENSIONS) as Dimension[];
+
+export const PAIRS: readonly Dimension[][] = NAMES.flatMap((one, place) =>
+  NAMES.slice(place + 1).map((other) => [one, other]),
+);
+
+export const TRIPLES: readonly Dimension[][] = [
+  // Each kind of database keeps the keys, as the deciding database and as a prepared one, beside each kind of second database.
+  ["keys", "database", "role"],
+  ["keys", "database", "second"],
+  ["keys", "role", "second"],
+  // A setting reaches the statements of Ayes for keys only in the database that keeps them.
+  ["keys", "database", "isolation"],
+  ["keys", "database", "charset"],
+  ["keys", "database", "privileges"],
+  ["keys", "database", "pool"],
+  ["keys", "isolation", "pool"],
+  // Each library has one way to prepare and another way to decide, and both ways write keys.
+  ["keys", "library", "role"],
+];
+
+const DEMANDING: Scenario = { number: 0, touches: "everything", ending: "commit", caller: "job.transaction" };
+
+/** Whether Ayes commits a function that touches everything. A refusal would hide what the other values of a configuration do. */
+export function isFullySupported(configuration: Configuration): boolean {
+  return refusalOf(configuration, DEMANDING) === undefined;
+}
+
+/** Returns the same configurations every time. A tuple is left to a configuration with refusals only if no other one has the tuple. */
+export function coveringArray(): Configuration[] {
+  const all = allConfigurations();
+  const covered = new Set<number>();
+  return [all.filter(isFullySupported), all.filter((one) => !isFullySupported(one))].flatMap((candidates) =>
+    cover(candidates, covered),
+  );
+}
+
+type Candidate = { configuration: Configuration; tuples: number[] };
+
+/** Takes the tuples from the rarest to the most frequent, and for each the candidate that covers the most new tuples with it. */
+function cover(configurations: readonly Configuration[], covered: Set<number>): Configuration[] {
+  const having = new Map<number, Candidate[]>();
+  for (const configuration of configurations) {
+    const candidate = { configuration, tuples: tuplesOf(configuration).filter((tuple) => !covered.has(tuple)) };
+    for (const tuple of candidate.tuples) having.get(tuple)?.push(candidate) ?? having.set(tuple, [candidate]);
+  }
+  const chosen: Configuration[] = [];
+  for (const [tuple, candidates] of [...having].sort(([, one], [, other]) => one.length - other.length)) {
+    if (covered.has(tuple)) continue;
+    const gains = candidates.map(({ tuples }) => tuples.reduce((sum, one) => sum + (covered.has(one) ? 0 : 1), 0));
+    const best = candidates[gains.indexOf(gains.reduce((one, other) => Math.max(one, other)))] as Candidate;
+    for (const one of best.tuples) covered.add(one);
+    chosen.push(best.configuration);
+  }
+  return chosen;
+}
+
+const GROUPS = [...PAIRS, ...TRIPLES].map((names) => names.map((name) => NAMES.indexOf(name)));
+/** No dimension has this many values. */
+const RADIX = 32;
+
+/** Numbers stand for the tuples because the full product has millions of them. */
+function tuplesOf(configuration: Configuration): number[] {
+  const digits = NAMES.map((name) => (DIMENSIONS[name] as readonly string[]).indexOf(configuration[name]));
+  return GROUPS.map(
+    (places, group) => group + GROUPS.length * places.reduce((sum, place) => sum * RADIX + (digits[place] ?? 0), 0),
+  );
+}

@@ -1,0 +1,163 @@
+/** The client libraries for PostgreSQL, each set up as an application would set it up. */
+
+import type { PGlite, Transaction } from "@electric-sql/pglite";
+import { Pool, type PoolClient } from "pg";
+import { pglite, postgres } from "../../runtime/client.js";
+import { type Client, type ClientOptions, load, type Row, storeOf } from "./client.js";
+import {
+  type Drizzle,
+  drizzleOver,
+  drizzleStatements,
+  type Kysely,
+  kyselyOver,
+  kyselyStatements,
+  plainStatements,
+} from "./query-builders.js";
+
+type Work = () => Promise<void>;
+
+type PostgresJs = {
+  unsafe(text: string, values: string[]): unknown;
+  begin(work: Work): Promise<void>;
+  end(options: object): Promise<void>;
+};
+type Knex = {
+  (table: string): { insert(row: Row): unknown; where(row: Partial<Row>): { update(row: Partial<Row>): unknown } };
+  raw(text: string): unknown;
+  transaction(work: Work): Promise<void>;
+  destroy(): Promise<void>;
+};
+type Typeorm = {
+  getRepository(entity: object): { insert(row: Row): unknown; update(id: string, row: Partial<Row>): unknown };
+  query(text: string): unknown;
+  transaction(work: Work): Promise<void>;
+  destroy(): Promise<void>;
+};
+type TypeormModule = {
+  DataSource: new (options: object) => { initialize(): Promise<Typeorm> };
+  EntitySchema: new (options: object) => object;
+};
+type Prisma = {
+  orders: { create(query: object): unknown; update(query: object): unknown };
+  $executeRawUnsafe(text: string): unknown;
+  $transaction(work: Work, options: object): Promise<void>;
+  $disconnect(): Promise<void>;
+};
+
+const PRISMA_PATIENCE = { maxWait: 60_000, timeout: 60_000 };
+
+function poolOf({ address, connections }: ClientOptions): Pool {
+  return new Pool({ ...address, max: connections });
+}
+
+/** PgBouncer in transaction mode cannot follow the prepared statements of postgres.js. */
+function postgresJsOf({ address, connections, isBehindPooler }: ClientOptions): PostgresJs {
+  const options = { ...address, max: connections, prepare: !isBehindPooler, onnotice: () => undefined };
+  return load<(options: object) => PostgresJs>("postgres")(options);
+}
+
+export function pgClient(options: ClientOptions): Client<PoolClient> {
+  const pool = poolOf(options);
+  return {
+    ...plainStatements<PoolClient>("numbered", (tx, text, values) => tx.query(text, values)),
+    store: () => storeOf(postgres, pool, options.decides),
+    occupy: (work) => pool.connect().then((client) => work().finally(() => client.release())),
+    close: () => pool.end(),
+  };
+}
+
+export function postgresJsClient(options: ClientOptions): Client<PostgresJs> {
+  const db = postgresJsOf(options);
+  return {
+    ...plainStatements<PostgresJs>("numbered", (tx, text, values) => tx.unsafe(text, values)),
+    store: () => storeOf(postgres, db, options.decides),
+    occupy: (work) => db.begin(work),
+    close: () => db.end({ timeout: 1 }),
+  };
+}
+
+function drizzleClient(db: Drizzle, { decides }: ClientOptions, close: () => unknown): Client<Drizzle> {
+  return {
+    ...drizzleStatements<Drizzle>("pg", (tx) => tx),
+    store: () => storeOf(postgres, db, decides),
+    occupy: (work) => db.transaction(work),
+    close,
+  };
+}
+
+export function drizzleOverPgClient(options: ClientOptions): Client<Drizzle> {
+  const pool = poolOf(options);
+  return drizzleClient(drizzleOver("node-postgres", pool), options, () => pool.end());
+}
+
+export function drizzleOverPostgresJsClient(options: ClientOptions): Client<Drizzle> {
+  const db = postgresJsOf(options);
+  return drizzleClient(drizzleOver("postgres-js", db), options, () => db.end({ timeout: 1 }));
+}
+
+export function kyselyClient(options: ClientOptions): Client<Kysely> {
+  const db = kyselyOver("PostgresDialect", poolOf(options));
+  return {
+    ...kyselyStatements<Kysely>((tx) => tx),
+    store: () => storeOf(postgres, db, options.decides),
+    occupy: (work) => db.transaction().execute(work),
+    close: () => db.destroy(),
+  };
+}
+
+export function knexClient({ address, connections, decides }: ClientOptions): Client<Knex> {
+  const db = load<(options: object) => Knex>("knex")({
+    client: "pg",
+    connection: address,
+    pool: { min: 0, max: connections },
+  });
+  return {
+    store: () => storeOf(postgres, db, decides),
+    insert: (tx, row) => tx("orders").insert(row),
+    update: (tx, { id, item }) => tx("orders").where({ id }).update({ item }),
+    run: (tx, text) => tx.raw(text),
+    occupy: (work) => db.transaction(work),
+    close: () => db.destroy(),
+  };
+}
+
+export async function typeormClient({ address, connections, decides }: ClientOptions): Promise<Client<Typeorm>> {
+  const { DataSource, EntitySchema } = load<TypeormModule>("typeorm");
+  const columns = { id: { type: "text", primary: true }, item: { type: "text" } };
+  const orders = new EntitySchema({ name: "orders", columns });
+  const { user: username, ...rest } = address;
+  const source = new DataSource({ type: "postgres", ...rest, username, poolSize: connections, entities: [orders] });
+  const db = await source.initialize();
+  return {
+    store: () => storeOf(postgres, db, decides),
+    insert: (tx, row) => tx.getRepository(orders).insert(row),
+    update: (tx, { id, item }) => tx.getRepository(orders).update(id, { item }),
+    run: (tx, text) => tx.query(text),
+    occupy: (work) => db.transaction(work),
+    close: () => db.destroy(),
+  };
+}
+
+export function prismaClient({ address, connections, decides }: ClientOptions): Client<Prisma> {
+  const { PrismaPg } = load<{ PrismaPg: new (options: object) => object }>("@prisma/adapter-pg");
+  const { PrismaClient } = load<{ PrismaClient: new (options: object) => Prisma }>("@prisma/client");
+  const db = new PrismaClient({ adapter: new PrismaPg({ ...address, max: connections }) });
+  return {
+    store: () => storeOf(postgres, db, decides),
+    insert: (tx, data) => tx.orders.create({ data }),
+    update: (tx, { id, item }) => tx.orders.update({ where: { id }, data: { item } }),
+    run: (tx, text) => tx.$executeRawUnsafe(text),
+    occupy: (work) => db.$transaction(work, PRISMA_PATIENCE),
+    close: () => db.$disconnect(),
+  };
+}
+
+/** The database is not the client's to close, because the observer reads through the same object. */
+export function pgliteClient(db: PGlite, { decides }: ClientOptions): Client<Transaction> {
+  return {
+    ...plainStatements<Transaction>("numbered", (tx, text, values) => tx.query(text, values)),
+    store: () => storeOf(pglite, db, decides),
+    occupy: (work) => db.transaction(work),
+    close: () => undefined,
+  };
+}

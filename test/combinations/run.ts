@@ -1,0 +1,70 @@
+/** Runs the scenarios in the full product of the configurations, or in a part of it. */
+
+import { parseArgs } from "node:util";
+import { differencesIn, ignoreWarningsOfJobs } from "./check.js";
+import { allConfigurations, type Configuration, DIMENSIONS, type Dimension, nameOf } from "./configurations.js";
+import { coveringArray } from "./covering.js";
+import { scenariosOf, titleOf } from "./scenarios.js";
+import { reasonToSkip, Servers } from "./servers.js";
+
+const USAGE = `usage: npm run combinations -- [DIMENSION=VALUE,...] [--covering] [--slice K/N] [--scenario PATTERN] [--list]
+
+  DIMENSION=VALUE,...  only configurations with these values; the name of a failed test selects its configuration
+  --covering           only the configurations that CI runs
+  --slice K/N          every Nth configuration, beginning with the Kth
+  --scenario PATTERN   only scenarios whose title matches this regular expression
+  --list               prints the configurations and runs nothing
+
+${Object.entries(DIMENSIONS)
+  .map(([name, values]) => `  ${name}: ${values.join(" | ")}`)
+  .join("\n")}`;
+
+const { values: options, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    covering: { type: "boolean" },
+    slice: { type: "string", default: "1/1" },
+    scenario: { type: "string", default: "" },
+    list: { type: "boolean" },
+    help: { type: "boolean" },
+  },
+});
+
+function selected(): Configuration[] {
+  const wanted = positionals.flatMap((text) => text.split(",")).map((pair) => pair.split("="));
+  const [first = 0, stride = 0] = options.slice.split("/").map(Number);
+  return (options.covering ? coveringArray() : allConfigurations())
+    .filter((configuration) => wanted.every(([name, value]) => configuration[name as Dimension] === value))
+    .filter((_, place) => place % stride === first - 1);
+}
+
+async function runAll(configurations: readonly Configuration[]): Promise<void> {
+  const servers = new Servers();
+  const pattern = new RegExp(options.scenario);
+  const counts = { passed: 0, failed: 0, skipped: 0, scenarios: 0 };
+  for (const configuration of configurations) {
+    const scenarios = scenariosOf(configuration).filter((scenario) => pattern.test(titleOf(scenario)));
+    const skip = reasonToSkip(configuration) || (scenarios.length === 0 && "no scenario matches");
+    const began = performance.now();
+    const differences = skip ? [] : await differencesIn(configuration, scenarios, servers);
+    const verdict = skip ? "skipped" : differences.length > 0 ? "failed" : "passed";
+    counts[verdict] += 1;
+    if (!skip) counts.scenarios += scenarios.length;
+    console.log(`${verdict} '${nameOf(configuration)}' (${skip || `${Math.round(performance.now() - began)} ms`})`);
+    for (const difference of differences) console.log(`  ${difference}`);
+  }
+  await servers.stop();
+  console.log(counts);
+  if (counts.failed > 0 || counts.passed === 0) process.exitCode = 1;
+}
+
+const configurations = options.help ? [] : selected();
+if (configurations.length === 0) {
+  console.log(options.help ? USAGE : `No configuration has these values.\n\n${USAGE}`);
+  process.exitCode = options.help ? 0 : 2;
+} else if (options.list) {
+  for (const configuration of configurations) console.log(nameOf(configuration));
+} else {
+  ignoreWarningsOfJobs();
+  await runAll(configurations);
+}
