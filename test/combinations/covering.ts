@@ -10,19 +10,25 @@ export const PAIRS: readonly Dimension[][] = NAMES.flatMap((one, place) =>
   NAMES.slice(place + 1).map((other) => [one, other]),
 );
 
+/** Each kind of database keeps the keys, as the deciding database and as a prepared one, with each kind of second database. */
 export const TRIPLES: readonly Dimension[][] = [
-  // Each kind of database keeps the keys, as the deciding database and as a prepared one, beside each kind of second database.
   ["keys", "database", "role"],
   ["keys", "database", "second"],
   ["keys", "role", "second"],
-  // A setting reaches the statements of Ayes for keys only in the database that keeps them.
-  ["keys", "database", "isolation"],
-  ["keys", "database", "charset"],
-  ["keys", "database", "privileges"],
-  ["keys", "database", "pool"],
-  ["keys", "isolation", "pool"],
-  // Each library has one way to prepare and another way to decide, and both ways write keys.
-  ["keys", "library", "role"],
+  ["entry", "database", "role"],
+];
+
+/** A library or a setting affects the statements for keys only where the keys are, so these pairs occur again with `keys=first`. */
+export const PAIRS_WITH_KEYS: readonly Dimension[][] = [
+  ["database", "isolation"],
+  ["database", "charset"],
+  ["database", "privileges"],
+  ["database", "pool"],
+  ["isolation", "pool"],
+  ["isolation", "role"],
+  ["library", "role"],
+  ["library", "pool"],
+  ["library", "charset"],
 ];
 
 const DEMANDING: Scenario = { number: 0, touches: "everything", ending: "commit", caller: "job.transaction" };
@@ -61,14 +67,15 @@ function cover(configurations: readonly Configuration[], covered: Set<number>): 
   return chosen;
 }
 
-const GROUPS = [...PAIRS, ...TRIPLES].map((names) => names.map((name) => NAMES.indexOf(name)));
+const GROUPS = [...PAIRS, ...TRIPLES, ...PAIRS_WITH_KEYS].map((names) => names.map((name) => NAMES.indexOf(name)));
+const GROUPS_WITHOUT_KEYS = GROUPS.slice(0, -PAIRS_WITH_KEYS.length);
 /** No dimension has this many values. */
 const RADIX = 32;
 
-/** Numbers stand for the tuples because the full product has millions of them. */
+/** Numbers stand for the tuples because the configurations of the full product have millions of tuples. */
 function tuplesOf(configuration: Configuration): number[] {
   const digits = NAMES.map((name) => (DIMENSIONS[name] as readonly string[]).indexOf(configuration[name]));
-  return GROUPS.map(
+  return (configuration.keys === "first" ? GROUPS : GROUPS_WITHOUT_KEYS).map(
     (places, group) => group + GROUPS.length * places.reduce((sum, place) => sum * RADIX + (digits[place] ?? 0), 0),
   );
 }

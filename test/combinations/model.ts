@@ -22,6 +22,13 @@ export type Expected = {
   runs: { least: number; most: number };
 };
 
+const COMMITTING: readonly Scenario["ending"][] = [
+  "commit",
+  "commit without a spare connection",
+  "key conflict",
+  "row conflict",
+  "repeated id",
+];
 const PRICE = "3 💶";
 const RIVAL_PRICE = "4 💶";
 export const RIVAL_ANSWER = "the rival was first 🏁";
@@ -44,7 +51,7 @@ export function rivalWrites(scenario: Scenario): Record<string, string | undefin
 export function expectedOf(configuration: Configuration, scenario: Scenario): Expected {
   const { ending, caller } = scenario;
   const refusal = refusalOf(configuration, scenario);
-  const commits = !refusal && ["commit", "key conflict", "row conflict", "repeated id"].includes(ending);
+  const commits = !refusal && COMMITTING.includes(ending);
   const state = initialState(configuration, scenario);
   // The rival commits while the function runs, so the only serial order has the rival first.
   applyRival(state, configuration, scenario);
@@ -54,7 +61,7 @@ export function expectedOf(configuration: Configuration, scenario: Scenario): Ex
   const runs = runsOf(configuration, scenario);
   if (!refusal) return { state, answers: [answers], runs };
   // A function can come to its own end before it comes to the step that Ayes refuses.
-  const ownEnd = ["commit", "key conflict", "row conflict", "repeated id"].includes(ending) ? [] : [answers];
+  const ownEnd = COMMITTING.includes(ending) ? [] : [answers];
   const most = ending === "repeated id" ? 2 * runs.most : runs.most;
   return { state, answers: [answers.map(() => refusal), ...ownEnd], runs: { least: answers.length, most } };
 }
@@ -109,6 +116,9 @@ function runsOf(configuration: Configuration, scenario: Scenario): Expected["run
   const { keys, joinsDeciderLast } = touchesOf(scenario);
   const { ending } = scenario;
   const hasSnapshot = joinedSides(configuration, scenario).includes("first") && usesSnapshots(configuration);
+  // Keys are checked against the latest state over a second connection, and a function that cannot get one is retried.
+  if (ending === "commit without a spare connection" && hasSnapshot && configuration.keys === "first")
+    return { least: 1, most: 4 };
   const isStale =
     (ending === "key conflict" && keys.includes("read")) ||
     (ending === "row conflict" && hasSnapshot && contestedSide(configuration, scenario) === "first");

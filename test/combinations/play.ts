@@ -1,11 +1,11 @@
 /** Plays one scenario against a running application: the transaction function, its caller, and the concurrent writer. */
 
 import { AsyncResource } from "node:async_hooks";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { FunctionResult, StoreFunction, Stores, StoreTransaction } from "../../runtime/client.js";
 import { answerOf } from "./answers.js";
 import type { Application } from "./application.js";
 import { levelBy, type Side } from "./configurations.js";
+import { holdConnections } from "./exhaustion.js";
 import { LABEL, locksKeys, RIVAL_ANSWER, rivalWrites } from "./model.js";
 import {
   contestedSide,
@@ -24,8 +24,11 @@ export type Run = (work: StoreFunction<string, Stores>, options: Options) => Pro
 
 /** No scenario is about the deadline. The limit on attempts ends a function soon that Ayes retries without a reason. */
 export const LIMITS = { deadlineMs: 30_000, maxAttempts: 8 };
-/** How long the application keeps its pool exhausted. The result must not depend on this time. */
-const EXHAUSTED_MS = 5;
+/**
+ * How long the application keeps its pool exhausted. No result may depend on these times. The longer ones outlast the times after which
+ * Ayes suspects that full pools wait for each other (1 s) and gives up on a second connection (200 ms).
+ */
+const EXHAUSTED_MS = { usually: 5, firstScenario: 1200, spares: 300 };
 
 export class Play {
   readonly #application: Application;
@@ -33,6 +36,7 @@ export class Play {
   readonly answers: string[] = [];
   runs = 0;
   #thrown: unknown;
+  #freed: Promise<unknown> | undefined;
   #rival: Promise<void> | undefined;
   /** The rival stands for another process, so it must not run in the asynchronous context of the transaction function. */
   readonly #writeAsRival = AsyncResource.bind(() => writeAsRival(this.#application, this.#scenario));
@@ -52,10 +56,10 @@ export class Play {
       return this.#work(t);
     };
     for (let calls = ending === "repeated id" ? 2 : 1; calls > 0; calls -= 1) {
-      const { freed } = await exhaustPool(this.#application);
+      await this.#exhaustPool(0, this.#scenario.number === 0 ? EXHAUSTED_MS.firstScenario : EXHAUSTED_MS.usually);
       const isOwn = (error: unknown) => error === this.#thrown;
       this.answers.push(await answerOf(() => run(work, options), isOwn));
-      await freed;
+      await this.#freed;
     }
     // The model expects the rival's writes even if Ayes has refused the function before the rival's turn.
     await this.#letRivalWrite();
@@ -73,11 +77,20 @@ export class Play {
     for (const side of joinedSides(configuration, scenario)) {
       await parts[side].client.insert(await this.#join(t, side), { id: namesOf(scenario).order, item: "tea" });
     }
+    if (scenario.ending === "commit without a spare connection" && this.runs === 1)
+      await this.#exhaustPool(1, EXHAUSTED_MS.spares);
     const price = await this.#readPrice(t);
     await this.#letRivalWrite();
     this.#writeKeys(t);
     await this.#end(t);
     return `sold for ${price}`;
+  }
+
+  /** Takes every connection of the first pool except those that the function holds. */
+  async #exhaustPool(held: number, forMs: number): Promise<void> {
+    const { configuration, parts } = this.#application;
+    if (configuration.pool !== "exhausted") return;
+    this.#freed = (await holdConnections(parts.first.client, parts.first.connections - held, forMs)).freed;
   }
 
   #join(t: Transaction, side: Side): Promise<unknown> {
@@ -154,29 +167,4 @@ async function writeAsRival({ configuration, observer, parts }: Application, sce
 
 export function requireCommitted(result: { outcome: string }, who: string): void {
   if (result.outcome !== "committed") throw new Error(`${who} did not commit: ${JSON.stringify(result)}`);
-}
-
-/** Resolves when the application holds every connection of its first pool. `freed` resolves when it has returned them all. */
-export async function exhaustPool(
-  { configuration, parts }: Application,
-  forMs = EXHAUSTED_MS,
-): Promise<{ freed?: Promise<unknown> }> {
-  if (configuration.pool !== "exhausted") return {};
-  const { client, connections } = parts.first;
-  let free = (_when: Promise<void>) => {};
-  const freeing = new Promise<void>((resolve) => {
-    free = resolve;
-  });
-  const holders: PromiseLike<unknown>[] = [];
-  while (holders.length < connections) {
-    await new Promise<void>((taken, failed) => {
-      const hold = () => {
-        taken();
-        return freeing;
-      };
-      holders.push(client.occupy(hold).then(undefined, failed));
-    });
-  }
-  free(sleep(forMs));
-  return { freed: Promise.all(holders) };
 }

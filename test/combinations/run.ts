@@ -38,24 +38,31 @@ function selected(): Configuration[] {
     .filter((_, place) => place % stride === first - 1);
 }
 
+async function runOne(configuration: Configuration, servers: Servers): Promise<"passed" | "failed" | "skipped"> {
+  const pattern = new RegExp(options.scenario);
+  const scenarios = scenariosOf(configuration).filter((scenario) => pattern.test(titleOf(scenario)));
+  const skip = reasonToSkip(configuration) || (scenarios.length === 0 && "no scenario matches");
+  if (skip) {
+    console.log(`skipped '${nameOf(configuration)}' (${skip})`);
+    return "skipped";
+  }
+  const began = performance.now();
+  const differences = await differencesIn(configuration, scenarios, servers);
+  const verdict = differences.length > 0 ? "failed" : "passed";
+  const tookMs = Math.round(performance.now() - began);
+  console.log(`${verdict} '${nameOf(configuration)}' (${scenarios.length} scenarios, ${tookMs} ms)`);
+  for (const difference of differences) console.log(`  ${difference}`);
+  return verdict;
+}
+
 async function runAll(configurations: readonly Configuration[]): Promise<void> {
   const servers = new Servers();
-  const pattern = new RegExp(options.scenario);
-  const counts = { passed: 0, failed: 0, skipped: 0, scenarios: 0 };
-  for (const configuration of configurations) {
-    const scenarios = scenariosOf(configuration).filter((scenario) => pattern.test(titleOf(scenario)));
-    const skip = reasonToSkip(configuration) || (scenarios.length === 0 && "no scenario matches");
-    const began = performance.now();
-    const differences = skip ? [] : await differencesIn(configuration, scenarios, servers);
-    const verdict = skip ? "skipped" : differences.length > 0 ? "failed" : "passed";
-    counts[verdict] += 1;
-    if (!skip) counts.scenarios += scenarios.length;
-    console.log(`${verdict} '${nameOf(configuration)}' (${skip || `${Math.round(performance.now() - began)} ms`})`);
-    for (const difference of differences) console.log(`  ${difference}`);
-  }
+  const counts = { passed: 0, failed: 0, skipped: 0 };
+  for (const configuration of configurations) counts[await runOne(configuration, servers)] += 1;
   await servers.stop();
-  console.log(counts);
-  if (counts.failed > 0 || counts.passed === 0) process.exitCode = 1;
+  console.log(`${counts.passed} configurations passed, ${counts.failed} failed, ${counts.skipped} were skipped`);
+  // A pool that did not close would keep the process alive.
+  process.exit(counts.failed > 0 || counts.passed === 0 ? 1 : 0);
 }
 
 const configurations = options.help ? [] : selected();

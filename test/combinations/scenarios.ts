@@ -33,6 +33,7 @@ export const TOUCHES: Readonly<Record<string, Touches>> = {
 
 export const ENDINGS = [
   "commit",
+  "commit without a spare connection",
   "t.abort",
   "throw",
   "immediate violation",
@@ -66,9 +67,13 @@ export function reasonAgainst(configuration: Configuration, scenario: Scenario):
   const { rows, keys, hasId, joinsDeciderLast } = touchesOf(scenario);
   const { ending, caller } = scenario;
   const hasSecond = configuration.second !== "none";
+  // This ending waits for a third of a second, so only the function that touches the most has it.
+  const takesSpares =
+    configuration.pool === "exhausted" && configuration.database !== "PGlite" && scenario.touches === "everything";
   const reasons: [applies: boolean | undefined, reason: string][] = [
     [!hasSecond && rows.includes("second") && scenario.touches !== "everything", "there is no second database"],
     [joinsDeciderLast && ending !== "commit" && ending !== "key conflict", "the order matters only to a commit"],
+    [ending === "commit without a spare connection" && !takesSpares, "the application takes no spare connections"],
     [ending === "immediate violation" && rows.length === 0, "only rows violate constraints"],
     [ending === "deferred violation" && !deferringSide(configuration, scenario), "no constraint can be deferred"],
     [ending === "row conflict" && !contestedSide(configuration, scenario), "no row can have a concurrent writer"],

@@ -1,0 +1,96 @@
+/** Checks that the configurations and scenarios of CI cover what they claim to cover. This test needs no server. */
+
+import { readFileSync } from "node:fs";
+import t from "tap";
+import { type Configuration, DIMENSIONS, type Dimension, RULES, ruleAgainst } from "./configurations.js";
+import { coveringArray, isFullySupported, PAIRS } from "./covering.js";
+import { CALLERS, ENDINGS, scenariosOf, TOUCHES } from "./scenarios.js";
+import { SHARDS } from "./shards.js";
+
+type Values = Partial<Record<Dimension, string>>;
+
+const chosen = coveringArray();
+const supported = chosen.filter(isFullySupported);
+
+function has(configuration: Configuration, values: Values): boolean {
+  return Object.entries(values).every(([name, value]) => configuration[name as Dimension] === value);
+}
+
+function productOf(names: readonly Dimension[]): Values[] {
+  return names.reduce<Values[]>(
+    (begun, name) => begun.flatMap((values) => DIMENSIONS[name].map((value) => ({ ...values, [name]: value }))),
+    [{}],
+  );
+}
+
+/** Values are impossible if a rule excludes them, or if rules exclude them with every value of one more dimension. */
+function reasonsAgainst(values: Values): string | undefined {
+  const open = (Object.keys(DIMENSIONS) as Dimension[]).filter((name) => !(name in values));
+  for (const names of [[], ...open.map((name) => [name])]) {
+    const rules = productOf(names).map((more) => ruleAgainst({ ...values, ...more } as Partial<Configuration>));
+    if (rules.every(Boolean)) return [...new Set(rules.map((rule) => rule?.reason))].join(", and ");
+  }
+  return undefined;
+}
+
+function missingAmong(configurations: readonly Configuration[], wanted: readonly Values[]): Values[] {
+  return wanted.filter((values) => !configurations.some((one) => has(one, values)) && !reasonsAgainst(values));
+}
+
+t.test("every pair of values occurs, unless a rule excludes it", async (t) => {
+  const pairs = PAIRS.flatMap(productOf);
+  t.same(missingAmong(chosen, pairs), []);
+  const excluded = new Map<string, string[]>();
+  for (const pair of pairs) {
+    const reasons = reasonsAgainst(pair);
+    if (reasons) excluded.set(reasons, [...(excluded.get(reasons) ?? []), Object.values(pair).join(" + ")]);
+  }
+  for (const [reasons, names] of excluded) t.comment(`${reasons}: ${names.join("; ")}`);
+  t.comment(`${chosen.length} configurations cover ${pairs.length - [...excluded.values()].flat().length} pairs`);
+  const idle = RULES.filter(({ reason }) => !excluded.has(reason));
+  t.same(idle, [], "every rule excludes a pair");
+});
+
+t.test("every kind of scenario occurs with every value of a configuration", async (t) => {
+  const seen = new Set<string>();
+  for (const configuration of chosen) {
+    for (const { touches, ending, caller } of scenariosOf(configuration)) {
+      for (const [name, value] of Object.entries(configuration)) {
+        for (const kind of [touches, ending, caller]) seen.add(`${kind} with ${name}=${value}`);
+      }
+    }
+  }
+  // The last ending is the exhaustion of a pool in the middle of a function, which is no value of the other pools.
+  const kinds = [...Object.keys(TOUCHES), ...CALLERS, ...ENDINGS.filter((name) => !name.includes("spare"))];
+  const values = Object.entries(DIMENSIONS).flatMap(([name, all]) => all.map((value) => `${name}=${value}`));
+  const missing = kinds
+    .flatMap((kind) => values.map((value) => `${kind} with ${value}`))
+    .filter((pair) => !seen.has(pair));
+  const needTwo = ["rows of both", "second rows and blind writes", "everything with the decider last"];
+  t.same(
+    missing,
+    needTwo.map((touches) => `${touches} with second=none`),
+  );
+  t.comment(`${chosen.reduce((sum, configuration) => sum + scenariosOf(configuration).length, 0)} scenarios are run`);
+});
+
+t.test("the combinations that have hidden defects before occur, and no refusal masks them", async (t) => {
+  const keysIn = (values: Values, ...names: Dimension[]) =>
+    productOf(names).map((more): Values => ({ keys: "first", ...values, ...more }));
+  const whileAnotherDecides = ["PostgreSQL cannot prepare", "MariaDB decides", "SQLite cannot prepare"].flatMap(
+    (second) => keysIn({ role: "prepares", second }, "database"),
+  );
+  t.same(missingAmong(supported, whileAnotherDecides), [], "keys in a prepared database while another one decides");
+  t.same(missingAmong(supported, keysIn({}, "library", "role")), [], "keys through each library, in each role");
+  t.same(missingAmong(supported, keysIn({}, "database", "isolation")), [], "keys under each isolation level");
+  t.same(missingAmong(supported, keysIn({}, "library", "charset")), [], "keys in each character set");
+});
+
+t.test("every shard has a test file", async (t) => {
+  for (const [database, count] of Object.entries(SHARDS)) {
+    for (let shard = 1; shard <= count; shard += 1) {
+      const file = new URL(`${database.toLowerCase()}-${shard}.long.test.js`, import.meta.url);
+      t.match(readFileSync(file, "utf8"), `testShard(t, "${database}", ${shard})`);
+    }
+  }
+});

@@ -1,0 +1,29 @@
+/** Divides the covering array among test files. A file has one kind of first database, so it starts few servers. */
+
+import type { Test } from "tap";
+import { differencesIn, ignoreWarningsOfJobs } from "./check.js";
+import { type Database, nameOf } from "./configurations.js";
+import { coveringArray } from "./covering.js";
+import { scenariosOf } from "./scenarios.js";
+import { reasonToSkip, Servers } from "./servers.js";
+
+/** The number of files for each database. A file should take less than three minutes on a busy machine. */
+export const SHARDS: Readonly<Record<Database, number>> = { PostgreSQL: 6, PGlite: 2, MariaDB: 2, MySQL: 2, SQLite: 1 };
+
+/** Adds a test for each configuration of a shard. Shards count from 1. */
+export function testShard(t: Test, database: Database, shard: number): void {
+  const servers = new Servers();
+  t.teardown(() => servers.stop());
+  ignoreWarningsOfJobs();
+  const configurations = coveringArray()
+    .filter((configuration) => configuration.database === database)
+    .filter((_, place) => place % SHARDS[database] === shard - 1);
+  for (const configuration of configurations) {
+    const name = nameOf(configuration);
+    t.test(name, { skip: reasonToSkip(configuration) }, async (t) => {
+      const scenarios = scenariosOf(configuration);
+      const differences = await differencesIn(configuration, scenarios, servers);
+      t.same(differences, [], `${scenarios.length} scenarios agree with the model: npm run combinations -- '${name}'`);
+    });
+  }
+}
