@@ -6,9 +6,9 @@ import { PgBouncerServer } from "../stores/pgbouncer-server.js";
 import type { PostgresServer } from "../stores/postgres-server.js";
 import type { Address, Client, ClientOptions, Library } from "./client.js";
 import { type Configuration, databaseAt, levelBy, roleAt, type Side, sidesOf } from "./configurations.js";
-import { createDatabase, type OwnedDatabase } from "./databases.js";
 import * as forMysql from "./mysql-clients.js";
 import * as forPostgres from "./postgres-clients.js";
+import { createDatabase, type OwnedDatabase } from "./provisioning.js";
 import type { Servers } from "./servers.js";
 import * as forSqlite from "./sqlite-clients.js";
 

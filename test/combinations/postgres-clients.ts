@@ -53,7 +53,7 @@ function poolOf({ address, connections }: ClientOptions): Pool {
 /** PgBouncer in transaction mode cannot follow the prepared statements of postgres.js. */
 function postgresJsOf({ address, connections, isBehindPooler }: ClientOptions): PostgresJs {
   const options = { ...address, max: connections, prepare: !isBehindPooler, onnotice: () => undefined };
-  return load<(options: object) => PostgresJs>("postgres")(options);
+  return load<{ default(options: object): PostgresJs }>("postgres").default(options);
 }
 
 export function pgClient(options: ClientOptions): Client<PoolClient> {
@@ -96,7 +96,12 @@ export function drizzleOverPostgresJsClient(options: ClientOptions): Client<Driz
 }
 
 export function kyselyClient(options: ClientOptions): Client<Kysely> {
-  const db = kyselyOver("PostgresDialect", poolOf(options));
+  // The manual asks for this listener, because Ayes cannot reach the pool behind Kysely.
+  const pool = poolOf(options).on("connect", (client) => client.on("error", () => undefined));
+  const db = kyselyOver(
+    "PostgresDialect",
+    pool.on("error", () => undefined),
+  );
   return {
     ...kyselyStatements<Kysely>((tx) => tx),
     store: () => storeOf(postgres, db, options.decides),
