@@ -1,7 +1,7 @@
 /** The model: what the manual says a scenario must lead to. It computes with plain objects and imports nothing from Ayes. */
 
 import { type Configuration, databaseAt, levelBy, roleAt, type Side, sidesOf } from "./configurations.js";
-import { contestedSide, joinedSides, MAIL, namesOf, type Scenario, SOLD_OUT, touchesOf } from "./scenarios.js";
+import { contestedSide, joinedSides, MAIL, namesOf, readsPrice, type Scenario, SOLD_OUT, touchesOf } from "./scenarios.js";
 
 export type Keys = Record<string, string | number>;
 export type State = {
@@ -94,7 +94,7 @@ function setRow({ rows }: State, side: Side, id: string, item: string): void {
 
 function answersOf(scenario: Scenario): (string | RegExp)[] {
   const price = scenario.ending === "key conflict" ? RIVAL_PRICE : PRICE;
-  const committed = `committed: sold for ${touchesOf(scenario).keys.includes("read") ? price : "nothing 🎁"}`;
+  const committed = `committed: sold for ${readsPrice(scenario) ? price : "nothing 🎁"}`;
   switch (scenario.ending) {
     case "t.abort":
       return [`aborted with declined: ${SOLD_OUT}`];
@@ -113,14 +113,14 @@ function answersOf(scenario: Scenario): (string | RegExp)[] {
 }
 
 function runsOf(configuration: Configuration, scenario: Scenario): Expected["runs"] {
-  const { keys, joinsDeciderLast } = touchesOf(scenario);
+  const { joinsDeciderLast } = touchesOf(scenario);
   const { ending } = scenario;
   const hasSnapshot = joinedSides(configuration, scenario).includes("first") && usesSnapshots(configuration);
   // Keys are checked against the latest state over a second connection, and a function that cannot get one is retried.
   if (ending === "commit without a spare connection" && hasSnapshot && configuration.keys === "first")
     return { least: 1, most: 4 };
   const isStale =
-    (ending === "key conflict" && keys.includes("read")) ||
+    (ending === "key conflict" && readsPrice(scenario)) ||
     (ending === "row conflict" && hasSnapshot && contestedSide(configuration, scenario) === "first");
   // A blind write over a snapshot may be applied to the latest value or be retried.
   const mayBeStale = ending === "key conflict" && hasSnapshot && configuration.keys === "first";
@@ -157,5 +157,5 @@ export function locksKeys(configuration: Configuration, scenario: Scenario): boo
   if (database === "SQLite" || database === "PGlite") return true;
   // In InnoDB every read of a serializable transaction takes a shared lock.
   const isSerializable = keys === "first" && configuration.isolation.startsWith("serializable");
-  return database !== "PostgreSQL" && isSerializable && touchesOf(scenario).keys.includes("read");
+  return database !== "PostgreSQL" && isSerializable && readsPrice(scenario);
 }

@@ -99,8 +99,10 @@ export class Play {
   }
 
   async #readPrice(t: Transaction): Promise<unknown> {
-    if (!touchesOf(this.#scenario).keys.includes("read")) return "nothing 🎁";
-    return (await t.get(namesOf(this.#scenario).price)).value;
+    const { keys } = touchesOf(this.#scenario);
+    const { prefix, price } = namesOf(this.#scenario);
+    if (keys.includes("scanned")) return (await t.scan({ prefix })).entries.find(({ key }) => key === price)?.value;
+    return keys.includes("read") ? (await t.get(price)).value : "nothing 🎁";
   }
 
   #writeKeys(t: Transaction): void {

@@ -2,7 +2,7 @@
 
 import { type Configuration, type Database, databaseAt, roleAt, type Side, sidesOf } from "./configurations.js";
 
-export type KeyUse = "read" | "written" | "deleted" | "added to";
+export type KeyUse = "read" | "scanned" | "written" | "deleted" | "added to";
 export type Touches = {
   rows: readonly Side[];
   keys: readonly KeyUse[];
@@ -21,6 +21,7 @@ export const TOUCHES: Readonly<Record<string, Touches>> = {
   "rows of both": { rows: ["first", "second"], keys: [] },
   "keys and a job": { ...EVERYTHING, rows: [] },
   "first rows and a key read": { rows: ["first"], keys: ["read"] },
+  "first rows and a scan": { rows: ["first"], keys: ["scanned", "written"] },
   "first rows and a key written": { rows: ["first"], keys: ["written"] },
   "first rows and a key deleted": { rows: ["first"], keys: ["deleted"] },
   "first rows and a key added to": { rows: ["first"], keys: ["added to"] },
@@ -92,6 +93,10 @@ export function touchesOf({ touches }: Scenario): Touches {
   return TOUCHES[touches] as Touches;
 }
 
+export function readsPrice(scenario: Scenario): boolean {
+  return touchesOf(scenario).keys.some((use) => use === "read" || use === "scanned");
+}
+
 /** Lists the databases that the function joins, in the order in which it joins them. */
 export function joinedSides(configuration: Configuration, scenario: Scenario): Side[] {
   const { rows, joinsDeciderLast = false } = touchesOf(scenario);
@@ -121,6 +126,7 @@ function sideAmong(databases: readonly Database[], configuration: Configuration,
 export function namesOf({ number }: Scenario) {
   const prefix = `🍵/${number}/`;
   return {
+    prefix,
     order: `${number}-order`,
     shelf: `${number}-shelf`,
     price: `${prefix}price`,

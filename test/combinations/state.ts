@@ -40,7 +40,7 @@ export async function readState({ configuration, observer, parts }: Application,
   return state;
 }
 
-export async function readKeys(store: Pick<Store, "scan">, { number }: Scenario): Promise<Keys> {
-  const { entries } = await store.scan({ prefix: `🍵/${number}/` }, { deadlineMs: LIMITS.deadlineMs });
+export async function readKeys(store: Pick<Store, "scan">, scenario: Scenario): Promise<Keys> {
+  const { entries } = await store.scan({ prefix: namesOf(scenario).prefix }, { deadlineMs: LIMITS.deadlineMs });
   return Object.fromEntries(entries.map(({ key, value }) => [key, value]));
 }
