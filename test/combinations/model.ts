@@ -1,7 +1,16 @@
 /** The model: what the manual says a scenario must lead to. It computes with plain objects and imports nothing from Ayes. */
 
 import { type Configuration, databaseAt, levelBy, roleAt, type Side, sidesOf } from "./configurations.js";
-import { contestedSide, joinedSides, MAIL, namesOf, readsPrice, type Scenario, SOLD_OUT, touchesOf } from "./scenarios.js";
+import {
+  contestedSide,
+  joinedSides,
+  MAIL,
+  namesOf,
+  readsPrice,
+  type Scenario,
+  SOLD_OUT,
+  touchesOf,
+} from "./scenarios.js";
 
 export type Keys = Record<string, string | number>;
 export type State = {
