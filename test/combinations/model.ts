@@ -125,8 +125,8 @@ function runsOf(configuration: Configuration, scenario: Scenario): Expected["run
   const { joinsDeciderLast } = touchesOf(scenario);
   const { ending } = scenario;
   const hasSnapshot = joinedSides(configuration, scenario).includes("first") && usesSnapshots(configuration);
-  // Keys are checked against the latest state over a second connection, and a function that cannot get one is retried.
-  if (ending === "commit without a spare connection" && hasSnapshot && configuration.keys === "first")
+  // A function that gets no second connection is retried until the application has returned one.
+  if (ending === "commit without a spare connection" && needsSecondConnection(configuration, scenario))
     return { least: 1, most: 4 };
   const isStale =
     (ending === "key conflict" && readsPrice(scenario)) ||
@@ -142,7 +142,12 @@ function usesSnapshots(configuration: Configuration): boolean {
   return configuration.database === "PostgreSQL" && level !== "read committed";
 }
 
-/** Returns the error for a function that Ayes does not support. The error must name the stores and the reason. */
+/** A snapshot does not show keys that others have created since, so Ayes checks a scan over another connection. */
+function needsSecondConnection(configuration: Configuration, scenario: Scenario): boolean {
+  return configuration.keys === "first" && usesSnapshots(configuration) && touchesOf(scenario).keys.includes("scanned");
+}
+
+/** Returns the error for a function that Ayes does not support. The error must give the reason. */
 export function refusalOf(configuration: Configuration, scenario: Scenario): RegExp | undefined {
   const { keys, sendsJob, hasId } = touchesOf(scenario);
   const usesKeys = keys.length > 0 || sendsJob || hasId || scenario.caller === "job.transaction";
@@ -155,7 +160,8 @@ export function refusalOf(configuration: Configuration, scenario: Scenario): Reg
   if (decider && usesKeys && configuration.entry === "etcd") {
     return new RegExp(`^threw invalid: (?=.*"${decider}")(?=.*etcd).*(promise|prepare)`);
   }
-  return undefined;
+  const lacksConnection = configuration.pool === "one connection" && needsSecondConnection(configuration, scenario);
+  return lacksConnection ? /^threw invalid: .*second connection/ : undefined;
 }
 
 /** Whether the function, once it has joined its databases, holds a lock that a concurrent writer of keys has to wait for. */

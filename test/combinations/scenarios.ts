@@ -68,9 +68,11 @@ export function reasonAgainst(configuration: Configuration, scenario: Scenario):
   const { rows, keys, hasId, joinsDeciderLast } = touchesOf(scenario);
   const { ending, caller } = scenario;
   const hasSecond = configuration.second !== "none";
-  // This ending waits for a third of a second, so only the function that touches the most has it.
+  // This ending waits for a third of a second, so only the functions that read keys and write them have it.
   const takesSpares =
-    configuration.pool === "exhausted" && configuration.database !== "PGlite" && scenario.touches === "everything";
+    configuration.pool === "exhausted" &&
+    configuration.database !== "PGlite" &&
+    ["everything", "first rows and a scan"].includes(scenario.touches);
   const reasons: [applies: boolean | undefined, reason: string][] = [
     [!hasSecond && rows.includes("second") && scenario.touches !== "everything", "there is no second database"],
     [joinsDeciderLast && ending !== "commit" && ending !== "key conflict", "the order matters only to a commit"],
