@@ -109,8 +109,8 @@ export const RULES: readonly Rule[] = [
     excludes: { database: ["PGlite", "MariaDB", "MySQL", "SQLite"], pool: ["PgBouncer"] },
   },
   {
-    reason: "the manual requires a database behind a pooler in transaction mode to decide",
-    excludes: { pool: ["PgBouncer"], role: ["prepares"] },
+    reason: "Ayes notices a pooler behind a pool of pg, and then the database does not prepare",
+    excludes: { library: ["pg"], pool: ["PgBouncer"], role: ["prepares"] },
   },
 ];
 
@@ -160,4 +160,10 @@ export type Level = "read committed" | "repeatable read" | "serializable";
 export function levelBy({ isolation }: Configuration, way: "t.join" | "default"): Level | undefined {
   const [level, by] = isolation.split(" by ");
   return by === way ? (level as Level) : undefined;
+}
+
+/** Under these isolation levels PostgreSQL shows a transaction one snapshot, and refuses its write to a row that has changed since. */
+export function usesSnapshots(configuration: Configuration): boolean {
+  const level = levelBy(configuration, "t.join") ?? levelBy(configuration, "default") ?? "read committed";
+  return configuration.database === "PostgreSQL" && level !== "read committed";
 }

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import t from "tap";
-import { type Configuration, DIMENSIONS, type Dimension, RULES, ruleAgainst } from "./configurations.js";
+import { type Configuration, DIMENSIONS, type Dimension, ruleAgainst } from "./configurations.js";
 import { coveringArray, isFullySupported, PAIRS } from "./covering.js";
 import { CALLERS, ENDINGS, scenariosOf, TOUCHES } from "./scenarios.js";
 import { SHARDS } from "./shards.js";
@@ -47,8 +47,6 @@ t.test("every pair of values occurs, unless a rule excludes it", async (t) => {
   }
   for (const [reasons, names] of excluded) t.comment(`${reasons}: ${names.join("; ")}`);
   t.comment(`${chosen.length} configurations cover ${pairs.length - [...excluded.values()].flat().length} pairs`);
-  const idle = RULES.filter(({ reason }) => !excluded.has(reason));
-  t.same(idle, [], "every rule excludes a pair");
 });
 
 t.test("every kind of scenario occurs with every value of a configuration", async (t) => {

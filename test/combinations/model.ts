@@ -1,11 +1,13 @@
 /** The model: what the manual says a scenario must lead to. It computes with plain objects and imports nothing from Ayes. */
 
-import { type Configuration, databaseAt, levelBy, roleAt, type Side, sidesOf } from "./configurations.js";
+import { type Configuration, databaseAt, roleAt, type Side, sidesOf, usesSnapshots } from "./configurations.js";
 import {
   contestedSide,
   joinedSides,
+  lacksSecondConnection,
   MAIL,
   namesOf,
+  needsSecondConnection,
   readsPrice,
   type Scenario,
   SOLD_OUT,
@@ -125,7 +127,8 @@ function runsOf(configuration: Configuration, scenario: Scenario): Expected["run
   const { joinsDeciderLast } = touchesOf(scenario);
   const { ending } = scenario;
   const hasSnapshot = joinedSides(configuration, scenario).includes("first") && usesSnapshots(configuration);
-  // A function that gets no second connection is retried until the application has returned one.
+  // A function that gets no second connection is retried, because the application may return one.
+  if (lacksSecondConnection(configuration, scenario) && ending === "commit") return { least: 1, most: 2 };
   if (ending === "commit without a spare connection" && needsSecondConnection(configuration, scenario))
     return { least: 1, most: 4 };
   const isStale =
@@ -134,17 +137,6 @@ function runsOf(configuration: Configuration, scenario: Scenario): Expected["run
   // A blind write over a snapshot may be applied to the latest value or be retried.
   const mayBeStale = ending === "key conflict" && hasSnapshot && configuration.keys === "first";
   return { least: isStale ? 2 : 1, most: (isStale || mayBeStale ? 2 : 1) + (joinsDeciderLast ? 1 : 0) };
-}
-
-/** Under these isolation levels PostgreSQL shows a transaction one snapshot, and refuses its write to a row that has changed since. */
-function usesSnapshots(configuration: Configuration): boolean {
-  const level = levelBy(configuration, "t.join") ?? levelBy(configuration, "default") ?? "read committed";
-  return configuration.database === "PostgreSQL" && level !== "read committed";
-}
-
-/** A snapshot does not show keys that others have created since, so Ayes checks a scan over another connection. */
-function needsSecondConnection(configuration: Configuration, scenario: Scenario): boolean {
-  return configuration.keys === "first" && usesSnapshots(configuration) && touchesOf(scenario).keys.includes("scanned");
 }
 
 /** Returns the error for a function that Ayes does not support. The error must give the reason. */
@@ -160,8 +152,9 @@ export function refusalOf(configuration: Configuration, scenario: Scenario): Reg
   if (decider && usesKeys && configuration.entry === "etcd") {
     return new RegExp(`^threw invalid: (?=.*"${decider}")(?=.*etcd).*(promise|prepare)`);
   }
-  const lacksConnection = configuration.pool === "one connection" && needsSecondConnection(configuration, scenario);
-  return lacksConnection ? /^threw invalid: .*second connection/ : undefined;
+  return lacksSecondConnection(configuration, scenario)
+    ? /^aborted with overloaded: .*second connection.*pool/
+    : undefined;
 }
 
 /** Whether the function, once it has joined its databases, holds a lock that a concurrent writer of keys has to wait for. */

@@ -11,6 +11,7 @@ import {
   contestedSide,
   deferringSide,
   joinedSides,
+  lacksSecondConnection,
   MAIL,
   namesOf,
   type Scenario,
@@ -50,7 +51,9 @@ export class Play {
   async call(run: Run): Promise<void> {
     const { caller, ending } = this.#scenario;
     const hasId = touchesOf(this.#scenario).hasId && caller === "transaction";
-    const options = { ...LIMITS, ...(hasId && { id: namesOf(this.#scenario).id }) };
+    // An attempt without the second connection that it needs waits for seconds.
+    const isSlow = lacksSecondConnection(this.#application.configuration, this.#scenario);
+    const options = { ...LIMITS, ...(isSlow && { maxAttempts: 2 }), ...(hasId && { id: namesOf(this.#scenario).id }) };
     const work = (t: Transaction) => {
       this.runs += 1;
       return this.#work(t);

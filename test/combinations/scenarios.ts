@@ -1,6 +1,14 @@
 /** The scenarios: what a transaction function touches, how it ends, and who calls it. */
 
-import { type Configuration, type Database, databaseAt, roleAt, type Side, sidesOf } from "./configurations.js";
+import {
+  type Configuration,
+  type Database,
+  databaseAt,
+  roleAt,
+  type Side,
+  sidesOf,
+  usesSnapshots,
+} from "./configurations.js";
 
 export type KeyUse = "read" | "scanned" | "written" | "deleted" | "added to";
 export type Touches = {
@@ -77,6 +85,10 @@ export function reasonAgainst(configuration: Configuration, scenario: Scenario):
     [!hasSecond && rows.includes("second") && scenario.touches !== "everything", "there is no second database"],
     [joinsDeciderLast && ending !== "commit" && ending !== "key conflict", "the order matters only to a commit"],
     [ending === "commit without a spare connection" && !takesSpares, "the application takes no spare connections"],
+    [
+      lacksSecondConnection(configuration, scenario) && /conflict|deferred/.test(ending),
+      "the commit is refused before that",
+    ],
     [ending === "immediate violation" && rows.length === 0, "only rows violate constraints"],
     [ending === "deferred violation" && !deferringSide(configuration, scenario), "no constraint can be deferred"],
     [ending === "row conflict" && !contestedSide(configuration, scenario), "no row can have a concurrent writer"],
@@ -97,6 +109,15 @@ export function touchesOf({ touches }: Scenario): Touches {
 
 export function readsPrice(scenario: Scenario): boolean {
   return touchesOf(scenario).keys.some((use) => use === "read" || use === "scanned");
+}
+
+/** A snapshot does not show keys that others have created since, so Ayes checks a scan over another connection. */
+export function needsSecondConnection(configuration: Configuration, scenario: Scenario): boolean {
+  return configuration.keys === "first" && usesSnapshots(configuration) && touchesOf(scenario).keys.includes("scanned");
+}
+
+export function lacksSecondConnection(configuration: Configuration, scenario: Scenario): boolean {
+  return configuration.pool === "one connection" && needsSecondConnection(configuration, scenario);
 }
 
 /** Lists the databases that the function joins, in the order in which it joins them. */

@@ -1,11 +1,13 @@
 /** Writes the initial state of the scenarios and reads their final state, both without the pools of the application. */
 
+import { until } from "../../cli/prove/torture/polling.js";
 import type { Store } from "../../runtime/client.js";
 import { jobOf, jobsOf } from "../../runtime/jobs/inspection.js";
 import type { Application } from "./application.js";
 import { sidesOf } from "./configurations.js";
 import { initialState, type Keys, type State } from "./model.js";
 import { LIMITS, requireCommitted } from "./play.js";
+import type { OwnedDatabase } from "./provisioning.js";
 import { namesOf, type Scenario } from "./scenarios.js";
 
 /** A transaction in etcd has at most 127 operations. */
@@ -34,10 +36,22 @@ export async function readState({ configuration, observer, parts }: Application,
     const { database } = parts[side];
     const rows = await database.query(`select id, item from orders where id in ('${order}', '${shelf}')`);
     state.rows[side] = Object.fromEntries(rows.map(({ id, item }) => [id, item]));
-    state.prepared.push(...(await database.prepared()));
+    state.prepared.push(...(await preparedIn(database, scenario)));
   }
   for (const { id } of await jobsOf(observer, queue, 10)) state.mails.push((await jobOf(observer, queue, id)).data);
   return state;
+}
+
+/** A worker renews its lease in transactions of its own, so while a worker runs only those count that stay prepared. */
+async function preparedIn(database: OwnedDatabase, { caller }: Scenario): Promise<string[]> {
+  let left = await database.prepared();
+  if (caller === "transaction" || left.length === 0) return left;
+  const haveEnded = async () => {
+    left = (await database.prepared()).filter((id) => left.includes(id));
+    return left.length === 0;
+  };
+  await until(`the prepared transactions ${left} have ended`, haveEnded, LIMITS.deadlineMs);
+  return left;
 }
 
 export async function readKeys(store: Pick<Store, "scan">, scenario: Scenario): Promise<Keys> {
