@@ -1,0 +1,81 @@
+/** Chooses the configurations that CI runs: a covering array of all pairs, and of the triples in which defects are likely. */
+
+import { allConfigurations, type Configuration, DIMENSIONS, type Dimension } from "./configurations.js";
+import { refusalOf } from "./model.js";
+import type { Scenario } from "./scenarios.js";
+
+const NAMES = Object.keys(DIMENSIONS) as Dimension[];
+
+export const PAIRS: readonly Dimension[][] = NAMES.flatMap((one, place) =>
+  NAMES.slice(place + 1).map((other) => [one, other]),
+);
+
+/** Each kind of database keeps the keys, as the deciding database and as a prepared one, with each kind of second database. */
+export const TRIPLES: readonly Dimension[][] = [
+  ["keys", "database", "role"],
+  ["keys", "database", "second"],
+  ["keys", "role", "second"],
+  ["entry", "database", "role"],
+];
+
+/** A library or a setting affects the statements for keys only where the keys are, so these pairs occur again with `keys=first`. */
+export const PAIRS_WITH_KEYS: readonly Dimension[][] = [
+  ["database", "isolation"],
+  ["database", "charset"],
+  ["database", "privileges"],
+  ["database", "pool"],
+  ["isolation", "pool"],
+  ["isolation", "role"],
+  ["library", "role"],
+  ["library", "pool"],
+  ["library", "charset"],
+];
+
+const DEMANDING: Scenario = { number: 0, touches: "everything", ending: "commit", caller: "job.transaction" };
+
+/** Whether Ayes commits a function that touches everything. A refusal would hide what the other values of a configuration do. */
+export function isFullySupported(configuration: Configuration): boolean {
+  return refusalOf(configuration, DEMANDING) === undefined;
+}
+
+/** Returns the same configurations every time. A tuple is left to a configuration with refusals only if no other one has the tuple. */
+export function coveringArray(): Configuration[] {
+  const all = allConfigurations();
+  const covered = new Set<number>();
+  return [all.filter(isFullySupported), all.filter((one) => !isFullySupported(one))].flatMap((candidates) =>
+    cover(candidates, covered),
+  );
+}
+
+type Candidate = { configuration: Configuration; tuples: number[] };
+
+/** Takes the tuples from the rarest to the most frequent, and for each the candidate that covers the most new tuples with it. */
+function cover(configurations: readonly Configuration[], covered: Set<number>): Configuration[] {
+  const having = new Map<number, Candidate[]>();
+  for (const configuration of configurations) {
+    const candidate = { configuration, tuples: tuplesOf(configuration).filter((tuple) => !covered.has(tuple)) };
+    for (const tuple of candidate.tuples) having.get(tuple)?.push(candidate) ?? having.set(tuple, [candidate]);
+  }
+  const chosen: Configuration[] = [];
+  for (const [tuple, candidates] of [...having].sort(([, one], [, other]) => one.length - other.length)) {
+    if (covered.has(tuple)) continue;
+    const gains = candidates.map(({ tuples }) => tuples.reduce((sum, one) => sum + (covered.has(one) ? 0 : 1), 0));
+    const best = candidates[gains.indexOf(gains.reduce((one, other) => Math.max(one, other)))] as Candidate;
+    for (const one of best.tuples) covered.add(one);
+    chosen.push(best.configuration);
+  }
+  return chosen;
+}
+
+const GROUPS = [...PAIRS, ...TRIPLES, ...PAIRS_WITH_KEYS].map((names) => names.map((name) => NAMES.indexOf(name)));
+const GROUPS_WITHOUT_KEYS = GROUPS.slice(0, -PAIRS_WITH_KEYS.length);
+/** No dimension has this many values. */
+const RADIX = 32;
+
+/** Numbers stand for the tuples because the configurations of the full product have millions of tuples. */
+function tuplesOf(configuration: Configuration): number[] {
+  const digits = NAMES.map((name) => (DIMENSIONS[name] as readonly string[]).indexOf(configuration[name]));
+  return (configuration.keys === "first" ? GROUPS : GROUPS_WITHOUT_KEYS).map(
+    (places, group) => group + GROUPS.length * places.reduce((sum, place) => sum * RADIX + (digits[place] ?? 0), 0),
+  );
+}
