@@ -45,6 +45,11 @@ export class Address {
     this.#breakpoints.add(breakpoint);
   }
 
+  /** Ends every connection with a TCP reset, as a machine does that no longer knows these connections. */
+  resetConnections(): void {
+    for (const client of this.#clients) client.resetAndDestroy();
+  }
+
   close(): void {
     this.#listener.close();
     for (const client of this.#clients) client.destroy();
