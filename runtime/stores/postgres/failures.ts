@@ -28,7 +28,7 @@ const DUE_TO_OTHERS: readonly [state: string, code: Why["code"]][] = [
 const ENDS = /^(?:58|XX)/;
 /** Codes of Node, of drivers and of Prisma for a connection that is lost, or was not to be had. */
 const LOST =
-  /^(?:ECONN\w+|EPIPE|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|CONNECT(?:ION)?_\w+|P1001|P1002|P1008|P1017|P2024|P2028|DatabaseNotReachable|SocketTimeout)$/;
+  /^(?:ECONN\w+|EPIPE|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|CONNECT(?:ION)?_\w+|P1001|P1002|P1008|P1017|P2024|P2028|DatabaseNotReachable|ConnectionClosed|SocketTimeout)$/;
 const LOST_MESSAGE =
   /\b(?:connection terminated|connection ended|timeout exceeded when trying to connect|not queryable|acquiring a connection|query runner (?:was )?already released)\b/i;
 const STATE = /^[0-9A-Z]{5}$/;
