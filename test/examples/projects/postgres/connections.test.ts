@@ -69,7 +69,7 @@ describe.skipIf(NO_POSTGRES)("connections", { timeout: PATIENCE_MS }, () => {
     const sql = LIBRARIES["postgres.js"](server.options);
     await sql.begin(refused);
     const reserved = Object.assign(await sql.reserve(), { options: sql.options });
-    await refused(drizzleOverPostgresJs(reserved));
+    await refused(drizzleOverPostgresJs(reserved as never));
     reserved.release();
   });
 
