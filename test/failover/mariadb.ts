@@ -12,8 +12,6 @@ const PRIMARY = {
   server_id: 1,
   log_bin: "binlog",
   binlog_format: "row",
-  // In repeatable read, a held transaction has gap locks that keep the others from reaching their breakpoints.
-  transaction_isolation: "READ-COMMITTED",
   rpl_semi_sync_master_enabled: 1,
   // With the default, AFTER_COMMIT, other sessions see a commit before the replica has received it.
   rpl_semi_sync_master_wait_point: "AFTER_SYNC",

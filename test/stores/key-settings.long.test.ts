@@ -79,6 +79,19 @@ for (const kind of KINDS) {
       }
     });
 
+    await t.test("functions with different idempotency keys do not conflict", async (t) => {
+      await using shop = await join({ db: (await server.database()).store() });
+      await shop.put("open", true);
+      const order = async (_: unknown, id: number) => {
+        const { outcome, attempts } = await shop.transaction((t) => t.join("db").then(() => id), {
+          id: `order ${id}`,
+          ...PATIENT,
+        });
+        return `${outcome} in ${attempts}`;
+      };
+      t.same(new Set(await Promise.all(Array.from({ length: 60 }, order))), new Set(["committed in 1"]));
+    });
+
     await t.test("texts do not depend on character sets", async (t) => {
       const encodings = isPostgres
         ? ["LATIN1", "WIN1251"].map((name) => `encoding '${name}' template template0`)

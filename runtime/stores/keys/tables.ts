@@ -63,6 +63,11 @@ export type Dialect = {
   snapshots?: Snapshots;
   /** Whether a transaction of the application can see rows that are not committed. */
   canReadUncommitted?: boolean;
+  /**
+   * Gives each absent key an expired row, which the commit must overwrite or delete. Without the row, a search with `latest` locks
+   * the gap between the neighbors of the key, and commits of different keys deadlock.
+   */
+  occupy?(table: string, keys: readonly Key[]): string;
   /** Has a search see the latest moment, whatever its transaction sees. */
   latest?: string;
 };

@@ -77,7 +77,11 @@ export class KeyWriter {
   /** Takes the locks and reads these keys. Throws what the checks and an earlier transaction under its id refuse. */
   async #read(branch: KeyBranch, { checks, once }: KeyPart, added: readonly Key[], locks: Locks): Promise<Seen> {
     const keys = once ? [...added, once.key] : added;
-    const taken = this.#tables.dialect.lock(locks, this.#place);
+    const { dialect } = this.#tables;
+    const asked = new Set([...keys, ...checks.flatMap((check) => ("key" in check ? [check.key] : []))]);
+    const both = locks.written.filter((key) => asked.has(key));
+    const occupied = dialect.occupy && both.length > 0 ? [dialect.occupy(this.#place + KEYS_TABLE, both)] : [];
+    const taken = [...dialect.lock(locks, this.#place), ...occupied];
     const found = await this.#reader.readLocked({ keys, ranges: [], checks }, taken, (texts) => branch.ask(texts));
     const seen = new Map(keys.map((key, index) => [key, found.values[index]]));
     const earlier = once && seen.get(once.key)?.value;

@@ -66,6 +66,10 @@ const DIALECT: Dialect = {
     const others = new Set(read.map(numberIn).filter((number) => !own.has(number)));
     return [...among([0, ...others], "lock in share mode"), ...among([...own], "for update")];
   },
+  occupy: (table, keys) => {
+    const rows = keys.map((key) => `(${bytesOf(Buffer.from(key))}, '', '', 0)`);
+    return `${insert(table, ["encoded", "name", "version", "expires"], rows)} on duplicate key update expires = expires`;
+  },
   latest: "lock in share mode",
 };
 
