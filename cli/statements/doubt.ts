@@ -14,7 +14,7 @@ import type { Family } from "./statement-family.js";
 export type DoubtStatement = { kind: "doubt" } & (
   | { asked: "list"; olderThanMs: number }
   | { asked: "resolve"; txn: string; order: Order; reason: string; nodes?: string[] }
-  | { asked: "forget"; txn: string }
+  | { asked: "forget"; txn: string; removed?: string[] }
 );
 
 export type DoubtReply = { kind: "doubts"; doubts: Doubt[] };
@@ -23,15 +23,15 @@ export const DOUBT = {
   commands: {
     doubt: {
       usage:
-        "doubt [--older-than SECONDS] | doubt resolve TXN commit|abort --reason TEXT [--node NODE,...] | doubt forget TXN",
+        "doubt [--older-than SECONDS] | doubt resolve TXN commit|abort --reason TEXT [--node NODE,...] | doubt forget TXN [--removed NAME,...]",
       says: "show transactions in doubt and what may be done about them, or force an outcome",
       details: [
         "Each with its age, what each node's log proves, for whom it waits, which keys are locked, and who waits for them.",
         "resolve   forces an outcome upon participants that wait, if no log that can be read contradicts it; the reason",
         "          stays in their logs. Who knows the real outcome tells it later: if it is another one, `doubt`, `status`",
         "          and `log` say so until somebody has seen it",
-        "forget    a person has seen that it was wrong, and to the data; or the store that it waits for is gone, or has",
-        "          another name",
+        "forget    a person has seen that it was wrong, and to the data; or the database that it waits for was removed.",
+        "          A part that is still prepared there is then rolled back. Without a cluster, --removed must name that database",
         "Exit code 0: nothing is in doubt (or nothing for so long). 1: something is, or what was forced was wrong.",
       ],
       examples: [
@@ -40,7 +40,7 @@ export const DOUBT = {
         'doubt resolve 01JDXK7C9P3Q abort --reason "the disk of c1 is lost"',
         "doubt forget 01JDXK7C9P3Q",
       ],
-      options: { "--older-than": "SECONDS", "--reason": "TEXT", "--node": "NODE,..." },
+      options: { "--older-than": "SECONDS", "--reason": "TEXT", "--node": "NODE,...", "--removed": "NAME,..." },
       choices: ["resolve", "forget", "commit", "abort"],
       parse: parseDoubt,
     },
@@ -66,7 +66,10 @@ function parseDoubt(input: Arguments): DoubtStatement {
     throw new Problem("after doubt comes resolve or forget, or nothing", asked.start);
   }
   const txn = input.text("the id of the transaction");
-  if (asked.text === "forget") return { kind: "doubt", asked: "forget", txn };
+  if (asked.text === "forget") {
+    const removed = input.option("--removed")?.text.split(",");
+    return { kind: "doubt", asked: "forget", txn, ...(removed && { removed }) };
+  }
   const order = input.choice("what to force", ["commit", "abort"]);
   const reason = input.option("--reason");
   if (!reason) throw new Problem('a forced outcome needs --reason "...", which stays in the logs', asked.start);
@@ -85,8 +88,10 @@ async function answer({ doubt }: Cluster, statement: DoubtStatement): Promise<Re
   }
   const { txn } = statement;
   if (statement.asked === "forget") {
-    const { nodes } = await doubt.forget(txn);
-    return { kind: "done", text: `${txn}: seen; ${nodes.join(", ")} took note`, facts: { txn, nodes } };
+    const { removed } = statement;
+    const { nodes } = await (removed ? doubt.forget(txn, { removed }) : doubt.forget(txn));
+    const text = removed ? `no longer waits for ${nodes.join(", ")}` : `seen; ${nodes.join(", ")} took note`;
+    return { kind: "done", text: `${txn}: ${text}`, facts: { txn, nodes } };
   }
   const { order, reason, nodes } = statement;
   const after = await doubt.resolve(txn, order, { reason, ...(nodes && { nodes }) });
@@ -99,7 +104,7 @@ export function doubtsText(view: View, doubts: readonly Doubt[]): Shown {
   if (doubts.length === 0) return view.terminal ? { remark: "nothing is in doubt" } : {};
   if (!view.terminal) {
     const result = harmlessTable(view, ["transaction", "state", "seconds", "waits for", "keys"], doubts.map(row));
-    const remark = `if a database that a transaction waits for was removed for good, end the wait with: ${view.prefix}doubt forget TXN`;
+    const remark = `if a database that a transaction waits for was removed for good, end the wait with: ${view.prefix}doubt forget TXN --removed NAME`;
     return doubts.some(waitsForMissingStore) ? { result, remark } : { result };
   }
   return { result: doubts.map((doubt) => paragraph(view, doubt)).join("\n\n") };

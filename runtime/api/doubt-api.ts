@@ -88,7 +88,8 @@ export interface Doubts {
   resolve(txn: string, order: Order, options: ResolveOptions): Promise<Doubt>;
   /**
    * Stops reporting a heuristic mismatch, once a person has taken care of the data, or a transaction that waits for a store which
-   * no program has any more. Rejects with `contradicted` if it is neither.
+   * no program has any more. Rejects with `contradicted` if it is neither. Without a cluster, `removed` must name that store, because a
+   * part that is still prepared there will be rolled back.
    */
-  forget(txn: string): Promise<{ txn: string; nodes: string[] }>;
+  forget(txn: string, options?: { removed?: readonly string[] | undefined }): Promise<{ txn: string; nodes: string[] }>;
 }

@@ -63,7 +63,7 @@ export function withStoreDoubts(
 }
 
 function ifRemoved(txn: string): string {
-  return `it has committed, and any process that has the missing database finishes it there. If that database was removed for good, end the wait with \`ayes doubt forget ${txn}\`; a part that is still prepared there would then be rolled back`;
+  return `it has committed, and any process that has the missing database finishes it there. If that database was removed for good, end the wait with \`ayes doubt forget ${txn} --removed NAME\`; a part that is still prepared there would then be rolled back`;
 }
 
 /** Why nobody has to force an outcome, or why that would not help. */

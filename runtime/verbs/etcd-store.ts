@@ -83,7 +83,10 @@ export class EtcdStore extends Verbs {
     this.#commits = new EtcdCommits(parts);
     this.#changes = new EtcdChanges(parts);
     this.stores = stores;
-    this.doubt = { ...doubtsOf(stores, parts.judge), forget: (txn) => forgetRemovedStores(txn, stores, parts.judge) };
+    this.doubt = {
+      ...doubtsOf(stores, parts.judge),
+      forget: (...asked) => forgetRemovedStores(asked, stores, parts.judge),
+    };
   }
 
   async snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {

@@ -52,7 +52,7 @@ export class Group extends Verbs {
     super();
     this.stores = stores;
     this.#keys = new GroupKeys(stores);
-    this.doubt = { ...doubtsOf(stores, stores), forget: (txn) => forgetRemovedStores(txn, stores) };
+    this.doubt = { ...doubtsOf(stores, stores), forget: (...asked) => forgetRemovedStores(asked, stores) };
   }
 
   async snapshot(query: SnapshotQuery, options?: ReadOptions, branch?: KeyBranch): Promise<Snapshot> {

@@ -60,7 +60,7 @@ export async function openAsCluster(url: string, certificates: Certificates): Pr
     outcome: async (txn: string) => (await kept()).outcome(txn),
     listDoubt: () => store.doubt.list(),
     resolveDoubt: (...asked: Parameters<Cluster["doubt"]["resolve"]>) => store.doubt.resolve(...asked),
-    forgetDoubt: (txn: string) => store.doubt.forget(txn),
+    forgetDoubt: (...asked: Parameters<Cluster["doubt"]["forget"]>) => store.doubt.forget(...asked),
   };
   const refuse = async (): Promise<never> => {
     const where = isEtcd(url) ? "etcd" : "a database";

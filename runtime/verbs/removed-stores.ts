@@ -1,5 +1,6 @@
 /** `doubt.forget` without a cluster: removes the decision of a commit that waits for a participant which no longer exists. */
 
+import type { Doubts } from "../api/doubt-api.js";
 import { AyesError } from "../api/errors.js";
 import type { Judge } from "../api/participant-api.js";
 import { checkId } from "../api/validation.js";
@@ -8,10 +9,11 @@ import type { StoreService } from "../stores/store-service.js";
 
 /**
  * `coordinator` is the decision log in etcd, if there is one. A prepared transaction without a decision is rolled back. So this
- * refuses as long as a participant of this process, reachable or not, may still hold a part of the transaction.
+ * refuses as long as a participant of this process, reachable or not, may still hold a part of the transaction. A process cannot
+ * tell a removed database from one that it merely lacks, as every command does, so the caller must name each removed one.
  */
 export async function forgetRemovedStores(
-  txn: string,
+  [txn, options]: Parameters<Doubts["forget"]>,
   service: StoreService | undefined,
   coordinator?: Judge,
 ): Promise<{ txn: string; nodes: string[] }> {
@@ -25,6 +27,7 @@ export async function forgetRemovedStores(
     const stores = (await log.decisions()).find((decision) => decision.txn === id)?.stores ?? [];
     const removed = stores.filter((name) => !reports.some(({ store }) => store === name));
     if (removed.length === 0) continue;
+    requireNamed(id, removed, options?.removed ?? []);
     const unfinished = reports.find(({ store, problem, promised }) => {
       return problem === undefined ? promised.some((branch) => branch.txn === id) : stores.includes(store);
     });
@@ -40,4 +43,13 @@ export async function forgetRemovedStores(
     "contradicted",
     `transaction ${id} does not wait for a removed database, so nothing was forgotten`,
   );
+}
+
+function requireNamed(txn: string, missing: readonly string[], named: readonly string[]): void {
+  const others = missing.filter((name) => !named.includes(name)).map((name) => JSON.stringify(name));
+  if (others.length === 0) return;
+  const risk = `transaction ${txn} has committed, and its part in ${others.join(" and ")} may still be prepared. Without the decision that part would be rolled back`;
+  const next =
+    "If the database still exists, start the application. If it was removed for good, name it with --removed, or with the option `removed`";
+  throw new AyesError("contradicted", `${risk}, so nothing was forgotten. ${next}`);
 }

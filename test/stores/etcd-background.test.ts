@@ -27,8 +27,8 @@ t.test("the wait for a removed database can be ended", { skip: NO_ETCD }, async 
   const shown = (terminal: boolean): string =>
     JSON.stringify(doubtsText({ terminal, prefix: "ayes " } as View, doubts));
   t.match(shown(true), `ayes doubt forget ${OLD}`, "a terminal shows the command");
-  t.match(shown(false), /"remark":".*ayes doubt forget TXN"/, "and so does stderr beside a table");
-  t.same(await shop.doubt.forget(OLD), { txn: OLD, nodes: doubts[0]?.waitingFor });
+  t.match(shown(false), /"remark":".*ayes doubt forget TXN --removed NAME"/, "and so does stderr beside a table");
+  t.same(await shop.doubt.forget(OLD, { removed: ["archive"] }), { txn: OLD, nodes: doubts[0]?.waitingFor });
   t.same(await shop.doubt.list(), []);
   await t.rejects(shop.doubt.forget(OLD), { code: "contradicted" });
 });

@@ -24,7 +24,10 @@ t.test("the wait for a removed database can be ended", { skip: NO_POSTGRES }, as
   await pool.query("insert into ayes_decisions values ($1, $2)", [OLD, committedText(["archive"])]);
   const [doubt] = await shop.doubt.list();
   t.match(doubt?.objections.commit, `ayes doubt forget ${OLD}`);
-  t.same(await shell.doubt.forget(OLD), { txn: OLD, nodes: doubt?.waitingFor });
+  const refusal = { code: "contradicted", message: /"archive" may still be prepared.*--removed/ };
+  await t.rejects(shell.doubt.forget(OLD), refusal, "a command lacks every database of the application");
+  await t.rejects(shell.doubt.forget(OLD, { removed: ["billing"] }), refusal);
+  t.same(await shell.doubt.forget(OLD, { removed: ["archive"] }), { txn: OLD, nodes: doubt?.waitingFor });
   t.same(await shop.doubt.list(), []);
   await t.rejects(shop.doubt.forget(OLD), { code: "contradicted" });
 });
