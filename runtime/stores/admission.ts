@@ -17,7 +17,7 @@ const SECOND_MS = 200;
 /** The same for a library that does not show whether its pool is exhausted. */
 const HIDDEN_POOL_MS = 2000;
 const NO_SECOND =
-  "in repeatable read and serializable, a function that scans keys needs a second connection to check them, and the pool has none free. Give the pool more connections, or join with the isolation level read committed";
+  "in repeatable read and serializable, a function that scans keys, or may not write them, needs a second connection to check them, and the pool has none free. Give the pool more connections, or join with the isolation level read committed";
 
 const NO_ROOM =
   "it waited for a connection while others waited for its own, with all pools full; have all functions join their stores in one order or at once (Promise.all), or give the pools more connections";

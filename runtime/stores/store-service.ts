@@ -71,7 +71,12 @@ export class StoreService {
     const memberOf = (name: string, store: Stores[string]) => new Member(name, store, { log, isLazy, migration });
     this.#members = new Map(Object.entries(stores).map(([name, store]) => [name, memberOf(name, store)]));
     const members = [...this.#members.values()];
-    this.keys = new KeyHomes(members, () => this.#home, isLazy);
+    this.keys = new KeyHomes({
+      members,
+      decider: () => this.#home,
+      isLazy,
+      report: (name, error) => this.noteTask(name, "checking the change feed", error),
+    });
     this.#recovery = new Recovery({
       ...options,
       members,

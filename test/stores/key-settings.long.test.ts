@@ -199,6 +199,13 @@ t.test("a read of MariaDB's default level sees no uncommitted key", { skip: SKIP
   });
 });
 
+t.test("MariaDB may chain transactions by default", { skip: SKIP.MariaDB }, async (t) => {
+  const database = await (await startSqlServer(t, "MariaDB", { completion_type: "CHAIN" })).database();
+  await using shop = await join({ db: database.store() }, { aborts: "throw" });
+  for (const _ of [1, 2]) await shop.update<number>("a", (count = 0) => count + 1, PATIENT);
+  t.equal((await shop.get("a")).value, 2);
+});
+
 t.test("databases that only speak the protocol cannot hold keys", async (t) => {
   await t.test("CockroachDB and YugabyteDB", { skip: SKIP.PostgreSQL }, async (t) => {
     const server = await startSqlServer(t, "PostgreSQL");

@@ -3,6 +3,7 @@
 import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
 import { join, type LogEntry } from "../../runtime/client.js";
+import { PlainStore } from "./plain-store.js";
 import { KINDS, SKIP, startSqlServer } from "./sql-servers.js";
 
 const PATIENT = { deadlineMs: 60_000 };
@@ -31,6 +32,39 @@ for (const kind of KINDS) {
       if (!isPostgres) t.same(await database.query("select count(*) as n from ayes_locks"), [{ n: 4096 }]);
     });
 
+    await t.test("a commit is in flight before the first change, and statements have a short timeout", async (t) => {
+      const [database, deciding] = [await server.database(), await server.database()];
+      const [keys, slow] = [database.store(), new PlainStore()];
+      await using first = await join({ keys });
+      await first.put("a", 1);
+      await database.query("delete from ayes_changes");
+      await using shop = await join({ keys, slow, decider: deciding.store({}, true) });
+      let vote = () => {};
+      slow.trouble.set(
+        "promise",
+        () =>
+          new Promise((resolve) => {
+            vote = resolve;
+          }),
+      );
+      const late = shop.transaction(async (t) => {
+        (await t.join("slow")).set("order", 1);
+        t.put("late", 1);
+      }, PATIENT);
+      await until("the keys are prepared", async () => (await keys.promised()).length > 0);
+      await first.put("early", 1, PATIENT);
+      const impatient = database.store(isPostgres ? { statement_timeout: 900 } : {});
+      await using fresh = await join({ keys: impatient });
+      const { value, position } = await fresh.get("late", PATIENT);
+      vote();
+      t.match([value, await late], [undefined, { outcome: "committed" }]);
+      const { events } = await fresh.changes({ since: String(position), ...PATIENT });
+      t.same(
+        events.map(({ changes }) => changes[0]?.key),
+        ["late"],
+      );
+    });
+
     await t.test("a background task that fails is logged once", async (t) => {
       const database = await server.database();
       const log: LogEntry[] = [];
@@ -56,11 +90,15 @@ for (const kind of KINDS) {
           if (!isPostgres) return admin.query(`set global read_only = ${value}`);
           await admin.query(`alter database ${name} set default_transaction_read_only = ${value}`);
           if (value === "on")
-            await admin.query(`select pg_terminate_backend(pid) from pg_stat_activity where datname = '${name}'`);
+            await admin.query(
+              `select pg_terminate_backend(pid, 60000) from pg_stat_activity where datname = '${name}'`,
+            );
         };
         await using shop = await join({ db: database.store() });
         await shop.put("a", 1);
         await setReadOnly("on");
+        // A commit over a connection that was just closed would have an unknown outcome.
+        await shop.get("a", PATIENT).catch(() => undefined);
         const refused = { outcome: "aborted", why: { code: "store-away", detail: /"db": the database is read-only/ } };
         t.match(await shop.send("mails", 1), refused);
         const order = () =>
@@ -79,7 +117,7 @@ for (const kind of KINDS) {
       await database.query("create table stock (id int primary key, n int); insert into stock values (1, 9)");
       // Nothing in this process ends the branch, so the server must.
       const { decider } = database.store();
-      const branch = await decider?.begin("frozen", { deadlineMs: 2000 });
+      const branch = await decider?.begin("frozen", { deadlineMs: 5000 });
       t.teardown(() => branch?.end());
       await branch?.handle.query("update stock set n = 0");
       await database.query("update stock set n = n - 1");
@@ -118,6 +156,26 @@ t.test("PostgreSQL, for a role with the documented privileges", { skip: SKIP.Pos
       );
     }
     t.same(await database.query("select name from ayes_keys"), []);
+  });
+
+  await t.test("a role that only reads can read keys in a snapshot", async (t) => {
+    const { database, open } = await migrated();
+    await database.query(`revoke insert, update, delete on all tables in schema public from clerk;
+      revoke usage on ayes_changes_number_seq from clerk`);
+    await using shop = await open();
+    const read = shop.transaction(
+      (t) => t.join("db", { isolation: "repeatable read" }).then(() => t.get("a")),
+      PATIENT,
+    );
+    t.match(await read, { outcome: "committed", value: { value: 1 } });
+  });
+
+  await t.test("an identity column needs no privilege on its sequence", async (t) => {
+    const { database, open } = await migrated();
+    await database.query(`drop sequence ayes_changes_number_seq cascade;
+      alter table ayes_changes alter number add generated always as identity (start 100)`);
+    await using shop = await open();
+    t.match(await shop.put("a", 2, PATIENT), { outcome: "committed", position: /\.100$/ });
   });
 
   await t.test("a sequence that is behind", async (t) => {

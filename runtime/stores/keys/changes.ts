@@ -12,7 +12,7 @@ import type { CommitOrder } from "./commit-order.js";
 import { News } from "./news.js";
 import { includes, isExact, type Moment, markOf, momentIn, movedTo, textOf } from "./positions.js";
 import type { KeyReader } from "./reading.js";
-import { CHANGES_TABLE, KEPT_MS, type KeyTables } from "./tables.js";
+import { CHANGES_TABLE, type KeyTables } from "./tables.js";
 
 /** The first and the longest wait for a commit in flight that has the next number. */
 const GAP_MS = 5;
@@ -105,18 +105,8 @@ export class KeyChanges {
 
   /** The position before the oldest change that is kept. */
   async #begin(): Promise<Moment> {
-    const oldest = await this.#oldest();
+    const oldest = await this.#parts.order.oldest();
     return { number: oldest && !oldest.isFirst ? oldest.number : 0, beyond: [] };
-  }
-
-  /** `isFirst` says that no change was deleted before this one: deleting always leaves an expired change in front. */
-  async #oldest(): Promise<{ number: number; isFirst: boolean } | undefined> {
-    const { tables } = this.#parts;
-    const { asText, now, onPrimary } = tables.dialect;
-    const table = (await tables.make()) + CHANGES_TABLE;
-    const columns = `${asText("number")} as place, ${asText(`(${now} - made)`)} as age`;
-    const [row] = await tables.ask(onPrimary(`select ${columns} from ${table} order by number limit 1`));
-    return row && { number: Number(row[0]), isFirst: Number(row[1]) < KEPT_MS };
   }
 
   /** Reads the changes after a moment. The change of the moment itself must still exist, or later ones may be deleted as well. */
@@ -139,7 +129,7 @@ export class KeyChanges {
     const [first] = all;
     const isKept =
       number === 0
-        ? first === undefined || (await this.#oldest())?.isFirst
+        ? first === undefined || (await this.#parts.order.oldest())?.isFirst
         : first?.number === number && (mark === undefined || mark === markOf(first.txn));
     if (!isKept) throw new AyesError("watch-too-old");
     const rest = all.filter((change) => change.number > number).slice(0, limit);

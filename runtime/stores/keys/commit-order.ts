@@ -7,7 +7,7 @@
  */
 
 import { type Moment, markOf, type Run } from "./positions.js";
-import { type Ask, CHANGES_TABLE, type KeyTables, type Row } from "./tables.js";
+import { type Ask, CHANGES_TABLE, KEPT_MS, type KeyTables, type Row } from "./tables.js";
 
 /** The most rows of the change feed that a read fetches to find its position. */
 const TAIL = 1000;
@@ -94,12 +94,30 @@ export class CommitOrder {
     return newest.last;
   }
 
+  /** Finds the end of the feed ahead of the first read. A read within a transaction could do that only by scanning the feed. */
+  async start(): Promise<void> {
+    const visible = await this.#catchUp(undefined, undefined);
+    this.#visible ??= visible;
+  }
+
   /** Finds the end of the feed when too many changes lie between it and what is known. */
   async #catchUp(known: Visible | undefined, branch: Ask | undefined): Promise<Visible> {
     if (!branch && (await this.settle()) !== undefined && this.#visible) return this.#visible;
-    const runs = await this.#runsFrom(known?.at(-1)?.last ?? 0, branch ?? ((texts) => this.#tables.ask(texts)));
-    // Changes are deleted from the front, so no commit is in flight before the oldest change.
-    return merged(known ?? [runs[0] ? { ...runs[0], first: 0 } : NOTHING], runs);
+    const ask: Ask = branch ?? ((texts) => this.#tables.ask(texts));
+    const runs = await this.#runsFrom(known?.at(-1)?.last ?? 0, ask);
+    if (known || !runs[0]) return merged(known ?? [NOTHING], runs);
+    // Before the oldest change lie either deleted changes, or numbers that commits in flight may hold.
+    return merged([(await this.oldest(ask))?.isFirst ? NOTHING : { ...runs[0], first: 0 }], runs);
+  }
+
+  /** `isFirst` says that no change was deleted before this one: deleting always leaves an expired change in front. */
+  async oldest(
+    ask: Ask = (texts) => this.#tables.ask(texts),
+  ): Promise<{ number: number; isFirst: boolean } | undefined> {
+    const { asText, now, onPrimary } = this.#tables.dialect;
+    const columns = `${asText("number")} as place, ${asText(`(${now} - made)`)} as age`;
+    const [row] = await ask(onPrimary(`select ${columns} from ${this.#table} order by number limit 1`));
+    return row && { number: Number(row[0]), isFirst: Number(row[1]) < KEPT_MS };
   }
 
   /** Has the database find the runs, since it may have millions of changes. */

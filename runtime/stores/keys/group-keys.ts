@@ -16,7 +16,6 @@ import { type DecidingCluster, type KeyCommit, LATE, within } from "../commit.js
 import { isReadOnly, isStandby } from "../read-only.js";
 import type { StoreService } from "../store-service.js";
 import { KeyChanges } from "./changes.js";
-import { CommitOrder } from "./commit-order.js";
 import { type CopiedEntry, entriesIn } from "./copy.js";
 import type { KeyHome } from "./home.js";
 import { KeyMaintenance } from "./maintenance.js";
@@ -211,11 +210,10 @@ export class GroupKeys {
 
   async #find(): Promise<Home> {
     const found = await this.#service.keys.find();
-    const { tables, member } = found;
+    const { tables, member, order } = found;
     const { name } = member;
     const reportOf = (task: string) => (error: unknown) => this.#service.noteTask(name, task, error);
     const place = await tables.make();
-    const order = new CommitOrder(tables, place, reportOf("checking the change feed"));
     const reader = new KeyReader(tables, order, (statements) =>
       this.#service.admission.second(name, tables.ask(statements), () => this.#service.isExhausted(name)),
     );

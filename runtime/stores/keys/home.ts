@@ -1,25 +1,36 @@
 /** Finds the database that keeps the keys of a group. */
 
 import { AyesError } from "../../api/errors.js";
+import { within } from "../commit.js";
 import type { Member } from "../members.js";
+import { CommitOrder } from "./commit-order.js";
 import { type KeyTables, tablesOf } from "./tables.js";
 
-export type KeyHome = { member: Member; tables: KeyTables };
+/** How long the first use of keys waits for the end of the change feed. Writes do not need it. */
+const START_MS = 2000;
+
+type Able = { member: Member; tables: KeyTables };
+export type KeyHome = Able & { order: CommitOrder };
+
+type Options = {
+  members: readonly Member[];
+  /** The database that decides when no other one has to. */
+  decider(): Member | undefined;
+  /** Whether nothing is added to existing tables. */
+  isLazy: boolean;
+  /** Receives the failure of background work, or undefined after a success. */
+  report(store: string, error: unknown): void;
+};
 
 export class KeyHomes {
-  readonly #members: readonly Member[];
-  readonly #decider: () => Member | undefined;
-  readonly #isLazy: boolean;
+  readonly #options: Options;
   #found: KeyHome | undefined;
   /** Why the last search has found nothing. */
   #failure: unknown;
   #finding: Promise<KeyHome> | undefined;
 
-  /** `decider` tells which store decides when no other one has to. With `isLazy`, nothing is added to existing tables. */
-  constructor(members: readonly Member[], decider: () => Member | undefined, isLazy: boolean) {
-    this.#isLazy = isLazy;
-    this.#members = members;
-    this.#decider = decider;
+  constructor(options: Options) {
+    this.#options = options;
   }
 
   /** The store that keeps the keys, once they are ready. */
@@ -60,7 +71,7 @@ export class KeyHomes {
   }
 
   async #find(): Promise<KeyHome> {
-    const decider = this.#decider();
+    const decider = this.#options.decider();
     const able = this.#able;
     const keeping = (await this.#having()) ?? able.find(({ member }) => member === decider) ?? able[0];
     if (!keeping) {
@@ -68,10 +79,11 @@ export class KeyHomes {
     }
     const { member, tables } = keeping;
     await member.makeScope();
-    await tables.make();
-    if (!this.#isLazy) await tables.optimize?.();
-    this.#found = keeping;
-    return keeping;
+    const report = (error: unknown) => this.#options.report(member.name, error);
+    const order = new CommitOrder(tables, await tables.make(), report);
+    if (!this.#options.isLazy) await Promise.all([tables.optimize?.(), within(START_MS, order.start().catch(report))]);
+    this.#found = { member, tables, order };
+    return this.#found;
   }
 
   /** The SQL for the key tables in this database, unless some database of the group has them. */
@@ -79,15 +91,15 @@ export class KeyHomes {
     return (await this.#having()) ? undefined : tablesOf(member.decider)?.migration?.();
   }
 
-  get #able(): KeyHome[] {
-    return this.#members.flatMap((member) => {
+  get #able(): Able[] {
+    return this.#options.members.flatMap((member) => {
       const tables = tablesOf(member.decider);
       return tables ? [{ member, tables }] : [];
     });
   }
 
   /** The store that has the tables. All are asked: the order of names must not hide any key. */
-  async #having(): Promise<KeyHome | undefined> {
+  async #having(): Promise<Able | undefined> {
     const able = this.#able;
     const are = await Promise.all(able.map(isThere));
     const [found, another] = able.filter((_, index) => are[index]);
@@ -98,7 +110,7 @@ export class KeyHomes {
   }
 }
 
-async function isThere({ member, tables }: KeyHome): Promise<boolean> {
+async function isThere({ member, tables }: Able): Promise<boolean> {
   try {
     return (await tables.find()) !== undefined;
   } catch (error) {

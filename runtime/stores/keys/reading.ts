@@ -83,14 +83,18 @@ export class KeyReader {
     const place = await this.#tables.make();
     const asked = this.#parts(question, place, dialect.latest).join(" union all ");
     const snapshots = isSingle ? undefined : dialect.snapshots;
-    const behind = snapshots ? ` union all select ${IS_BEHIND}, null, null, null, null where ${snapshots.isUsed}` : "";
-    const rows = await ask([...locks, asked + behind]);
-    if (!snapshots || rowsOf(rows, IS_BEHIND).length === 0) return foundIn(question, rows, dialect);
+    const table = place + KEYS_TABLE;
+    const behind =
+      snapshots && `select ${IS_BEHIND}, ${snapshots.mayWrite(table)}, null, null, null where ${snapshots.isUsed}`;
+    const rows = await ask([...locks, behind ? `${asked} union all ${behind}` : asked]);
+    const [[, mayWrite] = []] = rowsOf(rows, IS_BEHIND);
+    if (!snapshots || mayWrite === undefined) return foundIn(question, rows, dialect);
     // No statement can find keys that were added to a range since the snapshot. Another connection can, and the locks keep them as they are.
-    if (rangesIn(question.checks).length > 0)
+    if (rangesIn(question.checks).length > 0 || mayWrite !== "true") {
       return foundIn(question, await this.#elsewhere(dialect.onPrimary(asked)), dialect);
+    }
     const { valued, versioned } = keysIn(question.keys, question.checks);
-    await ask(snapshots.requireUnchanged(place + KEYS_TABLE, [...valued, ...versioned]));
+    await ask(snapshots.requireUnchanged(table, [...valued, ...versioned]));
     return foundIn(question, rows, dialect);
   }
 

@@ -76,6 +76,8 @@ export type Dialect = {
 export type Snapshots = {
   /** The condition that the transaction reads from a snapshot. */
   isUsed: string;
+  /** A text that is "true" if the transaction may write to the table, as `requireUnchanged` does. */
+  mayWrite(table: string): string;
   /** Fails if one of these keys was written since the snapshot. Each key that the snapshot lacks gets a row, which must be deleted. */
   reserve(table: string, keys: readonly Key[]): string;
   /** Fails if one of these keys was written or deleted since the snapshot. */

@@ -15,8 +15,6 @@ export const SERVER_ERRORS = {
   mayNotCreate: [1044, 1142] as readonly number[],
   noSuchTable: 1146,
   isNull: 1048,
-  lockTimeout: 1205,
-  deadlock: 1213,
   severalRows: 1242,
   readOnly: 1290,
   noSavepoint: 1305,

@@ -10,7 +10,7 @@ import { reasonIn } from "../causes.js";
 import type { Run } from "../keys/positions.js";
 import { insert, plainText } from "../keys/statements.js";
 import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type KeyTables, type Row, unsupported } from "../keys/tables.js";
-import { numberOf, SERVER_ERRORS } from "./failures.js";
+import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
 import { type Connection, ON_PRIMARY, type Server } from "./server.js";
 
 const LOCKS_TABLE = "ayes_locks";
@@ -23,6 +23,8 @@ const TEXT = "character set utf8mb4 collate utf8mb4_bin";
 
 /** Fails with the error of a subquery that has several rows. MySQL cannot raise an error outside of stored programs. */
 const FAILURE = "(select 1 union all select 2)";
+/** From this many changes on, it is cheaper to ask whether any transaction is prepared than to scan them. */
+const LONG_SCAN = 10_000;
 const READ_COMMITTED = ["set transaction isolation level read committed", "start transaction"];
 
 const DIALECT: Dialect = {
@@ -107,18 +109,20 @@ export class MysqlKeys implements KeyTables {
    */
   async waitForWriters({ first, last }: Run): Promise<boolean> {
     const place = await this.make();
-    const queries = [
-      `select number from ${place}${LOCKS_TABLE} where number + 0 < 0 lock in share mode`,
-      `select number from ${place}${CHANGES_TABLE} where number > ${first} and number < ${last} and made < 0 lock in share mode`,
-    ];
+    const locks = `select number from ${place}${LOCKS_TABLE} where number + 0 < 0 lock in share mode`;
+    const changes = `select number from ${place}${CHANGES_TABLE} where number > ${first} and number < ${last} and made < 0 lock in share mode`;
     const limit = "set @ayes_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 1";
     const restore = "set innodb_lock_wait_timeout = @ayes_wait";
     try {
-      const all = ["rollback", ON_PRIMARY, limit, ...READ_COMMITTED, ...queries, "commit", restore];
-      await this.#server.use((connection) => connection.send(all));
+      await this.#server.use(async (connection) => {
+        const isScanned = last - first < LONG_SCAN || (await mayHavePrepared(connection));
+        const queries = isScanned ? [locks, changes] : [locks];
+        await connection.send(["rollback", ON_PRIMARY, limit, ...READ_COMMITTED, ...queries, "commit", restore]);
+      });
       return true;
     } catch (error) {
-      if (numberOf(error) === SERVER_ERRORS.lockTimeout || numberOf(error) === SERVER_ERRORS.deadlock) return false;
+      // These are deadlocks, and the timeouts of locks and of statements.
+      if (explain(error)?.code === "conflict") return false;
       throw error;
     }
   }
@@ -185,7 +189,7 @@ export class MysqlKeys implements KeyTables {
         await connection.send([ON_PRIMARY]);
         await connection.ask(statement).catch((error) => explainRights(error, statements));
       }
-      await connection.ask("commit");
+      await connection.send(["commit"]);
     });
     return place;
   }
@@ -196,6 +200,14 @@ export class MysqlKeys implements KeyTables {
     this.#mostBytes = Number(settings.find(([name]) => name === "max_allowed_packet")?.[1]);
     this.#readsUncommitted = settings.some(([, value]) => value === "READ-UNCOMMITTED");
   }
+}
+
+/** A user of MySQL may lack the privilege to ask. */
+function mayHavePrepared(connection: Connection): Promise<boolean> {
+  return connection.ask("xa recover").then(
+    (rows) => rows.length > 0,
+    () => true,
+  );
 }
 
 function lockRowsIn(place: string): string {

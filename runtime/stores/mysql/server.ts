@@ -103,7 +103,11 @@ function knowing(connection: DriverConnection, isMariadb: boolean): Connection {
     connection.ask(text).catch((error: unknown) => {
       throw Object.defineProperty(Object(error), "statement", { value: text, configurable: true });
     });
-  const send = async (texts: readonly string[]) => {
+  const send = async (asked: readonly string[]) => {
+    // With `completion_type`, a plain COMMIT or ROLLBACK would begin another transaction or close the connection.
+    const texts = asked.map((text) =>
+      text === "commit" || text === "rollback" ? `${text} and no chain no release` : text,
+    );
     if (isMariadb) return ask(`begin not atomic ${texts.join("; ")}; end`);
     let rows: readonly Row[] = [];
     for (const text of texts) {

@@ -11,11 +11,16 @@ const SETTINGS = `select current_setting('server_version_num') as version, pg_is
   current_setting('synchronous_commit') as synchronous, version() as product`;
 const OLDEST = 130_000;
 
+/** Tells PGlite by `version()`. Its older releases name only their compiler. */
+export function isPglite(version: string): boolean {
+  return /PGlite|emscripten/i.test(version);
+}
+
 /** What a server has to change, as the answer to `SETTINGS` tells. */
 export async function findingsOf(database: Database<unknown>, role: Role): Promise<Finding[]> {
   const { rows } = await database.run(SETTINGS);
   const { version, standby, promises, fsync, synchronous, product } = rows[0] ?? {};
-  const pglite = String(product).includes("PGlite");
+  const pglite = isPglite(String(product));
   const findings: (Finding | false)[] = [
     Number(version) < OLDEST && {
       prevents: true,

@@ -6,10 +6,12 @@ type Client = { release(isLost?: boolean): void };
 
 /** Drizzle does not release a connection of `pg` whose BEGIN has failed. Each failover would take connections from the pool for good. */
 export async function beginDrizzle(
-  db: object,
+  given: object,
   work: (tx: object) => Promise<void>,
   config: object | undefined,
 ): Promise<unknown> {
+  // `withReplicas` passes transactions on to the object of the primary.
+  const db: object = Reflect.get(given, "$primary") ?? given;
   const session: object = Reflect.get(db, "session");
   const pool: unknown = Reflect.get(Object(session), "client");
   if (!isPool(pool)) return call(db, "transaction", work, config);

@@ -12,8 +12,8 @@ export const USES_SNAPSHOT = "current_setting('transaction_isolation') in ('repe
 
 /** What the SQL depends on. It is read from the database before the first key is used. */
 export type Facts = {
-  /** The quoted name of the sequence of the changes. */
-  sequence: string;
+  /** The quoted name of the sequence of the changes. Undefined if this role may not use it, which an identity column allows. */
+  sequence: string | undefined;
   /** The characters that the encoding of the database may lack. Undefined if it has all. */
   foreign: RegExp | undefined;
 };
@@ -39,6 +39,12 @@ export function reserving(table: string, encoded: string): string {
 
 const SNAPSHOTS: Snapshots = {
   isUsed: USES_SNAPSHOT,
+  mayWrite: (table) => {
+    const privileges = ["insert", "update", "delete"].map(
+      (name) => `has_table_privilege(${literalOf(table)}, '${name}')`,
+    );
+    return `(current_setting('transaction_read_only') = 'off' and ${privileges.join(" and ")})::text`;
+  },
   reserve: (table, keys) =>
     `${reserving(table, `unnest(${arrayOf(keys)}) encoded`)} where ${USES_SNAPSHOT} order by encoded on conflict do nothing`,
   requireUnchanged: (table, keys) => [
@@ -65,10 +71,14 @@ export function dialectOf(facts: Facts): Dialect {
     size: (column) => `octet_length(${column})`,
     replace: insertOrReplace,
     insertChange: (table, txn, changes) => {
-      const numbering = { table, sequence: facts.sequence };
+      const { sequence } = facts;
+      const row = `${text(txn)}, ${text(changes)}, ${NOW}`;
+      if (!sequence)
+        return [`insert into ${table} (txn, changes, made) values (${row}) returning number::text as number`];
+      const numbering = { table, sequence };
       return [
         `insert into ${table} (number, txn, changes, made) overriding system value
-          select ${numberAbove(numbering, "highest")}, ${text(txn)}, ${text(changes)}, ${NOW}
+          select ${numberAbove(numbering, "highest")}, ${row}
           from (select ${highestOf(numbering)} as highest offset 0) h returning number::text as number`,
       ];
     },

@@ -117,10 +117,14 @@ export class KeyFunction {
   readonly #body: string;
   readonly #name: string;
 
-  constructor(database: Database<unknown>, places: { keys: string; decisions: string }, facts: Facts) {
+  constructor(
+    database: Database<unknown>,
+    places: { keys: string; decisions: string; sequence: string },
+    facts: Facts,
+  ) {
     this.#database = database;
     this.#facts = facts;
-    this.#body = bodyIn(places.keys, places.decisions + DECISIONS_TABLE, facts.sequence);
+    this.#body = bodyIn(places.keys, places.decisions + DECISIONS_TABLE, places.sequence);
     const hash = new Hash().text(PARAMETERS).text(SETTINGS).text(this.#body).digest().toString(36);
     this.#name = places.keys + FUNCTION_NAME + hash;
   }

@@ -12,7 +12,8 @@ export const ORDER_LOCKS = 0x61796f72;
 
 /** How long to wait for one writer. A prepared transaction can hold its locks indefinitely. */
 const WRITER_MS = 1000;
-const LOCK_TIMEOUT = "55P03";
+/** The role may have a statement timeout that is shorter than our lock timeout. */
+const TIMEOUTS = ["55P03", "57014"];
 
 /** One exclusive lock of each transaction that has any. Acquiring that lock proves that the transaction has ended. */
 const WRITERS = `select distinct on (virtualtransaction) classid::text || ',' || objid::text as name from pg_locks
@@ -43,11 +44,11 @@ export function numbersOf(keys: readonly string[]): number[] {
 }
 
 /** Waits for one lock at a time, and holds no other lock meanwhile. See `KeyTables`. */
-export async function waitForWriters(database: Database<unknown>): Promise<boolean> {
+export async function waitForWriters(database: Database<unknown>, isSingle: boolean): Promise<boolean> {
   const namesIn = async (query: string) => (await database.run(onPrimary(query))).rows.map(({ name }) => String(name));
   let held = await namesIn(WRITERS);
   // With a single connection, only a prepared transaction can hold a lock, and no timeout would end the wait.
-  if (database.isSingle) return held.length === 0;
+  if (isSingle) return held.length === 0;
   try {
     while (held.length > 0) {
       const [first, ...others] = held;
@@ -59,7 +60,7 @@ export async function waitForWriters(database: Database<unknown>): Promise<boole
     }
     return true;
   } catch (error) {
-    if (stateOf(error) === LOCK_TIMEOUT) return false;
+    if (TIMEOUTS.includes(stateOf(error) ?? "")) return false;
     throw error;
   }
 }

@@ -12,6 +12,7 @@ import {
   type WriteKeys,
 } from "../keys/tables.js";
 import { beginIn } from "./begin.js";
+import { isPglite } from "./check.js";
 import { explain, messageOf, stateOf } from "./failures.js";
 import { requireSupported, rowSecurityIn } from "./key-checks.js";
 import { dialectOf, type Facts, foreignIn, literalOf } from "./key-dialect.js";
@@ -29,9 +30,9 @@ const [NOT_ALLOWED, NO_FUNCTION, DUPLICATE] = ["42501", "42883", "23505"];
 
 /** `place` tells the schema, and makes the database ready to decide. */
 export class PostgresKeys implements KeyTables {
-  readonly #facts: Facts = { sequence: "", foreign: undefined };
+  readonly #facts: Facts = { sequence: undefined, foreign: undefined };
   readonly dialect: Dialect = dialectOf(this.#facts);
-  readonly isSingle: boolean;
+  isSingle: boolean;
   readonly #database: Database<unknown>;
   readonly #place: () => Promise<string>;
   #making: Promise<string> | undefined;
@@ -56,7 +57,7 @@ export class PostgresKeys implements KeyTables {
   };
 
   waitForWriters(): Promise<boolean> {
-    return waitForWriters(this.#database);
+    return waitForWriters(this.#database, this.isSingle);
   }
 
   async tell(): Promise<void> {
@@ -74,10 +75,14 @@ export class PostgresKeys implements KeyTables {
       hear();
     });
     if (!listening) return undefined;
-    await this.tell();
-    if ((await within(HEARD_MS, heard)) !== LATE) return listening;
-    listening.close();
-    return undefined;
+    let isHeard = false;
+    try {
+      await this.tell();
+      isHeard = (await within(HEARD_MS, heard)) !== LATE;
+    } finally {
+      if (!isHeard) listening.close();
+    }
+    return isHeard ? listening : undefined;
   }
 
   async find(): Promise<string | undefined> {
@@ -111,9 +116,10 @@ export class PostgresKeys implements KeyTables {
 
   async refresh(): Promise<void> {
     const place = await this.#making;
-    if (place === undefined || !this.#numbering) return;
+    if (place === undefined) return;
     this.#refusal = await rowSecurityIn(this.#database, place);
     if (this.#refusal) throw this.#refusal;
+    if (!this.#numbering) return;
     // This fails while the tables are missing, so the function is not created in the middle of a migration.
     await this.#database.run(catchUp(this.#numbering));
     if (this.#isFunctionLost) await this.optimize();
@@ -146,20 +152,23 @@ export class PostgresKeys implements KeyTables {
       "select version() as product, current_setting('server_encoding') as encoding",
     ]);
     requireSupported(String(version));
+    // A library such as Drizzle does not show that PGlite is behind it.
+    this.isSingle ||= isPglite(String(version));
     this.#facts.foreign = foreignIn(String(encoding));
     const place = await this.#make();
     const refusal = await rowSecurityIn(this.#database, place);
     if (refusal) throw refusal;
-    const table = place + CHANGES_TABLE;
-    const [[owned] = []] = await this.ask([
-      onPrimary(`select pg_get_serial_sequence(${literalOf(table)}, 'number') as name`),
-    ]);
-    this.#facts.sequence = `${literalOf(String(owned ?? `${table}_number_seq`))}::regclass`;
-    this.#numbering = { table, sequence: this.#facts.sequence };
-    // A role that only reads cannot move the sequence. A commit reports that failure, and so does the next refresh.
+    const [table, decisions] = [place + CHANGES_TABLE, await this.#place()];
+    const name = `coalesce(pg_get_serial_sequence(${literalOf(table)}, 'number'), ${literalOf(`${table}_number_seq`)})`;
+    const usable = `select name from (select ${name} as name) s where has_sequence_privilege(name, 'usage')`;
+    const [row] = await this.ask([onPrimary(usable)]);
+    if (!row) return place;
+    const sequence = `${literalOf(String(row[0]))}::regclass`;
+    this.#facts.sequence = sequence;
+    this.#numbering = { table, sequence };
+    // A read-only database cannot move the sequence. A commit reports that failure, and so does the next refresh.
     await this.#database.run(catchUp(this.#numbering)).catch(() => undefined);
-    const places = { keys: place, decisions: await this.#place() };
-    this.#function = new KeyFunction(this.#database, places, this.#facts);
+    this.#function = new KeyFunction(this.#database, { keys: place, decisions, sequence }, this.#facts);
     await this.#findFunction();
     return place;
   }

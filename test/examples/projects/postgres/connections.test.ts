@@ -1,9 +1,11 @@
 /** Each library refuses a shared connection, leaves a standby, and keeps its plugins away from our own results. */
 
+import { PGlite } from "@electric-sql/pglite";
 import { PrismaPg } from "@prisma/adapter-pg";
 import { PrismaClient } from "@prisma/client";
 import { join, postgres } from "ayes";
 import { drizzle } from "drizzle-orm/node-postgres";
+import { drizzle as drizzleOverPglite } from "drizzle-orm/pglite";
 import { drizzle as drizzleOverPostgresJs } from "drizzle-orm/postgres-js";
 import knex from "knex";
 import { Kysely, ParseJSONResultsPlugin, PostgresDialect } from "kysely";
@@ -41,6 +43,21 @@ const LIBRARIES = {
   TypeORM: async ({ user: username, ...options }: Options) =>
     closing(await new DataSource({ type: "postgres", username, ...options }).initialize(), (db) => db.destroy()),
 };
+
+test("Drizzle over PGlite reads keys while a transaction on other keys is prepared", {
+  timeout: PATIENCE_MS,
+}, async () => {
+  const startParams = [...PGlite.defaultStartParams, "-c", "max_prepared_transactions=5"];
+  const client = closing(await PGlite.create({ startParams }), (db) => db.close());
+  const store = () => postgres(drizzleOverPglite(client));
+  const first = await join({ db: store() }, { aborts: "throw" });
+  await first.put("a", 1);
+  await first.close();
+  // This is the lock that a commit holds on a key.
+  await client.exec(`begin; select pg_advisory_xact_lock(${0x61796b73}, 5); prepare transaction 'in doubt'`);
+  await using shop = await join({ db: store() }, { aborts: "throw" });
+  expect((await shop.get("a")).value).toBe(1);
+});
 
 describe.skipIf(NO_POSTGRES)("connections", { timeout: PATIENCE_MS }, () => {
   let server: PostgresServer;
