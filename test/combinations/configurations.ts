@@ -77,7 +77,7 @@ const LIBRARY_RULES = (
   return { reason: "a library works with its own kind of database", excludes: { library, database } };
 });
 
-export const RULES: readonly Rule[] = [
+const RULES: readonly Rule[] = [
   ...LIBRARY_RULES,
   { reason: "join keeps the keys in a database", excludes: { entry: ["join"], keys: ["outside"] } },
   {
@@ -115,8 +115,8 @@ export const RULES: readonly Rule[] = [
 ];
 
 /** Finds the rule that excludes these values, whatever the values of the missing dimensions are. */
-export function ruleAgainst(values: Partial<Configuration>): Rule | undefined {
-  return RULES.find(({ excludes }) => {
+export function ruleAgainst(values: Partial<Configuration>, rules = RULES): Rule | undefined {
+  return rules.find(({ excludes }) => {
     for (const name in excludes) {
       const listed: readonly unknown[] = excludes[name as Dimension] ?? [];
       if (!listed.includes(values[name as Dimension])) return false;
@@ -130,7 +130,8 @@ export function allConfigurations(): Configuration[] {
   let begun: Partial<Configuration>[] = [{}];
   for (const [name, values] of Object.entries(DIMENSIONS)) {
     const longer = begun.flatMap((part) => values.map((value) => ({ ...part, [name]: value })));
-    begun = longer.filter((part) => !ruleAgainst(part));
+    const rules = RULES.filter(({ excludes }) => name in excludes);
+    begun = longer.filter((part) => !ruleAgainst(part, rules));
   }
   return begun as Configuration[];
 }

@@ -3,13 +3,14 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
 import { type Configuration, DIMENSIONS, type Dimension, ruleAgainst } from "./configurations.js";
-import { coveringArray, isFullySupported, PAIRS } from "./covering.js";
-import { CALLERS, ENDINGS, scenariosOf, TOUCHES } from "./scenarios.js";
+import { isFullySupported, PAIRS, plansOfCi } from "./covering.js";
+import { CALLERS, ENDINGS, type Scenario, scenariosOf, TOUCHES, titleOf } from "./scenarios.js";
 import { SHARDS } from "./shards.js";
 
 type Values = Partial<Record<Dimension, string>>;
 
-const chosen = coveringArray();
+const plans = plansOfCi();
+const chosen = plans.map(({ configuration }) => configuration);
 const supported = chosen.filter(isFullySupported);
 
 function has(configuration: Configuration, values: Values): boolean {
@@ -51,14 +52,14 @@ t.test("every pair of values occurs, unless a rule excludes it", async (t) => {
 
 t.test("every kind of scenario occurs with every value of a configuration", async (t) => {
   const seen = new Set<string>();
-  for (const configuration of chosen) {
-    for (const { touches, ending, caller } of scenariosOf(configuration)) {
+  for (const { configuration, scenarios } of plans) {
+    for (const { touches, ending, caller } of scenarios) {
       for (const [name, value] of Object.entries(configuration)) {
         for (const kind of [touches, ending, caller]) seen.add(`${kind} with ${name}=${value}`);
       }
     }
   }
-  // The last ending is the exhaustion of a pool in the middle of a function, which is no value of the other pools.
+  // A commit without a spare connection is a part of the value `pool=exhausted`, so no other pool has that ending.
   const kinds = [...Object.keys(TOUCHES), ...CALLERS, ...ENDINGS.filter((name) => !name.includes("spare"))];
   const values = Object.entries(DIMENSIONS).flatMap(([name, all]) => all.map((value) => `${name}=${value}`));
   const missing = kinds
@@ -69,7 +70,19 @@ t.test("every kind of scenario occurs with every value of a configuration", asyn
     missing,
     needTwo.map((touches) => `${touches} with second=none`),
   );
-  t.comment(`${chosen.reduce((sum, configuration) => sum + scenariosOf(configuration).length, 0)} scenarios are run`);
+  t.comment(`${plans.flatMap(({ scenarios }) => scenarios).length} scenarios are run`);
+});
+
+t.test("every scenario runs with every entry point that can stage it", async (t) => {
+  const titles = (configuration: Configuration, scenarios: readonly Scenario[]) =>
+    scenarios.map((scenario) => `${titleOf(scenario)}, with ${configuration.entry}`);
+  const run = new Set(plans.flatMap(({ configuration, scenarios }) => titles(configuration, scenarios)));
+  // Few configurations have an exhausted pool, so an ending that needs one is not required for each entry point.
+  const possible = chosen.flatMap((configuration) => titles(configuration, scenariosOf(configuration)));
+  t.same(
+    [...new Set(possible)].filter((title) => !run.has(title) && !title.includes("spare")),
+    [],
+  );
 });
 
 t.test("the combinations that have hidden defects before occur, and no refusal masks them", async (t) => {

@@ -1,8 +1,9 @@
 /** Chooses the configurations that CI runs: a covering array of all pairs, and of the triples in which defects are likely. */
 
+import { sample } from "../sample.js";
 import { allConfigurations, type Configuration, DIMENSIONS, type Dimension } from "./configurations.js";
 import { refusalOf } from "./model.js";
-import type { Scenario } from "./scenarios.js";
+import { type Scenario, scenariosOf } from "./scenarios.js";
 
 const NAMES = Object.keys(DIMENSIONS) as Dimension[];
 
@@ -11,7 +12,7 @@ export const PAIRS: readonly Dimension[][] = NAMES.flatMap((one, place) =>
 );
 
 /** Each kind of database keeps the keys, as the deciding database and as a prepared one, with each kind of second database. */
-export const TRIPLES: readonly Dimension[][] = [
+const TRIPLES: readonly Dimension[][] = [
   ["keys", "database", "role"],
   ["keys", "database", "second"],
   ["keys", "role", "second"],
@@ -19,7 +20,7 @@ export const TRIPLES: readonly Dimension[][] = [
 ];
 
 /** A library or a setting affects the statements for keys only where the keys are, so these pairs occur again with `keys=first`. */
-export const PAIRS_WITH_KEYS: readonly Dimension[][] = [
+const PAIRS_WITH_KEYS: readonly Dimension[][] = [
   ["database", "isolation"],
   ["database", "charset"],
   ["database", "privileges"],
@@ -31,6 +32,7 @@ export const PAIRS_WITH_KEYS: readonly Dimension[][] = [
   ["library", "charset"],
 ];
 
+const TURNS = 5;
 const DEMANDING: Scenario = { number: 0, touches: "everything", ending: "commit", caller: "job.transaction" };
 
 /** Whether Ayes commits a function that touches everything. A refusal would hide what the other values of a configuration do. */
@@ -45,6 +47,21 @@ export function coveringArray(): Configuration[] {
   return [all.filter(isFullySupported), all.filter((one) => !isFullySupported(one))].flatMap((candidates) =>
     cover(candidates, covered),
   );
+}
+
+export type Plan = { configuration: Configuration; scenarios: Scenario[] };
+
+/**
+ * Lists what CI runs. A scenario in a job takes three more transactions, so the configurations take turns at those that do not touch
+ * everything. All other scenarios run in each configuration.
+ */
+export function plansOfCi(): Plan[] {
+  return coveringArray().map((configuration, place) => {
+    const all = scenariosOf(configuration);
+    const shared = all.filter(({ caller, touches }) => caller === "job.transaction" && touches !== "everything");
+    const own = sample(shared, { stride: TURNS, first: place % TURNS });
+    return { configuration, scenarios: all.filter((one) => !shared.includes(one) || own.includes(one)) };
+  });
 }
 
 type Candidate = { configuration: Configuration; tuples: number[] };

@@ -3,8 +3,7 @@
 import type { Test } from "tap";
 import { differencesIn, ignoreWarningsOfJobs } from "./check.js";
 import { type Database, nameOf } from "./configurations.js";
-import { coveringArray } from "./covering.js";
-import { scenariosOf } from "./scenarios.js";
+import { plansOfCi } from "./covering.js";
 import { reasonToSkip, Servers } from "./servers.js";
 
 /** The number of files for each database. A file should take less than three minutes on a busy machine. */
@@ -15,13 +14,12 @@ export function testShard(t: Test, database: Database, shard: number): void {
   const servers = new Servers();
   t.teardown(() => servers.stop());
   ignoreWarningsOfJobs();
-  const configurations = coveringArray()
-    .filter((configuration) => configuration.database === database)
+  const plans = plansOfCi()
+    .filter(({ configuration }) => configuration.database === database)
     .filter((_, place) => place % SHARDS[database] === shard - 1);
-  for (const configuration of configurations) {
+  for (const { configuration, scenarios } of plans) {
     const name = nameOf(configuration);
     t.test(name, { skip: reasonToSkip(configuration) }, async (t) => {
-      const scenarios = scenariosOf(configuration);
       const differences = await differencesIn(configuration, scenarios, servers);
       t.same(differences, [], `${scenarios.length} scenarios agree with the model: npm run combinations -- '${name}'`);
     });
