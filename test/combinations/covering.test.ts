@@ -77,10 +77,9 @@ t.test("every scenario runs with every entry point that can stage it", async (t)
   const titles = (configuration: Configuration, scenarios: readonly Scenario[]) =>
     scenarios.map((scenario) => `${titleOf(scenario)}, with ${configuration.entry}`);
   const run = new Set(plans.flatMap(({ configuration, scenarios }) => titles(configuration, scenarios)));
-  // Few configurations have an exhausted pool, so an ending that needs one is not required for each entry point.
   const possible = chosen.flatMap((configuration) => titles(configuration, scenariosOf(configuration)));
   t.same(
-    [...new Set(possible)].filter((title) => !run.has(title) && !title.includes("spare")),
+    [...new Set(possible)].filter((title) => !run.has(title)),
     [],
   );
 });

@@ -53,12 +53,17 @@ export type Plan = { configuration: Configuration; scenarios: Scenario[] };
 
 /**
  * Lists what CI runs. A scenario in a job takes three more transactions, so the configurations take turns at those that do not touch
- * everything. All other scenarios run in each configuration.
+ * everything. The first configuration that can stage a scenario with an entry point and a place of the keys always runs it.
  */
 export function plansOfCi(): Plan[] {
+  const staged = new Set<string>();
   return coveringArray().map((configuration, place) => {
     const all = scenariosOf(configuration);
-    const shared = all.filter(({ caller, touches }) => caller === "job.transaction" && touches !== "everything");
+    const labelOf = ({ number }: Scenario) => `${number} ${configuration.entry} ${configuration.keys}`;
+    const shared = all.filter(
+      (one) => one.caller === "job.transaction" && one.touches !== "everything" && staged.has(labelOf(one)),
+    );
+    for (const scenario of all) staged.add(labelOf(scenario));
     const own = sample(shared, { stride: TURNS, first: place % TURNS });
     return { configuration, scenarios: all.filter((one) => !shared.includes(one) || own.includes(one)) };
   });
