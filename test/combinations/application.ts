@@ -107,8 +107,7 @@ async function startFirst(configuration: Configuration, servers: Servers, defer:
     decides: role === "decides",
     isBehindPooler: pool === "PgBouncer",
     charset: charset === "utf8mb3 pool" ? "utf8" : undefined,
-    // The documented role in MySQL cannot prepare for another reason: it lacks XA_RECOVER_ADMIN.
-    resets: role === "cannot prepare" && !(configuration.database === "MySQL" && privileges === "documented"),
+    resets: role === "cannot prepare" && configuration.database === "MariaDB",
   };
   const client = (await (library === "PGlite" ? database.driver : LIBRARIES[library])(options)) as Client;
   defer("the first pool", () => client.close());

@@ -14,7 +14,7 @@ export type ClientOptions = {
   connections: number;
   isBehindPooler?: boolean;
   charset?: "utf8" | undefined;
-  /** A pool that resets its connections keeps MariaDB and MySQL from preparing. */
+  /** A pool that resets its connections keeps MariaDB from preparing. */
   resets?: boolean;
 };
 

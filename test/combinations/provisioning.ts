@@ -98,10 +98,13 @@ async function createMysql(servers: Servers, kind: "MariaDB" | "MySQL", settings
     set session transaction isolation level read committed`);
   const query = async (text: string) => (await owner.query(text))[0] as Record<string, unknown>[];
   const recover = kind === "MariaDB" ? "xa recover format = 'SQL'" : "xa recover";
+  // MySQL cannot prepare for a user without XA_RECOVER_ADMIN, even if that user owns the database.
+  const user = kind === "MySQL" && role === "cannot prepare" ? `${name}_owner` : options.user;
+  if (user !== options.user) await query(`create user ${user}@localhost; grant all on ${name}.* to ${user}@localhost`);
   // The list is of the whole server, so what an earlier configuration has left behind is not held against this one.
   const earlier = (await query(recover)).map(({ data }) => String(data));
   return {
-    address: { ...options, database: name },
+    address: { ...options, user, database: name },
     driver: mysql2Client,
     query,
     prepared: async () => (await query(recover)).map(({ data }) => String(data)).filter((id) => !earlier.includes(id)),
