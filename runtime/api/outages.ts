@@ -9,7 +9,7 @@ const FIRST_BACKOFF_MS = 250;
 const MAX_TRANSIENT_BACKOFF_MS = 5000;
 const MAX_REFUSED_BACKOFF_MS = 30_000;
 
-/** Whether a request was refused for a reason that lasts until somebody changes something, such as a missing privilege. */
+/** Whether a request was refused for a reason that lasts until an administrator acts, such as a missing privilege. */
 export function isRefusal({ kind }: AyesError): boolean {
   return kind === "request" || kind === "rule";
 }
