@@ -61,7 +61,11 @@ ${additionIn(place)}
     ${insert} (decode(parts[i + 1], 'hex'), parts[i + 3], parts[i + 4], null, id, null) ${REPLACING};
     told := told || format('[%s,%s]', parts[i + 2], to_json(parts[i + 4]));
   end loop;
-  highest := ${highestOf(numbering)};
+  if ${USES_SNAPSHOT} then
+    highest := ${highestOf(numbering)};
+  else
+    select number into highest from ${place}${CHANGES_TABLE} order by number desc limit 1;
+  end if;
   numbered := nextval(${sequence});
   if numbered <= highest then
     numbered := ${numberAbove(numbering, "highest")};
