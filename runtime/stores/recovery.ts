@@ -300,9 +300,10 @@ export class Recovery {
   ): Promise<string | undefined> {
     try {
       const { ending, isAcknowledged } = await this.#answerOf(name, async () => {
-        const [id, ending] = [{ scope, txn, store }, await judge.verdict(txn)];
-        const ended = participant.endAcknowledged?.(id, ending) ?? participant.end(id, ending).then(() => true);
-        return { ending, isAcknowledged: await ended };
+        const id = { scope, txn, store };
+        const verdict = await judge.verdict(txn);
+        const ended = participant.endAcknowledged?.(id, verdict) ?? participant.end(id, verdict).then(() => true);
+        return { ending: verdict, isAcknowledged: await ended };
       });
       recovered[ending] += 1;
       if (ending === "committed" && isAcknowledged)
