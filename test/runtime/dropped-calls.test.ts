@@ -17,7 +17,8 @@ let overlooked = 0;
 // Node would print what is expected here.
 process.removeAllListeners("warning").on("warning", (warning: NodeJS.ErrnoException) => {
   if (warning.code === "AYES_OVERLOOKED") overlooked += 1;
-  else heard.push(warning);
+  // A worker reports that its server is unreachable once that has lasted for five seconds.
+  else if (warning.code !== "AYES_JOB" || !warning.message.includes("no cluster answers there")) heard.push(warning);
 });
 process.on("unhandledRejection", (reason) => heard.push(reason));
 

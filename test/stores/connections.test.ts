@@ -43,3 +43,16 @@ t.test("a function for SQLite must open a new connection to a file", { skip: NO_
   db.close();
   await t.rejects(join({ db: sqlite(() => openSqlite(":memory:")) }), { code: "invalid", message: /in memory/ });
 });
+
+t.test("a wait for the lock of an SQLite file does not blame a pool", { skip: NO_SQLITE }, async (t) => {
+  const file = `${temporaryFolder(t)}/shop.db`;
+  await using shop = await join({ db: sqlite(() => openSqlite(file)) }, { aborts: "throw" });
+  await shop.put("a", 1);
+  const other = openSqlite(file);
+  other.exec("begin immediate");
+  const refusal = await shop.put("a", 2, { deadlineMs: 300 }).catch((error) => error);
+  other.exec("rollback");
+  other.close();
+  t.match(refusal, { code: "store-away", message: /"db"/ });
+  t.notMatch(refusal.message, /pool/);
+});
