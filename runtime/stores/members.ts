@@ -22,7 +22,6 @@ export class Member {
   readonly participant: Participant<unknown> | undefined;
   /** The store as one that decides, if it can. */
   readonly decider: Decider<unknown> | undefined;
-  readonly #log: Log | undefined;
   readonly #options: MemberOptions;
   #scope: string | undefined;
   #unable: Finding | undefined;
@@ -33,7 +32,6 @@ export class Member {
     this.store = store;
     this.participant = "decides" in store ? undefined : store;
     this.decider = "decides" in store ? store : store.decider;
-    this.#log = options.log;
     this.#options = options;
   }
 
@@ -117,11 +115,11 @@ export class Member {
   #tell(findings: readonly Finding[]): void {
     const { name: store } = this;
     for (const finding of findings.filter(({ prevents }) => !prevents)) {
-      this.#log?.({ level: "warn", event: "store-weak", says: this.#told(finding), store });
+      this.#options.log?.({ level: "warn", event: "store-weak", says: this.#told(finding), store });
     }
     if (!this.#unable) return;
     const says = `store ${JSON.stringify(store)}: ${this.#unable.says}; so it decides in the transactions that use it, which needs no setting`;
-    this.#log?.({ level: "info", event: "store-decides", says, store });
+    this.#options.log?.({ level: "info", event: "store-decides", says, store });
   }
 
   #told({ says, next }: Finding): string {

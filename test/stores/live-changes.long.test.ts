@@ -32,6 +32,20 @@ for (const kind of KINDS) {
       if (!isPostgres) t.same(await database.query("select count(*) as n from ayes_locks"), [{ n: 4096 }]);
     });
 
+    await t.test("the tables are dropped and created again", async (t) => {
+      const database = await server.database();
+      await using shop = await join({ db: database.store({}, true) }, { aborts: "throw" });
+      await shop.put("a", 1);
+      await database.query(`drop table ayes_keys, ayes_changes, ayes_decisions${isPostgres ? "" : ", ayes_locks"}`);
+      await using fresh = await join({ db: database.store() }, { aborts: "throw" });
+      await fresh.put("b", 1, PATIENT);
+      await shop.update<number>("b", (count = 0) => count + 1, PATIENT);
+      t.same(
+        (await fresh.read(["a", "b"], PATIENT)).map(({ value }) => value),
+        [undefined, 2],
+      );
+    });
+
     await t.test("a commit is in flight before the first change, and statements have a short timeout", async (t) => {
       const [database, deciding] = [await server.database(), await server.database()];
       const [keys, slow] = [database.store(), new PlainStore()];

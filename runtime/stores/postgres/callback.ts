@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import type { BranchOptions } from "../../api/participant-api.js";
-import { LATE, within } from "../commit.js";
+import { within } from "../commit.js";
 import { Gate } from "../gate.js";
 import { STANDBY } from "../read-only.js";
 import { explain, Unproved } from "./failures.js";
@@ -55,7 +55,8 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
     const probe = randomUUID();
     const { session } = await this.begin({ "ayes.probe": probe }, { deadlineMs: PROBE_DEADLINE_MS });
     const seeing = this.run("select current_setting('ayes.probe', true) as probe");
-    await within(PROBE_MS, seeing).catch(() => LATE);
+    // A failure of the query is thrown below, after the transaction has ended.
+    await within(PROBE_MS, seeing).catch(() => undefined);
     // On a shared connection, a rollback would undo the statements of the application.
     await session.commit();
     return (await seeing).rows[0]?.probe === probe;
