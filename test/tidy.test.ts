@@ -11,6 +11,7 @@ const TOP_LEVEL = [
   "package.json",
   "tsconfig.json",
   ...FOLDERS,
+  "docs",
   "README.md",
   "package-lock.json",
   "LICENSE",

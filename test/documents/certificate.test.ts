@@ -12,7 +12,7 @@ import { textOf } from "./pages.js";
 t.test("an authority of one's own, and a certificate by it", async (t) => {
   const [, make = "", cert = "", key = ""] =
     /<!-- certificate -->\s+```sh\nayes (.*?)\nayes up .* --tls-cert (\S+) --tls-key (\S+)\n/.exec(
-      textOf("cli/docs/access.md"),
+      textOf("docs/operations/security.md"),
     ) ?? [];
   const folder = t.testdir({});
   t.match(await runAyes(folder, make.split(" ")), { code: 0 });

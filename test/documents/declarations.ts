@@ -10,7 +10,8 @@ const files = readdirSync(join(FOLDER, "api")).filter((name) => name.endsWith(".
 const declarations = [...files.map((name) => join("api", name)), join("cluster", "open-options.d.ts")]
   .map((file) => readFileSync(join(FOLDER, file), "utf8"))
   .join("\n")
-  .replaceAll(/\/\*[\s\S]*?\*\//g, "");
+  // A deprecated member is turned into a line that no pattern below matches.
+  .replaceAll(/\/\*[\s\S]*?\*\/(\n *)?/g, (comment, gap = "") => (comment.includes("@deprecated") ? "// " : gap));
 
 /** The members of a type, an interface or a class, with those of what it extends. */
 export function membersOf(name: string): string[] {

@@ -1,20 +1,20 @@
-/** The TypeScript of the README and of the pages for programmers, as a stranger would run it: it compiles, and it ends. */
+/** Compiles and runs the TypeScript examples of the README and the manual, and compares their output with what the page shows. */
 
-import { execFile } from "node:child_process";
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { Pool } from "pg";
+import { createConnection } from "mysql2/promise";
+import { Client } from "pg";
 import t from "tap";
 import { serve } from "../../cli/commands/serving.js";
 import { open } from "../../cli/terminal/engine.js";
+import { MariadbServer, NO_MARIADB } from "../stores/mariadb-server.js";
 import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
+import { allPages, ROOT } from "./pages.js";
+import { type Program, programsIn } from "./programs.js";
 
-const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
-const run = promisify(execFile);
-/** An example that hangs is ended, and fails by its name. */
-const PATIENCE = { timeout: 120_000, killSignal: "SIGKILL" } as const;
 const SETTINGS = {
   compilerOptions: {
     target: "es2022",
@@ -25,62 +25,91 @@ const SETTINGS = {
   },
 };
 
-const PAGES = ["README.md", "cli/docs/programs.md", "cli/docs/jobs.md", "cli/docs/machines.md", "runtime/docs/api.md"];
-
-type Example = { name: string; code: string };
-
-/** A project that has installed the package, with each example as a file. Those that connect find a cluster at `url`. */
-function install(folder: string, url: string): Example[] {
-  mkdirSync(join(folder, "node_modules"));
-  symlinkSync(ROOT, join(folder, "node_modules", "ayes"));
-  for (const scope of ["@types", "@electric-sql", "pg"]) {
-    symlinkSync(join(ROOT, "node_modules", scope), join(folder, "node_modules", scope));
-  }
-  writeFileSync(join(folder, "package.json"), JSON.stringify({ type: "module" }));
-  writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(SETTINGS));
-  return PAGES.flatMap((page) => {
-    const examples = [...readFileSync(join(ROOT, page), "utf8").matchAll(/^```ts\n(.*?)^```/gms)];
-    return examples.map(([, code = ""], index) => {
-      const name = `${page.replaceAll(/\W/g, "-")}-${index + 1}`;
-      writeFileSync(join(folder, `${name}.ts`), code.replaceAll("http://127.0.0.1:7411", url));
-      return { name, code };
-    });
-  });
-}
-
-/** What the page says that it prints: a comment behind each call that does. */
-function printedBy(code: string): string {
-  return [...code.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)].map(([, line]) => `${line}\n`).join("");
-}
-
 const cluster = await open({ temporary: true, replicas: 1 });
-const postgres = NO_POSTGRES ? undefined : await PostgresServer.start({ max_prepared_transactions: 0 });
 const serving = await serve(cluster, { port: 0, chaos: false });
+const postgres = NO_POSTGRES ? undefined : await PostgresServer.start({ max_prepared_transactions: 0 });
+const mariadb = NO_MARIADB ? undefined : await MariadbServer.start();
 t.teardown(async () => {
   await serving.close();
   await cluster.close();
-  await postgres?.stop();
+  await Promise.all([postgres?.stop(), mariadb?.stop()]);
 });
-const folder = t.testdir();
-const examples = install(folder, serving.url);
 
-t.test("every example compiles, runs to its end, and has nothing to complain of", async (t) => {
-  t.ok(examples.length >= 4, "there are some");
-  const compiled = await run(join(ROOT, "node_modules", ".bin", "tsc"), ["-p", "."], { cwd: folder }).catch(
-    (error: { stdout: string }) => error,
-  );
-  // The types of PGlite want those of browsers. Ours need no others.
-  const flaws = compiled.stdout.split("\n").filter((line: string) => line && !line.includes("@electric-sql/"));
-  t.same(flaws, []);
-  const { host, user, database } = postgres?.options ?? {};
-  const env = { ...process.env, PGHOST: host, PGUSER: user, PGDATABASE: database };
-  const pool = new Pool(postgres?.options);
-  if (postgres) await pool.query("create table orders (id int, item text)");
-  await pool.end();
-  for (const { name, code } of examples.filter(({ code }) => postgres || !code.includes("new Pool("))) {
-    const { stdout, stderr } = await run(process.execPath, [`${name}.js`], { cwd: folder, env, ...PATIENCE });
-    t.equal(stderr, "", name);
-    if (name.startsWith("runtime-docs-api")) t.equal(stdout, printedBy(code), name);
-    else t.comment(`${name}: ${stdout.trim()}`);
+const folder = t.testdir({ "package.json": '{"type": "module"}', "tsconfig.json": JSON.stringify(SETTINGS) });
+mkdirSync(join(folder, "node_modules"));
+symlinkSync(ROOT, join(folder, "node_modules", "ayes"));
+for (const name of ["@types", "@electric-sql", "pg", "mysql2", "zod"]) {
+  symlinkSync(join(ROOT, "node_modules", name), join(folder, "node_modules", name));
+}
+const programs = allPages().flatMap(programsIn);
+for (const { name, code } of programs) {
+  writeFileSync(join(folder, `${name}.ts`), code.replaceAll("http://127.0.0.1:7411", serving.url));
+}
+
+/** Gives a program empty databases with the tables that the manual assumes, and returns their URLs. */
+async function databasesFor({ name, code }: Program): Promise<NodeJS.ProcessEnv> {
+  const env: NodeJS.ProcessEnv = {};
+  if (postgres && code.includes("DATABASE_URL")) {
+    const { host, user } = postgres.options;
+    for (const [database, statement] of [
+      [postgres.options.database, `create database "${name}"`],
+      [name, "create table orders (id serial primary key, item text)"],
+    ] as const) {
+      const client = new Client({ host, user, database });
+      await client.connect();
+      await client.query(statement);
+      await client.end();
+    }
+    env.DATABASE_URL = `postgres://${user}@/${name}?host=${host}`;
   }
+  if (mariadb && code.includes("MYSQL_URL")) {
+    const { socketPath, user, database } = mariadb.options;
+    const connection = await createConnection(mariadb.options);
+    await connection.query("create or replace table stock (item varchar(40), quantity int)");
+    await connection.end();
+    env.MYSQL_URL = `mysql://${user}@localhost/${database}?socketPath=${socketPath}`;
+  }
+  return env;
+}
+
+/** Runs a program in an empty folder. A service is sent SIGTERM once it has printed what the page shows. */
+async function run(program: Program) {
+  const cwd = join(folder, program.name);
+  mkdirSync(cwd);
+  const env = { ...process.env, ...(await databasesFor(program)), PORT: "0" };
+  const child = spawn(process.execPath, [`${cwd}.js`], { cwd, env, timeout: 120_000, killSignal: "SIGKILL" });
+  const output = { stdout: "", stderr: "" };
+  child.stdout.on("data", (chunk) => {
+    output.stdout += chunk;
+    if (program.isService && output.stdout === program.prints) child.kill("SIGTERM");
+  });
+  child.stderr.on("data", (chunk) => {
+    output.stderr += chunk;
+  });
+  const [code, signal] = await once(child, "close");
+  return { ...output, ended: code ?? signal };
+}
+
+t.test("every example compiles", async (t) => {
+  t.ok(programs.length >= 20, `${programs.length} programs`);
+  const tsc = promisify(execFile)(join(ROOT, "node_modules", ".bin", "tsc"), ["-p", "."], { cwd: folder });
+  const { stdout } = await tsc.catch((error: { stdout: string }) => error);
+  // PGlite's own types need those of browsers.
+  t.same(
+    stdout.split("\n").filter((line: string) => line && !line.includes("@electric-sql/")),
+    [],
+  );
 });
+
+for (const program of programs) {
+  const { name, code, prints, isService } = program;
+  const skip = (code.includes("DATABASE_URL") && NO_POSTGRES) || (code.includes("MYSQL_URL") && NO_MARIADB);
+  t.test(name, { skip }, async (t) => {
+    const { stdout, stderr, ended } = await run(program);
+    t.equal(stderr, "");
+    t.equal(ended, isService && !code.includes("SIGTERM") ? "SIGTERM" : 0);
+    if (code.includes("node:test")) t.match(stdout, /pass 1$/m);
+    // The output of the guide to jobs depends on timing.
+    else if (!name.startsWith("docs-guides-jobs")) t.equal(stdout, prints);
+  });
+}

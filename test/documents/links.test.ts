@@ -1,7 +1,7 @@
 /** Links and pictures of all pages lead somewhere: to a file that exists, and to a heading that it has. */
 
-import { existsSync } from "node:fs";
-import { dirname, join, normalize } from "node:path";
+import { existsSync, readdirSync } from "node:fs";
+import { dirname, extname, join, normalize } from "node:path";
 import t from "tap";
 import { allPages, linksIn, ROOT, textOf, withoutBlocks } from "./pages.js";
 
@@ -41,8 +41,27 @@ t.test("every relative link", async (t) => {
   );
 });
 
-t.test("every page of the documents is in the table of the README", async (t) => {
-  const readme = textOf("README.md");
-  for (const page of allPages().filter((path) => path.startsWith("cli/docs/")))
-    t.ok(readme.includes(`](${page})`), page);
+t.test("the manual's index lists every page, and docs/ holds only pages and their pictures", async (t) => {
+  const files = readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" }).filter((name) => extname(name));
+  const pages = files.filter((name) => name.endsWith(".md") && name !== "README.md");
+  t.same(linksIn("docs/README.md").sort(), pages.sort());
+  const linked = new Set(allPages().flatMap((page) => linksIn(page).map((target) => join(dirname(page), target))));
+  t.same(
+    files.filter((name) => !name.endsWith(".md") && !(name.endsWith(".png") && linked.has(join("docs", name)))),
+    [],
+  );
+});
+
+t.test("pages of the manual that the source names exist", async (t) => {
+  const sources = ["actors", "storage", "runtime", "cli", ".grafana"].flatMap((folder) =>
+    readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" })
+      .filter((name) => /\.(tsx?|yml)$/.test(name))
+      .map((name) => textOf(join(folder, name))),
+  );
+  const named = sources.flatMap((text) => text.match(/[\w./-]+\/[\w-]+\.md(#[\w-]+)?/g) ?? []);
+  t.ok(named.length > 0);
+  t.same(
+    named.flatMap((target) => flawOf("README.md", target) ?? []),
+    [],
+  );
 });

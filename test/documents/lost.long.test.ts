@@ -10,7 +10,7 @@ import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
 import { commandsIn, isAsSaid, type Typed, typeAll } from "./console.js";
 import { textOf } from "./pages.js";
 
-const PAGE = textOf("cli/docs/lost.md");
+const PAGE = textOf("docs/operations/recovery.md");
 const missing = ["script", "curl"].filter((name) => spawnSync("sh", ["-c", `command -v ${name}`]).status !== 0);
 if (process.platform !== "linux") missing.push("Linux");
 const unless = missing.length > 0 ? { skip: `needs ${missing.join(", ")}` } : {};

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
-const OURS = /^(README\.md|CHANGELOG\.md|\.github|\.docker|actors|storage|runtime|cli|test)$/;
+const OURS = /^(README\.md|CHANGELOG\.md|\.github|\.docker|docs|actors|storage|runtime|cli|test)$/;
 
 /** Every Markdown file, by its path. */
 export function allPages(): string[] {

@@ -1,4 +1,4 @@
-/** The documents list what there is, no more and no less. `npm run docs` writes the tables of commands and paths anew. */
+/** The documents list what there is, no more and no less. `npm run docs` writes the tables of commands, routes and error codes anew. */
 
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -6,8 +6,8 @@ import t from "tap";
 import { ERRORS } from "../../runtime/api/error-table.js";
 import * as entry from "../../runtime/client.js";
 import { membersOf } from "./declarations.js";
-import { ROOT, textOf } from "./pages.js";
-import { commandTable, pathTable, withTable } from "./reference.js";
+import { allPages, ROOT, textOf } from "./pages.js";
+import { codeTable, commandTable, pathTable, withTable } from "./reference.js";
 
 const ANEW = "`npm run docs` writes it anew";
 
@@ -17,91 +17,100 @@ const PARTS = {
   folders: "Folders",
   tracing: "Tracing",
   doubt: "Doubts",
-  keeping: "Keeping",
   nodes: "Nodes",
 } as const;
 /** Parts that `files` and `t.join` are made of. */
 const INNER = ["traffic", "decisions", "turns"];
 const OPTIONS = {
-  "option of `open`": ["OpenOptions"],
-  "option of `connect`": ["ConnectOptions"],
-  "option of `put`, `del`, `transact`": ["TransactOptions", "PutOptions", "DelOptions"],
-  "option of reads": ["ReadOptions"],
-  "option of `transaction`, `update`": ["FunctionOptions"],
-  "option of `send`": ["SendOptions"],
-  "option of `schedule`": ["ScheduleOptions"],
-  "option of `work`": ["WorkOptions"],
-  "option of `watch`": ["WatchOptions"],
+  "Option of `join`": ["GroupOptions"],
+  "Option of `open`": ["OpenOptions"],
+  "Option of `connect`": ["ConnectOptions"],
+  "Option of writes": ["TransactOptions", "PutOptions", "DelOptions"],
+  "Option of reads": ["ReadOptions"],
+  "Field of a query": ["ScanQuery"],
+  "Option of `transaction`": ["FunctionOptions"],
+  "Option of `send`": ["SendOptions"],
+  "Option of `schedule`": ["ScheduleOptions"],
+  "Option of `work`": ["WorkOptions"],
+  "Field of `job`": ["Job"],
+  "Option of `watch`": ["WatchOptions"],
+  "Option of `files.write`": ["WriteFileOptions"],
+  "Field of a plan": ["CrashPlan"],
+  Rule: ["ConstraintRules"],
 };
 
-/** The rows of the page's tables, by the first cell of their heads. Tables with the same head are one. */
-function tablesOf(page: string): Map<string, string[][]> {
-  const tables = new Map<string, string[][]>();
-  for (const [, head = "", rows = ""] of page.matchAll(/^\| (.*?) \|.*\n\|[-|]+\n((?:\|.*\n)+)/gm)) {
-    const cells = rows.trim().split("\n");
-    tables.set(head, [...(tables.get(head) ?? []), ...cells.map((row) => row.slice(2, -2).split(" | "))]);
-  }
-  return tables;
-}
+const API = allPages()
+  .filter((page) => page.startsWith("docs/reference/api"))
+  .map(textOf)
+  .join("\n");
 
-/** Names in code, without what a call is given. */
+/** The names in code spans, without their arguments. */
 function namesIn(text = ""): string[] {
   return [...text.matchAll(/`([\w.-]+)[^`]*`/g)].map(([, name = ""]) => name);
 }
 
-const tables = tablesOf(textOf("runtime/docs/api.md"));
-const rowsOf = (head: string) => tables.get(head) ?? [];
-const listed = (head: string) => rowsOf(head).flatMap(([first]) => namesIn(first));
+/** The names in the first column of the table whose first heading is `head`. */
+function listed(page: string, head: string): string[] {
+  const [table = ""] = page.slice(page.indexOf(`\n| ${head} |`) + 1).split("\n\n");
+  return table
+    .split("\n")
+    .slice(2)
+    .flatMap((row) => namesIn(row.split(" | ")[0]))
+    .sort();
+}
 
-t.test("each call of the API has a line", async (t) => {
+const sections = API.split(/^#+ /m).map((text) => ({
+  text,
+  calls: text.startsWith("`") ? namesIn(text.split("\n")[0]) : [],
+}));
+
+t.test("each call has a section, with an example that uses the call", async (t) => {
   const functions = Object.keys(entry).filter((name) => name !== "AyesError");
   const direct = membersOf("Cluster").filter((name) => !(name in PARTS) && !INNER.includes(name));
   const parts = Object.entries(PARTS).flatMap(([part, type]) => membersOf(type).map((name) => `${part}.${name}`));
-  t.same(listed("call").sort(), [...functions, ...direct, ...parts].sort());
-  t.same(
-    listed("in the function").sort(),
-    membersOf("Transaction")
-      .map((name) => `t.${name}`)
-      .sort(),
-  );
-  for (const [part, type] of [
-    ["t.files", "TransactionFiles"],
-    ["t.folder", "TransactionFolder"],
+  const inFunction = membersOf("Transaction").map((name) => `t.${name}`);
+  const documented = sections.flatMap(({ calls }) => calls).filter((name) => !/^[A-Z]/.test(name));
+  t.same(documented.sort(), [...functions, ...direct, ...parts, ...inFunction].sort());
+  for (const { text, calls } of sections) {
+    const examples = text.match(/^```.*?^```/gms)?.join("") ?? "";
+    for (const call of calls.filter((name) => documented.includes(name))) {
+      t.match(examples, new RegExp(`\\b${call}[(<.]`), call);
+    }
+  }
+  for (const [start, type] of [
+    ["`t.files` has ", "TransactionFiles"],
+    ["`t.folder(name)` has ", "TransactionFolder"],
   ] as const) {
-    const [, does] = rowsOf("in the function").find(([first]) => namesIn(first).includes(part)) ?? [];
-    t.same(namesIn(does).sort(), membersOf(type).sort(), part);
+    t.same(namesIn(API.split(start)[1]?.split(".")[0]).sort(), membersOf(type).sort(), type);
   }
 });
 
-t.test("each option of the API has a line", async (t) => {
-  for (const [head, types] of Object.entries(OPTIONS)) {
-    t.same(listed(head).sort(), types.flatMap(membersOf).sort(), head);
+t.test("each option has a row", async (t) => {
+  for (const [head, types] of Object.entries(OPTIONS)) t.same(listed(API, head), types.flatMap(membersOf).sort(), head);
+});
+
+t.test("deprecated names appear only on the page about upgrades", async (t) => {
+  for (const name of [/\batOnce\b/, /\bpauseMs\b/, /\bkeeping\.(backup|compact)/, /\bpromised?\(\)/]) {
+    const pages = allPages().filter((page) => name.test(textOf(page)));
+    t.same(pages, ["docs/operations/upgrades.md"], String(name));
   }
 });
 
-t.test("each part and each code of an error has its place", async (t) => {
-  t.same(
-    listed("part").sort(),
-    membersOf("AyesError")
-      .map((name) => `error.${name}`)
-      .sort(),
-  );
-  const codes = rowsOf("kind").flatMap(([kind, codes]) => namesIn(codes).map((code) => [code, ...namesIn(kind)]));
-  t.same(
-    codes.sort(),
-    Object.entries(ERRORS)
-      .map(([code, { kind }]) => [code, kind])
-      .sort(),
-  );
+t.test("each property and each code of an error", async (t) => {
+  const page = textOf("docs/reference/errors.md");
+  const properties = membersOf("AyesError").map((name) => `error.${name}`);
+  t.same(listed(page, "Property"), properties.sort());
+  t.same(listed(page, "Kind"), [...new Set(Object.values(ERRORS).map(({ kind }) => kind))].sort());
+  t.equal(withTable(page, "codes", codeTable()), page, ANEW);
 });
 
 t.test("the commands of the shell", async (t) => {
-  const page = textOf("cli/docs/shell.md");
+  const page = textOf("docs/reference/cli.md");
   t.equal(withTable(page, "commands", commandTable()), page, ANEW);
 });
 
 t.test("the paths over HTTP", async (t) => {
-  const page = textOf("cli/docs/http.md");
+  const page = textOf("docs/reference/http.md");
   t.equal(withTable(page, "paths", await pathTable()), page, ANEW);
 });
 
@@ -115,7 +124,7 @@ t.test("each event of the log has a line", async (t) => {
     [...text.matchAll(/level: [^,]+, event: "([\w-]+)"/g)].map(([, name]) => name),
   );
   t.ok(events.length > 20, `${events.length} events`);
-  const page = textOf("cli/docs/observing.md");
+  const page = textOf("docs/reference/log-events.md");
   t.same(
     events.filter((name) => !page.includes(`\`${name}\``)),
     [],

@@ -1,8 +1,9 @@
-/** The parts of the documents that are made from the program: tables of commands and paths. */
+/** The parts of the documents that are made from the program: tables of commands, routes and error codes. */
 
 import { serve } from "../../cli/commands/serving.js";
 import { createProgram } from "../../cli/program.js";
 import { open } from "../../cli/terminal/engine.js";
+import { ERRORS } from "../../runtime/api/error-table.js";
 
 /** A table of the commands in each group that help shows. */
 export function commandTable(): string {
@@ -12,7 +13,16 @@ export function commandTable(): string {
     groups.set(group, [...(groups.get(group) ?? []), `\`${command.name()}\``]);
   }
   const rows = [...groups].map(([group, names]) => `| ${group} | ${names.join(", ")} |`);
-  return ["| group | commands |", "|---|---|", ...rows].join("\n");
+  return ["| Purpose | Commands |", "|---|---|", ...rows].join("\n");
+}
+
+/** A table of the error codes, grouped by kind. */
+export function codeTable(): string {
+  const kinds = ["conflict", "rule", "unavailable", "unknown", "request", "broken"];
+  const rows = Object.entries(ERRORS)
+    .sort(([, one], [, other]) => kinds.indexOf(one.kind) - kinds.indexOf(other.kind))
+    .map(([code, { kind, says, next }]) => `| \`${code}\` | ${kind} | ${says} | ${next} |`);
+  return ["| Code | Kind | Meaning | What to do |", "|---|---|---|---|", ...rows].join("\n");
 }
 
 type Parameter = { name: string; schema: { enum?: string[] } };
@@ -31,7 +41,7 @@ export async function pathTable(): Promise<string> {
       });
       return `| \`${path}\` | ${does.join("<br>")} |`;
     });
-    return ["| path | what it does |", "|---|---|", ...rows].join("\n");
+    return ["| Path | Methods |", "|---|---|", ...rows].join("\n");
   } finally {
     await serving.close();
     await cluster.close();

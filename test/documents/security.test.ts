@@ -5,40 +5,41 @@ import { join } from "node:path";
 import t from "tap";
 import { grouped, inUnits, LIMITS } from "../../runtime/api/limits.js";
 import { checkLimits } from "../../runtime/server/http/connection-limits.js";
-import { ROOT, textOf } from "./pages.js";
+import { allPages, ROOT, textOf } from "./pages.js";
 
+const LIMITS_PAGE = "docs/reference/limits.md";
 /** The limits of a server. */
-const limits = /^## Limits$.*?(?=^## )/ms.exec(textOf("cli/docs/http.md"))?.[0] ?? "";
+const limits = /^## Server limits$.*/ms.exec(textOf(LIMITS_PAGE))?.[0] ?? "";
 
 /** The test of each limit, by the name of its row. */
 const TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/runtime/http-limits.long.test.ts": [
     "connections",
-    "connections of a source",
-    "requests of a source with an unfinished body",
+    "connections per source",
+    "unfinished request bodies per source",
     "streams",
-    "first line and headers",
-    "address of a request",
+    "request line and headers",
+    "URL",
     "time for the headers",
     "compressed body",
     "a client that reads nothing",
-    "answer to one read",
+    "response to one read",
   ],
-  "test/runtime/http-input.test.ts": ["body, declared or chunked"],
-  "test/runtime/costly-json.test.ts": ["parts of a body in JSON"],
-  "test/runtime/memory.test.ts": ["requests and unread answers of all clients together"],
-  "test/runtime/http-files-streams.test.ts": ["time for a body", "file uploads"],
-  "test/runtime/slow-readers.long.test.ts": ["events that wait for a live view", "lines that wait for a recording"],
-  "test/runtime/link-limits.long.test.ts": ["frame of a link", "time for the rest of a frame"],
-  "test/runtime/link.long.test.ts": ["calls under way on a link"],
-  "test/runtime/overload.long.test.ts": ["transactions and reads under way", "requests to a node that does not answer"],
+  "test/runtime/http-input.test.ts": ["body"],
+  "test/runtime/costly-json.test.ts": ["JSON in a body"],
+  "test/runtime/memory.test.ts": ["memory for requests and unread responses"],
+  "test/runtime/http-files-streams.test.ts": ["time for a body", "concurrent file uploads"],
+  "test/runtime/slow-readers.long.test.ts": ["events queued for a live view", "lines queued for a recording"],
+  "test/runtime/link-limits.long.test.ts": ["a frame from a connected client", "time for the rest of a frame"],
+  "test/runtime/link.long.test.ts": ["concurrent calls per connected client"],
+  "test/runtime/overload.long.test.ts": ["concurrent transactions and reads", "requests to a node that does not respond"],
   "test/runtime/ballots.long.test.ts": ["votes that wait for people"],
-  "test/runtime/access.test.ts": ["wrong tokens of a source"],
+  "test/runtime/access.test.ts": ["wrong tokens per source"],
 };
 
 t.test("every limit has a test", async (t) => {
   for (const path of Object.keys(TESTS)) t.ok(existsSync(join(ROOT, path)), path);
-  const rows = limits.matchAll(/^\| (?!what)\**([\w, ]+)\**.*\|$/gm);
+  const rows = limits.matchAll(/^\| (?!What)\**([\w, ]+)\**.*\|$/gm);
   t.same([...rows].map(([, name = ""]) => name.trim()).sort(), Object.values(TESTS).flat().sort());
 });
 
@@ -46,21 +47,35 @@ t.test("the limits that can be changed", async (t) => {
   const { connectionsPerSource, streams } = checkLimits();
   const numberIn = (name: string) =>
     Number(new RegExp(`^\\| \\*\\*${name}\\*\\*.*?\\| ([\\d,]+)`, "m").exec(limits)?.[1]?.replaceAll(",", ""));
-  t.equal(numberIn("connections of a source"), connectionsPerSource);
+  t.equal(numberIn("connections per source"), connectionsPerSource);
   t.equal(numberIn("streams"), streams);
   t.ok(numberIn("connections") >= checkLimits().connections, "fewer where fewer files may be open");
 });
 
-t.test("the limits on what programs send, which the API reference lists", async (t) => {
-  const { operations, fileOperations, transactionBytes, keyBytes, keyParts, valueBytes, idCharacters } = LIMITS;
-  const reference = textOf("runtime/docs/api.md").replaceAll(/\s+/g, " ");
-  for (const limit of [
-    `${grouped(operations)} on keys (${grouped(fileOperations)} with files), each key once, ${inUnits(transactionBytes)}`,
-    `text of 1 to ${grouped(keyBytes)} bytes, or a list of 1 to ${keyParts} texts`,
-    `\`Uint8Array\`; at most ${inUnits(valueBytes)}.`,
-    `your own id, at most ${idCharacters} characters`,
+t.test("the size limits", async (t) => {
+  const page = textOf(LIMITS_PAGE);
+  for (const row of [
+    `a key | ${grouped(LIMITS.keyBytes)} bytes; an array key has up to ${LIMITS.keyParts} elements`,
+    `a job's data | ${inUnits(LIMITS.valueBytes)},`,
+    `idempotency key | ${LIMITS.idCharacters} characters`,
+    `operations | ${grouped(LIMITS.operations)} on keys, or ${grouped(LIMITS.fileOperations)} with files`,
+    `size | ${inUnits(LIMITS.transactionBytes)}; each operation after the first ${grouped(LIMITS.lightOperations)}`,
+    `a snapshot | ${grouped(LIMITS.readKeys)} keys and ${LIMITS.readScans} scans`,
+    `a file | ${inUnits(LIMITS.fileBytes)}; up to ${inUnits(LIMITS.inlineBytes)} without staging`,
+    `path | ${grouped(LIMITS.pathBytes)} bytes`,
   ]) {
-    t.ok(reference.includes(limit), limit);
+    t.ok(page.includes(row), row);
+  }
+});
+
+t.test("a limit stands on one page", async (t) => {
+  const pages = allPages().filter((page) => /^(docs\/|README|CHANGELOG)/.test(page));
+  for (const limit of [/last 50,000|50,000 (other|outcomes)/, /16 GiB/, /1,024 bytes/, /128 characters/, /five million/]) {
+    t.same(
+      pages.filter((page) => limit.test(textOf(page))),
+      [LIMITS_PAGE],
+      String(limit),
+    );
   }
 });
 

@@ -22,7 +22,7 @@ const port = String((await freePorts(1))[0]);
 
 /** A page whose paths lie in this folder, and whose user exists. */
 function page(name: string): string {
-  return textOf(`cli/docs/${name}.md`)
+  return textOf(`docs/operations/${name}.md`)
     .replaceAll("7411", port)
     .replaceAll("/usr/local/bin", `${folder}/usr/bin`)
     .replaceAll(/\/(?:etc|var)\/(?=ayes|backups|systemd|lib|cron)/g, (path) => folder + path)
@@ -30,7 +30,7 @@ function page(name: string): string {
     .replace(/^useradd .*\n/m, "");
 }
 
-const [operations, keeping] = [page("operations"), page("keeping")];
+const [operations, keeping] = [page("server"), page("backup")];
 
 function marked(text: string, name: string): string {
   return new RegExp(`<!-- ${name} -->\\s+\`\`\`sh\\n(.*?)\`\`\``, "s").exec(text)?.[1] ?? "";

@@ -32,9 +32,11 @@ t.test("what was measured is another number each time, whole or not; all else is
   }
 });
 
-t.test("the operator's guide", unless, async (t) => {
+t.test("running a server, backing it up and upgrading it", unless, async (t) => {
   const folder = realpathSync(temporaryFolder(t));
-  const page = textOf("cli/docs/operations.md")
+  const page = ["server", "backup", "upgrades"]
+    .map((name) => textOf(`docs/operations/${name}.md`))
+    .join("\n")
     .replaceAll("7411", String((await freePorts(1))[0]))
     .replaceAll("/srv/ayes", folder);
   const commands = commandsIn(page);

@@ -1,13 +1,14 @@
-/** `npm run docs`: writes the tables of commands and paths anew. */
+/** `npm run docs`: writes the tables of commands, routes and error codes anew. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, textOf } from "./pages.js";
-import { commandTable, pathTable, withTable } from "./reference.js";
+import { codeTable, commandTable, pathTable, withTable } from "./reference.js";
 
 function writeTable(page: string, name: string, table: string): void {
   writeFileSync(join(ROOT, page), withTable(textOf(page), name, table));
 }
 
-writeTable("cli/docs/shell.md", "commands", commandTable());
-writeTable("cli/docs/http.md", "paths", await pathTable());
+writeTable("docs/reference/cli.md", "commands", commandTable());
+writeTable("docs/reference/errors.md", "codes", codeTable());
+writeTable("docs/reference/http.md", "paths", await pathTable());

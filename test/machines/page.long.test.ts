@@ -22,7 +22,7 @@ t.test("all scenarios of a laboratory", { skip }, async (t) => {
   const folder = realpathSync(temporaryFolder(t));
   const { machines } = new Laboratory(t, ["A", "B", "C"]);
   const shells = new Map(machines.map((machine) => [machine.name, new Shell(folder, machine)]));
-  const page = textOf("cli/docs/machines.md").replaceAll("--delay-ms 5000", DELAY);
+  const page = textOf("docs/operations/machines.md").replaceAll("--delay-ms 5000", DELAY);
   const commands = commandsIn(page);
   const start = commands.filter(({ command }) => /^ayes (participant|coordinator) .* 2> /.test(command));
   const anew = [

@@ -71,7 +71,7 @@ t.test("from before there is a cluster until after it", async (t) => {
     const { types } = readExposition((await ask("/metrics")).text);
     const exported = new Set([...types.keys(), ...[...STORE_METRICS, ...JOB_METRICS].map(({ name }) => name)]);
     const isKnown = (name: string) => exported.has(name) || exported.has(name.replace(/_(bucket|sum|count)$/, ""));
-    for (const file of [".grafana/dashboard.json", ".grafana/alerts.yml", "cli/docs/observing.md"]) {
+    for (const file of [".grafana/dashboard.json", ".grafana/alerts.yml", "docs/reference/metrics.md"]) {
       const named = textOf(file).match(/\b(ayes|process|nodejs)_[a-z_]+[a-z]\b/g) ?? [];
       t.ok(named.length > 10, `${file} names ${named.length}`);
       t.same(
@@ -80,7 +80,7 @@ t.test("from before there is a cluster until after it", async (t) => {
         file,
       );
     }
-    const page = textOf("cli/docs/observing.md");
+    const page = textOf("docs/reference/metrics.md");
     const own = [...exported].filter((name) => name.startsWith("ayes_"));
     t.same(
       own.filter((name) => !page.includes(`\`${name}\``)),

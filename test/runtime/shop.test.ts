@@ -39,7 +39,7 @@ function run(program: string, longerMs: number): { lines: string[]; exit: Promis
 
 /** The program in a folder where it finds the package. */
 function install(folder: string): string {
-  const text = readFileSync(join(ROOT, "cli", "docs", "files.md"), "utf8");
+  const text = readFileSync(join(ROOT, "docs", "guides", "files.md"), "utf8");
   const [, code = ""] = /```js\n(.*?)```/s.exec(text) ?? [];
   mkdirSync(join(folder, "node_modules"));
   symlinkSync(ROOT, join(folder, "node_modules", "ayes"));

@@ -1,0 +1,87 @@
+/** Types both tutorials into an interactive shell in an empty folder, and compares the screen with the page. */
+
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { until } from "../../cli/prove/torture/polling.js";
+import { freePorts } from "../contract/ports.js";
+import { skipWithout } from "../requirements.js";
+import { temporaryFolder } from "../storage/folder.js";
+import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
+import { isAsSaid, onTerminal, shownOf, userIn } from "./console.js";
+import { ROOT, textOf } from "./pages.js";
+
+const PROMPT = /^(\$|ayes(?:\(.*\))?>)(?: (.*))?$/;
+const NO_TERMINAL = skipWithout("script", spawnSync("script", ["--version"]).status === 0);
+
+type Step = { prompt: string; command: string; printed: string[] };
+
+function stepsIn(page: string): Step[] {
+  const steps: Step[] = [];
+  for (const [, block = ""] of page.matchAll(/^```console\n(.*?)^```/gms)) {
+    for (const line of block.trimEnd().split("\n")) {
+      const [, prompt, command] = PROMPT.exec(line) ?? [];
+      if (prompt && command) steps.push({ prompt, command, printed: [] });
+      else steps.at(-1)?.printed.push(line);
+    }
+  }
+  return steps;
+}
+
+/** Links stand in for `npm install`, which needs a registry. */
+function projectFor(t: Test, page: string): string {
+  const folder = realpathSync(temporaryFolder(t));
+  mkdirSync(join(folder, "node_modules", ".bin"), { recursive: true });
+  writeFileSync(join(folder, "package.json"), "{}");
+  symlinkSync(ROOT, join(folder, "node_modules", "ayes"));
+  symlinkSync(join(ROOT, "node_modules", "pg"), join(folder, "node_modules", "pg"));
+  symlinkSync(join(folder, ".programs", "ayes"), join(folder, "node_modules", ".bin", "ayes"));
+  for (const [, name = "", code = ""] of page.matchAll(/Save this file as `(.+?)`:\s+```js\n(.*?)^```/gms)) {
+    writeFileSync(join(folder, name), code);
+  }
+  return folder;
+}
+
+async function follow(t: Test, path: string, variables: NodeJS.ProcessEnv): Promise<void> {
+  const page = textOf(path);
+  const cwd = projectFor(t, page);
+  writeFileSync(join(cwd, "shell"), "stty cols 200; PS1='$ ' exec bash --norc --noediting\n");
+  const npm = { npm_config_progress: "false", npm_config_offline: "true", npm_config_update_notifier: "false" };
+  const [program = "", ...words] = onTerminal("shell");
+  const shell = spawn(program, words, { cwd, env: { ...userIn(cwd), ...npm, ...variables } });
+  t.teardown(() => (shell.kill() ? once(shell, "exit") : undefined));
+  let screen = "";
+  shell.stdout.on("data", (chunk) => {
+    screen += chunk;
+  });
+  const waitingPrompt = () => PROMPT.exec(shownOf(screen).at(-1) ?? "")?.find((_, at, [, , typed]) => at === 1 && !typed);
+  await until("the shell starts", () => waitingPrompt() !== undefined);
+  const steps = stepsIn(page);
+  t.ok(steps.length >= 5);
+  for (const { prompt, command, printed } of steps) {
+    t.equal(waitingPrompt(), prompt);
+    screen = "";
+    shell.stdin.write(`${command}\r`);
+    if (printed.at(-1) === "^C") {
+      await until(`${command} prints its output`, () => shownOf(screen).length >= printed.length);
+      shell.stdin.write("\u0003");
+    }
+    await until(`${command} ends`, () => shownOf(screen.replace("^C", "^C\r\n")).length > 1 && !!waitingPrompt());
+    const shown = shownOf(screen).slice(1, -1);
+    if (isAsSaid(printed, shown)) t.pass(command);
+    else t.same(shown, printed, command);
+  }
+}
+
+t.test("an order and its mail", { skip: NO_TERMINAL || NO_POSTGRES }, async (t) => {
+  const postgres = await PostgresServer.start({ max_prepared_transactions: 0 });
+  t.teardown(() => postgres.stop());
+  const { host, user, database } = postgres.options;
+  await follow(t, "docs/start/tutorial.md", { DATABASE_URL: `postgres://${user}@localhost/${database}?host=${host}` });
+});
+
+t.test("two-phase commit", { skip: NO_TERMINAL }, async (t) => {
+  await follow(t, "docs/start/two-phase-commit.md", { AYES_PORT: String((await freePorts(1))[0]) });
+});
