@@ -102,6 +102,8 @@ export class EmbeddedCluster extends Verbs implements Cluster {
     return options?.id === undefined ? run() : orEarlier(run, () => this.#outcome(options.id as string));
   }
 
+  readonly backup: Cluster["backup"] = () => this.keeping.backup();
+  readonly compact: Cluster["compact"] = (node) => this.keeping.compact(node);
   readonly share: Shareable["share"] = () => this.#inner.sharing.share();
   readonly changes: Watching["changes"] = (query) => this.#inner.feed.page(query);
   override async listKeys(prefix?: Key, limit?: number): Promise<Key[]> {

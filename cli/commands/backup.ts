@@ -55,10 +55,10 @@ async function backup(words: readonly string[], flags: RemoteFlags & RegisterFla
     });
     try {
       if (file === "-") {
-        await pipeline(cluster.keeping.backup(), process.stdout, { end: false });
+        await pipeline(cluster.backup(), process.stdout, { end: false });
         return EXIT.done;
       }
-      const written = await writeBackup(cluster.keeping.backup(), file);
+      const written = await writeBackup(cluster.backup(), file);
       hide();
       const said = `${written.file}: ${bytesText(written.bytes)}, sha256 ${written.digest}`;
       process.stdout.write(`${flags.json ? jsonLine(written) : harmless(said)}\n`);

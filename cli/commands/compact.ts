@@ -31,7 +31,7 @@ async function compact(place: string | undefined, { node, url, json }: CompactFl
     throw new Problem("--node goes with a running cluster; of a folder all are compacted");
   const found = isFolder
     ? await inFolder(place)
-    : await withCluster(placeOf(place ?? url), ({ keeping }) => keeping.compact(node));
+    : await withCluster(placeOf(place ?? url), (cluster) => cluster.compact(node));
   for (const one of found) process.stdout.write(`${json ? jsonLine(one) : textOf(one)}\n`);
   return EXIT.done;
 }

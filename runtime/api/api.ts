@@ -266,6 +266,7 @@ export interface Cluster<Joined = NoStores>
   extends Store<Joined>,
     Balloting,
     Constraining,
+    Keeping,
     Stepping,
     Shareable,
     Disturbing {
@@ -279,6 +280,7 @@ export interface Cluster<Joined = NoStores>
   readonly decisions: Decisions;
   /** Turns of functions that are run again, which `transaction` uses. */
   readonly turns: Turns;
+  /** @deprecated Call `backup()` and `compact()` on the cluster itself. */
   readonly keeping: Keeping;
   /** Adds, removes and replaces replicas while the cluster runs. */
   readonly nodes: Nodes;

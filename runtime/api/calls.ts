@@ -12,7 +12,7 @@ import { LIMITS } from "./limits.js";
 type Made =
   | ("get" | "read" | "scan" | "scanAll" | "watch" | "put" | "del" | "clear" | "update" | "transaction" | "files")
   | ("send" | "work" | "schedule" | "unschedule")
-  | ("collection" | "share" | "close" | typeof Symbol.asyncDispose);
+  | ("backup" | "compact" | "collection" | "share" | "close" | typeof Symbol.asyncDispose);
 type Part = "traffic" | "folders" | "tracing" | "doubt" | "decisions" | "turns" | "keeping" | "nodes";
 
 /** The calls of a cluster and of its parts that are one question and one answer. */

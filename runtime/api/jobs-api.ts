@@ -22,13 +22,21 @@ export type ScheduleOptions<T> = {
 };
 
 export type WorkOptions = {
-  /** How many jobs this worker has at once, 1 to 1,000 (default 10). */
-  atOnce?: number | undefined;
+  /** How many jobs this worker runs at the same time: 1 to 1,000. Default: 10. */
+  concurrency?: number | undefined;
   /** How long one may take, in milliseconds (default 600,000, ten minutes). Then it is tried again, perhaps elsewhere. */
   deadlineMs?: number | undefined;
   /** How often one is tried before it is kept as failed (default 20, which takes some nine hours). */
   maxAttempts?: number | undefined;
-  /** The pause after an attempt, in milliseconds. Default: a second, then twice as long each time, an hour at most. */
+  /**
+   * The delay before a failed job is retried, in milliseconds: a number from 0 to ten years, or a function of the number of the
+   * attempt that failed (1 for the first). Default: 1 second, doubled after each attempt up to 1 hour, with 10% jitter. The default
+   * also applies when the function throws or returns a value that is out of range.
+   */
+  backoffMs?: number | ((attempt: number) => number) | undefined;
+  /** @deprecated Use `concurrency`. If both are given, `atOnce` is used. */
+  atOnce?: number | undefined;
+  /** @deprecated Use `backoffMs`. If both are given, `pauseMs` is used. */
   pauseMs?: number | ((attempt: number) => number) | undefined;
 };
 

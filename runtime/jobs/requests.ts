@@ -5,12 +5,12 @@ import { compact } from "../api/compact.js";
 import { AyesError } from "../api/errors.js";
 import { handled } from "../api/handled-promises.js";
 import { newId } from "../api/ids.js";
-import type { JobHandler, SendOptions, WorkOptions } from "../api/jobs-api.js";
+import type { JobHandler, SendOptions } from "../api/jobs-api.js";
 import { describe } from "../api/json-shape.js";
 import { LIMITS } from "../api/limits.js";
 import { checkName } from "../api/names.js";
 import type { Store } from "../api/store-api.js";
-import { checkId, requireObject } from "../api/validation.js";
+import { checkId, requireFields, requireObject } from "../api/validation.js";
 import { decodeValue, encodeValue } from "../api/value-text.js";
 import type { JobRow } from "./rows.js";
 
@@ -96,21 +96,30 @@ export function checkWork(
     const order = "work(queue, handler, options): the handler is second, and gets one job, not a list";
     throw new AyesError("invalid", `${order}; here ${describe(handler)} is second`);
   }
-  const record = requireObject(options, "the options", ["atOnce", "deadlineMs", "maxAttempts", "pauseMs"]);
-  const { atOnce, deadlineMs, maxAttempts, pauseMs } = { ...USUAL, ...compact(record) } as Required<WorkOptions>;
+  // The deprecated names are taken out first, so that the error about an unknown option never suggests them.
+  const { atOnce, pauseMs, ...current } = requireObject(options, "the options");
+  requireFields(current, ["concurrency", "deadlineMs", "maxAttempts", "backoffMs"], "the options");
+  const {
+    concurrency = USUAL.atOnce,
+    deadlineMs = USUAL.deadlineMs,
+    maxAttempts = USUAL.maxAttempts,
+    backoffMs = USUAL.pauseMs,
+  } = current;
   return {
     queue: checkQueue(queue),
     handler: handler as JobHandler<Value, Store["transaction"]>,
     policy: {
-      atOnce: whole(atOnce, "atOnce", 1, 1000),
+      atOnce: atOnce === undefined ? whole(concurrency, "concurrency", 1, 1000) : whole(atOnce, "atOnce", 1, 1000),
       deadlineMs: whole(deadlineMs, "deadlineMs", 1, DAY_MS),
       maxAttempts: whole(maxAttempts, "maxAttempts", 1, 1_000_000),
-      pauseMs: typeof pauseMs === "function" ? checked(pauseMs) : always(whole(pauseMs, "pauseMs", 0, LIMITS.ttlMs)),
+      pauseMs: pauseMs === undefined ? checkBackoff(backoffMs, "backoffMs") : checkBackoff(pauseMs, "pauseMs"),
     },
   };
 }
 
-function always(ms: number): () => number {
+function checkBackoff(backoff: unknown, name: string): Policy["pauseMs"] {
+  if (typeof backoff === "function") return checked(backoff as Policy["pauseMs"]);
+  const ms = whole(backoff, name, 0, LIMITS.ttlMs);
   return () => ms;
 }
 

@@ -237,6 +237,7 @@ export function clusterOf(parts: Parts, { close, observe, record, backup }: Rest
     nodes,
     tracing,
     keeping,
+    ...keeping,
     share,
     close,
   });

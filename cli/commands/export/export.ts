@@ -54,7 +54,7 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
     return withKeptStore(source, (store) => writeAll(exportedFrom(store)));
   }
   if (isFile(place)) return pour(createReadStream(place));
-  return withCluster(source, (cluster) => pour(cluster.keeping.backup()), flags);
+  return withCluster(source, (cluster) => pour(cluster.backup()), flags);
 }
 
 async function writeLines(entries: AsyncIterable<BackupEntry>): Promise<number> {

@@ -39,7 +39,7 @@ export function restricted(cluster: Cluster, rights: Rights): Cluster {
     };
   };
   return clusterOf(parts, {
-    backup: ifAllowed("openBackup", () => cluster.keeping.backup()),
+    backup: ifAllowed("openBackup", () => cluster.backup()),
     observe: ifAllowed("observe", (hear) => cluster.tracing.observe(hear)),
     record: ifAllowed("record", (hear) => cluster.tracing.record(hear)),
     close: async () => undefined,

@@ -39,7 +39,7 @@ export const backupRoutes: readonly Route[] = [
     word: "backup",
     async answer(request, { cluster, patienceMs }) {
       await readObject(request, []);
-      return pourBackup(request, cluster.keeping.backup()[Symbol.asyncIterator](), patienceMs);
+      return pourBackup(request, cluster.backup()[Symbol.asyncIterator](), patienceMs);
     },
   },
   {
@@ -58,7 +58,7 @@ export const backupRoutes: readonly Route[] = [
     word: "compact",
     async answer(request, { cluster }) {
       const { node } = await readObject(request, ["node"]);
-      return ok({ compacted: await cluster.keeping.compact(node === undefined ? undefined : checkNode(node)) });
+      return ok({ compacted: await cluster.compact(node === undefined ? undefined : checkNode(node)) });
     },
   },
 ];

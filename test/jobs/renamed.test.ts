@@ -1,0 +1,108 @@
+/** Public names that were renamed: the new names work, and the deprecated ones work as before, without a warning. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import t from "tap";
+import { type Cluster, connect, open, type WorkOptions } from "../../runtime/client.js";
+import { restricted } from "../../runtime/server/access/restricted.js";
+import { serve } from "../../runtime/server/http/server.js";
+import { readBackup } from "../../runtime/upkeep/backup-format.js";
+import { warningsWith } from "./warnings.js";
+
+const opened = await open({ temporary: true, replicas: 1 });
+const serving = await serve(opened, { port: 0, chaos: false });
+const connected = await connect(serving.url);
+const throwing = await connect(serving.url, { aborts: "throw" });
+t.teardown(async () => {
+  await Promise.all([connected.close(), throwing.close()]);
+  await serving.close();
+  await opened.close();
+});
+
+let queues = 0;
+
+/** Sends six jobs, and returns how many of them ran at the same time. */
+async function concurrencyWith(cluster: Cluster, options: WorkOptions): Promise<number> {
+  const queue = `queue-${queues++}`;
+  await cluster.transaction((t) => {
+    for (let job = 0; job < 6; job += 1) t.send(queue, job);
+  });
+  let [running, most, done] = [0, 0, 0];
+  const handler = async () => {
+    most = Math.max(most, ++running);
+    await sleep(150);
+    running -= 1;
+    done += 1;
+  };
+  const worker = cluster.work(queue, handler, options);
+  while (done < 6) await sleep(10);
+  await worker.close();
+  return most;
+}
+
+/** Runs a job that fails once, and returns when its second attempt has started. */
+async function retryWith(cluster: Cluster, options: WorkOptions): Promise<void> {
+  const queue = `queue-${queues++}`;
+  await cluster.send(queue, null);
+  let attempts = 0;
+  const handler = () => {
+    if (++attempts === 1) throw new Error("the first attempt fails");
+  };
+  const worker = cluster.work(queue, handler, options);
+  while (attempts < 2) await sleep(10);
+  await worker.close();
+}
+
+for (const [name, cluster] of Object.entries({ open: opened, connect: connected })) {
+  t.test(`${name}: concurrency and atOnce`, async (t) => {
+    t.equal(await concurrencyWith(cluster, { concurrency: 3 }), 3);
+    t.equal(await concurrencyWith(cluster, { atOnce: 3 }), 3);
+    t.equal(await concurrencyWith(cluster, { concurrency: 5, atOnce: 2 }), 2, "the old name wins");
+    t.equal(await concurrencyWith(cluster, { concurrency: 2, atOnce: undefined }), 2);
+  });
+
+  t.test(`${name}: backoffMs and pauseMs`, async (t) => {
+    const called: string[] = [];
+    const backoff = (option: string) => (attempt: number) => called.push(`${option} ${attempt}`);
+    await retryWith(cluster, { backoffMs: backoff("backoffMs") });
+    await retryWith(cluster, { pauseMs: backoff("pauseMs") });
+    await retryWith(cluster, { backoffMs: backoff("backoffMs"), pauseMs: backoff("pauseMs") });
+    t.same(called, ["backoffMs 1", "pauseMs 1", "pauseMs 1"]);
+  });
+}
+
+t.test("an error names the spelling that was used, and never suggests a deprecated one", async (t) => {
+  const work = (options: object) => () => opened.work("refused", () => undefined, options);
+  for (const option of ["concurrency", "atOnce", "backoffMs", "pauseMs"]) {
+    for (const value of [-1, null]) {
+      t.throws(work({ [option]: value }), { code: "invalid", message: new RegExp(`^${option} must be an integer`) });
+    }
+  }
+  t.throws(work({ concurency: 1 }), { message: /did you mean "?concurrency/i });
+  for (const option of ["atonce", "pausMs", "other"]) {
+    t.throws(work({ [option]: 1 }), { code: "invalid", message: /^(?!.*(atOnce|pauseMs))/ });
+  }
+});
+
+t.test("backup() and compact() are on the cluster and on keeping", async (t) => {
+  await opened.put("a", 1);
+  for (const calls of [opened, connected, throwing].flatMap((cluster) => [cluster, cluster.keeping])) {
+    let entries = 0;
+    for await (const _ of readBackup(calls.backup())) entries += 1;
+    t.ok(entries > 0);
+    t.match(await calls.compact("n1"), [{ node: "n1" }]);
+    await t.rejects(calls.compact("n9"), { code: "no-such-node" });
+  }
+});
+
+t.test("backup() and compact() need the role admin under both names", async (t) => {
+  const client = restricted(opened, { grant: { role: "client" }, chaos: false });
+  for (const calls of [client, client.keeping]) {
+    t.throws(() => calls.backup(), { code: "forbidden" });
+    await t.rejects(calls.compact(), { code: "forbidden" });
+  }
+});
+
+t.test("the deprecated names cause no warning", async (t) => {
+  const others = warningsWith("").filter((warning) => !warning.includes("the first attempt fails"));
+  t.same(others, []);
+});
