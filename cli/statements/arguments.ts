@@ -54,8 +54,8 @@ export class Arguments {
     if (!Object.hasOwn(allowed, name)) {
       const hint = didYouMean(name, [...Object.keys(allowed), ...around]);
       // Positions are those of a text; words that a shell has cut have none, and no quotes either.
-      const asText = token.end > token.start ? "quote it if it is text" : "write -- before it if it is text";
-      throw new Problem(`unknown option ${name}${hint || `; ${asText}`} (usage: ${this.#usage})`, token.start);
+      const asText = token.end > token.start ? "If it is text, put it in quotes" : "If it is text, write -- before it";
+      throw new Problem(`unknown option ${name}${hint || `. ${asText}`} (usage: ${this.#usage})`, token.start);
     }
     if (this.#options.has(name)) throw new Problem(`${name} is given twice`, token.start);
     if (allowed[name] === "") {
@@ -86,7 +86,7 @@ export class Arguments {
   take(what: string): Token {
     const token = this.#tokens[this.#next];
     // "The key is missing" is what a key that does not exist would be told.
-    const says = what === "the key" ? "which key?" : `${what} is missing`;
+    const says = what === "the key" ? "a key is required" : `${what} is missing`;
     if (!token) throw new Problem(`${says} (usage: ${this.#usage})`, this.#end);
     this.#next += 1;
     return token;
@@ -137,11 +137,12 @@ export class Arguments {
     return rest;
   }
 
-  /** Throws when words are left. */
-  end(): void {
+  /** Throws when words are left. `advise` can replace the advice to quote the first of them. */
+  end(advise?: (token: Token) => string | undefined): void {
     const token = this.#tokens[this.#next];
     if (!token) return;
-    const hint = token.kind === "word" && token.bare ? "; quote text that has spaces" : "";
+    const advice = advise?.(token) ?? "Quote text that contains spaces";
+    const hint = token.kind === "word" && token.bare ? `. ${advice}` : "";
     throw new Problem(`unexpected ${quote(token.text)}${hint} (usage: ${this.#usage})`, token.start);
   }
 }
@@ -149,7 +150,7 @@ export class Arguments {
 /** A word as text: for keys, names and ids. */
 export function textOf(token: Token, what: string): string {
   if (token.kind === "word") return token.text;
-  throw new Problem(`${what} is text: put quotes around ${quote(token.text)}`, token.start);
+  throw new Problem(`${what} must be a string. Put quotes around ${quote(token.text)}`, token.start);
 }
 
 /** A word as a key: text, or the parts of a composite key in brackets. */
@@ -158,7 +159,10 @@ export function keyOf(token: Token, what: string): Key {
   if (!isArray) return textOf(token, what);
   const parts: unknown = parseBrackets(token);
   if (Array.isArray(parts) && parts.every(isKeyPart)) return parts;
-  throw new Problem(`${what} is text, or a list of texts, numbers, true and false, such as ["a",5]`, token.start);
+  throw new Problem(
+    `${what} must be a string, or an array of strings, numbers and booleans such as ["a",5]`,
+    token.start,
+  );
 }
 
 /** The same for a word that a shell has cut. */
@@ -175,7 +179,7 @@ export function choiceOf<T extends string>(token: Token, what: string, choices: 
   const found = choices.find((choice) => choice === token.text.toLowerCase());
   if (found !== undefined) return found;
   const hint = didYouMean(token.text, choices);
-  throw new Problem(`${what} is one of ${choices.join(", ")}, not ${quote(token.text)}${hint}`, token.start);
+  throw new Problem(`${what} must be one of ${choices.join(", ")}, not ${quote(token.text)}${hint}`, token.start);
 }
 
 /** A word as a whole number that can be held exactly. */
@@ -183,7 +187,7 @@ export function integerOf(token: Token, what: string, least: number): number {
   const value = /^[+-]?\d+$/.test(token.text) ? Number(token.text) : Number.NaN;
   if (Number.isSafeInteger(value) && value >= least) return value;
   const bound = least > Number.MIN_SAFE_INTEGER ? ` of at least ${least}` : " between -(2^53-1) and 2^53-1";
-  throw new Problem(`${what} is a whole number${bound}, not ${quote(token.text)}`, token.start);
+  throw new Problem(`${what} must be an integer${bound}, not ${quote(token.text)}`, token.start);
 }
 
 /** A word as a span of time in milliseconds: `500`, `500ms`, `5s`, `10m`, `2h`, `1d`. */
@@ -192,7 +196,7 @@ export function durationOf(token: Token, what: string): number {
   const ms = Number(digits) * (UNITS[unit.toLowerCase()] ?? 0);
   if (ms >= 1) return ms;
   throw new Problem(
-    `${what} is a number of milliseconds, or a time such as 5s, 10m, 2h or 1d, not ${quote(token.text)}`,
+    `${what} must be a number of milliseconds or a duration such as 5s, 10m, 2h or 1d, not ${quote(token.text)}`,
     token.start,
   );
 }
@@ -200,10 +204,13 @@ export function durationOf(token: Token, what: string): number {
 /** A word as a number, if it can be held exactly. */
 export function numberOf(token: Token, what: string): number {
   if (!/^[+-]?\d+(\.\d+)?$/.test(token.text)) {
-    throw new Problem(`${what} is a number, not ${quote(token.text)}`, token.start);
+    throw new Problem(`${what} must be a number, not ${quote(token.text)}`, token.start);
   }
   if (isKept(token.text)) return Number(token.text);
-  throw new Problem(`${brief(token.text)} cannot be held exactly; ${what} is a number within 2^53`, token.start);
+  throw new Problem(
+    `${what} must be a number that a 64-bit float represents exactly, not ${brief(token.text)}`,
+    token.start,
+  );
 }
 
 /** A word as a value: quoted text, a file, JSON, or the word itself. */
@@ -227,7 +234,7 @@ function bareValue(token: Token): Value {
     value = JSON.parse(token.text);
   } catch {
     if (/^[+-]?(NaN|Infinity)$/.test(token.text)) {
-      throw new Problem(`${token.text} is no number that JSON can carry; quote it to keep it as text`, token.start);
+      throw new Problem(`${token.text} is not a valid JSON number. Quote it to store it as a string`, token.start);
     }
     return token.text;
   }
@@ -237,7 +244,10 @@ function bareValue(token: Token): Value {
 
 function requireKept(token: Token): void {
   if (isKept(token.text)) return;
-  throw new Problem(`${brief(token.text)} cannot be held exactly; quote it to keep it as text`, token.start);
+  throw new Problem(
+    `${brief(token.text)} would lose precision as a number. Quote it to store it as a string`,
+    token.start,
+  );
 }
 
 function parseBrackets(token: Token): Value {
@@ -246,7 +256,7 @@ function parseBrackets(token: Token): Value {
   } catch (error) {
     if (!(error instanceof Unreadable)) throw error;
     const isTyped = token.end > token.start;
-    const help = error instanceof NotJson ? "; to store it as text, put quotes around all of it" : "";
+    const help = error instanceof NotJson ? ". To store it as a string, put the whole value in quotes" : "";
     throw new Problem(`${error.message}${help}`, token.start + (isTyped ? (error.where.at ?? 0) : 0));
   }
 }

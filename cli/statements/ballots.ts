@@ -18,8 +18,11 @@ export const BALLOTS = {
   commands: {
     ballots: {
       usage: "ballots [NODE]",
-      says: "show what waits for the vote of a person",
-      details: ["A node asks its person after `validator NODE person`. What nobody answers in time is a no."],
+      says: "list the transactions that are waiting for a manual vote",
+      details: [
+        "After `validator NODE person`, a node waits for you to vote on each transaction with `vote`.",
+        "A ballot that is not answered in time counts as a no.",
+      ],
       examples: ["ballots", "ballots n2", "watch 1 ballots n2"],
       names: "node",
       parse: (input) => {
@@ -29,14 +32,17 @@ export const BALLOTS = {
     },
     vote: {
       usage: "vote NODE TXN commit|abort [REASON]",
-      says: "vote on a transaction for the person of a node",
-      details: ["Who proposed it is told the reason of an abort; quote one that has spaces."],
+      says: "cast a node's vote on a transaction by hand",
+      details: [
+        "`ballots` lists the transactions that are waiting for a vote.",
+        "The client receives REASON with the abort. Quote a reason that contains spaces.",
+      ],
       examples: ["vote n2 01JDXK7C9P3Q commit", 'vote n2 01JDXK7C9P3Q abort "too expensive"'],
       choices: ["commit", "abort"],
       names: "node",
       parse: (input) => {
         const node = input.text("the node");
-        const txn = input.text("the id of the transaction");
+        const txn = input.text("the transaction id");
         const yes = input.choice("the vote", ["commit", "abort"]) === "commit";
         const reason = input.takeAny();
         return { kind: "vote", node, txn, yes, reason: reason && textOf(reason, "the reason") };
@@ -47,7 +53,7 @@ export const BALLOTS = {
     ballots: async ({ node }, session) => ({ kind: "ballots", ballots: await (await session.cluster()).ballots(node) }),
     vote: async ({ txn, node, yes, reason }, session) => {
       const cast = await (await session.cluster()).castVote(txn, node, yes, reason);
-      return { kind: "done", text: `${node} says ${cast.vote} to ${txn}`, facts: cast };
+      return { kind: "done", text: `${node} voted ${cast.vote} on ${txn}`, facts: cast };
     },
   },
   outputs: {
@@ -59,7 +65,7 @@ export const BALLOTS = {
 } satisfies Family<BallotStatement, BallotReply>;
 
 export function ballotsText(view: View, ballots: readonly Ballot[]): Shown {
-  if (ballots.length === 0) return view.terminal ? { remark: "nothing waits for a person" } : {};
+  if (ballots.length === 0) return view.terminal ? { remark: "no transaction is waiting for a manual vote" } : {};
   const rows = ballots.map(({ node, txn, leftMs, operations, checks }) => {
     const asked = [...operations.map(operationText), ...checks.map((check) => `check ${checkText(check)}`)];
     return [node, txn, `${Math.ceil(leftMs / 1000)} s`, asked.join(", ").replaceAll(/[\t\n]/g, " ")];

@@ -44,7 +44,7 @@ export async function openStream(file: string, mistakes: Mistake[]): Promise<Str
 
 async function* linesOf(all: AsyncIterable<Piece>, name: string): AsyncIterable<StreamLine> {
   for await (const { line, text, statements } of all) {
-    if (!statements) throw new Problem(`${name}:${line} has changed since it was checked`);
+    if (!statements) throw new Problem(`${name}:${line} changed after the file was checked`);
     yield { line, text, statements: statements as StreamLine["statements"] };
   }
 }
@@ -53,10 +53,7 @@ async function* linesOf(all: AsyncIterable<Piece>, name: string): AsyncIterable<
 function problemIn({ problem, statements = [] }: Piece): Problem | undefined {
   if (problem) return problem;
   const idle = statements.find(({ kind }) => kind === "watch" || kind === "follow" || kind === "timing");
-  return (
-    idle &&
-    new Problem(`${idle.kind === "timing" ? "timing" : "watch"} is for a prompt, not for one of several clients`)
-  );
+  return idle && new Problem(`${idle.kind === "timing" ? "timing" : "watch"} cannot be used with --clients`);
 }
 
 /** A file is read again while it runs, so a long one does not fill the memory. */
@@ -78,7 +75,8 @@ async function readAll(source: AsyncIterable<Uint8Array>, file: string): Promise
   for await (const chunk of source) {
     chunks.push(chunk);
     bytes += chunk.length;
-    if (bytes > KEPT_BYTES) throw new Problem(`${file} has over ${KEPT_BYTES} bytes; write it to a file first`);
+    if (bytes > KEPT_BYTES)
+      throw new Problem(`${file} is a pipe with more than ${KEPT_BYTES} bytes. Write the statements to a file first`);
   }
   return chunks;
 }
@@ -128,7 +126,9 @@ async function runStream(client: Client, { name, lines }: Stream): Promise<boole
     if (how === "quit") break;
   }
   if (session.pending !== undefined) {
-    const error = new Problem("the stream ends inside a transaction: nothing of it was sent; end it with commit");
+    const error = new Problem(
+      "the input ended inside an open transaction, which was rolled back. End it with `commit`",
+    );
     const reply: Reply = { kind: "failed", error };
     await client.takeAnswer({ client: client.number, file: name, line: last, text: undefined, reply, tookMs: 0 });
   }

@@ -39,18 +39,22 @@ export const CONSTRAINT = {
   commands: {
     constraint: {
       usage: "constraint list | add PREFIX CONSTRAINT... | remove PREFIX [NAME...]",
-      says: "show what is demanded of keys with a prefix, whoever writes them, or change it",
+      says: "list, add or remove rules for the values under a key prefix",
       details: [
-        "Every node that votes judges by it; what would violate it is aborted with `constraint` and says why.",
-        "min N, max N       the value is a number, and not less or not more than N",
-        "type TYPE          the value is a string, number, boolean, object, array, null or bytes",
-        "create-only        keys may be made, never changed or deleted",
-        "must-exist         only keys that exist may be written",
-        "max-bytes N        the value has at most N bytes as JSON",
-        "shape FILE         the value fits the JSON Schema (2020-12) in a file; in the place of FILE it may stand itself",
-        "Without create-only and must-exist, keys may be deleted. The prefix '' is every key's.",
-        "A constraint that committed data violates is refused, with the first such keys.",
-        "One of the same name on the same prefix takes the place of the earlier one. A shell may write --min 0.",
+        "Every replica enforces the constraints. A transaction that violates one is aborted with the code `constraint`.",
+        "",
+        "min N, max N   the value must be a number of at least N, or at most N",
+        "type TYPE      the value must be of type string, number, boolean, object, array, null or bytes",
+        "create-only    keys can be created, but never changed or deleted",
+        "must-exist     only existing keys can be written",
+        "max-bytes N    the value must be at most N bytes long as JSON",
+        "shape FILE     the value must match the JSON Schema (2020-12) in FILE. You can also give the schema inline",
+        "",
+        "Only create-only and must-exist restrict deletes.",
+        "The empty prefix '' matches every key.",
+        "If existing data violates a new constraint, the constraint is rejected and the error names the first such keys.",
+        "A new constraint replaces one of the same name on the same prefix.",
+        "`min 0` can also be written as `--min 0`.",
       ],
       examples: [
         "constraint add accounts/ min 0 type number",
@@ -88,7 +92,7 @@ export const CONSTRAINT = {
 
 /** Takes `min 0` also as `--min 0`, which people write in a shell. */
 function parseConstraint(input: Arguments): ConstraintStatement {
-  const action = input.choice("what to do", CONSTRAINT_ACTIONS);
+  const action = input.choice("the action", CONSTRAINT_ACTIONS);
   if (action === "list") return { kind: "constraints" };
   const prefix = keyOf(input.take("the prefix"), "the prefix");
   if (action === "remove") return { kind: "unconstrain", prefix, kinds: input.rest().map(kindOf) };

@@ -32,9 +32,11 @@ export function statementDesk(cluster: Cluster): Extra {
     answer: ({ text, ...others }) => {
       const [unknown] = Object.keys(others);
       if (unknown !== undefined)
-        throw new AyesError("invalid", `unknown field ${JSON.stringify(unknown)}; known: text`);
-      if (typeof text !== "string") throw new AyesError("invalid", "text must be the statements");
-      if (text.length > TEXT_MOST) throw new AyesError("too-large", `text has over ${TEXT_MOST} characters`);
+        throw new AyesError("invalid", `unknown field ${JSON.stringify(unknown)}. The only field is "text"`);
+      if (typeof text !== "string")
+        throw new AyesError("invalid", '"text" must be a string that contains the statements');
+      if (text.length > TEXT_MOST)
+        throw new AyesError("too-large", `"text" is longer than the limit of ${TEXT_MOST} characters`);
       return run(cluster, text);
     },
   };
@@ -50,7 +52,10 @@ async function run(cluster: Cluster, text: string): Promise<{ text: string; code
     const statements = parse(text);
     for (const statement of statements) requireBrief(statement);
     code = (await new Runner(session, printer).runAll(statements, false)).code;
-    if (session.pending !== undefined) throw new Problem("the line ends inside a transaction: nothing of it was sent");
+    if (session.pending !== undefined)
+      throw new Problem(
+        "the line ended inside an open transaction, which was rolled back. Put `commit` on the same line",
+      );
   } catch (error) {
     printer.fail(failureOf(error), { text });
     code = EXIT.usage;
@@ -58,14 +63,14 @@ async function run(cluster: Cluster, text: string): Promise<{ text: string; code
   return { text: sheet.text, code };
 }
 
-const NO_FILES = "files of a computer cannot be named here: use a prompt or the shell";
+const NO_FILES = "local files cannot be used here. Use `ayes repl` or a shell";
 
 /** Refuses statements that never end, or that write files on this computer. */
 function requireBrief(statement: Statement): void {
   const { kind } = statement;
   if (kind === "readFile" && statement.target !== undefined) throw new Problem(NO_FILES);
   if (kind === "watch" || kind === "follow")
-    throw new Problem("to watch, use a prompt: here each line is answered once");
+    throw new Problem("`watch` is not available here. Use `ayes repl` or a shell");
 }
 
 export class TextBodies extends Bodies {

@@ -24,15 +24,20 @@ export const DOUBT = {
     doubt: {
       usage:
         "doubt [--older-than SECONDS] | doubt resolve TXN commit|abort --reason TEXT [--node NODE,...] | doubt forget TXN [--removed NAME,...]",
-      says: "show transactions in doubt and what may be done about them, or force an outcome",
+      says: "list in-doubt transactions, or resolve one by hand",
       details: [
-        "Each with its age, what each node's log proves, for whom it waits, which keys are locked, and who waits for them.",
-        "resolve   forces an outcome upon participants that wait, if no log that can be read contradicts it; the reason",
-        "          stays in their logs. Who knows the real outcome tells it later: if it is another one, `doubt`, `status`",
-        "          and `log` say so until somebody has seen it",
-        "forget    a person has seen that it was wrong, and to the data; or the database that it waits for was removed.",
-        "          A part that is still prepared there is then rolled back. Without a cluster, --removed must name that database",
-        "Exit code 0: nothing is in doubt (or nothing for so long). 1: something is, or what was forced was wrong.",
+        "A transaction is in doubt while a participant has prepared it and cannot learn the outcome.",
+        "For each one, `doubt` shows its age, what each node has logged, what it is waiting for, and the keys it locks.",
+        "",
+        "resolve   force the waiting participants to commit or abort (a heuristic decision), and log the reason",
+        "forget    clear a heuristic mismatch after you have repaired the data, or stop waiting for a removed database",
+        "",
+        "`resolve` is refused if the log of a reachable node contradicts it.",
+        "If the real outcome turns out to be different, `doubt`, `status` and `log` report a mismatch until you `forget` it.",
+        "When you `forget` a removed database, a transaction that is still prepared there is rolled back.",
+        "Without a cluster, name that database with --removed.",
+        "",
+        "The exit code is 1 if a transaction is in doubt (for at least --older-than) or there is a mismatch, and 0 otherwise.",
       ],
       examples: [
         "doubt",
@@ -63,16 +68,17 @@ function parseDoubt(input: Arguments): DoubtStatement {
   if (asked === undefined)
     return { kind: "doubt", asked: "list", olderThanMs: older ? numberOf(older, "the age in seconds") * 1000 : 0 };
   if (asked.text !== "resolve" && asked.text !== "forget") {
-    throw new Problem("after doubt comes resolve or forget, or nothing", asked.start);
+    throw new Problem("expected `resolve`, `forget` or nothing after `doubt`", asked.start);
   }
-  const txn = input.text("the id of the transaction");
+  const txn = input.text("the transaction id");
   if (asked.text === "forget") {
     const removed = input.option("--removed")?.text.split(",");
     return { kind: "doubt", asked: "forget", txn, ...(removed && { removed }) };
   }
-  const order = input.choice("what to force", ["commit", "abort"]);
+  const order = input.choice("the outcome", ["commit", "abort"]);
   const reason = input.option("--reason");
-  if (!reason) throw new Problem('a forced outcome needs --reason "...", which stays in the logs', asked.start);
+  if (!reason)
+    throw new Problem('a heuristic decision needs --reason "...", which is recorded in the logs', asked.start);
   const nodes = input.option("--node")?.text.split(",");
   return { kind: "doubt", asked: "resolve", txn, order, reason: textOf(reason, "the reason"), ...(nodes && { nodes }) };
 }
@@ -90,21 +96,21 @@ async function answer({ doubt }: Cluster, statement: DoubtStatement): Promise<Re
   if (statement.asked === "forget") {
     const { removed } = statement;
     const { nodes } = await (removed ? doubt.forget(txn, { removed }) : doubt.forget(txn));
-    const text = removed ? `no longer waits for ${nodes.join(", ")}` : `seen; ${nodes.join(", ")} took note`;
+    const text = removed ? `no longer waiting for ${nodes.join(", ")}` : `cleared at ${nodes.join(", ")}`;
     return { kind: "done", text: `${txn}: ${text}`, facts: { txn, nodes } };
   }
   const { order, reason, nodes } = statement;
   const after = await doubt.resolve(txn, order, { reason, ...(nodes && { nodes }) });
   const forced = after.forced.map(({ node }) => node).join(", ");
-  const text = `${txn}: ${forced} ${order === "commit" ? "committed" : "aborted"} by force; \`doubt\` tells if it was wrong`;
+  const text = `${txn}: forced ${forced} to ${order}. \`doubt\` will report a mismatch if the real outcome differs`;
   return { kind: "done", text, facts: after };
 }
 
 export function doubtsText(view: View, doubts: readonly Doubt[]): Shown {
-  if (doubts.length === 0) return view.terminal ? { remark: "nothing is in doubt" } : {};
+  if (doubts.length === 0) return view.terminal ? { remark: "no transaction is in doubt" } : {};
   if (!view.terminal) {
     const result = harmlessTable(view, ["transaction", "state", "seconds", "waits for", "keys"], doubts.map(row));
-    const remark = `if a database that a transaction waits for was removed for good, end the wait with: ${view.prefix}doubt forget TXN --removed NAME`;
+    const remark = `if a transaction is waiting for a database that was permanently removed, run: ${view.prefix}doubt forget TXN --removed NAME`;
     return doubts.some(waitsForMissingStore) ? { result, remark } : { result };
   }
   return { result: doubts.map((doubt) => paragraph(view, doubt)).join("\n\n") };
@@ -123,10 +129,10 @@ function paragraph(view: View, doubt: Doubt): string {
   const names = Object.entries(readers).map(([node, count]) => `${count} at ${node}`);
   const painted = paint(view, state === "mismatch" ? "red" : "yellow", state);
   const lines = [
-    ...(waitingFor.length > 0 ? [`waits for ${waitingFor.join(", ")}`] : []),
+    ...(waitingFor.length > 0 ? [`waiting for ${waitingFor.join(", ")}`] : []),
     ...logs.map(({ node, proves }) => `${node}: ${proves}`),
     ...locksIn(doubt),
-    ...(names.length > 0 ? [`readers that wait: ${names.join(", ")}`] : []),
+    ...(names.length > 0 ? [`blocked readers: ${names.join(", ")}`] : []),
     ...forced.map(forcedText),
     ...whatToDo(view, doubt),
   ];
@@ -141,18 +147,18 @@ function locksIn({ keys, files = [] }: Doubt): string[] {
 
 /** An outcome that a person forced, and the real one if it is another. */
 export function forcedText({ node, outcome, by, at, reason, real }: ForcedOutcome): string {
-  const said = `${node}: ${outcome} by force of ${by} at ${new Date(at).toISOString()}: ${reason}`;
-  return real === undefined ? said : `HEURISTIC MISMATCH ${said}; it really is ${real}`;
+  const said = `${node}: ${outcome} by a heuristic decision of ${by} at ${new Date(at).toISOString()}: ${reason}`;
+  return real === undefined ? said : `HEURISTIC MISMATCH ${said}. The real outcome is ${real}`;
 }
 
 function whatToDo({ prefix }: View, { txn, state, objections }: Doubt): string[] {
-  if (state === "mismatch") return [`see to the data of these nodes, then: ${prefix}doubt forget ${txn}`];
-  if (state === "forced") return ["who knows the real outcome has not said yet"];
+  if (state === "mismatch") return [`repair the data on these nodes, then run: ${prefix}doubt forget ${txn}`];
+  if (state === "forced") return ["the real outcome is not known yet"];
   const { commit, abort } = objections;
-  if (commit !== undefined && commit === abort) return [`cannot be forced: ${commit}`];
+  if (commit !== undefined && commit === abort) return [`cannot be resolved by hand: ${commit}`];
   const orders = (["commit", "abort"] as const).filter((order) => objections[order] === undefined);
-  const reasons = [commit && `not to commit: ${commit}`, abort && `not to abort: ${abort}`].filter(
+  const reasons = [commit && `cannot be committed: ${commit}`, abort && `cannot be aborted: ${abort}`].filter(
     (text) => text !== undefined,
   );
-  return [`may be forced: ${prefix}doubt resolve ${txn} ${orders.join("|")} --reason "..."`, ...reasons];
+  return [`to force an outcome: ${prefix}doubt resolve ${txn} ${orders.join("|")} --reason "..."`, ...reasons];
 }

@@ -19,10 +19,12 @@ export const FAULTS = {
   commands: {
     crash: {
       usage: "crash NODE [at POINT [targets NODE,NODE] [txn ID] [hit N]] [stay]",
-      says: "crash a node, at once or at a point of a transaction to come (needs --chaos)",
+      says: "crash a node, now or at a protocol step (needs --chaos)",
       details: [
-        "It is restarted by its supervisor; with stay it stays down until restart.",
-        "A partial point tells its targets and then dies; without targets it tells nobody.",
+        "The supervisor restarts the node. With `stay`, the node stays down until you type `restart NODE`.",
+        "With `at`, the node crashes the next time it reaches POINT. `txn` and `hit` select a transaction or the Nth time.",
+        "At a partial-* point, the node sends its message only to `targets` (by default to no node) and then crashes.",
+        "",
         ...Object.entries(POINTS).map(([point, { says }]) => `${point.padEnd(20)}  ${says}`),
       ],
       examples: ["crash n1", "crash n1 at after-vote", "crash c1 at partial-decision targets n1,n2 stay"],
@@ -32,46 +34,52 @@ export const FAULTS = {
     },
     restart: {
       usage: "restart NODE",
-      says: "start a node that is down, or call off its crash (needs --chaos)",
-      details: ["One that is to crash at a point, and has not come to it, goes on."],
+      says: "restart a node, or cancel its planned crash (needs --chaos)",
+      details: ["If the node has not reached the point set with `crash NODE at POINT` yet, it keeps running."],
       examples: ["restart n1"],
       names: "node",
       parse: (input) => ({ kind: "restart", node: input.text("the node") }),
     },
     pause: {
       usage: "pause NODE",
-      says: "stop a node without a word: it neither answers nor dies (needs --chaos)",
-      details: ["Only a node that is a process can be paused: ayes up --hosts processes --chaos."],
+      says: "freeze a node, so that it stops responding (needs --chaos)",
+      details: ["Nodes must run as processes: `ayes up --hosts processes --chaos`.", "Undo it with `resume`."],
       examples: ["pause n1"],
       names: "node",
       parse: (input) => ({ kind: "pause", node: input.text("the node"), on: true }),
     },
     resume: {
       usage: "resume NODE",
-      says: "let a paused node go on (needs --chaos)",
+      says: "resume a paused node (needs --chaos)",
       examples: ["resume n1"],
       names: "node",
       parse: (input) => ({ kind: "pause", node: input.text("the node"), on: false }),
     },
     cut: {
       usage: "cut NODE NODE",
-      says: "cut the link between two nodes: nothing gets through (needs --chaos)",
-      details: ["Nobody is told: each takes the other one for slow. It stays so when they restart; mend ends it."],
+      says: "drop all messages between two nodes (needs --chaos)",
+      details: [
+        "The nodes are not notified, so each sees the other as slow.",
+        "The link stays cut across restarts, until you type `mend`.",
+      ],
       examples: ["cut n1 n2"],
       names: "node",
       parse: (input) => ({ kind: "link", between: endsIn(input), state: "cut" }),
     },
     mend: {
       usage: "mend NODE NODE",
-      says: "make the link between two nodes whole: neither cut nor slow (needs --chaos)",
+      says: "undo `cut` and `delay` between two nodes (needs --chaos)",
       examples: ["mend n1 n2"],
       names: "node",
       parse: (input) => ({ kind: "link", between: endsIn(input), state: "whole" }),
     },
     delay: {
       usage: "delay NODE NODE TIME",
-      says: "have all between two nodes arrive later, in order (needs --chaos)",
-      details: ["Up to a minute: 500 (milliseconds), 5s, 1m; mend ends it."],
+      says: "delay all messages between two nodes (needs --chaos)",
+      details: [
+        "TIME is at most one minute: 500 (milliseconds), 5s or 1m.",
+        "Messages keep their order. Undo the delay with `mend`.",
+      ],
       examples: ["delay c1 n2 500", "delay c1 n2 5s"],
       names: "node",
       parse: (input) => {
@@ -87,7 +95,7 @@ export const FAULTS = {
       const done = plan.at
         ? `${node} will ${plan.at === VOTE_NO ? "vote no once" : `crash at ${plan.at}`}`
         : `${node} crashed`;
-      const back = plan.restart === false ? `; it stays down until: restart ${node}` : "";
+      const back = plan.restart === false ? `. It stays down until you run: restart ${node}` : "";
       return {
         kind: "done",
         text: done + back + (await unreached(cluster, node, plan)),
@@ -105,13 +113,14 @@ export const FAULTS = {
         return { kind: "done", text: `${node} will not crash at ${armed}`, facts: { node, disarmed: armed } };
       }
       // A replica of an up-set may run for long before it serves.
-      const how = status?.state === "catching-up" ? `runs and does not serve yet: ${whyAway(status)}` : "is up";
+      const how =
+        status?.state === "catching-up" ? `is running but not serving requests yet: ${whyAway(status)}` : "is up";
       return { kind: "done", text: `${node} ${how}`, facts: { node, restarted: true } };
     },
     pause: async ({ node, on }, session) => {
       const cluster = await session.cluster();
       await (on ? cluster.pause(node) : cluster.resume(node));
-      const text = on ? `${node} is paused; it goes on after: resume ${node}` : `${node} goes on`;
+      const text = on ? `${node} is paused. To continue, run: resume ${node}` : `${node} resumed`;
       return { kind: "done", text, facts: { node, paused: on } };
     },
     link: async (statement, session) => changeLink(await session.cluster(), statement),
@@ -124,22 +133,24 @@ async function unreached(cluster: Cluster, node: string, { at }: CrashPlan): Pro
   const { nodes, protocol } = await cluster.status();
   const role = nodes.find(({ id }) => id === node)?.role;
   const points = pointsOf({ coordinates: role !== "replica", replicates: role !== "coordinator" }, [protocol]);
-  return points.includes(at) ? "" : `; but in ${protocol} a ${role} never comes there (restart ${node} calls it off)`;
+  return points.includes(at)
+    ? ""
+    : `. In ${protocol}, a ${role} never reaches that point. To cancel, run: restart ${node}`;
 }
 
 function endsIn(input: Arguments): [string, string] {
-  return [input.text("one node"), input.text("the other node")];
+  return [input.text("the first node"), input.text("the second node")];
 }
 
 function planIn(input: Arguments): CrashPlan {
   const plan: CrashPlan = {};
   if (input.takeKeyword("at")) plan.at = input.choice("the point", Object.keys(POINTS) as Point[]);
   for (let token = input.takeAny(); token; token = input.takeAny()) {
-    const word = choiceOf(token, "what follows", plan.at ? ["targets", "txn", "hit", "stay"] : ["at", "stay"]);
+    const word = choiceOf(token, "the next word", plan.at ? ["targets", "txn", "hit", "stay"] : ["at", "stay"]);
     if (word === "at") plan.at = input.choice("the point", Object.keys(POINTS) as Point[]);
     else if (word === "stay") plan.restart = false;
-    else if (word === "txn") plan.txn = input.text("the id of the transaction");
-    else if (word === "hit") plan.hit = input.integer("the number of the hit", 1);
+    else if (word === "txn") plan.txn = input.text("the transaction id");
+    else if (word === "hit") plan.hit = input.integer("the number after hit", 1);
     else plan.targets = targetsIn(input);
   }
   return plan;
@@ -154,13 +165,13 @@ function targetsIn(input: Arguments): string[] {
 
 async function changeLink(cluster: Cluster, { between, state }: LinkStatement): Promise<Reply> {
   const named = `the link between ${between[0]} and ${between[1]}`;
-  const mend = `until: mend ${between.join(" ")}`;
+  const mend = `To undo, run: mend ${between.join(" ")}`;
   if (typeof state === "object") {
     await cluster.delay(...between, state.delayMs);
-    return { kind: "done", text: `${named} is slower by ${state.delayMs} ms, ${mend}`, facts: { between, ...state } };
+    return { kind: "done", text: `${named} is delayed by ${state.delayMs} ms. ${mend}`, facts: { between, ...state } };
   }
   await cluster.cut(...between, state === "cut");
   if (state === "whole") await cluster.delay(...between, 0);
-  const text = state === "cut" ? `${named} is cut, ${mend}` : `${named} is whole`;
+  const text = state === "cut" ? `${named} is cut. ${mend}` : `${named} is restored`;
   return { kind: "done", text, facts: { between, link: state } };
 }

@@ -46,18 +46,17 @@ const LISTED = 1000;
 /** A file is shown as a whole up to this size. */
 const SHOWN_BYTES = 1024 * 1024;
 
-const PATH_HELP = [
-  "PATH is the name of a file in the cluster: relative, its parts divided by /. It may begin with ayes:, as for ayes cp.",
-];
+const PATH_HELP = ["PATH is a relative path in the cluster, with / as the separator. The prefix ayes: is optional."];
 
 export const FILES = {
   commands: {
     write: {
       usage: 'write PATH FILE | "TEXT" | - [--text TEXT] [--file FILE] [--type TYPE]',
-      says: "write a file of the cluster, all of it or nothing",
+      says: "write a file to the cluster atomically",
       details: [
-        "A word without quotes is a file of this computer, one in quotes is a text. --text and --file say which it is, also",
-        "in a shell, which takes the quotes away. - is the standard input. Its content type is that of the end of its name.",
+        "An unquoted word names a local file, a quoted string is the content itself, and - is standard input.",
+        "A shell removes quotes, so use --text or --file there.",
+        "The content type is derived from the extension of PATH unless you give --type.",
         ...PATH_HELP,
       ],
       examples: [
@@ -72,11 +71,11 @@ export const FILES = {
     },
     read: {
       usage: `read PATH [> FILE] ${READ_USAGE}`,
-      says: "read a file of the cluster",
+      says: "read a file from the cluster",
       details: [
-        "Each piece is compared with its digest before it is shown; FILE is written only when all of it is there.",
-        "In a shell its bytes go to the standard output, or with -o to a file.",
-        "With several words it reads these keys, as get does.",
+        "Each chunk is verified against its digest. FILE is written only after the whole file has arrived.",
+        "In a shell, the content goes to standard output, or to a file with -o FILE.",
+        "With several arguments, `read` reads keys, like `get`.",
         ...PATH_HELP,
       ],
       examples: ["read motd.txt", "read invoices/7.pdf > invoice.pdf"],
@@ -87,7 +86,7 @@ export const FILES = {
     },
     rm: {
       usage: "rm PATH [PATH ...]",
-      says: "delete a file of the cluster, or several together",
+      says: "delete one or more files in one transaction",
       examples: ["rm motd.txt", "rm drafts/1.txt drafts/2.txt"],
       aliases: ["deleteFile"],
       names: "file",
@@ -96,7 +95,7 @@ export const FILES = {
     },
     ls: {
       usage: "ls [PREFIX] [--limit N]",
-      says: "list files of the cluster (at most 1000)",
+      says: "list files in the cluster (1000 by default)",
       examples: ["ls", "ls invoices/ --limit 10"],
       options: { "--limit": "N" },
       names: "file",
@@ -104,7 +103,7 @@ export const FILES = {
     },
     stat: {
       usage: `stat PATH ${READ_USAGE}`,
-      says: "show what is known of a file: size, digest, version, time, content type",
+      says: "show a file's size, type, modification time, digest and version",
       examples: ["stat invoices/7.pdf"],
       options: READ_OPTIONS,
       names: "file",
@@ -112,8 +111,8 @@ export const FILES = {
     },
     mv: {
       usage: "mv PATH PATH",
-      says: "rename a file of the cluster; no bytes move",
-      details: ["What stood at the new path is replaced."],
+      says: "rename a file in the cluster",
+      details: ["An existing file at the new path is replaced. The content is not transferred again."],
       examples: ["mv draft.html index.html"],
       names: "file",
       namesSeveral: true,
@@ -121,8 +120,11 @@ export const FILES = {
     },
     cp: {
       usage: "cp PATH PATH",
-      says: "copy a file within the cluster; no bytes move",
-      details: ["What stood at the new path is replaced. In a shell, ayes cp copies from and to this computer, too."],
+      says: "copy a file within the cluster",
+      details: [
+        "An existing file at the new path is replaced. The content is not transferred again.",
+        "In a shell, `ayes cp` also copies between the cluster and this computer.",
+      ],
       examples: ["cp index.html archive/index.html"],
       names: "file",
       namesSeveral: true,
@@ -144,7 +146,7 @@ export const FILES = {
       const { size, digest, version } = file;
       return {
         kind: "done",
-        text: `${size} bytes in ${target}`,
+        text: `wrote ${size} bytes to ${target}`,
         facts: { path: file.path, size, digest, version, target },
       };
     },
@@ -176,9 +178,9 @@ function writeStep(input: Arguments): FileStep {
   const file = input.option("--file");
   if (text) bodies.push({ text: text.text });
   if (file) bodies.push({ file: file.text });
-  if (bodies.length === 0) bodies.push(bodyOf(input.take("a file of this computer, or a text in quotes")));
+  if (bodies.length === 0) bodies.push(bodyOf(input.take("a local file or a quoted string")));
   const [body, other] = bodies;
-  if (!body || other) throw new Problem("--text and --file exclude each other", file?.start);
+  if (!body || other) throw new Problem("--text and --file cannot be used together", file?.start);
   return { kind: "write", path, body, ...input.optional("type", "--type", textOf) };
 }
 
@@ -252,8 +254,8 @@ function isArrow({ bare, text }: Token): boolean {
 function targetIn([arrow, ...rest]: readonly Token[], end: number): string | undefined {
   if (!arrow) return undefined;
   const [target, more] = arrow.text === ">" ? rest : [{ ...arrow, text: arrow.text.slice(1) }, ...rest];
-  if (!target) throw new Problem("a file of this computer must follow the >", end);
-  if (more) throw new Problem(`unexpected ${quote(more.text)} behind the file`, more.start);
+  if (!target) throw new Problem("expected the name of a local file after >", end);
+  if (more) throw new Problem(`unexpected ${quote(more.text)} after the file name`, more.start);
   return textOf(target, "the file");
 }
 
@@ -262,9 +264,9 @@ function fileText(view: View, { file, bytes }: ReplyWith<"file">): Shown {
   if (bytes && !view.terminal) return { result: bytes };
   const text = bytes && textIn(bytes);
   if (text === undefined) {
-    const what = bytes ? "no text" : "too long for a terminal";
+    const what = bytes ? "binary" : "too large to show";
     const how = view.prefix === "" ? `read ${file.path} > FILE` : `${view.prefix}read ${file.path} -o FILE`;
-    return { remark: paint(view, "dim", harmless(`(${bytesText(file.size)}, ${what}: ${how})`)) };
+    return { remark: paint(view, "dim", harmless(`(${bytesText(file.size)}, ${what}. Save it with: ${how})`)) };
   }
   if (text === "") return { remark: paint(view, "dim", "(empty)") };
   return { result: harmless(text.replaceAll("\r\n", "\n").replace(/\n$/, "")) };
@@ -291,7 +293,7 @@ function filesText(view: View, { files, more }: ReplyWith<"files">): Shown {
     ];
   });
   const result = table(view, ["size", "modified", "type", "path"], rows);
-  return { result, ...(more && { remark: "(more: use --limit, or a longer prefix)" }) };
+  return { result, ...(more && { remark: "(more files exist: raise --limit or use a longer prefix)" }) };
 }
 
 function statText(view: View, { path, size, digest, version, modifiedAt, type = "-", mode }: FileStat): string {

@@ -29,7 +29,7 @@ export const COMMAND_WORDS: readonly string[] = WORDS.map(([word]) => word).filt
 const ELSEWHERE: Readonly<Record<string, string>> = {
   participant: "`ayes up` starts the participants and their coordinator",
   coordinator: "`ayes up` starts the participants and their coordinator",
-  prepare: "`tx` runs all phases; `ayes lab` shows them one by one",
+  prepare: "`tx` runs both phases, and `ayes lab` shows them step by step",
   cat: "`read` shows a file",
   select: "`scan` and `get` read keys",
   insert: "`put` sets a key",
@@ -57,9 +57,9 @@ const GROUPS: Readonly<Record<string, readonly CommandName[]>> = {
   Keys: ["put", "get", "scan", "keys", "del", "add", "check", "constraint", "watch"],
   Files: ["write", "read", "ls", "stat", "mv", "rm", "cp"],
   Transactions: ["tx", "start", "begin", "commit", "rollback", "outcome"],
-  "What happens": ["status", "trace", "locks", "log"],
-  "Votes by hand": ["validator", "ballots", "vote"],
-  "In trouble": ["doubt", "repair", "node"],
+  Inspection: ["status", "trace", "locks", "log"],
+  "Manual voting": ["validator", "ballots", "vote"],
+  Recovery: ["doubt", "repair", "node"],
   "With --chaos": ["crash", "restart", "pause", "resume", "cut", "mend", "delay", "step"],
   "This prompt": ["help", "timing", "quit"],
 };
@@ -69,8 +69,9 @@ export function helpText(name?: CommandName | "all"): string {
   if (name === undefined) return overview();
   if (name === "all") return rowsText(COMMAND_NAMES.map((one) => [one, describe(one).says]));
   const { usage, says, details = [], examples } = describe(name);
-  const more = details.length > 0 ? ["", ...details.map((line) => `  ${line}`)] : [];
-  return [usage, `  ${says}`, ...more, "", "Examples", ...examples.map((line) => `  ${line}`)].join("\n");
+  const more = details.length > 0 ? ["", ...details.map((line) => line && `  ${line}`)] : [];
+  const forms = usage.replaceAll(` | ${name} `, `\n${name} `);
+  return [forms, `  ${says}`, ...more, "", "Examples", ...examples.map((line) => `  ${line}`)].join("\n");
 }
 
 /** It fits a small screen. */
@@ -83,11 +84,12 @@ function overview(): string {
     rowsText(Object.entries(GROUPS).map(([group, names]) => [group, names.join(" ")])),
     "",
     rowsText([
-      ["help put", "one command, with examples"],
-      ["help all", "what each command does"],
+      ["help put", "explain one command, with examples"],
+      ["help all", "describe every command in one line"],
     ]),
     "",
-    "Several statements on a line are separated by ; and an open quote or bracket goes on in the next line.",
+    "Separate statements on one line with semicolons.",
+    "A statement continues on the next line while a quote or bracket is open.",
   ].join("\n");
 }
 

@@ -16,7 +16,7 @@ export const HELP = {
   commands: {
     timing: {
       usage: "timing [on|off]",
-      says: "show how long each statement took",
+      says: "show how long each statement takes",
       examples: ["timing on", "\\timing"],
       aliases: ["\\timing"],
       choices: ["on", "off"],
@@ -28,7 +28,7 @@ export const HELP = {
     },
     help: {
       usage: "help [COMMAND|all]",
-      says: "name all commands, explain one, or say what each of them does",
+      says: "list the commands, or explain one",
       examples: ["help", "help put", "help all"],
       aliases: ["\\?", "?"],
       promptOnly: true,
@@ -39,7 +39,7 @@ export const HELP = {
     },
     quit: {
       usage: "quit",
-      says: "leave (also exit, \\q, Ctrl-D)",
+      says: "leave the prompt (also exit, \\q, Ctrl-D)",
       examples: ["quit"],
       aliases: ["exit", "\\q"],
       promptOnly: true,

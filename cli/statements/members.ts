@@ -21,20 +21,22 @@ export const MEMBERS = {
       usage: "node add [NODE] | node remove NODE | node replace NODE [--at HOST:PORT]",
       says: "add, remove or replace a replica while the cluster runs",
       details: [
-        "add       copies a replica that is up; a name is found unless you give one",
-        "remove    the others go on without it; it need not run. Its folder stays",
-        "replace   for one whose disk is gone: a new store under its name. What is left of the old one is kept",
-        "          With replicas on machines of their own: start `ayes participant` on an empty folder first, and say --at where",
-        "Transactions wait for a moment, and none is lost. `status` shows how far a copy is.",
-        "Coordinators stay: the log of each exists once.",
+        "add       add a replica by copying a running one. NODE defaults to a free name",
+        "remove    remove a replica, which does not have to be running. Its data folder is kept",
+        "replace   give a replica whose disk was lost new storage under the same name. Any old data is kept",
+        "",
+        "If replicas run on separate machines, start `ayes participant` on an empty folder first and give its address with --at.",
+        "Transactions pause briefly, and none is lost.",
+        "`status` shows the progress of the copy.",
+        "Coordinators cannot be added, removed or replaced, because each has the only copy of its log.",
       ],
       examples: ["node add", "node add n4", "node remove n2", "node replace n3", "node replace C --at 10.0.0.4:8001"],
       options: { "--at": "HOST:PORT" },
       choices: ACTIONS,
       parse: (input) => {
-        const action = input.choice("what to do", ACTIONS);
+        const action = input.choice("the action", ACTIONS);
         const at = input.optional("at", "--at", textOf);
-        if (action !== "replace" && at.at !== undefined) throw new Problem("--at goes with `node replace`");
+        if (action !== "replace" && at.at !== undefined) throw new Problem("--at can only be used with `node replace`");
         if (action === "add") return { kind: "node", action, node: input.takeAny()?.text };
         const node = input.text("the node");
         return action === "remove" ? { kind: "node", action, node } : { kind: "node", action, node, ...at };
@@ -42,11 +44,13 @@ export const MEMBERS = {
     },
     repair: {
       usage: "repair NODE [force]",
-      says: "give a damaged node a new store, made of what healthy ones hold",
+      says: "rebuild a damaged node from the healthy nodes",
       details: [
-        "The others serve meanwhile; writes wait for the replica. Its old folder is kept, and the answer says where.",
-        "A replica that is up and has no damaged row is left alone, unless you say force.",
-        "A coordinator that has lost its log gets a new one. What only the old one knew, you decide: force commits it.",
+        "The other nodes keep serving reads during the repair. Writes wait for the replica.",
+        "The node's old data folder is kept, and the reply says where.",
+        "A running replica without damaged rows is left alone unless you add `force`.",
+        "A coordinator that has lost its log gets a new one.",
+        "You must decide the outcomes that only the lost log recorded: `force` commits those transactions.",
       ],
       examples: ["repair n2", "repair n2 force", "repair c1"],
       choices: ["force"],
@@ -75,30 +79,30 @@ export const MEMBERS = {
 
 function addedText({ node, source, keys, contents, kept, waitedMs, lost = [] }: Added): string {
   return [
-    `${node} votes: ${keysText(keys)} copied from ${source}`,
-    ...(contents === 0 ? [] : [`${contentsText(contents)} copied`]),
+    `${node} is now a voting replica: ${keysText(keys)} copied from ${source}`,
+    ...(contents === 0 ? [] : [`Copied ${contentsText(contents)}`]),
     waitedText(waitedMs),
-    ...(kept === undefined ? [] : [`the folder that was there is kept as ${kept}`]),
+    ...(kept === undefined ? [] : [`The previous data folder was moved to ${kept}`]),
     ...lostText(lost),
-  ].join("; ");
+  ].join(". ");
 }
 
 function removedText({ node, kept, waitedMs }: Removed): string {
-  const folder = kept === undefined ? [] : [`nobody needs its folder any more: ${kept}`];
-  return [`${node} is no member any more`, waitedText(waitedMs), ...folder].join("; ");
+  const folder = kept === undefined ? [] : [`Its data folder is no longer needed: ${kept}`];
+  return [`${node} was removed from the cluster`, waitedText(waitedMs), ...folder].join(". ");
 }
 
 function repairedText({ node, source, keys, logRecords, contents, kept, lost = [] }: Repaired): string {
   const files = contentsText(contents);
   const mended =
-    logRecords === 0 ? `${files} mended` : `a new log knows how ${counted(logRecords, "transaction")} ended`;
+    logRecords === 0 ? `${files} repaired` : `its new log has the outcomes of ${counted(logRecords, "transaction")}`;
   const store = `${keysText(keys)} and ${counted(logRecords, "log record")} copied from ${source}`;
   return [
     `${node} is up: ${source === undefined ? mended : store}`,
-    ...(source === undefined || contents === 0 ? [] : [`${files} copied`]),
-    ...(kept === undefined ? [] : [`its old folder is kept as ${kept}`]),
+    ...(source === undefined || contents === 0 ? [] : [`Copied ${files}`]),
+    ...(kept === undefined ? [] : [`Its old data folder was moved to ${kept}`]),
     ...lostText(lost),
-  ].join("; ");
+  ].join(". ");
 }
 
 function keysText(keys: number): string {
@@ -112,9 +116,9 @@ function contentsText(contents: number): string {
 function lostText(paths: readonly string[]): string[] {
   return paths.length === 0
     ? []
-    : [`no replica has the bytes of ${paths.map((path) => JSON.stringify(path)).join(", ")}`];
+    : [`No replica has the content of ${paths.map((path) => JSON.stringify(path)).join(", ")}`];
 }
 
 function waitedText(waitedMs: number): string {
-  return `transactions waited for ${waitedMs} ms`;
+  return `Transactions were paused for ${waitedMs} ms`;
 }

@@ -99,7 +99,7 @@ export class OpenTransaction {
       if (why.code !== "check-failed") throw error;
       this.#changed ??= why;
       const { code, detail, ...about } = this.#changed;
-      throw new AyesError(code, `${detail}, so commit will abort`, about);
+      throw new AyesError(code, `${detail}, so the transaction will abort when you commit`, about);
     }
   }
 }
@@ -112,6 +112,6 @@ export function sizeText({ reads, checks, writes }: Size): string {
 function requireNone(options: ReadOptions): void {
   if (Object.keys(options).length === 0) return;
   throw new Problem(
-    "all reads of a transaction are of one moment: leave out --read, --replica and --deadline, or commit first",
+    "--read, --replica and --deadline cannot be used inside a transaction, which reads from one snapshot. Omit them, or commit first",
   );
 }

@@ -53,10 +53,15 @@ export function accountLines({ read, required, written }: Account, result: Endin
   const why = "why" in result ? result.why : undefined;
   const isDone = result.outcome === "committed";
   return [
-    ...few(read.map((check) => `read ${readText(check)}${isFlaw(why, check) ? "; it has changed since" : ""}`)),
+    ...few(read.map((check) => `read ${readText(check)}${isFlaw(why, check) ? " (changed since then)" : ""}`)),
     ...few(required.map((check) => `required ${requiredText(check)}`)),
-    ...few(written.map((operation) => `${isDone ? "" : "meant to "}${writeText(operation, isDone)}`)),
-    ...(isDone && written.length + required.length === 0 ? ["all that was read was true together"] : []),
+    ...few(
+      written.map(
+        (operation) =>
+          `${isDone ? "" : result.outcome === "aborted" ? "did not " : "tried to "}${writeText(operation, isDone)}`,
+      ),
+    ),
+    ...(isDone && written.length + required.length === 0 ? ["all reads came from one consistent snapshot"] : []),
   ];
 }
 

@@ -4,6 +4,7 @@ import { didYouMean } from "../../runtime/api/text/nearest.js";
 import { Problem } from "../terminal/problem.js";
 import { Arguments, quote } from "./arguments.js";
 import { COMMAND_WORDS, commandNamed, describe, hintFor, STEP_NAMES, STEP_OPTIONS } from "./grammar.js";
+import { missingSeparator } from "./separators.js";
 import type { Statement, Step } from "./statement.js";
 import type { Language } from "./statement-family.js";
 import { type Token, takesOperations, tokenize, tokensOf } from "./tokens.js";
@@ -11,15 +12,37 @@ import { type Token, takesOperations, tokenize, tokensOf } from "./tokens.js";
 /** Parses a text. Throws a `Problem`, which is `unfinished` when more text could complete it. */
 export function parse(text: string): Statement[] {
   const call = parseCall(text);
-  return call ? [call] : tokenize(text).map((tokens) => parseTokens(tokens));
+  return call ? [call] : tokenize(text).map((tokens) => parseWhole(tokens));
 }
 
 /** Parses one statement that a shell has cut into words. `options` are those of the shell command around it. */
 export function parseWords(words: readonly string[], options: readonly string[] = []): Statement {
   const tokens = tokensOf(words);
-  if (!takesOperations(words[0] ?? "")) return parseTokens(tokens, options);
+  if (!takesOperations(words[0] ?? "")) return parseWhole(tokens, options);
   const first = words[0] === "tx" ? 1 : BEHIND_START;
-  return parseTokens([...tokens.slice(0, first), ...shellList(tokens.slice(first))], options);
+  return parseWhole([...tokens.slice(0, first), ...shellList(tokens.slice(first))], options);
+}
+
+/** Parses a whole statement, and reports a missing separator as such. Only a shell passes `shellOptions`. */
+function parseWhole(tokens: readonly Token[], shellOptions?: readonly string[]): Statement {
+  try {
+    return parseTokens(tokens, shellOptions);
+  } catch (error) {
+    if (!(error instanceof Problem)) throw error;
+    const inShell = shellOptions !== undefined;
+    const words = inShell ? tokens.flatMap(splitComma) : tokens;
+    throw missingSeparator(COPIED.test(words[0]?.text ?? "") ? words.slice(1) : words, isValid, inShell) ?? error;
+  }
+}
+
+function isValid(tokens: readonly Token[]): boolean {
+  try {
+    parseTokens(tokens);
+    return true;
+  } catch (error) {
+    if (error instanceof Problem) return false;
+    throw error;
+  }
 }
 
 /** Behind the id and the protocol. */
@@ -60,6 +83,9 @@ const LANGUAGE: Language = {
   },
 };
 
+const SEPARATE_STATEMENTS = "Separate statements with semicolons, and quote text that contains spaces";
+const SEPARATE_OPERATIONS = "Separate operations with commas, and quote text that contains spaces";
+
 /** The name of the shell command, or the prompt itself, before a statement that was copied with it. */
 const COPIED = /^ayes>?$/;
 
@@ -67,7 +93,7 @@ function parseTokens(tokens: readonly Token[], around: readonly string[] = []): 
   const [first, ...rest] = tokens;
   if (first && rest[0] && COPIED.test(first.text)) {
     if (commandNamed(rest[0].text) !== undefined) return parseTokens(rest, around);
-    throw new Problem(`${quote(rest[0].text)} is no command of the prompt; in a shell it may be one`, rest[0].start);
+    throw new Problem(`${quote(rest[0].text)} is not a statement of this prompt. Try it in a shell`, rest[0].start);
   }
   const name = first?.kind === "word" ? commandNamed(first.text) : undefined;
   if (!first || name === undefined) throw unknownCommand(first);
@@ -79,7 +105,7 @@ function parseTokens(tokens: readonly Token[], around: readonly string[] = []): 
     !takesOperations(name) &&
     rest.some(({ kind }) => kind === "comma")
   ) {
-    throw new Problem(`the bracket stands directly behind the command: ${name}(...)`, second.start);
+    throw new Problem(`remove the space before the parenthesis: ${name}(...)`, second.start);
   }
   const options = command.readsOptions ? undefined : (command.options ?? {});
   const within = takesOperations(name) ? STEP_OPTIONS : [];
@@ -87,13 +113,13 @@ function parseTokens(tokens: readonly Token[], around: readonly string[] = []): 
   const statement: Statement = command.parse
     ? command.parse(input, LANGUAGE)
     : { kind: "step", step: command.step(input) };
-  input.end();
+  input.end((token) => (commandNamed(token.text) && token.end > token.start ? SEPARATE_STATEMENTS : undefined));
   return statement;
 }
 
 function unknownCommand(command: Token | undefined): Problem {
   const text = command?.text ?? "";
-  const hint = hintFor(text) || didYouMean(text, COMMAND_WORDS) || "; type help for the commands";
+  const hint = hintFor(text) || didYouMean(text, COMMAND_WORDS) || ". Type `help` for a list of commands";
   return new Problem(`unknown command ${quote(text)}${hint}`, command?.start);
 }
 
@@ -105,11 +131,11 @@ function parseStep([command, ...rest]: readonly Token[], all: Arguments): Step {
   if (!step) {
     const hint = didYouMean(first.text, STEP_NAMES);
     const names = STEP_NAMES.join(", ");
-    throw new Problem(`a transaction is made of ${names}, not ${quote(first.text)}${hint}`, first.start);
+    throw new Problem(`an operation must be one of ${names}, not ${quote(first.text)}${hint}`, first.start);
   }
   const input = new Arguments(first, rest, usage, options);
   const parsed = step(input);
-  input.end();
+  input.end(() => SEPARATE_OPERATIONS);
   return parsed;
 }
 
@@ -127,7 +153,8 @@ export function parseCall(text: string): Statement | undefined {
   const name = word.toLowerCase() as keyof typeof USAGE;
   const line = text.trimEnd();
   if (!line.endsWith(")")) throw new Problem(`the line must end with ) (usage: ${USAGE[name]})`, line.length);
-  if (line.includes("\n")) throw new Problem(`one request a line (usage: ${USAGE[name]})`, line.indexOf("\n"));
+  if (line.includes("\n"))
+    throw new Problem(`only one request is allowed per line (usage: ${USAGE[name]})`, line.indexOf("\n"));
   const inside = line.slice(head.length, -1);
   const comma = name === "write" ? inside.indexOf(",") : inside.length;
   if (comma < 0) throw new Problem(`the text is missing (usage: ${USAGE[name]})`, line.length - 1);

@@ -36,7 +36,10 @@ export async function* pieces(source: AsyncIterable<Uint8Array | string>): Async
   }
   if (open) {
     const { message, position } = open.problem;
-    const problem = new Problem(`the input ends here and nothing of this was run: ${message}`, position);
+    const problem = new Problem(
+      `the input ended before this statement was complete, so it was not run: ${message}`,
+      position,
+    );
     yield { line: begun, text: open.text, problem };
   }
 }

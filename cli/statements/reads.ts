@@ -30,21 +30,23 @@ export type ReadReply =
   | { kind: "keys"; keys: Key[]; more: boolean };
 
 const READ_HELP = [
-  "A linearizable read (the default) waits for an undecided write; a committed one answers at once.",
-  "Inside a transaction it takes none of these options, and shows what the transaction would write.",
+  "A linearizable read (the default) waits if an undecided transaction is writing the key.",
+  "A committed read returns the last committed value immediately.",
+  "Inside a transaction, reads see its own writes, and --read, --replica and --deadline are not allowed.",
 ];
 
 export const KEY_HELP = [
-  'A key is text, or a list of texts, numbers, true and false: ["accounts",5]. Lists sort part by part, before all texts.',
-  `Quotes make it a text: '["a"]'. A shell takes the quotes away: ayes exec is the way to such a key there.`,
+  'A key is a string, or an array of strings, numbers and booleans: ["accounts",5].',
+  "Array keys sort element by element, before all string keys.",
+  `Quote a string key that looks like an array: '["a"]'. In a shell, which removes quotes, use \`ayes exec\` for that.`,
 ];
 
 export const READS = {
   commands: {
     get: {
       usage: `get KEY [KEY ...] ${READ_USAGE}`,
-      says: "read a key, or several as they were at one moment",
-      details: ["Several take no locks, and one replica is asked.", ...READ_HELP, ...KEY_HELP],
+      says: "read a key, or several keys from one snapshot",
+      details: ["Reading several keys takes no locks and uses one replica.", ...READ_HELP, "", ...KEY_HELP],
       examples: ["get a", 'get ["accounts",5]', "get a --read committed --replica n2", "get a b c"],
       options: READ_OPTIONS,
       names: "key",
@@ -58,11 +60,13 @@ export const READS = {
     },
     scan: {
       usage: `scan [PREFIX] [--start KEY] [--end KEY] [--limit N] [--reverse] ${READ_USAGE}`,
-      says: "read keys in order, as they were at one moment (at most 100)",
+      says: "read a range of keys from one snapshot (100 by default)",
       details: [
-        "Those that begin with a prefix, or from --start on, with it, and before --end; --reverse begins with the last one.",
-        "Values are JSON, so that each key is one line. With --json the last line is about the page: whether there are",
-        "more keys, what range it is all of, and the version of that range.",
+        "Reads the keys that start with PREFIX, or those from --start (inclusive) to --end (exclusive).",
+        "--reverse starts at the last key.",
+        "Each key is printed on one line, with its value as JSON.",
+        "With --json, the last line describes the page: its range, the range's version, and whether more keys exist.",
+        "",
         ...READ_HELP,
       ],
       examples: [
@@ -76,8 +80,8 @@ export const READS = {
     },
     keys: {
       usage: "keys [PREFIX] [--limit N]",
-      says: "list keys in order (at most 100)",
-      details: ["After a list come all keys that begin with its parts."],
+      says: "list keys in order (100 by default)",
+      details: ["If PREFIX is an array, lists the array keys that start with its elements."],
       examples: ["keys", "keys user/ --limit 10", 'keys ["accounts"]'],
       options: { "--limit": "N" },
       names: "key",
@@ -145,7 +149,7 @@ type KeyAndValue = { key: Key; value: Value | undefined; pending?: true };
 
 function readText(view: View, read: Pending<ReadResult>, isFile: boolean): Shown {
   if (read.value === undefined) {
-    const file = isFile ? `; a file has this name: ${view.prefix}read ${read.key}` : "";
+    const file = isFile ? `. A file with this name exists: ${view.prefix}read ${read.key}` : "";
     const says = view.terminal ? paint(view, "dim", `(not found${file})`) : `not found: ${jsonLine(read.key)}${file}`;
     return { remark: says };
   }
@@ -160,7 +164,7 @@ function readsText(view: View, reads: readonly Pending<ReadResult>[]): Shown {
 
 function scanText(view: View, page: PendingPage): Shown {
   const { entries, next } = page;
-  const more = next && "(more: use --limit, a longer prefix, or --start and --end)";
+  const more = next && "(more keys exist: raise --limit, or use a longer prefix or --start and --end)";
   if (entries.length === 0) return remarks(view, ["no keys", more, waitRemark(page)]);
   return { result: lines(view, entries), ...remarks(view, [more, waitRemark(page)]) };
 }
@@ -168,7 +172,7 @@ function scanText(view: View, page: PendingPage): Shown {
 function keysText(view: View, keys: readonly Key[], more: boolean): Shown {
   const result = keys.map((key) => keyText(view, key)).join("\n");
   if (keys.length === 0) return { remark: "no keys" };
-  return { result, ...(more && { remark: "(more: use --limit, or a longer prefix)" }) };
+  return { result, ...(more && { remark: "(more keys exist: raise --limit or use a longer prefix)" }) };
 }
 
 /** A key as it can be typed again. On a pipe a text has no quotes, unless it has tabs or line ends. */

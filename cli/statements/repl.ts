@@ -52,7 +52,7 @@ export class Repl {
     await this.#loadHistory();
     await new Promise<void>((resolve) => this.#server.once("exit", resolve));
     const { pending } = this.#parts.runner.session;
-    if (pending !== undefined) this.#parts.printer.say("the open transaction was rolled back; nothing of it was sent");
+    if (pending !== undefined) this.#parts.printer.say("the open transaction was rolled back. Nothing was written");
     return 0;
   }
 

@@ -22,7 +22,7 @@ const REMARKS = 20;
 
 const READS: readonly string[] = ["get", "read", "scan"] satisfies Request["kind"][];
 const LONG_READ_MS = 1000;
-const WAITS = "(no answer yet: an undecided write may hold the key; `status` shows what is in doubt)";
+const WAITS = "(still waiting: an undecided transaction may have locked the key. `status` lists in-doubt transactions)";
 
 export class Runner {
   readonly session: Session;
@@ -66,7 +66,8 @@ export class Runner {
       worst = Math.max(worst, code);
       const left = statements.length - index - 1;
       if (this.#interrupted.signal.aborted || (code !== EXIT.done && !keepGoing)) {
-        if (left > 0) this.#printer.say(`(stopped: ${left} more on this line not run)`);
+        if (left > 0)
+          this.#printer.say(`(skipped the remaining ${left === 1 ? "statement" : `${left} statements`} on this line)`);
         break;
       }
     }
@@ -112,10 +113,10 @@ export class Runner {
   #remarkSpelling(text: string, place: string | undefined): void {
     this.#remarks += 1;
     if (this.#remarks > REMARKS) return;
-    const last = this.#remarks === REMARKS ? " (the next ones are not told)" : "";
+    const last = this.#remarks === REMARKS ? " (further warnings of this kind are suppressed)" : "";
     const where = place === undefined ? "" : `${place}: `;
     const as = Number.isNaN(Number(text)) ? "without its curly quotes" : `as the number ${Number(text)}`;
-    this.#printer.say(`${where}${text} is stored ${as}; quote it to keep the text${last}`);
+    this.#printer.say(`${where}${text} is stored ${as}. Quote it to store it exactly as typed${last}`);
   }
 
   /** Prints changes until it is interrupted. Over a new connection it goes on behind the last one. */
@@ -158,7 +159,7 @@ export class Runner {
     signal.addEventListener("abort", stop, { once: true });
     let position = await watch.started;
     if (options.since === undefined && !this.#printer.view.json)
-      this.#printer.say(`watching after ${position}; Ctrl-C ends it`);
+      this.#printer.say(`watching for changes after ${position}. Press Ctrl-C to stop`);
     for await (const event of watch) {
       position = event.position;
       this.#printer.show({ kind: "change", event });

@@ -32,6 +32,6 @@ export async function runLines(
     if (quit || (code !== EXIT.done && !keepGoing)) return worst;
   }
   if (runner.session.pending === undefined) return worst;
-  const message = "the input ends inside a transaction: nothing of it was sent; end it with commit";
+  const message = "the input ended inside an open transaction, which was rolled back. End it with `commit`";
   return Math.max(worst, fail(new Problem(message), "").code);
 }

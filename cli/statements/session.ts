@@ -94,18 +94,18 @@ export class Session {
   begin(options: TxnOptions): Reply {
     this.requireNone();
     this.#open = new OpenTransaction(options, () => this.cluster(), this.#bodies);
-    return note("transaction open: nothing is locked or written before commit", { transaction: "open" });
+    return note("transaction open: nothing is locked or written until you commit", { transaction: "open" });
   }
 
   rollback(): Reply {
-    const forgotten = sizeText(this.#requireOpen().size) || "nothing";
+    const forgotten = sizeText(this.#requireOpen().size) || "empty";
     this.#end();
-    return note(`rolled back: ${forgotten}; no write was sent`, { transaction: "rolled-back" });
+    return note(`rolled back (${forgotten}). Nothing was written`, { transaction: "rolled-back" });
   }
 
   async commit(): Promise<Reply> {
     const open = this.#requireOpen();
-    if (sizeText(open.size) === "") throw new Problem("the transaction is empty: add to it, or rollback");
+    if (sizeText(open.size) === "") throw new Problem("the transaction is empty. Add an operation, or type `rollback`");
     const cluster = await this.cluster();
     try {
       const { result, account } = await open.commit(cluster);
@@ -183,11 +183,11 @@ export class Session {
   }
 
   requireNone(): void {
-    if (this.#open) throw new Problem("a transaction is open already: commit or rollback first");
+    if (this.#open) throw new Problem("a transaction is already open. Type `commit` or `rollback` first");
   }
 
   #requireOpen(): OpenTransaction {
-    if (!this.#open) throw new Problem("no transaction is open: type begin first");
+    if (!this.#open) throw new Problem("no transaction is open. Type `begin` first");
     return this.#open;
   }
 

@@ -22,20 +22,20 @@ export const STATUS = {
   commands: {
     status: {
       usage: "status [NODE]",
-      says: "show nodes, and transactions in doubt",
+      says: "show the nodes and any in-doubt transactions",
       examples: ["status", "status n1", "watch 1 status"],
       promptOnly: true,
       parse: (input) => ({ kind: "status", ...(input.hasMore && { node: input.text("the node") }) }),
     },
     locks: {
       usage: "locks",
-      says: "show who holds which keys",
+      says: "show which transactions hold locks on which keys",
       examples: ["locks"],
       parse: () => ({ kind: "locks" }),
     },
     log: {
       usage: "log NODE [N]",
-      says: "show the newest records of a node's log (20), oldest first",
+      says: "show the last N records of a node's log (20 by default)",
       examples: ["log n1", "log n1 5"],
       names: "node",
       parse: (input) => {
@@ -66,7 +66,9 @@ export const STATUS = {
 function ofNode(status: Status, id: string): Status {
   const nodes = status.nodes.filter((node) => node.id === id);
   if (nodes.length > 0) return { ...status, nodes };
-  throw new Problem(`there is no node ${JSON.stringify(id)}, but ${status.nodes.map((node) => node.id).join(", ")}`);
+  throw new Problem(
+    `there is no node ${JSON.stringify(id)}. The nodes are ${status.nodes.map((node) => node.id).join(", ")}`,
+  );
 }
 
 const NODE_HEADER = "node,role,host,pid,epoch,restarts,state,keys,mailbox,locks,flush ms".split(",");
@@ -104,8 +106,8 @@ export function doubtText(view: View, doubts: readonly InDoubtStatus[]): string 
 export function headline(view: View, status: Status): string {
   const { nodes, protocol, membership, register, leader, data, url, chaos } = status;
   const hosts = nodes.some(({ host }) => host === "machine") ? "machines" : status.hosts;
-  const voters = membership === "all" ? "all replicas vote" : "the up-set votes";
-  const special = [register && "decisions in a register", leader && `${leader} leads`];
+  const voters = membership === "all" ? "all replicas vote" : "in-sync replicas (up-set) vote";
+  const special = [register && "external decision log (register)", leader && `leader ${leader}`];
   const facts = [hosts, protocol, voters, ...special, data, url, chaos && "chaos"].filter(Boolean);
   return wrapped(`${paint(view, "bold", status.cluster)}  ${facts.join("  ")}`, view.columns);
 }
@@ -129,7 +131,7 @@ function validatorOf({ validator }: NodeStatus): string {
 export function reasons(view: View, nodes: readonly NodeStatus[]): string[] {
   if (!view.terminal) return [];
   return nodes.flatMap((node) => {
-    const plan = node.armed && `it will crash at ${node.armed}; to call that off: restart ${node.id}`;
+    const plan = node.armed && `will crash at ${node.armed}. To cancel, run: restart ${node.id}`;
     const says = node.reason === undefined ? plan : whyAway(node);
     return says === undefined ? [] : [wrapped(`  ${paint(view, "yellow", node.id)}: ${says}`, view.columns)];
   });
@@ -137,7 +139,7 @@ export function reasons(view: View, nodes: readonly NodeStatus[]): string[] {
 
 /** The reason why a node is not up, and what to do. */
 export function whyAway({ reason = "it is not up", next }: NodeStatus): string {
-  return next === undefined ? reason : `${reason}; ${next}`;
+  return next === undefined ? reason : `${reason}. ${next.charAt(0).toUpperCase()}${next.slice(1)}`;
 }
 
 function doubtRow({ txn, ageMs, keys, files = [], waitingFor, phases }: InDoubtStatus): string[] {

@@ -22,15 +22,16 @@ export const STEPPING = {
   commands: {
     step: {
       usage: "step [next | ID | list | on [TXN] | off | TXN]",
-      says: "go through the protocol by hand (needs --chaos)",
+      says: "run the protocol one step at a time (needs --chaos)",
       details: [
-        "on          from now on all messages and forced writes wait, and so do all time-outs",
-        "TXN         those of one transaction, which may come later: tx --id TXN ...",
-        "list        what waits, in its order",
-        "next        let the oldest go (the default); waits a second for one to come",
-        "ID          let this one go",
-        "off         let everything go, and time go on",
-        "Statements that have to wait for a step are answered with the step that ends them.",
+        "on      hold all messages, log flushes and timeouts from now on",
+        "TXN     hold only those of one transaction, which you can start later with `tx --id TXN ...`",
+        "list    list the held steps in order",
+        "next    release the oldest step (the default). Waits up to a second for a step",
+        "ID      release the step with this id",
+        "off     release all steps and stop holding new ones",
+        "",
+        "If a statement has to wait for a step, its result is printed after the step that completes it.",
       ],
       examples: ["step on", "put a 1", "step list", "step", "step 3", "step off"],
       choices: ORDERS,
@@ -75,7 +76,7 @@ function parseStep(input: Arguments): SteppingStatement {
     const txn = input.takeAny();
     return { kind: "stepping", plan: txn ? { txn: textOf(txn, "the transaction") } : {} };
   }
-  return { kind: "release", id: first && word !== "next" ? integerOf(first, "what to release", 1) : "next" };
+  return { kind: "release", id: first && word !== "next" ? integerOf(first, "the step id", 1) : "next" };
 }
 
 /** A statement that takes longer than this waits for a step. */
@@ -97,7 +98,7 @@ export class Postponed {
       this.#open.delete(answer);
       this.#answers.push(late);
     });
-    const text = "waits for steps; the answer comes with the one that ends it";
+    const text = "waiting for held steps. Type `step` to release the next one. The result follows the last step";
     return { kind: "note", text, facts: { waits: true } };
   }
 
@@ -134,18 +135,20 @@ function heldText(view: View, { stepping, held, more }: HeldList): Shown {
       item.after === undefined ? "" : `after ${item.after}`,
     ];
   });
-  const remark = [state, rows.length === 0 && "nothing waits", more > 0 && `${more} more wait`]
+  const remark = [state, rows.length === 0 && "no step is held", more > 0 && `${more} more held`]
     .filter(Boolean)
-    .join("; ");
+    .join(", ");
   const said = { remark: paint(view, "dim", harmless(remark)) };
   return rows.length > 0 ? { result: harmlessTable(view, ["id", "node", "from", "what", ""], rows), ...said } : said;
 }
 
 function releasedText(view: View, released: Held | undefined): Shown {
-  if (!released) return { remark: paint(view, "dim", "nothing waits") };
+  if (!released) return { remark: paint(view, "dim", "no step is held") };
   const { id, node, says } = released;
   const done =
-    released.kind === "commit" ? says.replace("about to force", "forced") : `took ${says} from ${placeOf(released)}`;
+    released.kind === "commit"
+      ? says.replace(/about to (force|flush)/, "flushed")
+      : `received ${says} from ${placeOf(released)}`;
   return { result: harmless(`${id}  ${node} ${done}`) };
 }
 

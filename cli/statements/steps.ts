@@ -49,11 +49,11 @@ export class Bodies {
     if ("text" in body) return send(traffic, body.text, {});
     if (body.file === "-") {
       if (this.#stdin) return send(traffic, this.#stdin, {});
-      throw new Problem("- is not possible here: the standard input holds the statements");
+      throw new Problem("cannot read content from - because standard input holds the statements");
     }
     if (!(await lookAt(body.file))) {
       const name = JSON.stringify(body.file);
-      throw new Problem(`there is no local file ${name}; a text stands in quotes, or behind --text`);
+      throw new Problem(`there is no local file ${name}. To write a string, put it in quotes or use --text`);
     }
     return readSteadily(
       body.file,

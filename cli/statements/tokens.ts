@@ -66,7 +66,7 @@ class Scanner {
       else if (this.#atCall()) this.#call();
       else this.#current.push(this.#token(char));
     }
-    if (this.#expectsMore()) throw new Problem("another operation must follow the comma", this.#text.length, true);
+    if (this.#expectsMore()) throw new Problem("expected another operation after the comma", this.#text.length, true);
     this.#endStatement();
     return this.#statements;
   }
@@ -117,7 +117,8 @@ class Scanner {
     this.#at = open + 1;
     this.#isInCall = true;
     for (let char = this.#skip(); char !== ")"; char = this.#skip()) {
-      if (char === undefined || char === ";" || char === "\n") throw new Problem("this bracket is never closed", open);
+      if (char === undefined || char === ";" || char === "\n")
+        throw new Problem("this parenthesis is never closed", open);
       if (char === ",") this.#at += 1;
       else this.#current.push(this.#token(char));
     }
@@ -125,7 +126,7 @@ class Scanner {
     this.#at += 1;
     if (this.#text[this.#at] === ",") this.#current.push(this.#comma());
     else if (!this.#endsWord(this.#at)) {
-      throw new Problem("a space must follow the bracket; put quotes around a text that has brackets", this.#at);
+      throw new Problem("expected a space after the parenthesis. Quote text that contains parentheses", this.#at);
     }
   }
 
@@ -225,7 +226,7 @@ class Scanner {
   /** Outside quotes a backslash makes the next character an ordinary one; at the end of a line it joins lines. */
   #escaped(): string {
     const next = this.#text[this.#at + 1];
-    if (next === undefined) throw new Problem("a character must follow the backslash", this.#at, true);
+    if (next === undefined) throw new Problem("expected a character after the backslash", this.#at, true);
     this.#at += 2;
     return next === "\n" ? "" : next;
   }
@@ -239,7 +240,7 @@ class Scanner {
       return ESCAPES[next] ?? next;
     }
     const digits = this.#text.slice(this.#at + 2, this.#at + 6);
-    if (!/^[0-9a-f]{4}$/i.test(digits)) throw new Problem("four hexadecimal digits must follow \\u", this.#at);
+    if (!/^[0-9a-f]{4}$/i.test(digits)) throw new Problem("expected four hexadecimal digits after \\u", this.#at);
     this.#at += 6;
     return String.fromCharCode(Number.parseInt(digits, 16));
   }
@@ -251,7 +252,7 @@ class Scanner {
     if (end === undefined) throw new Problem("this bracket is never closed", start, true);
     this.#at = end;
     if (!this.#endsWord(end) && this.#text[end] !== ",") {
-      throw new Problem("a space must follow the bracket; quote the whole word to use it as text", end);
+      throw new Problem("expected a space after the bracket. Quote the whole word to use it as a string", end);
     }
     return { kind: "json", text: this.#text.slice(start, end), bare: true, start, end };
   }
@@ -269,7 +270,7 @@ function closing(text: string, start: number): number | undefined {
     else if (closer !== undefined) open.push(closer);
     else if ((char === "}" || char === "]") && open.pop() !== char) {
       throw new Problem(
-        "this bracket does not match the one that is open; quote the whole word to use it as text",
+        "this bracket does not match the opening bracket. Quote the whole word to use it as a string",
         index,
       );
     }

@@ -24,8 +24,11 @@ export const TRACE = {
   commands: {
     trace: {
       usage: "trace [ID]",
-      says: "draw how a transaction came about; without an id, list the latest ones",
-      details: ["Messages, records, crashes, locks: what the nodes did, in a column each."],
+      says: "draw a transaction's sequence diagram, or list recent ones",
+      details: [
+        "The diagram has one column per node and shows messages, log records, locks and crashes.",
+        "Without ID, `trace` lists the latest transactions.",
+      ],
       examples: ["trace", "trace 01JDXK7C9P3QZ5T0V8W4Y6A2BE"],
       names: "transaction",
       promptOnly: true,
@@ -55,10 +58,11 @@ function traceText(view: View, trace: Trace): Shown {
 
 function tracesText(view: View, traces: readonly TraceSummary[], isFiltered = false): Shown {
   if (traces.length === 0 && isFiltered) return { remark: "no transaction matches" };
-  if (traces.length === 0) return { remark: "no transaction was looked at yet; `outcome ID` asks for an older one" };
+  if (traces.length === 0)
+    return { remark: "no transaction has been traced yet. Use `outcome ID` to look up an older one" };
   const rows = traces.map(({ txn, protocol, outcome, why, keys, files = [], tookMs, messages, forcedWrites }) => {
     const names = [...keys.map((key) => JSON.stringify(key)), ...files.map((path) => `file ${JSON.stringify(path)}`)];
-    const shown = names.length > KEYS_SHOWN ? [...names.slice(0, KEYS_SHOWN), `… ${names.length} in all`] : names;
+    const shown = names.length > KEYS_SHOWN ? [...names.slice(0, KEYS_SHOWN), `… ${names.length} in total`] : names;
     const took = tookMs === undefined ? "-" : `${tookMs.toFixed(1)} ms`;
     return [txn, outcome, why?.code ?? "-", protocol, took, String(messages), String(forcedWrites), shown.join(" ")];
   });

@@ -52,10 +52,11 @@ export const TRANSACTION = {
   commands: {
     begin: {
       usage: "begin [--id ID] [--protocol 2pc|3pc] [--deadline MS]",
-      says: "open a transaction: what follows is collected, and nothing is locked or written before commit",
+      says: "open an interactive transaction",
       details: [
-        "All that get, scan, read, ls and stat show in it was true together at the moment of the last one of them.",
-        "When something that was read has changed meanwhile, the next read fails and commit aborts, and they say what.",
+        "Writes and checks are buffered. Nothing is locked or written until you type `commit`.",
+        "`get`, `scan`, `read`, `ls` and `stat` see one consistent snapshot.",
+        "If another transaction changes what you have read, the next read fails and `commit` aborts, naming what changed.",
       ],
       examples: ["begin", "get a", "put a 1", "add b -1", "commit"],
       options: TXN_OPTIONS,
@@ -64,15 +65,19 @@ export const TRANSACTION = {
     },
     commit: {
       usage: "commit",
-      says: "commit the open transaction: all of it, if nothing that it read has changed, or nothing",
-      details: ["One that only read needs no more than that: what it read was true together."],
+      says: "commit the open transaction",
+      details: [
+        "Either all of its writes take effect or none does.",
+        "The transaction aborts if anything that it read has changed.",
+        "A read-only transaction commits immediately, because its reads came from one consistent snapshot.",
+      ],
       examples: ["commit"],
       promptOnly: true,
       parse: () => ({ kind: "commit" }),
     },
     rollback: {
       usage: "rollback",
-      says: "forget the open transaction; nothing was sent",
+      says: "discard the open transaction",
       examples: ["rollback"],
       aliases: ["abort"],
       promptOnly: true,
@@ -80,8 +85,11 @@ export const TRANSACTION = {
     },
     tx: {
       usage: "tx [--id ID] [--protocol 2pc|3pc] [--deadline MS] OPERATION, OPERATION, ...",
-      says: "several operations and checks as one transaction",
-      details: ["The same id is executed once and always gets the same answer."],
+      says: "run several operations and checks as one transaction",
+      details: [
+        "Separate the operations with commas. An operation is put, del, add, check, write, rm, mv or cp.",
+        "--id is an idempotency key: a repeated id is not executed again, and returns the original outcome.",
+      ],
       examples: [
         "tx put a 1, put b 2, check c absent",
         "tx --id order-7 add stock -1, put order/7 paid --ttl 1d",
@@ -92,18 +100,21 @@ export const TRANSACTION = {
     },
     start: {
       usage: "start ID 2pc|3pc [--deadline MS] OPERATION, OPERATION, ...",
-      says: "the same as `tx` (the name used in courses)",
-      details: ["SET is put. Operations need no comma between them. To start a cluster, type `ayes up` in a shell."],
+      says: "run a transaction like `tx`, in the syntax used in courses",
+      details: [
+        "SET means `put`. Commas between operations are optional.",
+        "To start a cluster, run `ayes up` in a shell.",
+      ],
       examples: ["start TX1 2PC SET balance 1000", "start TX2 3PC SET x 5 SET y 9"],
       options: { "--deadline": "MS" },
       parse: startIn,
     },
     outcome: {
       usage: "outcome ID",
-      says: "ask what became of a transaction",
+      says: "show whether a transaction committed or aborted",
       examples: ["outcome 01JDXK7C9P3QZ5T0V8W4Y6A2BE"],
       names: "transaction",
-      parse: (input) => ({ kind: "outcome", txn: input.text("the id of the transaction") }),
+      parse: (input) => ({ kind: "outcome", txn: input.text("the transaction id") }),
     },
   },
   handlers: {
@@ -152,7 +163,7 @@ function optionsIn(input: Arguments): TxnOptions {
 }
 
 function startIn(input: Arguments, language: Language): TransactionStatement {
-  const id = input.text("the id of the transaction");
+  const id = input.text("the transaction id");
   const protocol = input.choice("the protocol", PROTOCOLS);
   const options = { id, protocol, ...deadline(input) };
   return { kind: "tx", options, steps: stepsIn(input, language, (list) => isWhole(list, input, language)) };
@@ -192,9 +203,9 @@ function endingText(
   const isOpen = outcome === "unknown" || outcome === "undecided";
   const remark = [
     why && explain(why),
-    isOpen && `ask again: ${view.prefix}outcome ${txn}`,
-    why?.winner !== undefined && `the winner: ${view.prefix}outcome ${why.winner}`,
-    ...files.map((path) => `the file of this name is still there: ${view.prefix}rm ${path}`),
+    isOpen && `check the outcome with: ${view.prefix}outcome ${txn}`,
+    why?.winner !== undefined && `check the other transaction with: ${view.prefix}outcome ${why.winner}`,
+    ...files.map((path) => `a file with this name still exists. Delete it with: ${view.prefix}rm ${path}`),
     ...(account && view.terminal ? accountLines(account, answer as Ending) : []),
   ].flatMap((line) => (line ? [`  ${line}`] : []));
   return { result: fields.join(gap), ...(remark.length > 0 && { remark: harmless(remark.join("\n")) }) };

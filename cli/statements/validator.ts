@@ -11,17 +11,20 @@ export const VALIDATOR = {
   commands: {
     validator: {
       usage: "validator NODE [RULE]",
-      says: "show what rules the votes of a node, or set it",
+      says: "show or set the rule by which a node votes",
       details: [
-        "What its validator objects to is aborted with `vetoed` and the reason. A node has one rule at a time:",
-        "always              everything may pass (the default)",
-        "no-next             the next vote that would be yes is no; then what ruled before rules again",
-        "max-value-bytes N   no value that is written has more than N bytes as JSON",
+        "A transaction that breaks the rule is aborted with the code `vetoed`. A node has one rule at a time:",
+        "",
+        "always              allow everything (the default)",
+        "no-next             turn the next yes vote into a no, then return to the previous rule",
+        "max-value-bytes N   written values must be at most N bytes long as JSON",
         "create-only [KEYS]  written keys must not exist yet",
-        "must-exist [KEYS]   written keys must exist already",
-        "minimum KEYS N      what these keys become is a number of at least N; they may be deleted",
-        "person              a person is asked about each transaction: see ballots and vote",
-        "In KEYS each * stands for any text: accounts/*. A rule stays until it is changed, also over a restart.",
+        "must-exist [KEYS]   written keys must already exist",
+        "minimum KEYS N      these keys must be numbers of at least N. Deleting them is allowed",
+        "person              wait for a manual vote on each transaction (see `ballots` and `vote`)",
+        "",
+        "KEYS is a pattern in which * matches any text, such as accounts/*.",
+        "The rule stays in effect across restarts until you change it.",
       ],
       examples: [
         "validator n2",
@@ -52,11 +55,11 @@ function ruleIn(rule: Rule["rule"], input: Arguments): Rule {
     case "max-value-bytes":
       return { rule, bytes: input.integer("the number of bytes", 0) };
     case "minimum":
-      return { rule, keys: input.text("the keys"), least: numberOf(input.take("the least value"), "the least value") };
+      return { rule, keys: input.text("the key pattern"), least: numberOf(input.take("the minimum"), "the minimum") };
     case "create-only":
     case "must-exist": {
       const keys = input.takeAny();
-      return { rule, ...(keys && { keys: textOf(keys, "the keys") }) };
+      return { rule, ...(keys && { keys: textOf(keys, "the key pattern") }) };
     }
     case "always":
     case "no-next":

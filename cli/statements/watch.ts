@@ -26,10 +26,11 @@ export const WATCH = {
   commands: {
     watch: {
       usage: USAGE,
-      says: "show committed changes as they come, or repeat a statement, until Ctrl-C",
+      says: "stream committed changes, or repeat a statement, until Ctrl-C",
       details: [
-        "Each transaction is one line, which begins with its position: --since goes on behind one, or at the begin.",
-        "A first word that is a number means seconds; quote a prefix that is one.",
+        "Each transaction is printed on one line, which starts with its position.",
+        "--since POSITION resumes after that position, and --since begin starts at the beginning.",
+        "If the first argument is a number, it is the interval in seconds. Quote a prefix that looks like a number.",
       ],
       examples: ["watch", "watch accounts/", "watch accounts/ --since begin", "watch 1 status", "watch 0.5 get a"],
       aliases: ["\\watch"],
@@ -51,7 +52,7 @@ function parseWatch(input: Arguments, language: Language): WatchStatement {
   if (!token || !isSeconds(token)) return parseFollow(token ? [token, ...input.rest()] : []);
   const seconds = Number(token.text);
   if (seconds < 0.1 || seconds > 86_400) {
-    throw new Problem("the number of seconds is at least 0.1 and at most 86400", token.start);
+    throw new Problem("the interval must be between 0.1 and 86400 seconds", token.start);
   }
   const rest = input.rest();
   if (rest.length === 0) input.take("the statement to repeat");
@@ -96,7 +97,7 @@ const UNREACHABLE: ReadonlySet<ErrorCode> = new Set(["gateway-lost", "no-cluster
 /** Says why a watch waits for its cluster or, without a reason, that it goes on. */
 export function interruptionText(why: AyesError | undefined, now = new Date()): string {
   const time = now.toTimeString().slice(0, 5);
-  if (!why) return `connected again at ${time}; no change was missed`;
-  if (UNREACHABLE.has(why.code)) return `no connection since ${time}; waiting`;
-  return harmless(`no answer since ${time}: ${why.message}; waiting`);
+  if (!why) return `reconnected at ${time}. No change was missed`;
+  if (UNREACHABLE.has(why.code)) return `connection lost at ${time}. Reconnecting`;
+  return harmless(`no response since ${time}, retrying: ${why.message}`);
 }

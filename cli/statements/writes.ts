@@ -1,6 +1,7 @@
 /** `put`, `del`, `add` and `check`: writes and checks of keys. */
 
 import type { Cluster, Key } from "../../runtime/api/api.js";
+import { ERRORS } from "../../runtime/api/error-table.js";
 import { AyesError } from "../../runtime/api/errors.js";
 import { LIMITS } from "../../runtime/api/limits.js";
 import type { ScanQuery } from "../../runtime/api/reading-api.js";
@@ -26,11 +27,11 @@ export type KeyStep =
 export type WriteStatement = { kind: "deletePrefix"; prefix: Key; sure: boolean };
 
 const VALUE_HELP = [
-  'A value is JSON (3, true, null, "text", [1,2], {"a": 1}); anything else is text: hello.',
-  "Quotes make it text: '3' and \"3\" are the text 3. Double quotes take the escapes of JSON, single ones none.",
-  `In a shell the shell takes the quotes away: write '"3"' there for the text 3.`,
-  "@FILE takes the value of a file: JSON if it is JSON, else text if it is UTF-8, else bytes. @- is the standard input.",
-  "JSON with a mistake in it is refused, with its line.",
+  'VALUE is parsed as JSON: 3, true, null, "text", [1,2], {"a": 1}. Any other word is a string: hello.',
+  "Quoted values are strings: '3' and \"3\". Double quotes allow JSON escapes, and single quotes allow none.",
+  `A shell removes one pair of quotes, so write '"3"' there for the string 3.`,
+  "@FILE reads the value from a file, as JSON if possible, otherwise as UTF-8 text or bytes. @- is standard input.",
+  "Malformed JSON is rejected, and the error gives the line.",
 ];
 
 const DEMANDS = ["exists", "absent", "equals", "version"] as const;
@@ -39,11 +40,13 @@ export const WRITES = {
   commands: {
     put: {
       usage: "put KEY VALUE [--ttl TIME]",
-      says: "set a key",
+      says: "set a key to a value",
       details: [
         ...VALUE_HELP,
+        "",
         ...KEY_HELP,
-        "With --ttl it is deleted after that time, unless it is written again: 500 (milliseconds), 5s, 10m, 2h, 1d.",
+        "",
+        "With --ttl, the key expires after TIME unless it is written again: 500 (milliseconds), 5s, 10m, 2h or 1d.",
       ],
       examples: [
         "put a 1",
@@ -65,10 +68,11 @@ export const WRITES = {
     },
     del: {
       usage: "del KEY [KEY ...] | del PREFIX --prefix [--yes]",
-      says: "delete a key, several together, or all with a prefix",
+      says: "delete one or more keys, or all keys with a prefix",
       details: [
-        "With --prefix, every 1,000 keys are a transaction: others may see some of them gone and some still there.",
-        "On a terminal it asks first, unless --yes is given.",
+        "Several keys are deleted in one transaction.",
+        "--prefix uses one transaction per 1,000 keys, so other clients may see a partial delete.",
+        "In a terminal, --prefix asks for confirmation unless you give --yes.",
       ],
       examples: ["del a", "del a b c", "del session/ --prefix"],
       aliases: ["delete"],
@@ -82,15 +86,18 @@ export const WRITES = {
     },
     add: {
       usage: "add KEY NUMBER",
-      says: "add a whole number to a number (an absent one counts as 0)",
+      says: "add an integer to a key's value (a missing key counts as 0)",
       examples: ["add hits 1", "add balance -5"],
       names: "key",
       step: (input) => ({ kind: "add", key: input.key(), delta: input.integer("the number to add") }),
     },
     check: {
       usage: "check KEY exists|absent|equals VALUE|version ID",
-      says: "require something of a key: alone, or for the transaction to commit",
-      details: ["It is about what was committed before the transaction, not about what the transaction writes."],
+      says: "test a key, or make a transaction depend on the test",
+      details: [
+        "If a check fails, its transaction aborts.",
+        "A check sees the data committed before the transaction, not the transaction's own writes.",
+      ],
       examples: ["check a exists", "check a equals 3", "check a version 01JDXK7C9P3Q"],
       choices: DEMANDS,
       names: "key",
@@ -108,13 +115,14 @@ export const WRITES = {
 
 function delStep(input: Arguments): KeyStep {
   const prefix = input.option("--prefix");
-  if (prefix) throw new Problem("del PREFIX --prefix is a statement of its own, not part of a tx", prefix.start);
+  if (prefix)
+    throw new Problem("`del PREFIX --prefix` cannot be part of a `tx`. Run it as a separate statement", prefix.start);
   return { kind: "del", key: input.key() };
 }
 
 function checkStep(input: Arguments): KeyStep {
   const key = input.key();
-  const is = input.choice("what to check", DEMANDS);
+  const is = input.choice("the condition", DEMANDS);
   if (is === "equals") return { kind: "check", key, is, value: input.value("the value") };
   if (is === "version") return { kind: "check", key, is, version: input.text("the version") };
   return { kind: "check", key, is };
@@ -131,9 +139,9 @@ export async function deletePrefix(cluster: Cluster, prefix: Key, sure: boolean,
     if (result.outcome !== "committed") {
       const { code, detail, ...about } = result.why;
       const outcome =
-        result.outcome === "unknown" ? "it is unknown whether the next ones are" : "the others are still there";
-      const state = `${counted(deleted)} deleted; ${outcome}`;
-      throw new AyesError(code, detail === undefined ? state : `${detail}; ${state}`, about);
+        result.outcome === "unknown" ? "the outcome for the next batch is unknown" : "the remaining keys still exist";
+      const state = `Deleted ${counted(deleted)}, and ${outcome}`;
+      throw new AyesError(code, `${detail ?? ERRORS[code].says}. ${state}`, about);
     }
     deleted += result.value;
     query = next;

@@ -99,7 +99,7 @@ async function commit(cluster: Cluster, attempt: Attempt): Promise<Ending> {
   const { read, written } = attempt.content;
   if (written.length > LIMITS.fileOperations) {
     throw new Problem(
-      `${written.length} files would change; a transaction takes ${LIMITS.fileOperations}; ${IN_PARTS}`,
+      `${written.length} files would change, but the limit for one transaction is ${LIMITS.fileOperations}. ${IN_PARTS}`,
     );
   }
   const options = { checks: read, deadlineMs: COMMIT_MS };
@@ -108,7 +108,7 @@ async function commit(cluster: Cluster, attempt: Attempt): Promise<Ending> {
   } catch (error) {
     if (isOfModes(error)) return cluster.transact(written.map(withoutMode), options);
     if (!(error instanceof AyesError) || error.code !== "too-large") throw error;
-    throw new Problem(`${error.message}; ${IN_PARTS}`);
+    throw new Problem(`${error.message}. ${IN_PARTS}`);
   }
 }
 
@@ -124,4 +124,4 @@ function withoutMode(operation: Operation): Operation {
 }
 
 /** Advice when a folder does not fit into one transaction. */
-export const IN_PARTS = "copy its subfolders one after the other, or a local folder with --in-parts";
+export const IN_PARTS = "Copy the subfolders one at a time, or use --in-parts for a local folder";

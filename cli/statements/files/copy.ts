@@ -31,7 +31,9 @@ export function endsOf(source: string, target: string, options: CopyOptions): re
 function endOf(word: string): End {
   const isRemote = REMOTE.test(word);
   if (word === "" || word === "-") {
-    throw new Problem("name a file; ayes write PATH - and ayes read PATH take the standard streams");
+    throw new Problem(
+      "`cp` needs a file name. For standard input and output, use `ayes write PATH -` and `ayes read PATH`",
+    );
   }
   return { isRemote, path: word.replace(REMOTE, "") };
 }
@@ -40,13 +42,14 @@ function requireSense(
   [from, to]: readonly [End, End],
   { recursive, delete: mirror, inParts, type }: CopyOptions,
 ): void {
-  if (!from.isRemote && !to.isRemote) throw new Problem("one of the two must be in the cluster: ayes:PATH");
-  if (mirror && !recursive) throw new Problem("--delete goes with -r");
+  if (!from.isRemote && !to.isRemote)
+    throw new Problem("the source or the target must be a path in the cluster, written as ayes:PATH");
+  if (mirror && !recursive) throw new Problem("--delete requires -r");
   if (inParts && (!recursive || from.isRemote)) {
-    throw new Problem("--in-parts goes with -r, for a folder that is copied to the cluster");
+    throw new Problem("--in-parts requires -r and a local source folder");
   }
   if (type !== undefined && (from.isRemote || !to.isRemote)) {
-    throw new Problem("--type is for files that are copied to the cluster");
+    throw new Problem("--type applies only to local files that are copied to the cluster");
   }
 }
 
@@ -81,14 +84,14 @@ async function copyOne(cluster: Cluster, source: string, target: string): Promis
 
 async function requireFile(path: string): Promise<void> {
   const found = await lookAt(path);
-  if (found?.kind === "folder") throw new Problem(`${JSON.stringify(path)} is a folder: copy it with -r`);
+  if (found?.kind === "folder") throw new Problem(`${JSON.stringify(path)} is a folder. Copy it with -r`);
 }
 
 /** Copies a folder within the cluster in one transaction; no bytes move. `mirror` deletes other files in the target. */
 export async function copyWithin(cluster: Cluster, source: string, target: string, mirror: boolean): Promise<Copied> {
   if (source.startsWith(target) || target.startsWith(source)) {
     throw new Problem(
-      `${JSON.stringify(`ayes:${source}`)} and ${JSON.stringify(`ayes:${target}`)} are one in the other`,
+      `${JSON.stringify(`ayes:${source}`)} and ${JSON.stringify(`ayes:${target}`)} overlap. A folder cannot be copied into itself or its parent`,
     );
   }
   let [written, same, deleted] = [0, 0, 0];
@@ -96,7 +99,8 @@ export async function copyWithin(cluster: Cluster, source: string, target: strin
   const ending = await changeFiles(cluster, [source, target], async (there) => {
     const [from, to] = [filesBelow(source, there), filesBelow(target, there)];
     const files = [...from.files.values()];
-    if (files.length === 0) throw new AyesError("not-found", `there is no file in ${JSON.stringify(`ayes:${source}`)}`);
+    if (files.length === 0)
+      throw new AyesError("not-found", `there are no files in ${JSON.stringify(`ayes:${source}`)}`);
     const targets = new Map(files.map((file) => [target + file.path.slice(source.length), file]));
     const extra = mirror ? [...to.files.keys()].filter((path) => !targets.has(path)) : [];
     const differing = [...targets].filter(([path, file]) => !isSame(file, there.get(path)));

@@ -103,10 +103,10 @@ class Inbox {
     const folder = JSON.stringify(`ayes:${this.#prefix}`);
     for (let tries = 0; tries < TRIES; tries += 1) {
       const { files: there, skipped } = filesBelow(this.#prefix, await listFiles(this.#cluster, this.#prefix));
-      if (there.size === 0) throw new AyesError("not-found", `there is no file in ${folder}`);
+      if (there.size === 0) throw new AyesError("not-found", `there are no files in ${folder}`);
       if (await this.#fetchAll(there)) return { there, skipped };
     }
-    throw new Problem(`files in ${folder} change while they are copied; nothing was changed`);
+    throw new Problem(`files in ${folder} kept changing during the copy. No local file was changed. Try again later`);
   }
 
   /** Places where the files wait that differ from those here. */
@@ -169,7 +169,7 @@ class Inbox {
       if (obstacle !== undefined) obstacles.add(`\n  ${obstacle}`);
     }
     if (obstacles.size > 0)
-      throw new Problem(`nothing was changed: remove what is in the way${[...obstacles].join("")}`);
+      throw new Problem(`no local file was changed. Remove these obstacles and try again:${[...obstacles].join("")}`);
   }
 }
 

@@ -71,7 +71,7 @@ async function requireFolder(root: string): Promise<void> {
   const found = await lookAt(root);
   if (!found) throw new Problem(`there is no local folder ${JSON.stringify(root)}`);
   if (found.kind === "folder") return;
-  const hint = found.kind === "symbolic link" ? `; ${JSON.stringify(`${root}/`)} is what it leads to` : "";
+  const hint = found.kind === "symbolic link" ? `. To follow the link, write ${JSON.stringify(`${root}/`)}` : "";
   throw new Problem(`${JSON.stringify(root)} is a ${found.kind}, not a folder${hint}`);
 }
 

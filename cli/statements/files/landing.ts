@@ -87,7 +87,9 @@ export class Landing {
       await handle.close();
     }
     if (hash.digest("hex") === reading.digest) return place;
-    throw new AyesError("corrupt-data", "the file was changed on its way", { file: reading.path });
+    throw new AyesError("corrupt-data", "the downloaded content does not match the file's digest", {
+      file: reading.path,
+    });
   }
 
   /** Moves files to their places, and removes `extra`. Does first what may fail. */
@@ -126,9 +128,10 @@ export class Landing {
         () => true,
         () => false,
       );
-      if (!isOpen) closed.push(`\n  ${JSON.stringify(folder)}: there is no permission to write in it`);
+      if (!isOpen) closed.push(`\n  ${JSON.stringify(folder)}: no write permission`);
     }
-    if (closed.length > 0) throw new Problem(`nothing was changed:${closed.join("")}`);
+    if (closed.length > 0)
+      throw new Problem(`no local file was changed, because these folders are not writable:${closed.join("")}`);
   }
 
   /** The innermost folder on the way to a path that is there already. */
@@ -178,12 +181,14 @@ export class Landing {
 async function obstacleTo(root: string, path: string): Promise<string | undefined> {
   const parts = path.split("/");
   for (const [index, part] of parts.entries()) {
-    if (Buffer.byteLength(part) > NAME_BYTES) return `${JSON.stringify(path)}: a name has at most ${NAME_BYTES} bytes`;
+    if (Buffer.byteLength(part) > NAME_BYTES)
+      return `${JSON.stringify(path)}: the name is longer than the limit of ${NAME_BYTES} bytes`;
     const place = join(root, ...parts.slice(0, index + 1));
     const found = await lookAt(place);
     if (!found) continue;
     const needed = index === parts.length - 1 ? "file" : "folder";
-    if (found.kind !== needed) return `${JSON.stringify(place)} is a ${found.kind}, where a ${needed} is to be`;
+    if (found.kind !== needed)
+      return `${JSON.stringify(place)} is a ${found.kind}, but the copy needs a ${needed} there`;
   }
   return undefined;
 }

@@ -51,7 +51,9 @@ export async function requireForeign(path: string): Promise<void> {
     if (!isOwnName(part)) continue;
     const own = parts.slice(0, index + 1).join(sep);
     if (!(await lookAt(join(own, MARK_FILE)))) continue;
-    throw new Problem(`${JSON.stringify(own)} belongs to an attached folder: nothing in it is copied or changed`);
+    throw new Problem(
+      `${JSON.stringify(own)} holds the internal files of an attached folder, which cannot be copied or changed`,
+    );
   }
 }
 
@@ -77,7 +79,9 @@ export async function readSteadily<T>(
       await handle.close();
     }
   }
-  throw new Problem(`${JSON.stringify(path)} changes while it is read; copy it when nobody writes it`);
+  throw new Problem(
+    `${JSON.stringify(path)} kept changing while it was read. Copy it when no process is writing to it`,
+  );
 }
 
 /** SHA-256 in hexadecimal. */
@@ -113,7 +117,7 @@ async function openOrdinary(path: string): Promise<FileHandle> {
 }
 
 function notOrdinary(path: string, kind: EntryKind): Problem {
-  return new Problem(`${JSON.stringify(path)} is a ${kind}, not an ordinary file`);
+  return new Problem(`${JSON.stringify(path)} is a ${kind}, not a regular file`);
 }
 
 async function* bytesOf(handle: FileHandle, size: number, path: string): AsyncGenerator<Uint8Array> {

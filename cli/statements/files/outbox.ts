@@ -103,7 +103,7 @@ export class Outbox {
     const ahead = this.#stagings().length + files.length - along.size;
     if (ahead <= STAGED_MOST) return along;
     throw new Problem(
-      `${files.length} files are too many for one transaction, which takes about ${STAGED_MOST}; ${IN_PARTS}`,
+      `${files.length} files are too many for one transaction (the limit is about ${STAGED_MOST}). ${IN_PARTS}`,
     );
   }
 

@@ -127,11 +127,12 @@ const SHOWN = 20;
 /** Gives files their paths in the cluster. Throws with all names that it does not take. */
 function named(files: readonly LocalFile[], prefix: string, unreadable: readonly string[]): Outgoing[] {
   const outgoing = new Map<string, Outgoing>();
-  const bad = unreadable.map((path) => `${JSON.stringify(path)}: its name is not UTF-8`);
+  const bad = unreadable.map((path) => `${JSON.stringify(path)}: the name is not valid UTF-8`);
   for (const { path: local, ...file } of files) {
     try {
       const path = checkPath(prefix + local);
-      if (outgoing.has(path)) bad.push(`${JSON.stringify(local)}: another file has this name in its normal form (NFC)`);
+      if (outgoing.has(path))
+        bad.push(`${JSON.stringify(local)}: another file has the same name after Unicode normalization (NFC)`);
       outgoing.set(path, { path, ...file });
     } catch (error) {
       if (!(error instanceof AyesError)) throw error;
@@ -141,5 +142,5 @@ function named(files: readonly LocalFile[], prefix: string, unreadable: readonly
   if (bad.length === 0) return [...outgoing.values()];
   const more = bad.length > SHOWN ? [`and ${bad.length - SHOWN} more`] : [];
   const lines = [...bad.slice(0, SHOWN), ...more].map((line) => `\n  ${line}`).join("");
-  throw new Problem(`nothing was sent: a cluster does not take these names${lines}`);
+  throw new Problem(`nothing was copied, because these names are not valid in a cluster:${lines}`);
 }

@@ -1,0 +1,98 @@
+/** Explains a line that failed to parse because a comma or semicolon is missing, and shows the corrected line. */
+
+import { Problem } from "../terminal/problem.js";
+import { quote } from "./arguments.js";
+import { type CommandName, commandNamed, describe } from "./grammar.js";
+import { type Token, takesOperations } from "./tokens.js";
+
+/** Whether these tokens form one valid statement. */
+type IsValid = (tokens: readonly Token[]) => boolean;
+
+/** The first place that lacks a separator: the token that follows it, and the statement up to there. */
+type Gap = { separator: "," | ";"; token: Token; before: readonly Token[] };
+
+/** Longer input gets the parser's own error: the search is quadratic, and the corrected line would fill the screen. */
+const MAX_TOKENS = 200;
+const MAX_CHARACTERS = 1000;
+
+const COMMA: Token = { kind: "comma", text: ",", bare: true, start: 0, end: 0 };
+const TX: Token = { ...COMMA, kind: "word", text: "tx" };
+
+/** Returns the error for an invalid statement, or undefined if adding separators does not make the statement valid. */
+export function missingSeparator(tokens: readonly Token[], isValid: IsValid, inShell: boolean): Problem | undefined {
+  const characters = tokens.reduce((sum, { text }) => sum + text.length, 0);
+  if (tokens.length > MAX_TOKENS || characters > MAX_CHARACTERS) return undefined;
+  const comma = tokens.find(({ kind }) => kind === "comma");
+  if (comma && isValid([TX, ...tokens])) {
+    const line = lineOf([[TX, ...tokens]], inShell);
+    return new Problem(`a list of operations needs \`tx\` in front of it:\n  ${line}`, comma.start);
+  }
+  const { statements, gap } = separate(tokens, isValid);
+  if (!gap || !statements.every(isValid)) return undefined;
+  const lines = [headline(gap, inShell), `  ${lineOf(statements, inShell)}`, ...quotingAdvice(gap)];
+  return new Problem(lines.join("\n"), gap.token.start);
+}
+
+/** Inserts a separator before each command name that follows a complete statement or operation. */
+function separate(tokens: readonly Token[], isValid: IsValid): { statements: Token[][]; gap: Gap | undefined } {
+  let current: Token[] = [];
+  const statements = [current];
+  let gap: Gap | undefined;
+  for (const token of tokens) {
+    const before = current.at(-1)?.kind === "comma" ? current.slice(0, -1) : [...current];
+    const separator = separatorBefore(token, current);
+    if (separator && isValid(before)) {
+      // `start` accepts operations without commas, so a comma is not what it lacks.
+      if (separator === ";" || commandOf(current[0]) !== "start") gap ??= { separator, token, before };
+      current.length = before.length;
+      if (separator === ",") current.push(COMMA);
+      else {
+        current = [];
+        statements.push(current);
+      }
+    }
+    current.push(token);
+  }
+  return { statements, gap };
+}
+
+/** The separator that `token` needs if it starts a new operation or statement after `current`. */
+function separatorBefore(token: Token, current: readonly Token[]): Gap["separator"] | undefined {
+  const name = commandOf(token);
+  if (name === undefined) return undefined;
+  if (!describe(name).step || !takesOperations(current[0]?.text ?? "")) return ";";
+  return current.at(-1)?.kind === "comma" ? undefined : ",";
+}
+
+function commandOf(token: Token | undefined): CommandName | undefined {
+  return token?.kind === "word" && token.bare ? commandNamed(token.text) : undefined;
+}
+
+function headline({ separator, token }: Gap, inShell: boolean): string {
+  const word = quote(token.text);
+  if (separator === ",") return `missing comma before ${word}. Separate operations with commas:`;
+  if (inShell) return `${word} starts a second statement. Run several statements with \`ayes exec\`:`;
+  return `missing ";" before ${word}. Separate statements with semicolons:`;
+}
+
+/** `put note please read me` is more likely one value than two statements. */
+function quotingAdvice({ token, before }: Gap): string[] {
+  const [command, , value] = before.slice(-3);
+  const isText = value?.kind === "word" && value.bare && Number.isNaN(Number(value.text));
+  if (!isText || commandOf(command) !== "put") return [];
+  return [`If ${quote(token.text)} is part of the value, put the value in quotes`];
+}
+
+/** The statements as the user can type them, at the prompt or in a shell. */
+function lineOf(statements: readonly (readonly Token[])[], inShell: boolean): string {
+  const line = statements.map((tokens) => tokens.map(typed).join("").trimStart()).join("; ");
+  if (!inShell) return line;
+  return /^[\w ,./:@=+-]*$/.test(line) ? `ayes ${line}` : `ayes exec '${line.replaceAll("'", "'\\''")}'`;
+}
+
+/** A token with the space before it, quoted if the prompt would otherwise read it differently. */
+function typed({ kind, text, bare }: Token): string {
+  if (kind === "comma") return ",";
+  const isLiteral = bare && /^([{[].*|".*"|[^\s;'"\\]+)$/s.test(text);
+  return ` ${isLiteral ? text : JSON.stringify(text)}`;
+}

@@ -1,0 +1,78 @@
+import t from "tap";
+import { parse, parseWords } from "../../cli/statements/parse.js";
+import { Problem } from "../../cli/terminal/problem.js";
+
+function problemOf(read: () => unknown): Problem {
+  try {
+    read();
+  } catch (error) {
+    if (error instanceof Problem) return error;
+    throw error;
+  }
+  throw new Error("the input was accepted");
+}
+
+const atPrompt = (text: string) => problemOf(() => parse(text));
+const inShell = (...words: string[]) => problemOf(() => parseWords(words));
+const correctedLine = ({ message }: Problem) => message.split("\n")[1]?.trim() ?? "";
+
+t.test("a missing comma is named, pointed at and corrected", async (t) => {
+  const problem = atPrompt("tx put a 1 put b 2");
+  t.equal(problem.message, 'missing comma before "put". Separate operations with commas:\n  tx put a 1, put b 2');
+  t.equal(problem.position, 11);
+});
+
+t.test("a missing semicolon is named, pointed at and corrected", async (t) => {
+  const problem = atPrompt("put a 1 get a");
+  t.equal(problem.message, 'missing ";" before "get". Separate statements with semicolons:\n  put a 1; get a');
+  t.equal(problem.position, 8);
+});
+
+t.test("any operation or statement can follow another, and the corrected line parses", async (t) => {
+  const corrections = {
+    "tx check a exists del b add c 1": "tx check a exists, del b, add c 1",
+    "tx put a 1, check b equals 2 put c 3": "tx put a 1, check b equals 2, put c 3",
+    "tx rm a mv b c cp d e write f 'x y'": 'tx rm a, mv b c, cp d e, write f "x y"',
+    "tx --id t1 put a 1 --ttl 5s put b 2 --ttl 6s": "tx --id t1 put a 1 --ttl 5s, put b 2 --ttl 6s",
+    "tx del a put b 2 --ttl 5s": "tx del a, put b 2 --ttl 5s",
+    'tx put put put SET ["b",1] {"x": 1}': 'tx put put put, SET ["b",1] {"x": 1}',
+    "tx put a 1 put b 2 get a": "tx put a 1, put b 2; get a",
+    "tx put a 1, get a": "tx put a 1; get a",
+    "start T1 2pc SET a 1 SET b 2 status": "start T1 2pc SET a 1, SET b 2; status",
+    "start T1 2pc SET a 1 start T2 2pc SET a 2": "start T1 2pc SET a 1; start T2 2pc SET a 2",
+    "begin put a 1 commit": "begin; put a 1; commit",
+    "status put a 1": "status; put a 1",
+    "get a, get b": "get a; get b",
+    "put a 1, put b 2": "tx put a 1, put b 2",
+    "ayes> put a 1 put b 2": "put a 1; put b 2",
+  };
+  for (const [typed, corrected] of Object.entries(corrections)) {
+    t.equal(correctedLine(atPrompt(typed)), corrected, typed);
+    t.doesNotThrow(() => parse(corrected), corrected);
+  }
+});
+
+t.test("`start` needs no commas, so its error is about the statement that follows", async (t) => {
+  t.same(parse("start T 2pc put a 1 check b absent"), parse("start T 2pc put a 1, check b absent"));
+  t.match(atPrompt("start T 2pc put a 1 put b 2 get a").message, /^missing ";" before "get"/);
+});
+
+t.test("a command name after a string value may be part of the value", async (t) => {
+  t.match(atPrompt("put note please read me").message, /\nIf "read" is part of the value, put the value in quotes$/);
+  t.equal(atPrompt("put a 1 'get' a").message.split("\n").length, 1, "a quoted word is not a command");
+});
+
+t.test("the separator is still named when no corrected line can be shown", async (t) => {
+  t.match(atPrompt("tx put a 1 put b").message, /^unexpected "put"\. Separate operations with commas/);
+  t.match(atPrompt("put a 1 put b").message, /^unexpected "put"\. Separate statements with semicolons/);
+  t.match(atPrompt(`tx ${"put a 1 ".repeat(10_000)}`).message, /^unexpected "put"\. Separate operations with commas/);
+  t.match(atPrompt("put a two words").message, /^unexpected "words"\. Quote text that contains spaces/);
+});
+
+t.test("in a shell the corrected line is a shell command", async (t) => {
+  t.equal(correctedLine(inShell("tx", "put", "a", "1", "put", "b", "2")), "ayes tx put a 1, put b 2");
+  t.equal(correctedLine(inShell("tx", "put a 1 put b 2")), "ayes tx put a 1, put b 2");
+  t.equal(correctedLine(inShell("put", "a", "1,", "put", "b", "2")), "ayes tx put a 1, put b 2");
+  t.equal(correctedLine(inShell("put", "a", "1", "get", "a")), "ayes exec 'put a 1; get a'");
+  t.equal(correctedLine(inShell("tx", "put", "a", "it's so", "del", "b")), `ayes exec 'tx put a "it'\\''s so", del b'`);
+});
