@@ -41,7 +41,7 @@ export function castBallot(prepare: Prepare, env: Judged): Ballot {
   const conflict = env.conflict(keys);
   if (conflict) return no(env, conflicting(conflict));
   if (prepare.view !== undefined && env.view !== prepare.view) {
-    return no(env, { code: "unavailable", detail: "the members of the cluster have just changed" });
+    return no(env, { code: "unavailable", detail: "the cluster's membership changed during the transaction" });
   }
   const flaw = flawIn(prepare.checks, env);
   if (flaw) return no(env, { code: "check-failed", ...flaw });

@@ -41,13 +41,13 @@ function describe(check: Check): string {
     case "exists":
       return `the ${noun(check.key)} does not exist`;
     case "absent":
-      return `the ${noun(check.key)} exists`;
+      return `the ${noun(check.key)} already exists`;
     case "equals":
-      return "the key has another value";
+      return "the key does not have the expected value";
     case "version":
-      return `the ${noun(check.key)} has another version`;
+      return `the ${noun(check.key)} does not have the expected version`;
     case "rangeUnchanged":
-      return "a key in the range has come, gone or changed";
+      return "a key in the range was added, deleted or changed";
   }
 }
 

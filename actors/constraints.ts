@@ -138,7 +138,7 @@ export class Constraints {
       return {
         code: "constraint",
         constraint: text,
-        detail: `there are ${MOST} constraints already, which is the limit`,
+        detail: `the cluster has reached the limit of ${MOST} constraints`,
       };
     }
     const violators = new Violators(constraint);
@@ -212,7 +212,7 @@ export class Violators {
     if (key === undefined) return undefined;
     const more = this.#count - this.#keys.length;
     const named = this.#keys.map((name) => JSON.stringify(name)).join(", ");
-    const detail = `it does not hold for ${named}${more > 0 ? ` and ${more} more` : ""}`;
+    const detail = `existing data violates the constraint: ${named}${more > 0 ? ` and ${more} more` : ""}`;
     return { code: "constraint", key, constraint: constraintText(this.#constraint), detail };
   }
 }

@@ -23,15 +23,15 @@ export function objectionOfDisk(
   if (needed <= room || (givesBack(writes, env) && needed <= env.spare())) return undefined;
   const detail =
     room <= 0
-      ? "the disk of this node is too full to promise anything"
-      : `this can take ${needed} bytes on the disk of this node, which has room for ${room}`;
+      ? "the node's disk is too full to prepare a transaction"
+      : `the transaction needs up to ${needed} bytes of disk space, but the node has room for only ${room}`;
   return { code: "disk-full", detail };
 }
 
 /** Why the disk has no room for a decision. Every decision is small. */
 export function objectionToDeciding(env: Env): Pick<Why, "code" | "detail"> | undefined {
   if (env.room() > 0 || env.spare() > 0) return undefined;
-  return { code: "disk-full", detail: "the disk of this node is too full to decide" };
+  return { code: "disk-full", detail: "the coordinator's disk is too full to log a decision" };
 }
 
 /** The most bytes that a promise of these writes can take, whatever their texts are. */

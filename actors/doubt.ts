@@ -121,28 +121,30 @@ function promiseOf(state: FreeState): Pick<LogEvidence, "promise" | "operational
 /** HEU1, as far as it takes more than one log. The first objection to each outcome. */
 export function objectionsTo(participants: readonly ParticipantEvidence[]): Objections {
   const promise = promiseIn(participants);
-  if (!promise) return both("no node that is up has promised it and waits");
-  if (promise.isChange) return both("it changes who the members of the cluster are");
+  if (!promise) return both("the transaction is not in doubt at any running node");
+  if (promise.isChange) return both("the transaction changes the cluster's membership");
   const { protocol, coordinator } = promise;
   const decider = participants.find(({ node, isUp }) => isUp && protocol === "2pc" && node === coordinator);
-  if (decider) return both(`${coordinator} coordinates it and is up: it will decide, or has`);
+  if (decider) return both(`coordinator ${coordinator} is up and decides the transaction itself`);
   const objections = participants.map(objectionOf);
   const forced = participants.find(({ evidence }) => evidence?.forced !== undefined);
   const other = forced?.evidence?.forced === "committed" ? "aborted" : "committed";
-  const contradiction = forced && { [other]: `${forced.node} was forced to ${forced.evidence?.forced}` };
+  const contradiction = forced && {
+    [other]: `${forced.node} has already ${forced.evidence?.forced} by a heuristic decision`,
+  };
   return Object.assign({}, contradiction, ...objections.reverse());
 }
 
 function objectionOf({ node, isUp, evidence }: ParticipantEvidence): Objections {
   if (!isUp) return {};
-  if (!evidence) return both(`${node} is up but does not answer: nobody knows what its log says`);
-  if (evidence.operational) return both(`${node} has not failed and decides it with the others`);
+  if (!evidence) return both(`${node} is up but not responding, so its log cannot be checked`);
+  if (evidence.operational) return both(`${node} has not failed, and will decide the transaction with the other nodes`);
   switch (evidence.says) {
     case "committed":
     case "aborted":
-      return both(`${node} knows that it ${evidence.says === "committed" ? "committed" : "was aborted"}`);
+      return both(`${node} knows that the transaction ${evidence.says === "committed" ? "committed" : "was aborted"}`);
     case "forgotten":
-      return both(`${node} may have known how it ended, and has forgotten`);
+      return both(`${node} may have known the outcome, but no longer has a record of it`);
     case "unseen":
       return { committed: `${node} has not voted yes` };
     default:

@@ -100,7 +100,11 @@ export class Participation implements Role<AnyParticipant, ParticipantRecord | H
 }
 
 function refusal(state: FreeState, target: Address, body: Message, env: Env): Outgoing | undefined {
-  const why: Why = { code: "id-reused", node: env.self, detail: "this id was run under another protocol" };
+  const why: Why = {
+    code: "id-reused",
+    node: env.self,
+    detail: "this transaction id was already used with a different protocol",
+  };
   const { txn } = state;
   if (body.kind === "prepare" || body.kind === "claim") {
     const protocol = body.kind === "prepare" ? body.protocol : "2pc";

@@ -29,7 +29,11 @@ export type DeferredVote = {
 const WINNER_MS = 20;
 /** Votes that may wait. With more, a vote that needs a verdict is a no. */
 const CAPACITY = 10_000;
-const UNASKED: Verdict = { rule: "verdict", yes: false, detail: "nobody could be asked: too many wait for a verdict" };
+const UNASKED: Verdict = {
+  rule: "verdict",
+  yes: false,
+  detail: "too many transactions are already waiting for the validator",
+};
 const NOTHING: readonly never[] = [];
 
 export class PendingVotes {

@@ -37,9 +37,9 @@ const SHOWN = 60;
 export function flawOf({ key, value }: Write, demand: Demand, sight: Sight): string | undefined {
   switch (demand.kind) {
     case "createOnly":
-      return sight.read(key) === undefined ? undefined : `${becoming(value)}, and the key exists`;
+      return sight.read(key) === undefined ? undefined : `${becoming(value)}, but the key already exists`;
     case "mustExist":
-      return sight.read(key) === undefined ? `${becoming(value)}, and the key does not exist` : undefined;
+      return sight.read(key) === undefined ? `${becoming(value)}, but the key does not exist` : undefined;
     default: {
       const judge = VALUE_FLAWS[demand.kind] as ValueFlaw<Kind>;
       const flaw = value === undefined ? undefined : judge(value, demand.limit, sight);
@@ -57,10 +57,10 @@ const VALUE_FLAWS: { [K in ValueKind]: ValueFlaw<K> } = {
   type: (value, type) => (typeOf(value) === type ? undefined : ofType(value)),
   maxBytes: (value, most) => {
     const bytes = byteLength(value);
-    return bytes > most ? `, of ${bytes} bytes` : undefined;
+    return bytes > most ? `, which is ${bytes} bytes long` : undefined;
   },
   shape: (value, schema, sight) => {
-    const misfit = typeof value === "string" ? sight.misfit(schema, value) : "it is no JSON";
+    const misfit = typeof value === "string" ? sight.misfit(schema, value) : "the value is not JSON";
     return misfit === undefined ? undefined : `: ${misfit}`;
   },
 };
@@ -72,7 +72,7 @@ function flawOfNumber(value: Value, fits: (number: number) => boolean): string |
 }
 
 function becoming(value: Value | undefined): string {
-  return value === undefined ? "it would be deleted" : `it would become ${shown(value)}`;
+  return value === undefined ? "the value would be deleted" : `the value would be ${shown(value)}`;
 }
 
 /** Shortens a value for people. */
@@ -85,7 +85,7 @@ export function shown(value: Value): string {
 }
 
 function ofType(value: Value): string {
-  return `, of type ${typeOf(value)}`;
+  return `, which has type ${typeOf(value)}`;
 }
 
 function typeOf(value: Value): ValueType {

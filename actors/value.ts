@@ -14,10 +14,10 @@ export function sameValue(left: Value, right: Value): boolean {
 /** Returns the sum as JSON text. An absent number counts as 0; a sum that a double cannot hold exactly is refused. */
 export function addTo(value: Value | undefined, delta: number): string | Pick<Why, "code" | "detail"> {
   const base: unknown = value === undefined ? 0 : typeof value === "string" ? JSON.parse(value) : undefined;
-  if (typeof base !== "number") return { code: "not-a-number", detail: "add needs a number" };
+  if (typeof base !== "number") return { code: "not-a-number", detail: "cannot add to a value that is not a number" };
   const sum = base + delta;
   if (!Number.isSafeInteger(Math.trunc(sum)) || sum - delta !== base) {
-    return { code: "out-of-range", detail: "the sum cannot be held exactly" };
+    return { code: "out-of-range", detail: "the sum is too large or too precise to be stored exactly" };
   }
   return JSON.stringify(sum);
 }

@@ -125,9 +125,9 @@ export class Membership {
   }
 
   obstacle({ self, nodes }: Pick<Env, "self" | "nodes">): string {
-    if (this.#serves) return `${self} makes ${this.#sponsor?.newcomer} a member`;
+    if (this.#serves) return `${self} is adding ${this.#sponsor?.newcomer} to the in-sync replicas`;
     const awaited = this.status(self, nodes).waitingFor;
-    return awaited.length > 0 ? `${self} waits for ${awaited.join(", ")}` : `${self} is catching up`;
+    return awaited.length > 0 ? `${self} is waiting for ${awaited.join(", ")}` : `${self} is catching up`;
   }
 
   /** Notes that this incarnation has promised a change of members. */

@@ -34,7 +34,11 @@ export class RequestQueue {
       return false;
     }
     if (body.kind !== "begin" || leader === self || leader === undefined) return true;
-    return refusal(request, { code: "not-leader", node: leader, detail: `${leader} leads` });
+    return refusal(request, {
+      code: "not-leader",
+      node: leader,
+      detail: `the request must go to the leader, ${leader}`,
+    });
   }
 
   /** Returns the requests that can go on, with the time that is left to them. */

@@ -64,7 +64,10 @@ export function onDecide(state: ProcessState, { outcome, attempt, position, why 
  * wrong.
  */
 export function giveUp(state: ProcessState, source: Address, attempt: number): Step {
-  const why: Why = { code: "abandoned", detail: "one that had not voted was asked first" };
+  const why: Why = {
+    code: "abandoned",
+    detail: "a participant was asked for the outcome before it had voted, so it aborted",
+  };
   const [aborted, { records }] = conclude({ ...state, attempt }, "aborted", why);
   const forced = records.map(({ record }) => ({ record, forced: true }));
   return [aborted, { records: forced, writes: [], messages: [tell(aborted, source)] }];

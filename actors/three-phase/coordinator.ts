@@ -94,7 +94,11 @@ export function onOwnPrepare(state: ProcessState, prepare: Prepare, env: Env): S
  */
 export function onAsk(state: ProcessState, client: Client, { settle }: Ask, env: Env): Step {
   if (state.phase !== "blank" || state.memory !== "unseen" || !settle) return still(state, report(state, client));
-  const why: Why = { code: "abandoned", node: env.self, detail: "its coordinator went down before it was known here" };
+  const why: Why = {
+    code: "abandoned",
+    node: env.self,
+    detail: "the coordinator went down before this node received the transaction",
+  };
   const attempt = attemptOf({ node: env.self, epoch: env.epoch }, NOTHING);
   return conclude({ ...state, attempt, clients: [client] }, "aborted", why);
 }
@@ -110,7 +114,7 @@ export function onVote(state: ProcessState, voter: NodeId, ballot: VoteReport, e
     return tally({ ...state, position: Math.max(state.position, ballot.position ?? 0) }, voter, env);
   }
   const counted: ProcessState = { ...state, duty: { ...duty, missing: without(duty.missing, voter) } };
-  return abort(counted, ballot.why ?? unavailable(voter, "voted no"), voter);
+  return abort(counted, ballot.why ?? unavailable(voter, `${voter} voted no`), voter);
 }
 
 function tally(state: ProcessState, voter: NodeId, env: Env): Step {

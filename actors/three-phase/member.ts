@@ -72,7 +72,7 @@ function onAlarm(state: ProcessState, env: Env): Step {
   const again: ProcessState = { ...state, alarmAt: env.now + env.settings.resendAfterMs };
   switch (duty.is) {
     case "voting":
-      return abort(state, unavailable(duty.missing[0] ?? env.self, `no vote in time from ${duty.missing.join(", ")}`));
+      return abort(state, unavailable(duty.missing[0] ?? env.self, `${duty.missing.join(", ")} did not vote in time`));
     case "precommitting":
       return sendPrecommit(again);
     case "polling":

@@ -73,7 +73,11 @@ function refuse(state: ProcessState, coordinator: NodeId, prepare: Prepare, why:
 /** Answers a repeated request with the same vote. An id that was run by another coordinator is not run again. */
 function onRepeatedPrepare(state: ProcessState, coordinator: NodeId, prepare: Prepare, env: Env): Step {
   const { phase } = state;
-  const why: Why = { code: "repeated", node: env.self, detail: "this id was voted on before" };
+  const why: Why = {
+    code: "repeated",
+    node: env.self,
+    detail: "this transaction id was already used by an earlier attempt",
+  };
   if (prepare.attempt === state.attempt) {
     if (stage(state) === "finished") return still(state, tell(state, coordinator));
     return still(state, yes(state, coordinator));

@@ -93,7 +93,10 @@ export type Step = [ProcessState, Output];
 
 const NONE: readonly never[] = [];
 export const UNKNOWN = 0;
-const PRESUMED: Why = { code: "abandoned", detail: "nobody has a record of it" };
+const PRESUMED: Why = {
+  code: "abandoned",
+  detail: "no node has a record of the transaction, so it is presumed aborted",
+};
 
 export function blank(txn: TxnId, memory: Memory): ProcessState {
   return {

@@ -125,7 +125,7 @@ function judge(state: ProcessState, precommitted: readonly NodeId[], others: rea
   const { duty, phase, group, coordinator } = state;
   const isCertain = phase === "precommitted" || precommitted.some((node) => group.includes(node));
   if (!isCertain) {
-    const why = unavailable(coordinator, `${coordinator} went down before all knew that all had voted yes`);
+    const why = unavailable(coordinator, `${coordinator} went down before any surviving participant had pre-committed`);
     return conclude(state, "aborted", why, others);
   }
   // In a new round, an order to pre-commit also says that the round has begun.

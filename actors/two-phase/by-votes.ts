@@ -25,7 +25,10 @@ export const REMEMBERED_LEAST = 1000;
 /** Changes that are looked at in one go. */
 const PAGE = { limit: 1000, bytes: 1 << 20 };
 
-const UNCOUNTED: Why = { code: "abandoned", detail: "its client did not tell the outcome" };
+const UNCOUNTED: Why = {
+  code: "abandoned",
+  detail: "the client that coordinated the transaction did not report the outcome",
+};
 
 /** The part of a promise in doubt that a coordinator is told. */
 type Promised = { attempt: number; position?: Position };

@@ -43,14 +43,20 @@ export type Client = { address: Address; request: number };
 export type Step = [CoordinatorState, Output];
 
 /** Why a transaction aborts on which only the votes were asked for. */
-export const NOT_LET: Why = { code: "abandoned", detail: "its program did not let it commit in time" };
+export const NOT_LET: Why = {
+  code: "abandoned",
+  detail: "the application did not commit the prepared transaction in time",
+};
 
 /** Why a transaction is ruled out that is asked for, and of which nothing is known. */
-export const RESTARTED: Why = { code: "abandoned", detail: "its coordinator restarted before deciding" };
+export const RESTARTED: Why = { code: "abandoned", detail: "the coordinator restarted before it had decided" };
 
 export const NOBODY: readonly never[] = [];
 export const UNKNOWN = 0;
-export const PRESUMED: Why = { code: "abandoned", detail: "its coordinator has no record of it" };
+export const PRESUMED: Why = {
+  code: "abandoned",
+  detail: "the coordinator has no record of the transaction, so it is presumed aborted",
+};
 
 /** Names every field: a copy that adds one takes thirty times as long as a copy that changes some. */
 export function blank(txn: TxnId, memory: Memory): CoordinatorState {
@@ -195,7 +201,7 @@ export function downOf(env: Env): Why | undefined {
 /** Why a transaction ends at its deadline. */
 export function lateIn({ silent }: CoordinatorState): Why {
   const [first] = silent;
-  return first === undefined ? NOT_LET : unavailable(first, `no vote in time from ${silent.join(", ")}`);
+  return first === undefined ? NOT_LET : unavailable(first, `${silent.join(", ")} did not vote in time`);
 }
 
 export function unavailable(node: NodeId, detail: string): Why {

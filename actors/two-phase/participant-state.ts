@@ -42,8 +42,11 @@ export type Step = [ParticipantState, Output];
 /** What a promise keeps of the way in which it was asked for. */
 export type Kept = Pick<Prepared, "coordinator" | "way" | "fingerprint" | "until">;
 
-export const REPEATED: Why = { code: "repeated", detail: "this id was voted on before" };
-export const GIVEN_UP: Why = { code: "abandoned", detail: "a participant that had not voted was asked first" };
+export const REPEATED: Why = { code: "repeated", detail: "this transaction id was already used by an earlier attempt" };
+export const GIVEN_UP: Why = {
+  code: "abandoned",
+  detail: "a participant was asked for the outcome before it had voted, so it aborted",
+};
 const NONE: never[] = [];
 
 /** Names every field, as that of a coordinator does. */

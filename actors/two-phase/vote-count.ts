@@ -11,7 +11,7 @@ import type { Millis, NodeId, Position, TransactionStatus, TxnId, Why } from "..
 /** The attempt of a client that counts the votes. Those of coordinators begin with 1. */
 export const COUNTED = 0;
 
-const NO_ROW: Why = { code: "abandoned", detail: "its store has no commit of it" };
+const NO_ROW: Why = { code: "abandoned", detail: "the deciding database did not commit the transaction" };
 
 /** The votes on one transaction so far. */
 export type Count = {
