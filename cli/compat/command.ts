@@ -51,12 +51,12 @@ export function parseCommand(line: string, n: number): Command {
 /** A flag, or what is wrong with it; undefined if it is none. */
 function readFlag(word: string, rest: string[], n: number): Command | string | undefined {
   if (Object.hasOwn(OWN_FLAGS, word)) {
-    if (rest.length > 0) return `it is: ${word}`;
+    if (rest.length > 0) return `usage: ${word}`;
     return { kind: "arm", flag: { at: OWN_FLAGS[word as keyof typeof OWN_FLAGS] } };
   }
   if (!Object.hasOwn(PARTIAL_FLAGS, word)) return undefined;
   const stranger = rest.find((id) => !/^\d{1,9}$/.test(id) || Number(id) >= n);
-  if (stranger !== undefined) return `${shortened(stranger)} is no process: ids are 0 to ${n - 1}`;
+  if (stranger !== undefined) return `${shortened(stranger)} is not a process id. The ids are 0 to ${n - 1}`;
   const targets = [...new Set(rest.map(Number))];
   return { kind: "arm", flag: { at: PARTIAL_FLAGS[word as keyof typeof PARTIAL_FLAGS], targets } };
 }
@@ -66,9 +66,9 @@ function readPlain(word: string, rest: string[]): Command | string {
   if (!plain) return `unknown command ${shortened(word)}`;
   const [first = "", second = ""] = rest;
   const bytes = Buffer.byteLength(first);
-  if (bytes > SONG_LIMIT_BYTES) return `a song of ${bytes} bytes; the limit is ${SONG_LIMIT_BYTES}`;
+  if (bytes > SONG_LIMIT_BYTES) return `the song name has ${bytes} bytes, but the limit is ${SONG_LIMIT_BYTES}`;
   const command = rest.length === plain.words ? plain.make(first, second) : undefined;
-  return command ?? `it is: ${plain.usage}`;
+  return command ?? `usage: ${plain.usage}`;
 }
 
 function shortened(word: string): string {

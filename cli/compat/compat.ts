@@ -89,7 +89,7 @@ function withData(command: Command): Command {
 /** Serves until it crashes on command or a signal stops it. */
 async function playProcess(id: number, n: number, masterPort: number, flags: CompatFlags): Promise<number> {
   const { framing, vetoLonger = false, data = DATA, peerPorts, hosts, acceptUnsafe3pc = false } = flags;
-  if (id >= n) throw new Problem(`process ${id} is none of ${n}: ids are 0 to ${n - 1}`);
+  if (id >= n) throw new Problem(`process id ${id} is out of range. With n = ${n}, the ids are 0 to ${n - 1}`);
   const [{ MasterCommands }, { checkHosts, checkProofs }, { MasterPort }, { takeState }] = await Promise.all([
     import("./master-commands.js"),
     import("./hosts.js"),
@@ -115,7 +115,7 @@ async function playProcess(id: number, n: number, masterPort: number, flags: Com
 async function clean({ data = DATA }: Pick<CompatFlags, "data">): Promise<number> {
   const { cleanState } = await import("./state.js");
   const { stopped } = cleanState(data);
-  complain(`${data} is clean; ${stopped} ${stopped === 1 ? "process was" : "processes were"} stopped`);
+  complain(`cleaned ${data} and stopped ${stopped} ${stopped === 1 ? "process" : "processes"}`);
   return 0;
 }
 

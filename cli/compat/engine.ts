@@ -83,7 +83,7 @@ class Replica implements Player, Companion {
       await this.#node.begin();
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
-      const why = code === "EADDRINUSE" ? "is in use" : `cannot be listened on (${code})`;
+      const why = code === "EADDRINUSE" ? "is in use" : `cannot be opened (${code})`;
       throw new Problem(`port ${peerPorts + id} for the other processes ${why}`);
     }
     this.#leadership.begin();

@@ -16,15 +16,16 @@ export type Proofs = { cluster?: string; tlsCert?: string; tlsKey?: string; tlsC
 /** The address of each of `n` processes. Throws a `Problem` when one cannot be, or may be on another machine unasked. */
 export function checkHosts(given: readonly string[] | undefined, n: number, acceptUnsafe: boolean): string[] {
   const hosts = given ?? Array.from({ length: n }, () => HERE);
-  if (hosts.length !== n) throw new Problem(`--hosts names ${hosts.length} addresses for ${n} processes`);
+  if (hosts.length !== n)
+    throw new Problem(`--hosts needs one address for each of the ${n} processes, but has ${hosts.length}`);
   const wrong = hosts.find((host) => isIP(host) === 0);
-  if (wrong !== undefined) throw new Problem(`--hosts: ${JSON.stringify(wrong)} is no IP address`);
+  if (wrong !== undefined) throw new Problem(`--hosts: ${JSON.stringify(wrong)} is not an IP address`);
   const far = hosts.find((host) => !isOfThisMachine(host));
   if (far === undefined || acceptUnsafe) return [...hosts];
   throw new Problem(
-    `--hosts: ${far} is not of this machine alone. Three-phase commit takes one that is said to be down for dead. On ` +
-      "one machine the closed link of a process proves it; between machines it may be the network, and then the two " +
-      "sides can decide differently. If you accept that, say --accept-unsafe-3pc",
+    `--hosts: ${far} is not a loopback address. Three-phase commit assumes that an unreachable process has crashed. ` +
+      "Between machines the network may have failed instead, and the two sides can then decide differently. " +
+      "To accept that risk, pass --accept-unsafe-3pc",
   );
 }
 
@@ -37,17 +38,18 @@ export function checkProofs(
   { cluster, tlsCert, tlsKey, tlsCa }: Proofs,
 ): Credentials | undefined {
   if (cluster !== undefined && !NAME.test(cluster)) {
-    throw new Problem("--cluster: a name has 1 to 64 letters, digits, dots, dashes and underscores");
+    throw new Problem("--cluster must be 1 to 64 letters, digits, dots, dashes or underscores");
   }
   const far = hosts.find((host) => !isOfThisMachine(host));
   const isAsked = far !== undefined || [tlsCert, tlsKey, tlsCa].some((path) => path !== undefined);
   if (!isAsked) return undefined;
-  const why = far === undefined ? "certificates name a cluster" : `${far} can be reached from other machines`;
-  if (cluster === undefined) throw new Problem(`${why}: say --cluster NAME, the same for all processes`);
+  const why =
+    far === undefined ? "TLS certificates are issued for a cluster name" : `${far} can be reached from other machines`;
+  if (cluster === undefined) throw new Problem(`${why}. Pass the same --cluster NAME to all processes`);
   if (tlsCert === undefined || tlsKey === undefined || tlsCa === undefined) {
     throw new Problem(
-      `${far ?? "TLS"} needs all of --tls-cert, --tls-key and --tls-ca: without them anybody who reaches this port could ` +
-        "speak for a process. cli/compat/README.md says how to make them",
+      `${far ?? "TLS"} requires --tls-cert, --tls-key and --tls-ca. Without them, anyone who can reach the port could ` +
+        "impersonate a process. See cli/compat/README.md for how to create them",
     );
   }
   return {

@@ -69,12 +69,13 @@ export class LineReader {
     const whole = Buffer.concat(this.#begun);
     this.#begun = [];
     this.#length = 0;
-    if (length > LINE_LIMIT_BYTES) return { flaw: `a line of ${length} bytes; the limit is ${LINE_LIMIT_BYTES}` };
+    if (length > LINE_LIMIT_BYTES)
+      return { flaw: `the line has ${length} bytes, but the limit is ${LINE_LIMIT_BYTES}` };
     const bytes = whole.at(-1) === CARRIAGE_RETURN ? whole.subarray(0, -1) : whole;
     try {
       return { text: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes) };
     } catch {
-      return { flaw: "a line that is no UTF-8" };
+      return { flaw: "the line is not valid UTF-8" };
     }
   }
 }

@@ -78,7 +78,7 @@ export class MasterCommands {
 
   #leads(): string {
     const leader = this.#options.player.leader();
-    const who = leader === undefined ? "nobody leads yet" : `process ${leader} leads`;
+    const who = leader === undefined ? "no coordinator has been elected yet" : `the coordinator is process ${leader}`;
     return `process ${this.#options.id} is not the coordinator: ${who}`;
   }
 }

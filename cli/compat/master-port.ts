@@ -23,8 +23,8 @@ export class MasterPort {
   listen(port: number): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#server.once("error", (error: NodeJS.ErrnoException) => {
-        const why = error.code === "EADDRINUSE" ? "is in use" : `cannot be listened on (${error.code})`;
-        reject(new Problem(`port ${port} for the master ${why}; take another one`));
+        const why = error.code === "EADDRINUSE" ? "is in use" : `cannot be opened (${error.code})`;
+        reject(new Problem(`port ${port} for the master ${why}. Choose another port`));
       });
       this.#server.listen(port, HOST, () => resolve());
     });

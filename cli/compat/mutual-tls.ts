@@ -28,7 +28,7 @@ export function listenSecured(
   const server = createServer({ ...contextOf(credentials), ...demands }, (socket) => {
     if (socket.authorized) return accept(socket);
     socket.destroy();
-    refuse(new Error(`no certificate of our authority was shown (${socket.authorizationError})`));
+    refuse(new Error(`the peer has no certificate signed by --tls-ca (${socket.authorizationError})`));
   });
   return server.on("tlsClientError", refuse);
 }
@@ -42,7 +42,7 @@ export function dialSecured(place: { host: string; port: number }, credentials: 
 /** Throws unless the dialling side has proved to be `bearer`. */
 export function requireProof(socket: Socket, bearer: Bearer): void {
   const isProved = socket instanceof TLSSocket && socket.authorized;
-  const flaw = isProved ? flawOf(socket.getPeerCertificate(), bearer) : new Error("no certificate was shown");
+  const flaw = isProved ? flawOf(socket.getPeerCertificate(), bearer) : new Error("the peer presented no certificate");
   if (flaw) throw flaw;
 }
 
@@ -50,7 +50,9 @@ export function requireProof(socket: Socket, bearer: Bearer): void {
 function flawOf({ subjectaltname = "none" }: PeerCertificate, bearer: Bearer): Error | undefined {
   const wanted = certifiedName(bearer);
   if (subjectaltname === `URI:${wanted}`) return undefined;
-  return new Error(`a certificate is for ${JSON.stringify(subjectaltname.slice(0, 200))}, not for URI:${wanted} alone`);
+  return new Error(
+    `the certificate is for ${JSON.stringify(subjectaltname.slice(0, 200))}, but must be for URI:${wanted} only`,
+  );
 }
 
 function contextOf({ certificate, key, authority }: Credentials) {

@@ -40,7 +40,11 @@ export class Voter {
     const isTooLong = operations.some(
       (operation) => operation.op === "put" && Buffer.byteLength(urlOf(operation.value)) > this.#longest,
     );
-    const detail = this.#vetoes ? "the master said so" : isTooLong ? `the URL has over ${this.#longest} bytes` : "";
+    const detail = this.#vetoes
+      ? "the master ordered a no vote"
+      : isTooLong
+        ? `the URL is longer than ${this.#longest} bytes`
+        : "";
     this.#vetoes = false;
     return { kind: "verdict", txn, attempt, yes: detail === "", detail };
   }

@@ -39,7 +39,7 @@ export function takeState(data: string, id: number, n: number, cluster?: string)
     mkdirSync(folder, { recursive: true, mode: 0o700 });
   } catch (error) {
     if (error instanceof Problem) throw error;
-    throw new Problem(`${data} cannot be written: ${messageOf(error)}`);
+    throw new Problem(`cannot write to the data folder ${data}: ${messageOf(error)}`);
   }
   lockFolder(folder);
   return { folder, isFounder: shape.founder === id, cluster: shape.cluster };
@@ -60,8 +60,10 @@ function agree(data: string, shape: Shape, cluster: string | undefined): Shape {
   const isOurs = cluster === undefined || known?.cluster === cluster;
   if (known?.n === shape.n && isOurs) return known;
   const other = isOurs ? `processes with n = ${known?.n}, not ${shape.n}` : `cluster ${known?.cluster}, not ${cluster}`;
-  const made = known ? `is of ${other}` : `has a ${SHAPE} that is not ours`;
-  throw new Problem(`${data} ${made}; \`ayes compat cs5414 clean\` removes it`);
+  const made = known ? `belongs to ${other}` : `has a ${SHAPE} that \`ayes compat\` did not write`;
+  throw new Problem(
+    `${data} ${made}. ${known ? "Remove it with `ayes compat cs5414 clean`" : "Choose another folder with --data"}`,
+  );
 }
 
 function shapeOf(data: string): Shape | undefined {
@@ -81,7 +83,7 @@ export function cleanState(given: string): { stopped: number } {
   const data = resolve(given);
   const names = list(data);
   if (names.length === 0) return { stopped: 0 };
-  if (!shapeOf(data)) throw new Problem(`${given} is no folder of compat processes; nothing is removed`);
+  if (!shapeOf(data)) throw new Problem(`${given} is not a data folder of \`ayes compat\`. Nothing was removed`);
   const away = `${data}.${process.pid}.removed`;
   renameSync(data, away);
   let stopped = 0;

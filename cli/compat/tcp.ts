@@ -89,7 +89,7 @@ export class TcpTransport implements Transport {
 
   constructor(options: TcpOptions, deliver: Deliver, hear: (word: PeerReport) => void) {
     const far = [...(options.hosts?.values() ?? [])].find((host) => !isOfThisMachine(host));
-    if (far !== undefined && !options.credentials) throw new Error(`links with ${far} need certificates`);
+    if (far !== undefined && !options.credentials) throw new Error(`connections to ${far} require TLS certificates`);
     this.#options = options;
     this.#deliver = deliver;
     this.#hear = hear;
@@ -212,7 +212,7 @@ export class TcpTransport implements Transport {
     const why = error.reason ?? error.message;
     if (this.#reasons.size < REASONS_MOST && !this.#reasons.has(why)) {
       this.#reasons.add(why);
-      this.#options.complain?.(`a link was refused: ${why}`);
+      this.#options.complain?.(`a connection was refused: ${why}`);
     }
     return true;
   }
@@ -221,7 +221,8 @@ export class TcpTransport implements Transport {
     const hello = readHello(frame, this.#options.cluster);
     const { epoch } = hello;
     const peer = whose(hello);
-    if (!peer || epoch <= peer.epoch) throw new Error("it is not of a new incarnation of a peer");
+    if (!peer || epoch <= peer.epoch)
+      throw new Error("the sender is not a known peer, or is an outdated instance of one");
     // The end of the incarnation before may still be on its way: first all that it said, then its death, then this one.
     if (peer.link) peer.link.once("close", () => this.#admit(peer, socket, epoch));
     else this.#admit(peer, socket, epoch);
@@ -247,7 +248,7 @@ export class TcpTransport implements Transport {
     if (this.#closed) return;
     const isFit = peer.link === socket && isEnvelope(frame) && frame.target === this.#options.self;
     if (!isFit || frame.source !== peer.address || frame.epoch !== peer.epoch) {
-      throw new Error("what came over it was no envelope of its peer for this address");
+      throw new Error("the peer sent a malformed or misaddressed message");
     }
     this.#deliver(frame);
   }

@@ -169,7 +169,7 @@ function breakIn({ is, point: { lane, life } }: Row, row: RowNumber): Break[] {
 }
 
 function lifeText({ state, reason }: Life): string {
-  if (state === "up") return `up again${reason ? `: ${reason}` : ", its log replayed"}`;
-  if (state === "starting") return "it starts and replays its log";
+  if (state === "up") return `up again${reason ? `: ${reason}` : ", log replayed"}`;
+  if (state === "starting") return "starting and replaying its log";
   return `${state === "held" ? "down" : state}${reason ? `: ${reason}` : ""}`;
 }

@@ -7,17 +7,18 @@ export function headOf({ txn, end, costs, source, isCut }: Diagram): string[] {
   const { protocol, messages, forcedWrites, rounds, formula, disturbed } = costs;
   const title = `transaction ${txn}  ${end.blocked ? "blocked" : end.outcome}  ${protocol}`;
   if (source === "logs") {
-    const note = "Nobody looked on: this is what the logs of the nodes still prove. Messages are not in them.";
+    const note =
+      "This transaction was not traced. The diagram is rebuilt from the nodes' logs, which contain no messages.";
     return [title, end.sentence, note];
   }
   const said = (count: number, is: number | undefined, says: string | undefined) =>
-    is === undefined ? `${count}` : `${count} (${disturbed ? "undisturbed " : ""}${says} = ${is})`;
+    is === undefined ? `${count}` : `${count} (${disturbed ? "without failures " : ""}${says} = ${is})`;
   const counted = [
     `messages ${isCut ? "over " : ""}${said(messages, formula?.messages, formula?.says.messages)}`,
     `forced writes ${said(forcedWrites, formula?.forcedWrites, formula?.says.forcedWrites)}`,
     rounds.toAnswer > 0
-      ? `rounds ${rounds.toAnswer} to the answer, ${rounds.inAll} in all`
-      : `rounds ${rounds.inAll} in all`,
+      ? `rounds ${rounds.toAnswer} until the reply, ${rounds.inAll} in total`
+      : `rounds ${rounds.inAll} in total`,
   ];
   return [title, end.sentence, ...end.learned.slice(0, LEARNED_MOST), counted.join("; ")];
 }
@@ -29,9 +30,9 @@ export function signsText({ costs: { spans }, source, waits, arrows }: Diagram):
   if (source === "logs" || spans.length === 0) return [];
   const told = spans.map(({ name, ms }) => `${name} ${durationText(ms)}`);
   const blocked = waits.length > 0 ? "  █ blocked" : "";
-  const open = arrows.some(({ part, isLost }) => part === "sent" && !isLost) ? "  … not taken yet" : "";
+  const open = arrows.some(({ part, isLost }) => part === "sent" && !isLost) ? "  … not received yet" : "";
   return [
     told.join(", "),
-    `■ forced to disk before anything is sent  □ noted  ┃ keys locked${blocked}  ╎ down  ✗ nobody took it${open}`,
+    `■ flushed to disk before sending  □ logged, not flushed  ┃ keys locked${blocked}  ╎ down  ✗ not delivered${open}`,
   ];
 }

@@ -85,32 +85,36 @@ function isRefused(passages: readonly Passage[]): boolean {
 function sentenceOf(outcome: End["outcome"], why: Why | undefined, cast: Cast, order: Order): string {
   if (outcome === "committed") return committed(cast, order);
   const how = isRefused(order.passages) ? "Refused before it began" : "Aborted";
-  if (outcome === "aborted") return `${how}: ${why ? causeOf(why) : "no reason is known any more"}.`;
+  if (outcome === "aborted") return `${how}: ${why ? causeOf(why) : "the reason is no longer known"}.`;
   return undecided(order);
 }
 
 function committed(cast: Cast, order: Order): string {
-  const { yes, participants, coordinator = "its coordinator", readers, isAlone } = cast;
+  const { yes, participants, coordinator = "the coordinator", readers, isAlone } = cast;
   const { trace, points } = order;
-  if (trace.source === "logs") return `Committed: it is in the logs of ${listed(trace.steps.map(({ node }) => node))}.`;
+  if (trace.source === "logs")
+    return `Committed: the commit is in the logs of ${listed(trace.steps.map(({ node }) => node))}.`;
   if (participants.length === 0) return "Committed.";
-  if (isAlone) return `Committed: with one replica, ${listed(participants)} decides by itself.`;
-  const read = readers > 0 ? ` (${readers} had only read)` : "";
-  if (yes.length === 0) return `Committed: all had only read${coordinator ? `, as ${coordinator} was told` : ""}.`;
+  if (isAlone) return `Committed: with one replica, ${listed(participants)} decided alone (one-phase commit).`;
+  const read = readers > 0 ? ` (${readers} voted read-only)` : "";
+  if (yes.length === 0) return `Committed: all participants voted read-only, so ${coordinator} had nothing to log.`;
   if (order.passages.some(({ source, body }) => source === REGISTER && body.kind === "decide")) {
-    return `Committed: ${listed(yes)} voted yes${read}, and the register keeps the decision of ${coordinator} to commit.`;
+    return `Committed: ${listed(yes)} voted yes${read}, and ${coordinator} recorded the commit in the external decision log (register).`;
   }
   const decider =
     points.find(({ step }) => step?.records.some(({ record }) => "outcome" in record))?.lane ?? coordinator;
   const isOther = decider !== coordinator;
-  return `Committed: ${listed(yes)} voted yes${read}, so ${decider}${isOther ? ", who took the lead," : ""} decided to commit.`;
+  return `Committed: ${listed(yes)} voted yes${read}, so ${decider}${isOther ? ", the new coordinator," : ""} decided to commit.`;
 }
 
 function undecided(order: Order): string {
   const promised = promisedIn(order);
-  if (promised.length === 0) return "Under way: nobody has promised anything yet.";
-  const wait = promised.length === 1 ? "waits" : "wait";
-  return `Under way: ${listed(promised)} promised to commit, and ${wait} for the decision.`;
+  if (promised.length === 0) return "In progress: no participant is prepared yet.";
+  return `In progress: ${prepared(promised)} and waiting for the decision.`;
+}
+
+function prepared(nodes: readonly string[]): string {
+  return `${listed(nodes)} ${nodes.length === 1 ? "is" : "are"} prepared`;
 }
 
 /** Tells of a block that is over. */
@@ -135,11 +139,11 @@ function waitsFor(order: Order, { coordinator }: Cast): Waiting | undefined {
 }
 
 function waitingFor({ nodes, missing, isSilent }: Waiting, outcome: End["outcome"], isBlocked: boolean): string {
-  const wait = `${listed(nodes)} promised to commit and cannot know what ${missing}, which is ${isSilent ? "out of reach" : "down"}, has decided`;
-  const known = outcome === "undecided" ? "" : ` (its last records say: ${outcome})`;
+  const wait = `${prepared(nodes)} and cannot learn the decision, because coordinator ${missing} is ${isSilent ? "unreachable" : "down"}`;
+  const known = outcome === "undecided" ? "" : ` (its log says: ${outcome})`;
   return isBlocked
     ? `Blocked: ${wait}${known}. ${nodes.length === 1 ? "Its" : "Their"} keys stay locked until ${missing} is back.`
-    : `In doubt: ${wait}${known}; they elect another coordinator.`;
+    : `In doubt: ${wait}${known}. The survivors will elect a new coordinator.`;
 }
 
 function promisedIn({ trace }: Order): string[] {
@@ -161,13 +165,15 @@ function learnedIn({ passages }: Order, { coordinator, isAlone }: Cast): string[
   const askers = listed(questions.map(({ source }) => source));
   const unsure = listed(ofPeers.flatMap(({ body, source }) => (body.kind === "undecided" ? [source] : [])));
   const news = ofPeers.flatMap(({ body, source, target, arrives }) => {
-    if (body.kind === "state-request") return [`${source} took the lead and asked ${target} for its state.`];
+    if (body.kind === "state-request") return [`${source} took over as coordinator and asked ${target} for its state.`];
     const isNews = arrives?.step?.records.some(({ record }) => "outcome" in record);
-    return body.kind === "decide" && isNews ? [`${target} learned from ${source} that it is ${body.outcome}.`] : [];
+    return body.kind === "decide" && isNews
+      ? [`${target} learned from ${source} that the transaction ${body.outcome}.`]
+      : [];
   });
   return [
-    ...(askers ? [`${askers} asked how it ended.`] : []),
-    ...(unsure ? [`${unsure} did not know either.`] : []),
+    ...(askers ? [`${askers} asked for the outcome.`] : []),
+    ...(unsure ? [`${unsure} did not know the outcome either.`] : []),
     ...new Set(news),
   ];
 }

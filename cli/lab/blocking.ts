@@ -11,7 +11,7 @@ const RIVAL = idAt("c2", "rival", 2);
 export const BLOCKING: Lab = {
   name: "blocking",
   title: "Two-phase commit blocks",
-  about: "A coordinator that dies after all have voted leaves them with a promise that only it can redeem.",
+  about: "If the coordinator crashes after all participants have voted yes, they stay in doubt until it returns.",
   cluster: { coordinators: 2, protocol: "2pc" },
   steps: [
     {

@@ -7,8 +7,7 @@ const NODES = ["n1", "n2", "n3"];
 export const COOPERATIVE: Lab = {
   name: "cooperative",
   title: "Cooperative termination: one peer knows",
-  about:
-    "Two-phase commit blocks only when no node that is up knows the outcome. One node that knows it can tell all others.",
+  about: "Two-phase commit blocks only if no running node knows the outcome. A node that knows it can tell the others.",
   cluster: { coordinators: 1, protocol: "2pc" },
   steps: [
     {

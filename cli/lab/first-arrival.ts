@@ -9,7 +9,8 @@ const BOB = idAt("c2", "bob", 2);
 export const FIRST_ARRIVAL: Lab = {
   name: "first-arrival",
   title: "First arrival wins",
-  about: "The first transaction locks a key until it is decided. A later one aborts at once: there is no deadlock.",
+  about:
+    "The first transaction locks a key until it is decided. A later one aborts instead of waiting, so there is no deadlock.",
   cluster: { coordinators: 2, protocol: "2pc" },
   steps: [
     {

@@ -49,7 +49,7 @@ export class LabDesk {
     {
       name: "startLab",
       path: "/v1/labs",
-      summary: "Start a guided tour; one at a time",
+      summary: "Start a guided tour. Only one can run at a time",
       word: "lab",
       answer: ({ lab }) => this.start(lab),
     },
@@ -70,9 +70,12 @@ export class LabDesk {
   async start(name: unknown): Promise<LabState> {
     const lab = LABS.find((one) => one.name === name);
     if (!lab)
-      throw new AyesError("not-found", `there is no such lab; there are ${LABS.map((one) => one.name).join(", ")}`);
+      throw new AyesError(
+        "not-found",
+        `there is no such tour. The tours are ${LABS.map((one) => one.name).join(", ")}`,
+      );
     if (this.#running && !this.#running.tour.isOver) {
-      throw new AyesError("overloaded", `the lab ${this.#running.tour.lab.name} is under way; end it first`);
+      throw new AyesError("overloaded", `the tour "${this.#running.tour.lab.name}" is still running. End it first`);
     }
     await this.close();
     const running = { id: newId(), tour: new Tour(lab, this.#options), busy: true };
@@ -90,13 +93,13 @@ export class LabDesk {
 
   async step(id: string | undefined, step: unknown): Promise<LabState> {
     const running = this.#running;
-    if (!running || running.id !== id) throw new AyesError("not-found", "this lab is over");
+    if (!running || running.id !== id) throw new AyesError("not-found", "this tour has ended");
     if (step === "end") {
       await this.close();
       return stateOf(running);
     }
-    if (step !== "next") throw new AyesError("invalid", "step must be next or end");
-    if (running.busy) throw new AyesError("overloaded", "its last step is under way");
+    if (step !== "next") throw new AyesError("invalid", '"step" must be "next" or "end"');
+    if (running.busy) throw new AyesError("overloaded", "the previous step of the tour is still running");
     running.busy = true;
     clearTimeout(this.#left);
     try {

@@ -8,7 +8,7 @@ export const NONBLOCKING: Lab = {
   name: "nonblocking",
   title: "Three-phase commit does not block",
   about:
-    "One more round, in which all learn that all voted yes, lets the survivors decide when their coordinator dies.",
+    "An extra round (pre-commit) tells every participant that all voted yes, so the survivors can decide if the coordinator crashes.",
   cluster: { coordinators: 1, protocol: "3pc" },
   steps: [
     {

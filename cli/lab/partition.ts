@@ -20,7 +20,7 @@ export const PARTITION: Lab = {
   name: "partition",
   title: "Three-phase commit splits under a partition",
   about:
-    "It relies on knowing which nodes have failed. Where a cut link looks like a dead node, both sides decide, differently.",
+    "The protocol must know which nodes have failed. If a network partition looks like a crash, the two sides can decide differently.",
   steps: [
     {
       say: "First the rule: every state of two processes is visited, in which the failure detector is always right.",

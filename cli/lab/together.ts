@@ -12,7 +12,7 @@ async function isThere({ cluster }: Stage, path: string): Promise<boolean> {
 export const TOGETHER: Lab = {
   name: "together",
   title: "A file and a key commit together",
-  about: "Every replica has the bytes before it votes. The commit makes the file visible.",
+  about: "Every replica receives the file's content before it votes. The commit makes the file visible.",
   cluster: { coordinators: 1, protocol: "2pc" },
   steps: [
     {

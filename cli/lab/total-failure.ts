@@ -13,7 +13,7 @@ async function waitsFor({ cluster }: Stage, node: string): Promise<boolean> {
 export const TOTAL_FAILURE: Lab = {
   name: "total-failure",
   title: "All fail, and the last to fail decides",
-  about: "A node that failed earlier cannot know what the others decided without it. The last one to fail can.",
+  about: "A node that failed early cannot know what the others decided without it. Only the last node to fail knows.",
   cluster: { coordinators: 1, protocol: "3pc" },
   steps: [
     {

@@ -98,7 +98,7 @@ export class Tour {
     const told = this.#told;
     return {
       get cluster() {
-        if (!current) throw new Error("this tour has no cluster, or is over");
+        if (!current) throw new Error("this tour has ended or has no cluster");
         return current;
       },
       begin: (id, operations: readonly Operation[]) => {

@@ -34,8 +34,8 @@ export const REGISTER: Lab = {
   name: "register",
   title: "With a register two-phase commit neither blocks nor splits",
   about:
-    "The decision is what was written first in a place that all can ask. So a dead coordinator is not waited for, and a " +
-    "late one obeys.",
+    "A register is an external decision log in which the first write wins. Participants need not wait for a crashed " +
+    "coordinator, and a slow coordinator accepts the recorded decision.",
   steps: [
     {
       say:

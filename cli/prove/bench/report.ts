@@ -74,7 +74,7 @@ export function reportText(view: View, report: BenchReport): string {
   const wrote = report.committed + total(report.aborted) + total(report.unknown) > 0;
   const rows = [...(wrote ? transactionRows(report) : []), ...(reads > 0 ? readRows(report) : [])];
   const title = `${clients} clients, ${seconds} s, ${replicas} replicas in ${hosts}, ${protocol}`;
-  const first = functions ? ", read first" : "";
+  const first = functions ? ", each read before it is written" : "";
   const shape = `${operations} operation${operations === 1 ? "" : "s"} of ${valueBytes} bytes${first}`;
   return `${paint(view, "bold", title)}, ${shape}\n${table(view, ["measured", "value"], rows)}`;
 }

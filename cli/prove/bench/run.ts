@@ -69,7 +69,7 @@ async function measure(
   const shape = { clients, keys, reads, operations, functions, valueBytes, ...compact({ protocol }) };
   const load: Load = { ...shape, forMs: seconds * 1000, prefix: prefixFor(options) };
   if (options.preload) {
-    say(`writing ${keys} keys first`);
+    say(`writing ${keys} keys before the measurement`);
     await preload(cluster, load, board);
   }
   if (warmup > 0) await fleet.run({ ...load, forMs: warmup * 1000 }, board);

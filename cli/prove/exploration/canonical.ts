@@ -41,7 +41,7 @@ export class Registry<T> {
     const known = this.#numbers.get(text);
     if (known !== undefined) return known;
     const number = this.#values.push(value) - 1;
-    if (number > HIGHEST) throw new TooManyStates(HIGHEST, "states of single nodes");
+    if (number > HIGHEST) throw new TooManyStates(HIGHEST, "distinct node states");
     this.#numbers.set(text, number);
     return number;
   }

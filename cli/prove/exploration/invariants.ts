@@ -12,7 +12,7 @@ import { type Cluster, type ClusterState, KEY, VETO } from "./cluster.js";
 import { heal, isSettled } from "./settling.js";
 import type { Invariant } from "./transition-system.js";
 
-export const RECOVERY = "recovery: when all are back, everything is settled and the same everywhere";
+export const RECOVERY = "recovery: once all nodes are up again, every transaction is resolved and the replicas agree";
 
 /** The invariants of a cluster, the cheap ones first. */
 export function invariantsOf(cluster: Cluster): readonly Invariant<ClusterState>[] {
@@ -30,15 +30,15 @@ export function invariantsOf(cluster: Cluster): readonly Invariant<ClusterState>
     return { name, holds: ({ actors }: ClusterState) => actors.every(known) };
   };
   return [
-    { name: "no assumption breaks", holds: ({ flaw }) => flaw === undefined },
-    each("agreement: nobody decides otherwise, ever", agree),
-    each("validity: a commit needs the durable promise of every participant", everybodyPromised),
+    { name: "no assertion fails", holds: ({ flaw }) => flaw === undefined },
+    each("agreement: no two nodes ever decide differently", agree),
+    each("validity: a commit requires every participant to be durably prepared", everybodyPromised),
     each(
-      "durability: a client is told only what is on the disk of the node that decides, or in the register",
+      "durability: a client receives an outcome only after it is on the deciding node's disk or in the register",
       cast.play.decides ? isInStore : isOnDisk,
     ),
-    alone("locks: exactly the keys of promises are locked", locksFollowPromises),
-    alone("data: exactly what was committed is there", dataFollowsLog),
+    alone("locks: exactly the keys of prepared transactions are locked", locksFollowPromises),
+    alone("data: exactly the committed writes are stored", dataFollowsLog),
     { name: RECOVERY, holds: ({ actors }) => recovers(cluster, actors) },
   ];
 }

@@ -52,7 +52,7 @@ export function exploreSpecification(
     : specified(explore(twoPhase(count), { progress }));
 }
 
-const THEORY = "blocking: exactly when nobody who is up knows more than that it promised";
+const THEORY = "blocking: occurs exactly when every running node is prepared and knows nothing more";
 
 /** Explores the shipped core, or the core with other roles. */
 export function exploreCluster(options: ClusterOptions, progress: Progress = SILENT): ClusterReport {
@@ -117,13 +117,17 @@ function specified({ violation, ...numbers }: ReturnType<typeof explore<unknown,
 function violationText(cluster: Cluster, { invariant, start, path }: Violation<ClusterState, ClusterDeed>): string[] {
   const { actors } = path.at(-1)?.state ?? start;
   const lines = [`# ${invariant}.`, ...conversation(cluster, start, path), `# ${endingOf(cluster, actors)}`];
-  if (invariant === RECOVERY) lines.push(`# When all are back: ${endingOf(cluster, heal(cluster, actors))}`);
+  if (invariant === RECOVERY) lines.push(`# Once all nodes are up again: ${endingOf(cluster, heal(cluster, actors))}`);
   return lines;
 }
 
 function exampleText(cluster: Cluster, { start, path }: Way<ClusterState, ClusterDeed>): string[] {
   const { actors } = path.at(-1)?.state ?? start;
-  return ["# Nobody who is up can end this.", ...conversation(cluster, start, path), `# ${endingOf(cluster, actors)}`];
+  return [
+    "# No running node can resolve this transaction.",
+    ...conversation(cluster, start, path),
+    `# ${endingOf(cluster, actors)}`,
+  ];
 }
 
 function endingOf({ cast }: Cluster, actors: readonly number[]): string {

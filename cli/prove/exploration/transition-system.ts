@@ -19,6 +19,6 @@ export interface TransitionSystem<State, Label = string> {
 export class TooManyStates extends Error {
   override readonly name = "TooManyStates";
   constructor(count: number, what = "states") {
-    super(`there are more than ${count} ${what}; take less of everything, or more memory`);
+    super(`there are more than ${count} ${what}. Explore a smaller configuration, or allow more memory`);
   }
 }

@@ -93,13 +93,14 @@ function why(graph: Graph, link: Link, source: number, target: number): string {
   const value = String(link.value).slice(0, VALUE_MOST);
   switch (link.kind) {
     case "wr":
-      return `line ${target} read ${value} of ${key}, which line ${source} wrote`;
+      return `line ${target} read ${value} from ${key}, which line ${source} wrote`;
     case "rw":
       return `line ${source} read ${key} without ${value}, which line ${target} wrote`;
     case "ww": {
       const reader = link.because && graph.nodes[link.because.reader]?.invoked;
-      if (reader === undefined) return `in ${key}, ${value} of line ${target} follows what line ${source} wrote`;
-      return `line ${reader} read ${value} of ${key}, though line ${source} wrote it before, so line ${target} wrote later`;
+      if (reader === undefined)
+        return `in ${key}, the ${value} that line ${target} wrote follows what line ${source} wrote`;
+      return `line ${reader} read ${value} from ${key} after line ${source} had written that key, so line ${target} wrote later`;
     }
   }
 }

@@ -51,7 +51,7 @@ export class HistoryRecorder {
   }
 
   invoke(process: number, request: Request): void {
-    if (this.#open.has(process)) throw new Error(`process ${process} already waits for an answer`);
+    if (this.#open.has(process)) throw new Error(`process ${process} already has a pending operation`);
     this.#open.set(process, request);
     this.#write(process, "invoke", request);
   }
@@ -87,7 +87,7 @@ export class HistoryRecorder {
 
   #answered(process: number): Request {
     const request = this.#open.get(process);
-    if (!request) throw new Error(`process ${process} waits for no answer`);
+    if (!request) throw new Error(`process ${process} has no pending operation`);
     this.#open.delete(process);
     return request;
   }

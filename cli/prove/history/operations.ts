@@ -35,17 +35,20 @@ function paired(events: readonly HistoryEvent[]): Draft[] {
   let latest = Number.NEGATIVE_INFINITY;
   for (const [index, event] of events.entries()) {
     const line = index + 1;
-    if (event.time < latest) throw mistake(line, `time goes back, from ${latest} to ${event.time}`);
+    if (event.time < latest) throw mistake(line, `"time" goes backwards, from ${latest} to ${event.time}`);
     latest = event.time;
     const waiting = open.get(event.process);
     if (event.type === "invoke") {
       if (waiting)
-        throw mistake(line, `process ${event.process} still waits for the answer to line ${waiting.draft.invoked}`);
+        throw mistake(
+          line,
+          `process ${event.process} has not completed the operation that it invoked on line ${waiting.draft.invoked}`,
+        );
       const draft = begun(event, line);
       drafts.push(draft);
       open.set(event.process, { draft, event });
     } else {
-      if (!waiting) throw mistake(line, `process ${event.process} has asked for nothing that this could answer`);
+      if (!waiting) throw mistake(line, `process ${event.process} has no pending operation to complete`);
       end(waiting.draft, waiting.event, event, line);
       open.delete(event.process);
     }
@@ -61,7 +64,7 @@ function begun(event: HistoryEvent, line: number): Draft {
 
 function end(draft: Draft, invocation: HistoryEvent, event: HistoryEvent, line: number): void {
   if (event.f !== draft.f || event.key !== invocation.key) {
-    throw mistake(line, `it answers another request than that of line ${draft.invoked}`);
+    throw mistake(line, `this completion does not match the operation invoked on line ${draft.invoked}`);
   }
   if (event.type === "invoke" || event.type === "info") return;
   draft.outcome = event.type;
@@ -75,7 +78,7 @@ function answered({ steps, f, invoked }: Draft, event: HistoryEvent, line: numbe
   if (f !== "get" && event.value === undefined && !steps.some(isRead)) return steps;
   const read = f === "delete" ? steps : stepsOf(event, line);
   const same = read.length === steps.length && read.every((step, index) => answers(step, steps[index]));
-  if (!same) throw mistake(line, `its value does not answer that of line ${invoked}`);
+  if (!same) throw mistake(line, `"value" does not match the operation invoked on line ${invoked}`);
   for (const step of read) if (step[0] === "scan") checkScan(step, line);
   return read;
 }
@@ -90,7 +93,10 @@ function checkScan([, prefix, value]: Micro, line: number): void {
   for (const pair of found) {
     const [key] = Array.isArray(pair) && pair.length === 2 ? pair : [];
     if (typeof key !== "string" || !key.startsWith(prefix) || keys.has(key)) {
-      throw mistake(line, `a scan of ${JSON.stringify(prefix)} reads a list of [KEY, VALUE], each key once`);
+      throw mistake(
+        line,
+        `a scan of ${JSON.stringify(prefix)} must return an array of [KEY, VALUE] pairs with distinct keys`,
+      );
     }
     keys.add(key);
   }
@@ -117,7 +123,7 @@ function listKeys(drafts: readonly Draft[]): ReadonlySet<string> {
       const earlier = kinds.get(key);
       if (isRead([kind, key, undefined]) || earlier?.kind === kind) continue;
       if (earlier) {
-        const says = `key ${JSON.stringify(key)} is both written and appended to (line ${earlier.line}); a key takes one of them`;
+        const says = `key ${JSON.stringify(key)} is both written and appended to (line ${earlier.line}). Use each key for only one of the two`;
         throw mistake(invoked, says);
       }
       kinds.set(key, { kind, line: invoked });

@@ -45,7 +45,7 @@ export type Verdict = {
 
 /** Meanings of the names, one sentence each. */
 const MEANINGS = {
-  "phantom value": "a read returned a value that nobody wrote",
+  "phantom value": "a read returned a value that was never written",
   G1a: "aborted read: a read returned a value whose write failed",
   G1b: "intermediate read: a read returned a value that its writer replaced within the same transaction",
   internal: "a transaction's read contradicts what the same transaction read or wrote",
@@ -63,8 +63,8 @@ const MEANINGS = {
   G1c: "circular information flow: transactions saw each other's writes",
   "G-single": "read skew: a transaction saw one write of another transaction and missed a write that came before it",
   G2: "write skew: each of these transactions missed a write of another one",
-  "G0-realtime": "a write took effect before one that had ended before it began",
-  "G1c-realtime": "a transaction saw a write of one that began only later",
+  "G0-realtime": "a write took effect before another write that had ended before it began",
+  "G1c-realtime": "a transaction saw a write of a transaction that began only after it had ended",
   "G-single-realtime": "a transaction missed a write that had ended, or that was visible to others, before it began",
   "G2-realtime": "each of these transactions missed a write of another one, given the order of real time",
 } as const;

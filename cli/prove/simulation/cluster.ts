@@ -189,7 +189,7 @@ export class SimulatedCluster {
       if (readers > 0) return `${readers} readers wait at ${node}`;
     }
     const underway = this.network.underway + this.#words;
-    return underway > 0 ? `${underway} messages are under way` : undefined;
+    return underway > 0 ? `${underway} messages are in flight` : undefined;
   }
 
   note(text: string): void {

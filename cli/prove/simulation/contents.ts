@@ -27,7 +27,7 @@ export class ContentsWatch {
     return [...committed, ...promised]
       .flatMap((key) => markIn(key) ?? [])
       .filter(({ digest }) => !contents.isDurable(digest))
-      .map(({ digest, path }) => `${self} needs ${shown(digest)} for ${path}, and has not got it`);
+      .map(({ digest, path }) => `${self} needs ${shown(digest)} for ${path}, but does not have it`);
   }
 }
 
@@ -37,9 +37,9 @@ export function strayContents({ self, storage, contents }: Actor): string[] {
   const needed = new Set(rows.flatMap(({ key }) => markIn(key)?.digest ?? []));
   const kept = new Set(contents.all());
   return [
-    ...without(kept, needed).map((digest) => `${self} keeps ${shown(digest)}, which nobody needs`),
+    ...without(kept, needed).map((digest) => `${self} keeps ${shown(digest)}, which no file refers to`),
     ...without(needed, kept).map((digest) => `${self} has lost ${shown(digest)}`),
-    ...[...contents.staged].map((digest) => `${shown(digest)} is staged at ${self} for nobody`),
+    ...[...contents.staged].map((digest) => `${shown(digest)} is staged at ${self} for no transaction`),
   ];
 }
 

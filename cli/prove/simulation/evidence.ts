@@ -241,7 +241,7 @@ export class Evidence {
     const first = [...this.#replicas.values()].map(({ promised }) => promised.get(nameOf(about.txn, about.attempt)));
     const [here, elsewhere] = [writes, first.find((known) => known !== undefined) ?? writes].map(textOf);
     if (here === elsewhere) return;
-    this.#differences.push({ ...about, text: `${about.txn} was promised as ${here} at ${node}, and as ${elsewhere}` });
+    this.#differences.push({ ...about, text: `${about.txn} was prepared as ${here} at ${node}, and as ${elsewhere}` });
   }
 
   /** Only if it committed did they have to see the same. */
@@ -275,7 +275,7 @@ export class Evidence {
     const writes = promised.get(name);
     // In an up-set it may have heard of it when it caught up.
     if (!writes && this.#membership === "all") {
-      this.findings.push(`${node} concluded ${txn}, which it had not promised`);
+      this.findings.push(`${node} concluded ${txn}, which it had not prepared`);
     }
     this.#change(writer, txn, writes ?? []);
     if (writes?.some(({ key }) => key === VIEW_KEY)) this.#caughtUp(replica, name);

@@ -100,7 +100,7 @@ export class History {
       transaction.ended = this.tick();
     }
     if (transaction.told !== undefined && transaction.told !== outcome && !transaction.mayRunAgain) {
-      this.contradictions.push(`${txn} was told ${transaction.told} first and ${outcome} later`);
+      this.contradictions.push(`${txn} was reported as ${transaction.told} first and as ${outcome} later`);
     }
     transaction.told ??= outcome;
     transaction.ended ??= this.tick();

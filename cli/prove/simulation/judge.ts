@@ -68,8 +68,10 @@ export function judge(
 function untrue(history: History, evidence: Evidence): string[] {
   return [...history.transactions.values()].flatMap(({ txn, told, mayRunAgain }) => {
     const committed = evidence.committed(txn);
-    if (told === "committed" && !committed) return [`${txn} was told committed, but nobody recorded that`];
-    return told === "aborted" && committed && !mayRunAgain ? [`${txn} was told aborted, but it took effect`] : [];
+    if (told === "committed" && !committed) return [`${txn} was reported as committed, but no node recorded a commit`];
+    return told === "aborted" && committed && !mayRunAgain
+      ? [`${txn} was reported as aborted, but it took effect`]
+      : [];
   });
 }
 

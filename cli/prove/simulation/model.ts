@@ -79,7 +79,7 @@ export class Model {
         return this.#expire(txn, operation);
       case "add": {
         const sum = addTo(this.data.get(key)?.value, operation.delta);
-        if (typeof sum !== "string") return [`${txn} added to ${key}, which was no number`];
+        if (typeof sum !== "string") return [`${txn} added to ${key}, which was not a number`];
         this.data.set(key, { value: sum, version: txn });
         return [];
       }

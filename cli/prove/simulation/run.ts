@@ -154,7 +154,7 @@ class Simulation {
     this.#ask({ address: "client-last", request });
     const told = this.#history.transactions.get(txn)?.told;
     if (this.#broken.length === 0 && told !== "committed")
-      this.#break(`a new transaction was told ${told}`, "termination");
+      this.#break(`a new transaction ended as ${told}`, "termination");
   }
 
   /** By a clock that is far ahead of all others, everything is due. */
@@ -188,7 +188,10 @@ class Simulation {
     while (this.#broken.length === 0 && isBehind() && agenda.step(until));
     const behind = isBehind();
     if (behind)
-      this.#break(`${behind.address} is told of nothing after ${behind.since}, but ${end} was`, "termination");
+      this.#break(
+        `${behind.address} received no change after ${behind.since}, but the latest is ${end}`,
+        "termination",
+      );
   }
 
   /** Contents that are missing when they are needed are a violation at any time. */

@@ -47,19 +47,19 @@ function withoutViews(changes: readonly Change[]): Change[] {
 
 function differences(longest: ReportedChanges, { node, begin, changes }: ReportedChanges): string[] {
   const [wanted, found] = [longest.changes.filter(({ position }) => position > begin), changes].map(textOf);
-  return wanted === found ? [] : [`${node} tells ${found}, ${longest.node} ${wanted}`];
+  return wanted === found ? [] : [`${node} reports ${found}, but ${longest.node} reports ${wanted}`];
 }
 
 /** Each is one transaction that committed, with what it wrote, and all that did are there. */
 function untrue({ node, begin, changes }: ReportedChanges, evidence: Evidence): string[] {
   const names = new Set(changes.map(({ txn }) => txn));
-  const twice = names.size < changes.length ? [`${node} tells a transaction twice`] : [];
+  const twice = names.size < changes.length ? [`${node} reports a transaction twice`] : [];
   const wrong = changes.flatMap(({ txn, writes }) => {
     const wrote = evidence.writesOf(txn).map(({ key, value }) => ({ key, value }));
-    return JSON.stringify(wrote) === JSON.stringify(writes) ? [] : [`${node} tells that ${txn} wrote something else`];
+    return JSON.stringify(wrote) === JSON.stringify(writes) ? [] : [`${node} reports the wrong writes for ${txn}`];
   });
   const missing = begin > 0 ? [] : evidence.writers().filter((txn) => !names.has(txn) && !isChangeId(txn));
-  return [...twice, ...wrong, ...missing.map((txn) => `${node} does not tell of ${txn}, which committed`)];
+  return [...twice, ...wrong, ...missing.map((txn) => `${node} does not report ${txn}, which committed`)];
 }
 
 /** Checks real time: a transaction that began after the reported end of another one stands behind it. */
@@ -79,7 +79,7 @@ function outOfTime({ changes }: ReportedChanges, history: History): string[] {
       }
       return position > highest
         ? []
-        : [`${txn} stands at ${position}, but one at ${highest} had ended before it began`];
+        : [`${txn} has position ${position}, but a transaction at ${highest} had ended before it began`];
     });
 }
 
@@ -105,7 +105,7 @@ function misheard({ begin, changes }: ReportedChanges, { address, heard, gaps, s
     return writes.length > 0 ? [{ ...change, writes }] : [];
   });
   const [wanted, found] = [visible.filter(isKnown).filter(isMeant), heard.filter(isKnown)].map(textOf);
-  return wanted === found ? [] : [`${address} was told ${found}, and should have been told ${wanted}`];
+  return wanted === found ? [] : [`${address} received ${found} instead of ${wanted}`];
 }
 
 function textOf(changes: readonly Change[]): string {

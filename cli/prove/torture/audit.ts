@@ -34,7 +34,8 @@ function logViolations(stores: readonly StoreContents[], told: ReadonlyMap<strin
       else if (known !== outcome)
         found.push(`${txn} is ${outcome} at ${node}, but ${known} elsewhere or to its client`);
     }
-    if (log.length > RECORDS_MOST) found.push(`the log of ${node} has ${log.length} records, at most ${RECORDS_MOST}`);
+    if (log.length > RECORDS_MOST)
+      found.push(`the log of ${node} has ${log.length} records, more than the limit of ${RECORDS_MOST}`);
   }
   const committed = [...told].filter(([, end]) => end === "committed").map(([txn]) => txn);
   return [...found, ...missing(stores, committed)];
@@ -53,7 +54,7 @@ function missing(stores: readonly StoreContents[], committed: readonly string[])
     const horizon = log.reduce((last, record) => (record.kind === "forgotten" ? record.horizon.ordered : last), "");
     const due = committed.filter((txn) => txn > horizon && isDue(txn));
     const lost = due.filter((txn) => !ends.has(txn));
-    return lost.length > 0 ? [`${node} has no record of committed ${list(lost)}`] : [];
+    return lost.length > 0 ? [`${node} has no record of these committed transactions: ${list(lost)}`] : [];
   });
 }
 

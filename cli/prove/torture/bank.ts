@@ -64,7 +64,7 @@ function flawsOf(balances: readonly number[]): string[] {
   const total = balances.reduce((sum, balance) => sum + balance, 0);
   const below = balances
     .filter((balance) => balance < 0)
-    .map((balance) => `${balance} in an account, and the minimum is 0`);
+    .map((balance) => `${balance} in an account, but the minimum is 0`);
   return total === TOTAL ? below : [...below, `${total} in total, not ${TOTAL}`];
 }
 

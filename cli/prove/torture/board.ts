@@ -40,7 +40,7 @@ export class Board {
   healed(fault: string, tookMs: number): void {
     this.slowestRecoveryMs = Math.max(this.slowestRecoveryMs, Math.round(tookMs));
     this.phase = "traffic";
-    this.#hear(`${this.seconds.toFixed(1).padStart(6)} s  ${fault}: well after ${(tookMs / 1000).toFixed(1)} s`);
+    this.#hear(`${this.seconds.toFixed(1).padStart(6)} s  ${fault}: recovered after ${(tookMs / 1000).toFixed(1)} s`);
   }
 
   get seconds(): number {

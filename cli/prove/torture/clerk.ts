@@ -108,7 +108,7 @@ export class Clerk {
       this.#close(open, answer.outcome);
     } else if (answer.outcome === "expired") {
       this.#open.delete(txn);
-      this.broken.push(`${txn} is expired, though it was asked for as soon as its answer was lost`);
+      this.broken.push(`the outcome of ${txn} has expired, although it was requested as soon as the reply was lost`);
     } else if (answer.outcome === "not-found") {
       await this.#ask(question, { id: txn });
     }

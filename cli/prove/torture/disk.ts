@@ -18,7 +18,7 @@ export class SmallDisk {
 
   /** Moves a folder to a small disk that is mounted in its place. Returns why that cannot be, where it cannot. */
   static under(folder: string): SmallDisk | string {
-    if (process.platform !== "linux") return `no small disk on ${process.platform}`;
+    if (process.platform !== "linux") return `a small disk cannot be mounted on ${process.platform}`;
     if (process.getuid?.() !== 0) return "only root can mount a small disk";
     const aside = `${folder}.aside`;
     renameSync(folder, aside);

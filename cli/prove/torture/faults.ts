@@ -135,14 +135,14 @@ export function describeFault(fault: Fault): string {
     case "restart-storm":
       return `kill ${fault.node} ${fault.times} times in a row`;
     case "crash-point":
-      return `${fault.node} dies at ${fault.plan.at}${fault.plan.restart === false ? " and stays down" : ""}`;
+      return `${fault.node} crashes at ${fault.plan.at}${fault.plan.restart === false ? " and stays down" : ""}`;
     case "total-failure":
       return fault.whom === "group" ? "kill everything" : "kill the supervisor";
     case "members":
-      return fault.change === "visit" ? "a replica comes and goes" : `${fault.change} ${fault.node}`;
+      return fault.change === "visit" ? "add and remove a replica" : `${fault.change} ${fault.node}`;
     case "links":
       return `${fault.damage} ${fault.links.map(({ source, target }) => `${source}→${target}`).join(" ")} for ${fault.forMs} ms`;
     case "full-disk":
-      return `full disk of ${fault.node} for ${fault.forMs} ms${fault.leaveBytes > 0 ? " but for the reserve" : ""}`;
+      return `full disk of ${fault.node} for ${fault.forMs} ms${fault.leaveBytes > 0 ? " (except for the reserve)" : ""}`;
   }
 }

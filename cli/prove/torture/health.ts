@@ -30,10 +30,10 @@ async function illness(cluster: Cluster): Promise<string | undefined> {
   if (away) return `${away.id} is ${away.state}${away.reason ? `: ${away.reason}` : ""}`;
   const [oldest] = inDoubt;
   if (oldest && oldest.ageMs > IN_DOUBT_MS) {
-    return `${oldest.txn} is in doubt since ${oldest.ageMs} ms and waits for ${oldest.waitingFor.join(", ")}`;
+    return `${oldest.txn} has been in doubt for ${oldest.ageMs} ms, waiting for ${oldest.waitingFor.join(", ")}`;
   }
   const result = await cluster.put(CANARY, Date.now(), { deadlineMs: CANARY_MS });
-  return result.outcome === "committed" ? undefined : `a put is ${result.outcome}: ${JSON.stringify(result.why)}`;
+  return result.outcome === "committed" ? undefined : `a put ended as ${result.outcome}: ${JSON.stringify(result.why)}`;
 }
 
 /** A store that is refused stays so: that shows in the node's reason until the time is over. */

@@ -23,7 +23,7 @@ const ASIDE = /\.(removed|replaced)-/;
 /** False when others hurt the cluster so much meanwhile that nothing came of it. Throws when the members cannot be restored. */
 export async function changeMembers(world: Membership, change: MemberChange, node: string): Promise<boolean> {
   const done = await attempted(() => begin(world.cluster, change, node));
-  await until("the members are those of before", () => restore(world), RESTORED_MS);
+  await until("the original membership is restored", () => restore(world), RESTORED_MS);
   const folder = join(world.data, "nodes");
   for (const name of readdirSync(folder)) {
     if (name === GUEST || ASIDE.test(name)) rmSync(join(folder, name), { recursive: true, force: true });

@@ -4,7 +4,7 @@ import type { NodeStatus, Status } from "../../../runtime/api/api.js";
 
 export function nodeOf({ nodes }: Status, id: string): NodeStatus {
   const node = nodes.find((candidate) => candidate.id === id);
-  if (!node) throw new Error(`there is no ${id}`);
+  if (!node) throw new Error(`there is no node ${id}`);
   return node;
 }
 

@@ -17,7 +17,7 @@ export async function until(
   const began = performance.now();
   while (!(await condition())) {
     const waitedMs = performance.now() - began;
-    if (waitedMs > withinMs) throw new Error(`waited ${withinMs} ms in vain until ${what}`);
+    if (waitedMs > withinMs) throw new Error(`timed out after ${withinMs} ms waiting until ${what}`);
     await sleep(Math.min(PAUSE_MS.first + waitedMs / 10, PAUSE_MS.longest));
   }
 }

@@ -64,16 +64,16 @@ export function reportOf(
 /** The report for people. */
 export function reportText(view: View, report: TortureReport): string {
   const { seconds, seed, protocol, rounds, functions, kept } = report;
-  const verdict = report.ok ? paint(view, "green", "nothing was broken") : paint(view, "red", "broken promises");
+  const verdict = report.ok ? paint(view, "green", "no violations") : paint(view, "red", "violations found");
   return [
     `${paint(view, "bold", verdict)} in ${seconds} s and ${rounds} rounds of ${protocol}, seed ${seed}`,
     ...report.violations.map((violation) => `  ${violation}`),
     `faults     ${counts(report.faults)}; slowest recovery ${report.slowestRecoveryMs} ms`,
     ...report.skipped.map((reason) => `skipped    ${reason}`),
     `traffic    ${report.committed} committed, ${report.reads} reads`,
-    `functions  ${functions.committed} of them, in ${functions.attempts} attempts`,
+    `functions  ${functions.committed} transaction functions committed in ${functions.attempts} attempts`,
     `aborted    ${counts(report.aborted)}`,
-    `unknown    ${counts(report.unknown)}, each settled later`,
+    `unknown    ${counts(report.unknown)}, all resolved later`,
     `watched    ${report.watched} transactions`,
     `history    ${historyText(report.history)}`,
     ...(kept === null ? [] : [`kept       ${kept}`]),
@@ -82,5 +82,5 @@ export function reportText(view: View, report: TortureReport): string {
 
 function historyText({ operations, exact, anomalies }: TortureReport["history"]): string {
   if (anomalies.length > 0) return `${operations} operations: ${anomalies.join(", ")}`;
-  return `${operations} operations, ${exact ? "strictly serializable" : "no anomaly found, but not all could be decided"}`;
+  return `${operations} operations, ${exact ? "strictly serializable" : "no anomaly found, but the check was not exhaustive"}`;
 }

@@ -82,7 +82,7 @@ export class Server {
     await gone;
     clearTimeout(late);
     if (child.exitCode === 0) return undefined;
-    return `ayes up did not stop in order: ${child.signalCode ?? `exit code ${child.exitCode}`}`;
+    return `ayes up did not shut down cleanly: ${child.signalCode ?? `exit code ${child.exitCode}`}`;
   }
 
   /** Ends everything without waiting, for an end in haste. */
@@ -104,7 +104,7 @@ export class Server {
     this.#child = child;
     child.once("exit", (code, by) => {
       if (this.#child === child) this.#child = undefined;
-      if (this.#serving) this.failure = `ayes up ended by itself: ${by ?? `exit code ${code}`}`;
+      if (this.#serving) this.failure = `ayes up exited unexpectedly: ${by ?? `exit code ${code}`}`;
       this.#serving = false;
     });
     return child;

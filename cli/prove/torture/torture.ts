@@ -57,7 +57,7 @@ export async function torture(options: TortureOptions): Promise<Verdict> {
       rounds += 1;
     } while (violations.length === 0 && !board.over && board.endAt - performance.now() > SHORTEST_MS);
   } catch (error) {
-    violations.push(`the run broke: ${error instanceof Error ? error.stack : String(error)}`);
+    violations.push(`the run failed: ${error instanceof Error ? error.stack : String(error)}`);
   }
   process.off("exit", inHaste);
   for (const work of closing.toReversed()) await work(violations.length > 0);
@@ -135,7 +135,7 @@ async function openDetour(
   const folder = join(root, "links");
   const sockets = join(data, "links");
   if (!Detour.fits(folder, sockets)) {
-    board.skipped.push(`links: ${root} is too long for the path of a socket, or this system has none`);
+    board.skipped.push(`links: ${root} is too long for a Unix socket path, or this system has no Unix sockets`);
     return undefined;
   }
   const detour = new Detour(folder, sockets, addresses);
@@ -209,5 +209,6 @@ export async function sweep(cluster: Cluster, prefix: string): Promise<void> {
 /** Runs a transaction that nothing stands against. */
 export async function commit(cluster: Cluster, operations: readonly Operation[]): Promise<void> {
   const result = await cluster.transact(operations, { deadlineMs: 10_000 });
-  if (result.outcome !== "committed") throw new Error(`a transaction is ${result.outcome}: ${JSON.stringify(result)}`);
+  if (result.outcome !== "committed")
+    throw new Error(`a transaction ended as ${result.outcome}: ${JSON.stringify(result)}`);
 }

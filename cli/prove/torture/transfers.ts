@@ -109,7 +109,7 @@ export class Transfers {
     this.#done.add(receipt);
     const hopeless = checks.some(({ is }) => is === "absent");
     if (hopeless)
-      this.#traffic.clerk.broken.push(`the transfer of ${receipt} committed against a check that cannot hold`);
+      this.#traffic.clerk.broken.push(`the transfer of ${receipt} committed although its check must have failed`);
   }
 }
 

@@ -26,9 +26,9 @@ export class Testimony {
   hear({ position, txn, changes }: WatchEvent): void {
     this.events += 1;
     const told = { position: Number(position.slice(position.lastIndexOf(".") + 1)), txn };
-    if (this.#seen.has(txn)) this.#broken.push(`the watch told of ${txn} twice`);
+    if (this.#seen.has(txn)) this.#broken.push(`the watch reported ${txn} twice`);
     else if (!isAfter(told, this.#last))
-      this.#broken.push(`the watch told of ${txn} after ${this.#last.txn}, behind it`);
+      this.#broken.push(`the watch reported ${txn} out of order, after ${this.#last.txn}`);
     this.#seen.add(txn);
     this.#last = told;
     for (const { key, value } of changes) {
@@ -55,8 +55,10 @@ export class Testimony {
     const missed = [...told].filter(([txn, end]) => end === "committed" && !this.#seen.has(txn));
     const unreal = [...told].filter(([txn, end]) => end === "aborted" && this.#seen.has(txn));
     const found = [...this.#broken];
-    if (missed.length > 0) found.push(`the watch did not tell of committed ${list(missed.map(([txn]) => txn))}`);
-    if (unreal.length > 0) found.push(`the watch told of aborted ${list(unreal.map(([txn]) => txn))}`);
+    if (missed.length > 0)
+      found.push(`the watch did not report these committed transactions: ${list(missed.map(([txn]) => txn))}`);
+    if (unreal.length > 0)
+      found.push(`the watch reported these aborted transactions: ${list(unreal.map(([txn]) => txn))}`);
     const replicas = stores.filter(({ replica }) => replica);
     return [...found, ...replicas.flatMap((replica) => this.#differences(replica))];
   }
@@ -71,7 +73,7 @@ export class Testimony {
     const keys = new Set([...rows.keys(), ...this.#rows.keys()]);
     const different = [...keys].filter((key) => !isOwnKey(key) && this.#rows.get(key) !== heldText(rows.get(key)));
     const shown = different.map((key) => `${key} is ${heldText(rows.get(key)) ?? "absent"} and ${this.#rows.get(key)}`);
-    return shown.length > 0 ? [`${node} holds other data than the watch told of: ${list(shown)}`] : [];
+    return shown.length > 0 ? [`${node} holds different data than the watch reported: ${list(shown)}`] : [];
   }
 }
 
@@ -90,10 +92,10 @@ export class Witness {
   /** Waits until it has seen one more transaction, which stands behind all that were acknowledged before. */
   async catchUp(): Promise<string[]> {
     const { txn, outcome } = await this.#cluster.put(MARK, this.testimony.events, { deadlineMs: SEEN_WITHIN_MS });
-    if (outcome !== "committed") return [`a transaction on a calm cluster is ${outcome}`];
+    if (outcome !== "committed") return [`a transaction on a healthy cluster ended as ${outcome}`];
     const isThere = () => this.testimony.hasSeen(txn) || this.testimony.isBroken;
-    const late = () => [`the watch had not told of ${txn} after ${SEEN_WITHIN_MS} ms`];
-    return until("it is told", isThere, SEEN_WITHIN_MS).then(() => [], late);
+    const late = () => [`the watch had not reported ${txn} after ${SEEN_WITHIN_MS} ms`];
+    return until("the watch reports the transaction", isThere, SEEN_WITHIN_MS).then(() => [], late);
   }
 
   async close(): Promise<void> {

@@ -42,7 +42,7 @@ export class Desks {
     const known = this.#numbers.get(key);
     if (known !== undefined) return known;
     const number = this.#desks.push({ actor, inbox }) - 1;
-    if (number > MOST) throw new TooManyStates(MOST, "states of single processes");
+    if (number > MOST) throw new TooManyStates(MOST, "distinct process states");
     this.#numbers.set(key, number);
     return number;
   }

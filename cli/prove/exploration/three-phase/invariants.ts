@@ -11,8 +11,8 @@ import { heal, settle } from "./company.js";
 import type { Processes, ProcessesState } from "./processes.js";
 import { KEY } from "./request.js";
 
-const NON_BLOCKING = "non-blocking: while one has never failed, all that are up come to a decision";
-export const RECOVERY = "recovery: when all are back, everything is settled and the same everywhere";
+const NON_BLOCKING = "non-blocking: as long as one node has never failed, all running nodes reach a decision";
+export const RECOVERY = "recovery: once all nodes are up again, every transaction is resolved and the replicas agree";
 
 /** The invariants, the cheap ones first. */
 export function invariantsOf(system: Processes): readonly Invariant<ProcessesState>[] {
@@ -21,9 +21,9 @@ export function invariantsOf(system: Processes): readonly Invariant<ProcessesSta
     const known = once((number) => holds(cast.actor(number)));
     return { name, holds: (state: ProcessesState) => state.desks.every((desk) => known(system.desks.actor(desk))) };
   };
-  const promised = ["validity: a commit needs the durable promise of every process", everybodyPromised] as const;
+  const promised = ["validity: a commit requires every process to be durably prepared", everybodyPromised] as const;
   const reliable = [
-    ["leadership: in a round one process acts at most", oneActs],
+    ["leadership: at most one process acts as coordinator in a round", oneActs],
     [NON_BLOCKING, comesToDecision],
     [RECOVERY, recovers],
   ] as const;
@@ -31,10 +31,10 @@ export function invariantsOf(system: Processes): readonly Invariant<ProcessesSta
   const { partition = false, safety = partition } = system.options;
   const together = new Together(system, safety ? [promised] : [promised, ...reliable]);
   return [
-    { name: "no assumption breaks", holds: ({ flaw }) => flaw === undefined },
+    { name: "no assertion fails", holds: ({ flaw }) => flaw === undefined },
     agreement(system),
-    all("locks: exactly the keys of promises are locked", locksFollowPromises),
-    all("data: exactly what was committed is there", dataFollowsLog),
+    all("locks: exactly the keys of prepared transactions are locked", locksFollowPromises),
+    all("data: exactly the committed writes are stored", dataFollowsLog),
     ...together.invariants,
   ];
 }
@@ -83,7 +83,7 @@ const ABORTED = 2;
 function agreement({ cast, desks }: Processes): Invariant<ProcessesState> {
   const outcomes = once((number) => outcomesOf(cast.actor(number)));
   return {
-    name: "agreement: nobody decides otherwise, ever",
+    name: "agreement: no two nodes ever decide differently",
     holds: (state) => {
       let found = 0;
       for (const desk of state.desks) found |= outcomes(desks.actor(desk));
