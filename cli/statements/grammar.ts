@@ -70,8 +70,14 @@ export function helpText(name?: CommandName | "all"): string {
   if (name === "all") return rowsText(COMMAND_NAMES.map((one) => [one, describe(one).says]));
   const { usage, says, details = [], examples } = describe(name);
   const more = details.length > 0 ? ["", ...details.map((line) => line && `  ${line}`)] : [];
-  const forms = usage.replaceAll(` | ${name} `, `\n${name} `);
-  return [forms, `  ${says}`, ...more, "", "Examples", ...examples.map((line) => `  ${line}`)].join("\n");
+  return [usageText(name, usage), `  ${says}`, ...more, "", "Examples", ...examples.map((line) => `  ${line}`)].join(
+    "\n",
+  );
+}
+
+/** One form of the command per line. A form that is wider than 80 columns is broken before an option. */
+function usageText(name: CommandName, usage: string): string {
+  return usage.replaceAll(` | ${name} `, `\n${name} `).replace(/^(?=.{81})(.{1,80}) (?=\[--)/gm, "$1\n    ");
 }
 
 /** It fits a small screen. */

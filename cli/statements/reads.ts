@@ -32,7 +32,7 @@ export type ReadReply =
 const READ_HELP = [
   "A linearizable read (the default) waits if an undecided transaction is writing the key.",
   "A committed read returns the last committed value immediately.",
-  "Inside a transaction, reads see its own writes, and --read, --replica and --deadline are not allowed.",
+  "Inside a transaction, a read sees that transaction's writes and does not accept --read, --replica or --deadline.",
 ];
 
 export const KEY_HELP = [

@@ -25,7 +25,7 @@ export const STEPPING = {
       says: "run the protocol one step at a time (needs --chaos)",
       details: [
         "on      hold all messages, log flushes and timeouts from now on",
-        "TXN     hold only those of one transaction, which you can start later with `tx --id TXN ...`",
+        "TXN     hold only those of one transaction. You can start the transaction later, with `tx --id TXN ...`",
         "list    list the held steps in order",
         "next    release the oldest step (the default). Waits up to a second for a step",
         "ID      release the step with this id",
