@@ -12,7 +12,9 @@ import type { OpenOptions } from "./open-options.js";
 
 /** What a service on two machines is told when it asks for three-phase commit. */
 const UNSAFE =
-  "three-phase commit takes a machine that is silent for one that is dead; when a link between machines is cut, both sides can decide differently. Use two-phase commit; or, if you accept that, start the coordinator with --accept-unsafe-3pc";
+  "three-phase commit (3PC) is off, because the coordinator was not started with --accept-unsafe-3pc (`acceptUnsafe3pc` in code). 3PC treats an unreachable machine as crashed, so if the network between the machines fails, one side can commit while the other aborts";
+
+const UNSAFE_NEXT = "use two-phase commit, or restart the coordinator with --accept-unsafe-3pc if you accept that risk";
 
 const FIRST_COORDINATOR = "c1";
 
@@ -27,15 +29,22 @@ export function checkParticipants({ participants, id, cert, ...options }: OpenOp
   const own = id ?? certificates?.name ?? FIRST_COORDINATOR;
   const names = Object.keys(participants).map(checkNodeId);
   if (names.length === 0 || names.length > MOST_NODES) {
-    throw new AyesError("invalid", `a cluster has 1 to ${MOST_NODES} participants, not ${names.length}`);
+    throw new AyesError("invalid", `a cluster needs 1 to ${MOST_NODES} participants, not ${names.length}`);
   }
-  if (names.includes(own)) throw new AyesError("invalid", `${own} cannot be both the coordinator and a participant`);
+  if (names.includes(own))
+    throw new AyesError("invalid", `${own} cannot be both the coordinator and a participant`, {
+      next: "give each node a different name",
+    });
   for (const address of Object.values(participants)) {
     endpointOf(address);
     requireProof(address, certificates !== undefined);
   }
   if (options.membership === "up-set") {
-    throw new AyesError("invalid", "an up-set needs all replicas on one machine: leave out --membership");
+    throw new AyesError(
+      "invalid",
+      'membership "up-set" (in-sync replicas) requires all replicas to be on one machine',
+      { next: "leave out --membership" },
+    );
   }
   return { id: own, certificates };
 }
@@ -49,7 +58,7 @@ export function distanceOf(
   if (!machines) return undefined;
   for (const [node, at] of Object.entries(participants)) {
     if (machines[node] === at) continue;
-    const says = `${node} was replaced and is at ${machines[node]}; the options still name ${at}`;
+    const says = `${node} was replaced and is now at ${machines[node]}, but the options still give ${at}. Update the list of participants`;
     log?.({ level: "warn", event: "participant-moved", says, node });
   }
   for (const address of Object.values(machines)) requireProof(address, certificates !== undefined);
@@ -77,7 +86,9 @@ export function patientSettings(
 
 /** Throws `invalid` for three-phase commit between machines, unless the program accepts what it can do there. */
 export function requireSafe(protocol: ProtocolName, distance: Distance | undefined): void {
-  if (protocol === "3pc" && distance?.acceptUnsafe3pc === false) throw new AyesError("invalid", UNSAFE);
+  if (protocol === "3pc" && distance?.acceptUnsafe3pc === false) {
+    throw new AyesError("invalid", UNSAFE, { next: UNSAFE_NEXT });
+  }
 }
 
 /** How much longer a transaction takes, because it waits between its phases, or for the keys of the one before it. */
