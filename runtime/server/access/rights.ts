@@ -12,12 +12,14 @@ export function requireCall(rights: Rights, call: Call): void {
     case "role":
       return requireRole(rights.grant, CALLS[call].role);
     case "keys":
-      throw new AyesError("forbidden", "this speaks of all keys, and this token is for some of them");
+      throw new AyesError("forbidden", "this call covers all keys, but the token is limited to certain prefixes", {
+        next: "use a token without prefixes",
+      });
   }
 }
 
 /** Throws `forbidden` for a lower role. */
 export function requireRole({ role }: Grant, needed: Role): void {
   if (includes(role, needed)) return;
-  throw new AyesError("forbidden", `this needs the role ${needed}, and this token has the role ${role}`);
+  throw new AyesError("forbidden", `this call requires the role ${needed}, but the token has the role ${role}`);
 }

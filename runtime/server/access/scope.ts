@@ -77,9 +77,12 @@ export class Scope {
   /** Names the allowed prefixes, and nothing that exists. */
   #foreign(asked = ""): AyesError {
     if (isHiddenKey(asked))
-      return new AyesError("forbidden", "jobs, and ids of transaction functions, need a token without prefixes");
+      return new AyesError(
+        "forbidden",
+        "jobs and idempotency keys of transaction functions require a token without prefixes",
+      );
     const names = this.#prefixes.map((prefix) => JSON.stringify(shownKey(prefix))).join(", ");
-    return new AyesError("forbidden", `this token is for what begins with ${names}, and for nothing else`);
+    return new AyesError("forbidden", `this token can only access keys and files that begin with ${names}`);
   }
 }
 

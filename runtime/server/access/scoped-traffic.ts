@@ -24,7 +24,7 @@ export class ScopedTraffic implements FileTraffic {
 
   /** Refuses contents in a transaction that this token has not staged. */
   requireStaged(id: string): void {
-    if (!this.#uploads.has(id)) throw new AyesError("no-content", "nothing is staged under this name");
+    if (!this.#uploads.has(id)) throw new AyesError("no-content", "this token has no staged upload with that id");
   }
 
   readonly beginUpload: FileTraffic["beginUpload"] = async (options) => {

@@ -34,9 +34,14 @@ export async function addToken(folder: string, request: TokenRequest): Promise<{
   };
   await changeTokens(folder, (tokens) => {
     if (tokens.some((other) => other.name === name)) {
-      throw new AyesError("invalid", `there is a token ${name} already; remove it first, or choose another name`);
+      throw new AyesError("invalid", `a token named ${name} already exists`, {
+        next: "remove that token first, or choose another name",
+      });
     }
-    if (tokens.length >= TOKENS_MOST) throw new AyesError("too-large", `a cluster has at most ${TOKENS_MOST} tokens`);
+    if (tokens.length >= TOKENS_MOST)
+      throw new AyesError("too-large", `the cluster already has ${TOKENS_MOST} tokens, which is the limit`, {
+        next: "remove a token that is no longer needed",
+      });
     return [...tokens, token];
   });
   return { token, secret };
@@ -48,28 +53,33 @@ export async function removeToken(folder: string, name: string): Promise<void> {
   await changeTokens(folder, (tokens) => {
     const others = tokens.filter((token) => token.name !== name);
     if (others.length < tokens.length) return others;
-    throw new AyesError("not-found", `there is no token ${JSON.stringify(name)}`);
+    throw new AyesError("not-found", `there is no token named ${JSON.stringify(name)}`);
   });
 }
 
 /** Throws `not-found` for a missing folder, so that a mistyped name makes none. */
 export function requireFolder(folder: string): void {
-  if (!existsSync(folder)) throw new AyesError("not-found", `there is no folder ${folder}`);
+  if (!existsSync(folder)) throw new AyesError("not-found", `the folder ${folder} does not exist`);
 }
 
 function checkToken({ name, role, prefixes }: TokenRequest): void {
   if (typeof name !== "string" || !NAME.test(name)) {
-    throw new AyesError("invalid", `a token's name has 1 to 64 letters, digits, ., _ and -, not ${describe(name)}`);
+    throw new AyesError(
+      "invalid",
+      `a token name must have 1 to 64 letters, digits, dots, underscores or hyphens, not ${describe(name)}`,
+    );
   }
   if (!ROLES.includes(role)) {
-    throw new AyesError("invalid", `unknown role ${describe(role)}; known: ${ROLES.join(", ")}`);
+    throw new AyesError("invalid", `the role must be one of ${ROLES.join(", ")}, not ${describe(role)}`);
   }
   if (prefixes === undefined) return;
   if (role === "admin") {
-    throw new AyesError("invalid", "what an admin does concerns all keys: leave the prefixes out, or choose client");
+    throw new AyesError("invalid", "an admin token cannot be limited to prefixes", {
+      next: "leave out the prefixes, or use the role client",
+    });
   }
   if (prefixes.length === 0 || prefixes.length > PREFIXES_MOST) {
-    throw new AyesError("invalid", `a token has 1 to ${PREFIXES_MOST} prefixes, or none`);
+    throw new AyesError("invalid", `a token that is limited to prefixes must have 1 to ${PREFIXES_MOST} of them`);
   }
   new Scope(prefixes);
 }

@@ -41,7 +41,10 @@ export function readTokens(folder: string): Token[] {
   } catch {
     // Invalid JSON is reported below, like JSON of another shape.
   }
-  throw new AyesError("invalid", `${path} is damaged; remove it and make new tokens with \`ayes token add\``);
+  throw new AyesError(
+    "invalid",
+    `the token file ${path} is damaged. Delete it and create new tokens with \`ayes token add\``,
+  );
 }
 
 /** Changes the tokens, one program at a time. The new ones are on disk on return. Makes the folder if there is none. */
@@ -75,12 +78,12 @@ function readPrivately(path: string): string | undefined {
     const { code, message } = error as NodeJS.ErrnoException;
     // No tokens: the folder is missing, or is a file, such as a recording.
     if (code === "ENOENT" || code === "ENOTDIR") return undefined;
-    throw new AyesError("not-writable", `the tokens cannot be read: ${message}`);
+    throw new AyesError("not-writable", `cannot read the token file: ${message}`);
   }
   try {
     const mode = fstatSync(file).mode & 0o777;
     if ((mode & 0o077) === 0 || process.platform === "win32") return readFileSync(file, "utf8");
-    const detail = `others may read ${path} (mode 0${mode.toString(8)}); type: chmod 600 ${path}`;
+    const detail = `other users can access the token file ${path} (mode 0${mode.toString(8)}). Run \`chmod 600 ${path}\``;
     throw new AyesError("invalid", detail);
   } finally {
     closeSync(file);

@@ -60,12 +60,12 @@ export class Tokens {
     try {
       this.#tokens = kept(this.#tokens, readTokens(this.#folder));
       this.#flaw = undefined;
-      const says = `there are ${this.#tokens.length} tokens now`;
+      const says = `the token file has changed and now has ${this.#tokens.length} ${this.#tokens.length === 1 ? "token" : "tokens"}`;
       this.#log?.({ level: "info", event: "tokens-changed", says, tokens: this.#tokens.length });
     } catch (error) {
       this.#tokens = [];
       this.#flaw = asAyesError(error).message;
-      this.#log?.({ level: "error", event: "tokens-unusable", says: `nobody is let in: ${this.#flaw}` });
+      this.#log?.({ level: "error", event: "tokens-unusable", says: `all clients are refused: ${this.#flaw}` });
     }
   }
 

@@ -35,14 +35,14 @@ export function answerToResult(result: Result): Answer {
 /** A key without a value is not found. */
 export function answerToRead({ key, value, version, ...reading }: ReadResult): Answer {
   if (value !== undefined) return { status: 200, body: { key, ...valueBody(value), version, ...reading } };
-  const why: Why = { code: "not-found", detail: "there is no such key", key };
+  const why: Why = { code: "not-found", detail: "the key does not exist", key };
   return { status: ERRORS[why.code].http, body: { key, ...reading, ...errorBody(why) } };
 }
 
 /** The outcome of another transaction is information: only an id that never ran is an error. */
 export function answerToOutcome(answer: OutcomeAnswer): Answer {
   if (answer.outcome !== "not-found") return { status: 200, body: answer };
-  const why: Why = { code: "not-found", detail: "no transaction with this id ever ran here" };
+  const why: Why = { code: "not-found", detail: "the cluster has no record of a transaction with this id" };
   return { status: ERRORS[why.code].http, body: { ...answer, ...errorBody(why) } };
 }
 
@@ -60,7 +60,7 @@ function answerTo(code: ErrorCode, body: object): Answer {
 
 /** The error in every answer that is not a success. */
 export function errorBody(why: Why, next: string = nextAfter(why)): object {
-  const { code, detail, ...about } = why;
+  const { code, detail, next: _next, ...about } = why;
   return { error: { code, message: detail ?? ERRORS[code].says, next, ...about } };
 }
 
@@ -84,16 +84,17 @@ function hasBytes(entry: unknown): entry is { op?: unknown; bytes: unknown } {
 
 function withValue({ bytes, ...entry }: { op?: unknown; bytes: unknown }, name: string): object {
   const field = entry.op === "writeFile" ? "content" : "value";
-  if (Object.hasOwn(entry, field)) throw new AyesError("invalid", `${name} has both ${field} and bytes`);
+  if (Object.hasOwn(entry, field))
+    throw new AyesError("invalid", `${name} must have either ${field} or bytes, not both`);
   return { ...entry, [field]: decodeBase64(bytes, `${name}.bytes`) };
 }
 
 function decodeBase64(text: unknown, name: string): Uint8Array {
-  if (typeof text !== "string") throw new AyesError("invalid", `${name} must be a string in base64`);
+  if (typeof text !== "string") throw new AyesError("invalid", `${name} must be a base64 string`);
   const bytes = Buffer.from(text, "base64");
   // Node skips what is not base64; only what comes back as it was sent has been understood.
   if (stripPadding(bytes.toString("base64")) !== stripPadding(text)) {
-    throw new AyesError("invalid", `${name} is not base64`);
+    throw new AyesError("invalid", `${name} is not valid base64`);
   }
   return bytes;
 }

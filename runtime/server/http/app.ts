@@ -67,6 +67,9 @@ export function publicApp({ names, authenticator, isReady, chaos, appFor, pages 
 }
 
 function noSuchPage(request: Request): Answer {
-  const message = `there is no ${pathOf(request.env).slice(0, 200)}`;
-  return { status: 404, body: errorBody({ code: "not-found", detail: message }, "see / and /v1/openapi.json") };
+  const message = `there is no route ${pathOf(request.env).slice(0, 200)}`;
+  return {
+    status: 404,
+    body: errorBody({ code: "not-found", detail: message }, "see /v1/openapi.json for all routes"),
+  };
 }

@@ -54,7 +54,9 @@ export class Authenticator {
   authenticate(incoming: IncomingMessage): Client {
     if (this.#isMutual) {
       if (incoming.socket instanceof TLSSocket && incoming.socket.authorized) return { grant: EVERYTHING };
-      throw unauthenticated("no certificate of its authority was shown: name the folder of one with --cert");
+      throw unauthenticated(
+        "the client did not present a certificate from the cluster's certificate authority. Pass a certificate folder with --cert",
+      );
     }
     if (this.#isOpen) return { grant: EVERYTHING };
     const secret = /^Bearer +(\S+)$/i.exec(incoming.headers.authorization ?? "")?.[1];
@@ -62,7 +64,7 @@ export class Authenticator {
     const session = cookieIn(incoming, this.cookie);
     const token = session === undefined ? undefined : this.sessions.tokenOf(session);
     if (token && this.#tokens.holds(token)) return { grant: token, token };
-    throw unauthenticated(session === undefined ? "no token was sent" : "you are not signed in any more");
+    throw unauthenticated(session === undefined ? "no token was sent" : "your session has ended");
   }
 
   /** Throws `unauthenticated` or `too-many-tries`, with the headers that go with them. */
@@ -75,7 +77,7 @@ export class Authenticator {
       throw tooMany(waitMs);
     }
     throw unauthenticated(
-      token ? "this token has expired" : "this token is not known here: it is wrong, or was removed",
+      token ? "this token has expired" : "this token is not valid: it is incorrect or has been removed",
     );
   }
 
@@ -100,7 +102,7 @@ export class Authenticator {
     const now = performance.now();
     if (now - this.#warnedAt < WARN_EVERY_MS) return;
     this.#warnedAt = now;
-    const says = `many wrong tokens come from ${address}`;
+    const says = `too many invalid tokens were sent from ${address}`;
     this.#log?.({ level: "warn", event: "wrong-tokens", says, address });
   }
 
@@ -123,7 +125,7 @@ function unauthenticated(detail: string): HttpError {
 /** Each further try costs a connection. */
 function tooMany(waitMs: number): HttpError {
   const seconds = Math.ceil(waitMs / 1000);
-  const detail = `too many wrong tokens came from this address; the next one is listened to in ${seconds} s`;
+  const detail = `too many invalid tokens were sent from this address, so it is blocked for ${seconds} s`;
   const headers = { "retry-after": String(seconds), connection: "close" };
   return new HttpError(429, { code: "too-many-tries", detail }, headers);
 }

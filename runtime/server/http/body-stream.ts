@@ -43,13 +43,14 @@ export function invite({ incoming, outgoing }: HttpBindings): void {
 
 /** Refuses a client that is too slow. */
 export function tooSlow(patienceMs: number): AyesError {
-  const detail = `the body came too slowly: after ${patienceMs} ms there was not enough of it`;
-  return new HttpError(408, { code: "invalid", detail }, { connection: "close" });
+  const detail = `the request body arrived too slowly: the server timed out after ${patienceMs} ms`;
+  const next = "send the request again";
+  return new HttpError(408, { code: "invalid", detail, next }, { connection: "close" });
 }
 
 /** Refuses a body whose connection has ended too early. */
 export function cutOff(): AyesError {
-  return new AyesError("invalid", "the connection ended within the body");
+  return new AyesError("invalid", "the connection closed before the request body was complete");
 }
 
 export function within<T>(work: Promise<T>, ms: number, late: () => Error): Promise<T> {
@@ -73,7 +74,8 @@ export class Bodies {
   }
 
   async take<T>(bindings: HttpBindings, work: (pieces: AsyncIterable<Uint8Array>) => Promise<T>): Promise<T> {
-    if (this.#count >= UPLOADS_MOST) throw new AyesError("overloaded", `${UPLOADS_MOST} uploads are under way`);
+    if (this.#count >= UPLOADS_MOST)
+      throw new AyesError("overloaded", `the server has reached its limit of ${UPLOADS_MOST} concurrent uploads`);
     this.#count += 1;
     try {
       return await work(piecesOf(bindings, this.#patienceMs));

@@ -43,7 +43,11 @@ export async function readBody(bindings: HttpBindings, most: number): Promise<Bu
 /** Refuses compressed bodies: a few bytes can stand for gigabytes. */
 function refusalOfCoding({ "content-encoding": coding = "identity" }: IncomingHttpHeaders): AyesError | undefined {
   if (coding.trim().toLowerCase() === "identity") return undefined;
-  return new HttpError(415, { code: "invalid", detail: "the body is compressed; send it without content-encoding" });
+  return new HttpError(415, {
+    code: "invalid",
+    detail: "compressed request bodies are not supported",
+    next: "send the body without content-encoding",
+  });
 }
 
 /** The bytes count as memory of the client until the request is answered: the transaction that they become is no smaller. */
@@ -70,11 +74,11 @@ function gather({ incoming, outgoing }: HttpBindings, most: number): Promise<Buf
 }
 
 function tooLarge(most: number): AyesError {
-  return new AyesError("too-large", `the body is over the limit of ${most} bytes (${inUnits(most)})`);
+  return new AyesError("too-large", `the request body exceeds the limit of ${most} bytes (${inUnits(most)})`);
 }
 
 export function parseJson(body: Uint8Array): unknown {
-  const bytes = "; bytes are sent with content-type: application/octet-stream";
+  const bytes = ". To send binary data, use content-type: application/octet-stream";
   const text = refusing(() => decode(body, "the body"), bytes);
   requireParsable(text);
   return parseText(text, "the body");
@@ -90,6 +94,6 @@ function refusing<T>(read: () => T, help = ""): T {
     return read();
   } catch (error) {
     if (!(error instanceof Unreadable)) throw error;
-    throw new AyesError("invalid", `${error.message}${help} (${error.place})`);
+    throw new AyesError("invalid", `${error.message} (${error.place})${help}`);
   }
 }

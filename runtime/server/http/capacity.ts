@@ -37,10 +37,12 @@ export function refusalOfHead({ socket, rawHeaders, url = "" }: IncomingMessage)
   // Kubernetes restarts a server that fails this probe, and one with many clients is not dead.
   if (full !== undefined && url !== HEALTHY) return answerToError(new AyesError("overloaded", full));
   if (rawHeaders.length > 2 * HEADERS_MOST) {
-    return answerToError(tooMuch(431, `there are ${rawHeaders.length / 2} headers; the limit is ${HEADERS_MOST}`));
+    return answerToError(
+      tooMuch(431, `the request has ${rawHeaders.length / 2} headers, but the limit is ${HEADERS_MOST}`),
+    );
   }
   if (url.length <= TARGET_MOST) return undefined;
-  const detail = `the address has ${url.length} characters; the limit is ${TARGET_MOST}: send what it says in a body`;
+  const detail = `the URL has ${url.length} characters, but the limit is ${TARGET_MOST}. Use a route that takes the data in the request body`;
   return answerToError(tooMuch(414, detail));
 }
 
@@ -98,7 +100,10 @@ export class Capacity {
     const ends = endsOf(socket);
     if (over > 0) {
       const isSource = ofSource > connectionsPerSource;
-      beyond.set(ends, isSource ? `${connectionsPerSource} connections come from there` : FULL(connections));
+      beyond.set(
+        ends,
+        isSource ? `this address has reached its limit of ${connectionsPerSource} connections` : FULL(connections),
+      );
       setTimeout(() => socket.destroy(), TOLD_WITHIN_MS).unref();
     }
     socket.once("close", () => {
@@ -113,7 +118,7 @@ export class Capacity {
     const now = performance.now();
     if (now - this.#toldAt < TELL_EVERY_MS) return;
     this.#toldAt = now;
-    const says = `connections are refused: ${this.#connections} are open, ${ofSource - 1} of them from ${source}`;
+    const says = `new connections are being refused: ${this.#connections} are open, ${ofSource - 1} of them from ${source}`;
     this.#log?.({ level: "warn", event: "connections-refused", says, open: this.#connections, source });
   }
 
@@ -148,7 +153,8 @@ export class Capacity {
   #refusalOfStream({ url = "" }: IncomingMessage, outgoing: ServerResponse): Answer | undefined {
     if (!STREAM.test(url)) return undefined;
     const { streams } = this.#limits;
-    if (this.#streams >= streams) return answerToError(new AyesError("overloaded", `${streams} streams are open`));
+    if (this.#streams >= streams)
+      return answerToError(new AyesError("overloaded", `the server has reached its limit of ${streams} open streams`));
     this.#streams += 1;
     outgoing.once("close", () => {
       this.#streams -= 1;
@@ -161,15 +167,21 @@ export class Capacity {
     if (!hasBody(incoming)) return undefined;
     const most = Math.ceil(this.#limits.connectionsPerSource / 4);
     if (this.#unfinished.countOf(incoming.socket) >= most) {
-      return answerToError(new AyesError("overloaded", `${most} requests from there have not been sent to their end`));
+      return answerToError(
+        new AyesError("overloaded", `this address has reached its limit of ${most} requests with an incomplete body`),
+      );
     }
     incoming.once("close", this.#unfinished.add(incoming.socket));
     return undefined;
   }
 }
 
-const NO_UPGRADE = refusal(400, "nothing here can be upgraded", "leave the header upgrade out");
-const FULL = (connections: number) => `${connections} connections are open`;
+const NO_UPGRADE = refusal(
+  400,
+  "this server does not support connection upgrades",
+  "send the request without the upgrade header",
+);
+const FULL = (connections: number) => `the server has reached its limit of ${connections} connections`;
 
 /** Ends a connection whose client does not read what was sent. One that waits for an answer stays. */
 function endStuck(socket: Socket): void {
@@ -199,12 +211,18 @@ function refuse(incoming: IncomingMessage, outgoing: ServerResponse, { status, b
 
 /** Refuses what Node's parser could not read, or did not get in time. */
 function unreadable({ code }: NodeJS.ErrnoException): AyesError {
-  if (code === "HPE_HEADER_OVERFLOW") return tooMuch(431, "the first line and the headers have over 16384 bytes");
-  if (code === "HPE_CHUNK_EXTENSIONS_OVERFLOW") return tooMuch(413, "the extensions of chunks have over 16384 bytes");
+  if (code === "HPE_HEADER_OVERFLOW")
+    return tooMuch(431, "the request line and headers exceed the limit of 16384 bytes");
+  if (code === "HPE_CHUNK_EXTENSIONS_OVERFLOW")
+    return tooMuch(413, "the chunk extensions exceed the limit of 16384 bytes");
   if (code === "ERR_HTTP_REQUEST_TIMEOUT") {
-    return new HttpError(408, { code: "invalid", detail: "the headers came too slowly" });
+    return new HttpError(408, {
+      code: "invalid",
+      detail: "the request headers arrived too slowly",
+      next: "send the request again",
+    });
   }
-  return new HttpError(400, { code: "invalid", detail: "this is no HTTP request" });
+  return new HttpError(400, { code: "invalid", detail: "the request is not valid HTTP" });
 }
 
 function tooMuch(status: number, detail: string): AyesError {

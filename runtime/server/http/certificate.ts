@@ -76,10 +76,10 @@ export class Certificate implements Names {
       try {
         this.#pair = read(this.#files);
         server.setSecureContext(this.pair);
-        const says = `clients are shown the new certificate, which is good until ${this.#pair.shown.validTo}`;
+        const says = `the server now uses the new TLS certificate, which is valid until ${this.#pair.shown.validTo}`;
         log?.({ level: "info", event: "certificate-replaced", says });
       } catch (error) {
-        const says = `clients are shown the old certificate: ${asAyesError(error).message}`;
+        const says = `the server keeps using the old TLS certificate: ${asAyesError(error).message}`;
         log?.({ level: "warn", event: "certificate-unusable", says });
       }
     };
@@ -100,9 +100,13 @@ function read(files: TlsFiles): Pair {
     shown = new X509Certificate(cert);
     isPair = shown.checkPrivateKey(createPrivateKey(key));
   } catch (error) {
-    throw new AyesError("invalid", `${files.cert} and ${files.key} are no certificate and key in PEM: ${says(error)}`);
+    throw new AyesError(
+      "invalid",
+      `${files.cert} and ${files.key} must be a certificate and a private key in PEM format: ${says(error)}`,
+    );
   }
-  if (!isPair) throw new AyesError("invalid", `${files.key} is not the key of ${files.cert}`);
+  if (!isPair)
+    throw new AyesError("invalid", `the private key ${files.key} does not match the certificate ${files.cert}`);
   return { cert, key, shown, ...(files.ca !== undefined && { ca: textOf("authority", files.ca) }) };
 }
 
@@ -110,7 +114,7 @@ function textOf(what: string, path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    throw new AyesError("invalid", `the ${what} cannot be read: ${says(error)}`);
+    throw new AyesError("invalid", `cannot read the TLS ${what} file: ${says(error)}`);
   }
 }
 

@@ -33,7 +33,7 @@ import { watchRoutes } from "./routes/watch.js";
 const WELCOME = {
   name: "ayes",
   version: VERSION,
-  says: "A cluster that commits: all operations or none.",
+  says: "An atomic-commit engine: a transaction commits all of its operations or none.",
   links: {
     status: "/v1/status",
     openapi: OPENAPI_PATH,

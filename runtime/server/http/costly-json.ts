@@ -29,10 +29,12 @@ export function requireParsable(text: string): void {
       parts += 1;
     }
     if (depth > NESTING_LIMIT + AROUND) {
-      throw new AyesError("invalid", `the body has a value that is nested deeper than ${NESTING_LIMIT} levels`);
+      throw new AyesError("invalid", `the request body has a value that is nested deeper than ${NESTING_LIMIT} levels`);
     }
     if (parts > PARTS_MOST) {
-      throw new AyesError("too-large", `the body has more than ${grouped(PARTS_MOST)} values; send it in parts`);
+      throw new AyesError("too-large", `the request body has more than ${grouped(PARTS_MOST)} JSON values`, {
+        next: "split it into several requests",
+      });
     }
   }
 }

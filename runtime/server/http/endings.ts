@@ -13,9 +13,9 @@ const SOON_MS = 14 * DAY_MS;
 const LOOK_EVERY_MS = 60_000;
 
 const REMEDIES: Readonly<Record<Ending["is"], string>> = {
-  certificate: "renew it; the server takes the new file without a restart",
-  authority: "make a new one, and certificates of it, for all machines",
-  token: "make another one with `ayes token add`",
+  certificate: "Renew it. The server loads the new file without a restart",
+  authority: "Create a new certificate authority, and new certificates for all machines",
+  token: "Create a new token with `ayes token add`",
 };
 
 export class Endings {
@@ -45,7 +45,7 @@ export class Endings {
       this.#told.set(`${is} ${name}`, told);
       if (stage === "good") continue;
       const when = stage === "expired" ? "has expired" : `expires on ${new Date(until).toISOString().slice(0, 16)}Z`;
-      const says = `the ${is} ${JSON.stringify(name)} ${when}: ${REMEDIES[is]}`;
+      const says = `the ${is} ${JSON.stringify(name)} ${when}. ${REMEDIES[is]}`;
       const level = stage === "expired" ? "error" : "warn";
       this.#log?.({ level, event: `${is}-${stage}`, says, name, expiresAt: until });
     }
@@ -59,7 +59,7 @@ export class Endings {
 export const ENDINGS_TABLE: readonly Metric<readonly Ending[]>[] = [
   {
     name: "ayes_expiry_timestamp_seconds",
-    help: "When a certificate or a token ends, in seconds since 1970.",
+    help: "Expiry time of a certificate or token, in seconds since the Unix epoch.",
     type: "gauge",
     samples: (endings) => endings.map(({ is, name, until }) => ({ labels: { is, name }, value: until / 1000 })),
   },

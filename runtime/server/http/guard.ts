@@ -25,8 +25,8 @@ export const ANY_NAME: Names = { isOurs: () => true, known: "any name" };
 export function refusalOf(incoming: IncomingMessage, names: Names = LOOPBACK_NAMES): Refusal | undefined {
   const { host = "", origin } = incoming.headers;
   if (!names.isOurs(nameIn(host))) {
-    const message = `this cluster does not answer as ${JSON.stringify(host.slice(0, 80))}`;
-    return { status: 403, message, next: `ask for ${names.known}` };
+    const message = `this server does not accept requests for the host ${JSON.stringify(host.slice(0, 80))}`;
+    return { status: 403, message, next: `connect to ${names.known}` };
   }
   const site = incoming.headers["sec-fetch-site"];
   const scheme = incoming.socket instanceof TLSSocket ? "https" : "http";
@@ -47,8 +47,12 @@ function isVisit({ method, headers }: IncomingMessage): boolean {
 }
 
 function foreign(source: string): Refusal {
-  const message = `a page of another site (${JSON.stringify(source.slice(0, 80))}) may not ask this cluster`;
-  return { status: 403, message, next: "ask from a program, or from a page that the cluster serves" };
+  const message = `cross-site requests are not allowed (from ${JSON.stringify(source.slice(0, 80))})`;
+  return {
+    status: 403,
+    message,
+    next: "send the request from outside a browser, or from a page that this server serves",
+  };
 }
 
 /** Drops the port, and the brackets of an IPv6 address. */
@@ -71,14 +75,18 @@ export function refusalOfPage({ method, url = "", headers }: IncomingMessage): R
   if (method === "GET" || method === "HEAD") return undefined;
   if ((headers.origin ?? headers["sec-fetch-site"] ?? headers.cookie) === undefined) return undefined;
   if (!headers["x-ayes"]) {
-    const message = "a page that changes something says so in a header";
-    return { status: 403, message, next: "send the header x-ayes" };
+    const message = "a write request from a browser must have the header x-ayes";
+    return { status: 403, message, next: "send the header x-ayes with any value" };
   }
   const hasBody = headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
   const [type = ""] = (headers["content-type"] ?? "").toLowerCase().split(";");
   if (!hasBody || isMeant(type.trim(), url)) return undefined;
-  const message = `a page cannot send a body of ${JSON.stringify(type.slice(0, 80))} here`;
-  return { status: 415, message, next: "send content-type: application/json, or application/octet-stream for bytes" };
+  const message = `a browser cannot send a body of type ${JSON.stringify(type.slice(0, 80))} to this route`;
+  return {
+    status: 415,
+    message,
+    next: "send content-type: application/json, or application/octet-stream for binary data",
+  };
 }
 
 function isMeant(type: string, url: string): boolean {

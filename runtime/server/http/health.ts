@@ -41,9 +41,9 @@ export function readinessOf(cluster: Pick<Cluster, "status">): Readiness {
 
 function obstacleIn({ nodes }: Pick<Status, "nodes">): string | undefined {
   const replaying = nodes.filter(({ state }) => state === "starting");
-  if (replaying.length > 0) return `not yet through with their logs: ${namesOf(replaying)}`;
+  if (replaying.length > 0) return `nodes are still replaying their logs: ${namesOf(replaying)}`;
   if (nodes.some(({ role, state }) => role !== "coordinator" && state === "up")) return undefined;
-  return "no replica serves";
+  return "no replica is up";
 }
 
 function namesOf(nodes: readonly NodeStatus[]): string {

@@ -115,26 +115,26 @@ type HttpSeen = { requests: readonly Counted[]; connections: number; links: numb
 const HTTP_TABLE: readonly Metric<HttpSeen>[] = [
   {
     name: "ayes_http_requests_total",
-    help: "Requests that were answered, by the pattern of their route and by status.",
+    help: "HTTP requests, by route pattern and response status.",
     type: "counter",
     samples: ({ requests }) =>
       requests.map(({ route, status, count }) => ({ labels: { route, status: String(status) }, value: count })),
   },
   {
     name: "ayes_connections",
-    help: "Connections that are open, those of programs included.",
+    help: "Open connections to the server, including those of `connect()` clients.",
     type: "gauge",
     samples: ({ connections }) => [{ value: connections }],
   },
   {
     name: "ayes_links",
-    help: "Programs that are connected (`connect`), prompts and commands of the shell among them.",
+    help: "Clients that are connected with `connect()`, including the REPL and other CLI commands.",
     type: "gauge",
     samples: ({ links }) => [{ value: links }],
   },
   {
     name: "ayes_live_streams",
-    help: "Answers over HTTP that go on until somebody leaves: changes, and what the dashboard watches.",
+    help: "Open HTTP streams, such as watches and the dashboard's live updates.",
     type: "gauge",
     samples: ({ streams }) => [{ value: streams }],
   },

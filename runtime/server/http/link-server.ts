@@ -152,7 +152,8 @@ class ServerLink implements ServedLink {
 
   #refusalOf(weight: number): Why | undefined {
     if (this.#running.size >= CALLS_LIMIT) {
-      return new AyesError("overloaded", `this connection has ${CALLS_LIMIT} calls under way`).why;
+      return new AyesError("overloaded", `this connection has reached its limit of ${CALLS_LIMIT} concurrent calls`)
+        .why;
     }
     return whyNot(() => this.#share.hold(this.#held + weight));
   }
@@ -186,7 +187,8 @@ class ServerLink implements ServedLink {
 
 /** Throws for an answer that no frame has room for, or no memory. */
 function requireRoom(weight: number): void {
-  if (weight > WEIGHT_LIMIT) throw new AyesError("too-large", "the answer does not fit in a frame; ask for less");
+  if (weight > WEIGHT_LIMIT)
+    throw new AyesError("too-large", "the response is too large to send", { next: "request less data per call" });
   requireRoomToAnswer(weight);
 }
 

@@ -66,7 +66,8 @@ export function listen(
 ): Promise<{ url: string; port: number }> {
   return new Promise((resolve, reject) => {
     server.once("error", (error: NodeJS.ErrnoException) => {
-      if (error.code === "EADDRINUSE") return reject(new AyesError("port-taken", `port ${port} of ${host} is taken`));
+      if (error.code === "EADDRINUSE")
+        return reject(new AyesError("port-taken", `port ${port} on ${host} is already in use`));
       reject(new AyesError("invalid", `cannot listen on port ${port} of ${host}: ${error.message}`));
     });
     server.listen(port, host, () => {
@@ -85,7 +86,7 @@ function urlOf(host: string, port: number, certificate: Certificate | undefined)
 
 /** Answers errors of the framework itself. */
 function answerToFailure(error: unknown): Response {
-  const detail = "the request's target or host header cannot be understood";
+  const detail = "the request has an invalid URL or host header";
   const refused = error instanceof RequestError ? new AyesError("invalid", detail) : errorForClient(error);
   const { status, body } = answerToError(refused);
   return Response.json(body, { status });

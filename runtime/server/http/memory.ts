@@ -55,7 +55,7 @@ export function countUnread(answer: Readers): void {
 export function requireMemory(bytes = 0, most = MEMORY_BYTES): void {
   if (held + unreadBytes() + bytes <= most) return;
   cutOffStalled();
-  throw new AyesError("overloaded", "this server holds as much for its clients as it can");
+  throw new AyesError("overloaded", "the server has reached its memory limit for requests and responses");
 }
 
 /** Throws `overloaded` for a large answer for which too little is left. Nothing is lost when what was only read is refused. */

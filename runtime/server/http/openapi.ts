@@ -20,19 +20,25 @@ export function documentRoute(routes: readonly Described[]): Route {
 }
 
 function documentOf(routes: readonly Described[]): object {
-  const info = { title: "Ayes", version: VERSION, description: "A cluster that commits: all operations or none." };
+  const info = {
+    title: "Ayes",
+    version: VERSION,
+    description: "The HTTP API of an Ayes cluster. A transaction commits all of its operations or none.",
+  };
   const app = new OpenAPIHono();
   app.openAPIRegistry.registerComponent("securitySchemes", "token", { type: "http", scheme: "bearer" });
   for (const route of routes) if (!route.hide) app.openAPIRegistry.registerPath(describe(route));
   return app.getOpenAPI31Document({ openapi: "3.1.0", info, security: [{ token: [] }, {}] });
 }
 
-/** The header `x-ayes` is a parameter, unless the summary tells of it. */
+const CONFIRMS = "Confirms that the request is intended. A page of another site cannot make a browser send it.";
+
+/** Declares the header `x-ayes` as a parameter of each route that requires it. */
 function describe({ operationId, method, path, summary = "", description, request, responses, word }: Described) {
-  const isNamed = word === undefined || summary.includes("x-ayes");
+  const headers = word && z.object({ "x-ayes": z.literal(word).meta({ description: CONFIRMS }) });
   return {
     ...{ operationId, method, path, summary, responses },
     ...(description !== undefined && { description }),
-    request: { ...request, ...(!isNamed && { headers: z.object({ "x-ayes": z.literal(word) }) }) },
+    request: { ...request, ...(headers && { headers }) },
   } as RouteConfig;
 }

@@ -33,10 +33,10 @@ export function checkPlace({ port, host = "127.0.0.1", tls }: Place, folder: str
 
 function requireSafe(host: string, certificate: Certificate | undefined, provesClients: boolean, folder: string): void {
   const missing = [
-    ...(certificate ? [] : ["a certificate: add --tls-cert FILE --tls-key FILE"]),
-    ...(provesClients ? [] : [`a token: type \`ayes token add NAME --role admin --data ${folder}\` first`]),
+    ...(certificate ? [] : ["add --tls-cert FILE --tls-key FILE"]),
+    ...(provesClients ? [] : [`create a token with \`ayes token add NAME --role admin --data ${folder}\``]),
   ];
   if (missing.length === 0) return;
-  const detail = `others reach ${host}, so it takes a certificate and a token to serve there. Missing: ${missing.join("; and ")}`;
-  throw new AyesError("invalid", detail);
+  const detail = `${host} is reachable from other computers, so the server needs a TLS certificate and a token`;
+  throw new AyesError("invalid", detail, { next: missing.join(", and ") });
 }

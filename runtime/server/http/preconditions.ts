@@ -63,9 +63,9 @@ export function checksFor(conditions: Preconditions, path: string, found: FileSt
 /** Throws 412 when a write requires what is not so. */
 export function requireWritable(conditions: Preconditions, path: string, found: FileStat | undefined): void {
   if (found) requireMet(conditions, found);
-  else if (conditions.match !== undefined) throw notMet(path, "there is no such file");
+  else if (conditions.match !== undefined) throw notMet(path, "if-match failed: the file does not exist");
   if (found && conditions.noneMatch !== undefined && includes(conditions.noneMatch, found, "weakly")) {
-    throw notMet(path, `if-none-match does not hold: there is a file with the tag ${tagOf(found)}`, found);
+    throw notMet(path, `if-none-match failed: the file exists and has the ETag ${tagOf(found)}`, found);
   }
 }
 
@@ -82,11 +82,11 @@ export function notMet(path: string, detail: string, found?: FileStat): HttpErro
 function requireMet({ match, unmodifiedSince }: Preconditions, file: FileStat): void {
   if (match !== undefined) {
     if (includes(match, file, "strongly")) return;
-    throw notMet(file.path, `if-match does not hold: the tag of the file is ${tagOf(file)}`, file);
+    throw notMet(file.path, `if-match failed: the file has the ETag ${tagOf(file)}`, file);
   }
   if (unmodifiedSince === undefined || secondsOf(file) === unmodifiedSince) return;
   const date = new Date(secondsOf(file) * 1000).toUTCString();
-  throw notMet(file.path, `if-unmodified-since does not hold: the last-modified of the file is ${date}`, file);
+  throw notMet(file.path, `if-unmodified-since failed: the file was last modified on ${date}`, file);
 }
 
 function includes(tags: Tags, { digest }: FileStat, how: "strongly" | "weakly"): boolean {
@@ -102,7 +102,7 @@ function tagsIn(text: string | undefined, name: string): Tags | undefined {
   return text.split(",").map((part) => {
     const [matched, weak, digest] = TAG.exec(part.trim()) ?? [];
     if (matched !== undefined) return { digest: digest ?? "", weak: weak !== undefined };
-    throw new AyesError("invalid", `${name} must be * or entity tags in quotes, such as "${"0".repeat(8)}…"`);
+    throw new AyesError("invalid", `${name} must be * or a list of quoted ETags, such as "${"0".repeat(8)}…"`);
   });
 }
 

@@ -4,9 +4,9 @@ import type { IncomingMessage } from "node:http";
 import type { Log } from "../../api/log.js";
 
 const SAYS: Readonly<Record<number, string>> = {
-  401: "without a token that is known here",
-  403: "for its origin, or for what its token does not allow",
-  429: "after too many wrong tokens",
+  401: "because it had no valid token",
+  403: "because of its origin or its token's permissions",
+  429: "after too many invalid tokens",
 };
 /** Later ones of the same kind are counted in the next line. */
 const TELL_EVERY_MS = 10_000;
@@ -31,8 +31,8 @@ export class Refusals {
     }
     this.#told.set(status, { at: now, since: 0 });
     const address = socket.remoteAddress ?? "an unknown address";
-    const others = since === 0 ? "" : `; so were ${since} others since the last line`;
-    const says = `a request of ${address} was refused ${why}${others}`;
+    const others = since === 0 ? "" : `. Similar refusals since the last message: ${since}`;
+    const says = `a request from ${address} was refused ${why}${others}`;
     this.#log({ level: "warn", event: "request-refused", says, address, status, others: since });
   }
 }

@@ -78,6 +78,6 @@ function validatorsOf(file: FileStat): Headers {
 }
 
 function outside({ path, size }: FileStat): HttpError {
-  const detail = `the range begins behind the end of the file, which has ${size} bytes`;
+  const detail = `the range starts beyond the end of the file, which has ${size} bytes`;
   return new HttpError(416, { code: "invalid", detail, file: path }, { "content-range": `bytes */${size}` });
 }

@@ -30,7 +30,9 @@ export function subjectOf(request: Request, pattern: string): string {
   try {
     return decodeURIComponent(path.slice(before.length, path.length - after.length));
   } catch {
-    throw new AyesError("invalid", "the path has a malformed percent-encoding: write % as %25, and use UTF-8");
+    throw new AyesError("invalid", "the path has malformed percent-encoding", {
+      next: "encode it as UTF-8, and write % as %25",
+    });
   }
 }
 
@@ -43,7 +45,7 @@ export function keysIn(query: Record<string, string>, names: readonly string[]):
   for (const name of names) {
     const { [name]: text, [jsonName(name)]: json } = query;
     if (text !== undefined && json !== undefined) {
-      throw new AyesError("invalid", `there are both ${name} and ${jsonName(name)}; one or the other`);
+      throw new AyesError("invalid", `the parameters ${name} and ${jsonName(name)} cannot be used together`);
     }
     if (text !== undefined) keys[name] = text;
     if (json !== undefined) keys[name] = parseText(json, `the parameter ${jsonName(name)}`) as Key;
@@ -64,10 +66,10 @@ export function queryOf(request: Request, known: readonly string[]): Record<stri
   if (start < 0) return query;
   for (const [name, value] of new URLSearchParams(target.slice(start))) {
     if (!known.includes(name)) {
-      const hint = known.length > 0 ? `; known: ${known.join(", ")}` : "";
+      const hint = known.length > 0 ? `. This route accepts ${known.join(", ")}` : "";
       throw new AyesError("invalid", `unknown parameter ${JSON.stringify(name.slice(0, 40))}${hint}`);
     }
-    if (Object.hasOwn(query, name)) throw new AyesError("invalid", `the parameter ${name} occurs twice`);
+    if (Object.hasOwn(query, name)) throw new AyesError("invalid", `the parameter ${name} is given more than once`);
     query[name] = value;
   }
   return query;

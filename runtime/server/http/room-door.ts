@@ -46,8 +46,9 @@ const KEY_CHARACTERS = 10;
 /** Rejects with `invalid` for an address that others than this network reach, and with `port-taken`. */
 export async function openDoor({ target, host, port }: DoorOptions): Promise<Door> {
   if (!isPrivate(host)) {
-    const detail = `${host} is no address in a private network, and the room is shared without TLS; others need a token and https://`;
-    throw new AyesError("invalid", detail);
+    const detail = `the room is shared without TLS, so it needs an address in a private network, not ${host}`;
+    const next = "use a private address, or serve the cluster with TLS and tokens";
+    throw new AyesError("invalid", detail, { next });
   }
   const key = Array.from({ length: KEY_CHARACTERS }, () => ALPHABET[randomInt(ALPHABET.length)]).join("");
   const doorkeeper = new Doorkeeper(target, host, key);
@@ -55,7 +56,7 @@ export async function openDoor({ target, host, port }: DoorOptions): Promise<Doo
   new Capacity({ limits: LIMITS }).guard(server, (incoming, outgoing) => doorkeeper.admit(incoming, outgoing));
   server.listen(port, host);
   await once(server, "listening").catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "EADDRINUSE") throw new AyesError("port-taken", `port ${port} of ${host} is taken`);
+    if (error.code === "EADDRINUSE") throw new AyesError("port-taken", `port ${port} on ${host} is already in use`);
     throw new AyesError("invalid", `cannot listen on port ${port} of ${host}: ${error.message}`);
   });
   const { port: taken } = server.address() as AddressInfo;
@@ -105,11 +106,15 @@ class Doorkeeper {
     if (foreign) return refusal(foreign.status, foreign.message, foreign.next);
     if (method === "GET" && (url === "/" || PAGES.test(url))) return undefined;
     if (!(method === "POST" && ACTS.test(url)) && !(method === "GET" && EVENTS.test(url))) {
-      return refusal(404, "this address leads to the room, and to nothing else", "open the link again");
+      return refusal(404, "this address serves only the room", "open the link again");
     }
     const size = Number(headers["content-length"] ?? 0);
     if (headers["transfer-encoding"] !== undefined || !(size <= BODY_BYTES_MOST)) {
-      return refusal(413, `a message has at most ${BODY_BYTES_MOST} bytes`, "send less, with its content-length");
+      return refusal(
+        413,
+        `a message must have a content-length of at most ${BODY_BYTES_MOST} bytes`,
+        "send a shorter message",
+      );
     }
     return this.#refusalOfKey(incoming);
   }
@@ -117,7 +122,7 @@ class Doorkeeper {
   #refusalOfKey({ headers, socket }: IncomingMessage): Answer | undefined {
     if (timingSafeEqual(digestOf(String(headers["x-room-key"] ?? "")), this.#key)) return undefined;
     const waitMs = this.#tries.failed(socket.remoteAddress ?? "");
-    if (waitMs === 0) return refusal(401, "this link is not valid, or has ended", "ask for a new one");
+    if (waitMs === 0) return refusal(401, "this link is not valid, or has expired", "ask for a new link");
     const retry = { "retry-after": String(Math.ceil(waitMs / 1000)) };
     return answerToError(new HttpError(429, { code: "too-many-tries" }, retry));
   }

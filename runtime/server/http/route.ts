@@ -59,7 +59,10 @@ export function mount<From>(app: HttpApp, routes: readonly Route<From>[], from: 
   for (const [pattern, served] of methods) {
     app.all(pattern, (request) => {
       request.header("allow", served.join(", "));
-      return send(request, refusal(405, `${request.req.method} is not served here`, `use ${served.join(" or ")}`));
+      return send(
+        request,
+        refusal(405, `the method ${request.req.method} is not allowed on this route`, `use ${served.join(" or ")}`),
+      );
     });
   }
 }
@@ -87,10 +90,10 @@ function checkedSubjectOf(request: Request, path: string): string {
 /** No browser sends this type or this header for a page of another site without asking first. */
 function refusalOfUnmeant(request: Request, word: string): Answer | undefined {
   if (typeOf(request) !== "application/json") {
-    return refusal(415, "this needs a body of JSON", "send content-type: application/json");
+    return refusal(415, "this route requires a JSON body", "send content-type: application/json");
   }
   if (request.req.header("x-ayes") === word) return undefined;
-  return refusal(403, "this must be meant", `send the header x-ayes: ${word}`);
+  return refusal(403, "this route requires the header x-ayes as a confirmation", `send the header x-ayes: ${word}`);
 }
 
 /** Ends the body's stream, which would otherwise go on for ever without a reader. */

@@ -5,16 +5,17 @@ import { DEFAULT_DEADLINE_MS, DEFAULT_ENTRIES, grouped, inUnits, LIMITS } from "
 
 export const KeyText = z
   .string()
-  .meta({ description: `1 to ${grouped(LIMITS.keyBytes)} bytes. Slashes may stand as they are.`, example: "a" });
+  .meta({ description: `1 to ${grouped(LIMITS.keyBytes)} bytes. Slashes need no escaping.`, example: "a" });
 const KeyParts = z
   .array(z.union([z.string(), z.number(), z.boolean()]))
   .min(1)
   .max(LIMITS.keyParts);
-export const Key = z
-  .union([KeyText, KeyParts])
-  .meta({ description: "A text, or parts that are compared one by one.", example: ["accounts", 5] });
+export const Key = z.union([KeyText, KeyParts]).meta({
+  description: "A string, or a composite key: an array that sorts element by element.",
+  example: ["accounts", 5],
+});
 export const Bound = Key.meta({
-  description: "Keys from `start` on, with it, and before `end`, in the order of bytes.",
+  description: "A range includes `start` and excludes `end`. Keys sort by their bytes.",
 });
 export const Range = z.object({ start: Bound.optional(), end: Bound.optional() }).openapi("Range");
 export const KeyJson = z
@@ -25,27 +26,35 @@ export const Id = z
   .max(LIMITS.idCharacters)
   .meta({ description: "The id of a transaction.", example: "01J9ZC3W7W8QK6Y2V6W1T0A5XN" });
 export const Json = z.any().meta({ description: `Any JSON value of at most ${inUnits(LIMITS.valueBytes)}.` });
-export const Bytes = z.string().meta({ description: "Instead of a value: bytes, in base64." });
+export const Bytes = z.string().meta({ description: "Binary data in base64. An alternative to a JSON value." });
 export const Protocol = z.enum(["2pc", "3pc"]);
 export const Deadline = z
   .int()
   .min(1)
   .max(LIMITS.deadlineMs)
-  .meta({ description: `How long to wait, default ${DEFAULT_DEADLINE_MS}.` });
+  .meta({ description: `The timeout in milliseconds. Default: ${DEFAULT_DEADLINE_MS}.` });
 export const Ttl = z
   .int()
   .min(1)
-  .meta({ description: "After how many milliseconds it is deleted, unless it is written again." });
+  .meta({ description: "Time to live: the key is deleted after this many milliseconds, unless it is written again." });
 
 export const Why = z
   .object({
-    code: z.string().meta({ description: "A stable code.", example: "conflict" }),
+    code: z.string().meta({ description: "A stable error code.", example: "conflict" }),
     node: z.string().optional(),
     key: Key.optional(),
-    file: z.string().optional().meta({ description: "Instead of a key: the path of a file." }),
-    range: Range.optional().meta({ description: "Where a key has come, gone or changed since it was read." }),
-    constraint: z.string().optional().meta({ description: "What would not hold.", example: "min 0 on accounts/" }),
-    winner: z.string().optional().meta({ description: "On a conflict, the transaction that holds the key." }),
+    file: z.string().optional().meta({ description: "The path of the file, if the error is about a file." }),
+    range: Range.optional().meta({
+      description: "The range in which a key was added, deleted or changed since it was read.",
+    }),
+    constraint: z
+      .string()
+      .optional()
+      .meta({ description: "The constraint that would be violated.", example: "min 0 on accounts/" }),
+    winner: z
+      .string()
+      .optional()
+      .meta({ description: "In a conflict, the transaction that holds the lock on the key." }),
     detail: z.string().optional(),
   })
   .openapi("Why");
@@ -60,15 +69,15 @@ export const Refused = z
   .openapi("Refused");
 
 export const Path = z.string().meta({
-  description: `A relative path of at most ${grouped(LIMITS.pathBytes)} bytes, its parts divided by slashes. No part is empty, \`.\` or \`..\`.`,
+  description: `A relative path of at most ${grouped(LIMITS.pathBytes)} bytes, with slashes between its segments. No segment may be empty, \`.\` or \`..\`.`,
   example: "invoices/7.pdf",
 });
-export const Size = z.int().min(0).meta({ description: "In bytes." });
+export const Size = z.int().min(0).meta({ description: "The size in bytes." });
 export const Mode = z
   .int()
   .min(0)
   .max(0o777)
-  .meta({ description: "The permissions of a copy on a computer, for example 493 for 0o755.", example: 493 });
+  .meta({ description: "The Unix permissions for a downloaded copy, for example 493 for 0o755.", example: 493 });
 export const Digest = z.string().meta({ description: "SHA-256 in hexadecimal." });
 export const Staged = z.object({ staged: z.string(), size: Size, digest: Digest }).openapi("Staged");
 
@@ -80,20 +89,29 @@ export const Operation = z
       value: Json.optional(),
       bytes: Bytes.optional(),
       ttlMs: Ttl.optional(),
-      expiresAt: z.int().min(1).optional().meta({ description: "Instead of ttlMs: milliseconds since 1970." }),
+      expiresAt: z
+        .int()
+        .min(1)
+        .optional()
+        .meta({ description: "When the key expires, in milliseconds since the Unix epoch. An alternative to ttlMs." }),
     }),
     z.object({ op: z.literal("del"), key: Key }),
     z.object({ op: z.literal("add"), key: Key, delta: z.int() }),
     z.object({
       op: z.literal("writeFile"),
       path: Path,
-      content: z.union([z.string(), Staged]).optional().meta({ description: "A text, or what was staged." }),
+      content: z
+        .union([z.string(), Staged])
+        .optional()
+        .meta({ description: "A string, or the response of POST /v1/contents." }),
       bytes: z
         .string()
         .optional()
-        .meta({ description: `Instead of a content: at most ${inUnits(LIMITS.inlineBytes)}, in base64.` }),
-      type: z.string().optional().meta({ description: "Its content type." }),
-      modifiedAt: z.int().optional().meta({ description: "Instead of now: milliseconds since 1970." }),
+        .meta({
+          description: `At most ${inUnits(LIMITS.inlineBytes)} of binary data in base64. An alternative to content.`,
+        }),
+      type: z.string().optional().meta({ description: "The file's content type." }),
+      modifiedAt: z.int().optional().meta({ description: "Milliseconds since the Unix epoch. Default: now." }),
       mode: Mode.optional(),
     }),
     z.object({ op: z.literal("copyFile"), path: Path, source: Path }),
@@ -110,7 +128,7 @@ export const Check = z
     z.object({
       is: z.literal("rangeUnchanged"),
       range: Range,
-      version: z.string().meta({ description: "That of a page of a scan." }),
+      version: z.string().meta({ description: "The `version` of the page that a scan returned." }),
     }),
   ])
   .openapi("Check");
@@ -120,7 +138,7 @@ export const Limit = z
   .int()
   .min(1)
   .max(LIMITS.pageEntries)
-  .meta({ description: `How many at most, default ${DEFAULT_ENTRIES}.` });
+  .meta({ description: `The maximum number of entries. Default: ${DEFAULT_ENTRIES}.` });
 export const IdPath = z.object({ id: Id });
 export const NodePath = z.object({ id: z.string().meta({ description: "The name of a node.", example: "n1" }) });
 export const WriteQuery = z.object({ id: Id, protocol: Protocol, deadlineMs: Deadline }).partial();
@@ -134,15 +152,21 @@ export function json<Schema extends z.ZodType>(schema: Schema, description: stri
   return { description, content: { "application/json": { schema } } };
 }
 
-export const BAD = { 400: json(Problem, "Bad input."), 403: json(Problem, "From another site.") };
-export const NO_NODE = { 404: json(Problem, "No such node.") };
-export const NOT_JSON = { 415: json(Problem, "Needs content-type: application/json.") };
-export const LARGE = { 413: json(Problem, "Over a limit.") };
-export const DOWN = { 503: json(Problem, "Unavailable.") };
-export const LATE = { 504: json(Problem, "No answer in time.") };
+export const BAD = {
+  400: json(Problem, "The request is not valid."),
+  403: json(Problem, "The request is cross-site, or the token does not allow it."),
+};
+export const NO_NODE = { 404: json(Problem, "The node does not exist.") };
+export const NOT_JSON = { 415: json(Problem, "The content type is not application/json.") };
+export const LARGE = { 413: json(Problem, "The request exceeds a size limit.") };
+export const DOWN = { 503: json(Problem, "The cluster or a required node is unavailable.") };
+export const LATE = { 504: json(Problem, "The request timed out.") };
 export const WRITTEN = {
-  200: json(Committed, "Durable on every replica."),
-  409: json(Refused, "Aborted: nothing of it took effect."),
-  503: json(Refused, "Aborted: a node that must take part is down, or the disk is full."),
-  504: json(Refused, "Unknown: it may have committed. Ask by its id."),
+  200: json(Committed, "Committed and durable on every replica."),
+  409: json(Refused, "Aborted. Nothing was written."),
+  503: json(Refused, "Aborted: a required node is down, or the disk is full."),
+  504: json(
+    Refused,
+    "The outcome is unknown: the transaction may have committed. Look it up with GET /v1/transactions/{id}.",
+  ),
 };

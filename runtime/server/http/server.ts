@@ -80,7 +80,7 @@ export async function serve(cluster: Cluster, options: ServeOptions): Promise<Se
 export async function listenFirst(
   options: Omit<ServeOptions, "extras">,
   folder: string,
-  reason = () => "the cluster is being opened",
+  reason = () => "the cluster is starting",
 ): Promise<Entrance> {
   const { chaos, patienceMs = PATIENCE_MS, log } = options;
   const place = checkPlace(options, folder);
@@ -113,7 +113,7 @@ export async function listenFirst(
     availability.serve({ name, delayMs, app, authenticator, views });
   };
   const close = async () => {
-    availability.stop("it is being stopped");
+    availability.stop("the server is shutting down");
     room?.close();
     await endServer(server, links, traffic);
   };

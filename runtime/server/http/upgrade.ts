@@ -66,7 +66,14 @@ export function acceptLinks(
 function acceptLine({ socket: source }: IncomingMessage, socket: Duplex, head: Buffer, onLine: OnLine): void {
   const isSecured = source instanceof TLSSocket;
   if (isSecured && !source.authorized) {
-    return answerRaw(socket, refusal(401, "no certificate of our authority was shown", "start both ends with --cert"));
+    return answerRaw(
+      socket,
+      refusal(
+        401,
+        "the client did not present a certificate from the cluster's certificate authority",
+        "start both machines with --cert",
+      ),
+    );
   }
   socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${LINE_NAME}\r\n\r\n`);
   source.setNoDelay(true);
@@ -77,5 +84,9 @@ function refusalOfUpgrade(incoming: IncomingMessage, names: Names | undefined): 
   const foreign = refusalOf(incoming, names);
   if (foreign) return refusal(foreign.status, foreign.message, foreign.next);
   if (incoming.url === LINK_PATH && incoming.headers.upgrade === LINK_NAME) return undefined;
-  return refusal(400, `a connection can only become a link, at ${LINK_PATH}`, "leave the header upgrade out");
+  return refusal(
+    400,
+    `connection upgrades are supported only for Ayes clients, at ${LINK_PATH}`,
+    "send the request without the upgrade header",
+  );
 }

@@ -21,13 +21,15 @@ export function declaredIn(headers: IncomingHttpHeaders): Declared {
 
 function requireWhole(headers: IncomingHttpHeaders): void {
   if (headers["content-range"] !== undefined) {
-    const detail = "an upload must be the whole file, so content-range is not served: send it from its beginning";
-    throw new AyesError("invalid", detail);
+    const detail = "partial uploads with content-range are not supported";
+    const next = "upload the whole file";
+    throw new AyesError("invalid", detail, { next });
   }
   const coding = headers["content-encoding"] ?? "identity";
   if (coding.trim().toLowerCase() === "identity") return;
-  const detail = "a file is kept as it comes: send it without content-encoding, or say what it is with content-type";
-  throw new HttpError(415, { code: "invalid", detail });
+  const detail = "uploads with content-encoding are not supported, because files are stored as they are sent";
+  const next = "leave out content-encoding, and describe a compressed file with content-type";
+  throw new HttpError(415, { code: "invalid", detail, next });
 }
 
 /** SHA-256 in hexadecimal, if it is declared. Other algorithms do not count. */
@@ -39,7 +41,7 @@ function digestIn(headers: IncomingHttpHeaders): string | undefined {
   });
   const [digest] = named;
   if (named.every((other) => other === digest)) return digest;
-  throw new AyesError("invalid", "the headers declare different digests");
+  throw new AyesError("invalid", "the digest headers give different SHA-256 digests");
 }
 
 /** RFC 9530, bytes between colons. */
@@ -50,12 +52,13 @@ const LEGACY = /^sha-256=([A-Za-z0-9+/]{43}=)$/i;
 function sha256Members(text: string, name: string): string[] {
   const members = text.split(",").map((member) => member.trim());
   const odd = members.find((member) => member !== "" && !member.includes("="));
-  if (odd !== undefined) throw new AyesError("invalid", `${name} declares no digest: ${JSON.stringify(odd)}`);
+  if (odd !== undefined)
+    throw new AyesError("invalid", `the header ${name} has a malformed entry: ${JSON.stringify(odd)}`);
   return members.filter((member) => /^sha-256\b/i.test(member));
 }
 
 function bytesIn(base64: string | undefined, name: string): string {
   if (base64 !== undefined) return Buffer.from(base64, "base64").toString("hex");
   const form = name === "digest" ? "sha-256=BASE64" : "sha-256=:BASE64:";
-  throw new AyesError("invalid", `${name} must name SHA-256 as ${form}, with 32 bytes in base64`);
+  throw new AyesError("invalid", `the header ${name} must have the form ${form}, where BASE64 encodes 32 bytes`);
 }

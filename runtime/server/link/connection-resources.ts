@@ -96,7 +96,8 @@ class Backups {
 
   async open(): Promise<string> {
     if (this.#left) throw new AyesError("closed");
-    if (this.#running.size >= MOST) throw new AyesError("overloaded", `this connection takes ${MOST} backups already`);
+    if (this.#running.size >= MOST)
+      throw new AyesError("overloaded", `this connection has reached its limit of ${MOST} concurrent backups`);
     const id = newId();
     const timer = setTimeout(() => void this.close(id).catch(() => undefined), IDLE_MS).unref();
     this.#running.set(id, { pieces: this.#keeping.backup()[Symbol.asyncIterator](), timer });
@@ -106,7 +107,7 @@ class Backups {
   /** The next piece; an empty one at the end. */
   async read(id: unknown): Promise<Uint8Array> {
     const backup = this.#running.get(String(id));
-    if (!backup) throw new AyesError("not-found", "no such backup is being taken over this connection");
+    if (!backup) throw new AyesError("not-found", "this connection has no such backup in progress");
     const next = await backup.pieces.next();
     backup.timer.refresh();
     return next.done ? new Uint8Array(0) : next.value;

@@ -126,8 +126,9 @@ function writeChangesQuery(query: unknown): ChangesQuery {
 
 function writeRule(rule: unknown): unknown {
   if (typeof rule !== "function") return checkRule(rule);
-  const detail = "a function can only judge in the program that opened the cluster; over a connection, set a rule";
-  throw new AyesError("invalid", detail);
+  const detail = "a validator function can only be set by the process that opened the cluster";
+  const next = "over a connection, set a built-in rule instead";
+  throw new AyesError("invalid", detail, { next });
 }
 
 function readTransactOptions(options: unknown = {}): TransactOptions {
@@ -138,11 +139,11 @@ function readTransactOptions(options: unknown = {}): TransactOptions {
 /** A value of a caller from the text or bytes that crossed. */
 function readValue(value: unknown): Value {
   if (value instanceof Uint8Array) return value;
-  if (typeof value !== "string") throw new AyesError("invalid", "a value must cross a link as JSON text or bytes");
+  if (typeof value !== "string") throw new AyesError("invalid", "a value must be sent as JSON text or bytes");
   try {
     return decodeValue(value);
   } catch {
-    throw new AyesError("invalid", "a value that crossed the link is not JSON");
+    throw new AyesError("invalid", "the client sent a value that is not valid JSON");
   }
 }
 

@@ -86,7 +86,7 @@ export class LinkCalls {
   close(): void {
     this.#closed = true;
     this.#socket?.destroy();
-    this.#fail((waiting) => waiting.sent, "gateway-lost", "the connection was closed before the answer");
+    this.#fail((waiting) => waiting.sent, "gateway-lost", "the connection was closed before the response arrived");
     this.#fail(() => true, "closed", "the connection was closed");
   }
 
@@ -100,12 +100,12 @@ export class LinkCalls {
     this.#queue = this.#queue.filter((queued) => queued !== waiting);
     const { message } = this.#whyAway;
     const { origin } = this.#url;
-    const detail = message.startsWith(origin) ? message : `${origin}: ${message}`;
+    const detail = message.includes(origin) ? message : `cannot connect to ${origin}: ${message}`;
     this.#reject(waiting, "no-cluster", detail, this.#whyAway);
   }
 
   #onSilence(waiting: Waiting, deadlineMs: number): void {
-    this.#reject(waiting, "timeout", `no answer within ${deadlineMs + SLACK_MS} ms`);
+    this.#reject(waiting, "timeout", `${this.#url.origin} did not respond within ${deadlineMs + SLACK_MS} ms`);
     if (performance.now() - this.#heardAt >= SLACK_MS) this.#probe ??= this.#replaceIfDead();
   }
 
@@ -222,7 +222,10 @@ export class LinkCalls {
   #adoptIfSame(link: DialedLink): void {
     if (this.#closed || link.cluster !== this.#cluster) {
       link.socket.destroy();
-      throw new AyesError("wrong-cluster", `cluster ${link.cluster} now answers there, not ${this.#cluster}`);
+      throw new AyesError(
+        "wrong-cluster",
+        `the server at this address now runs cluster ${link.cluster}, not ${this.#cluster}`,
+      );
     }
     this.#adopt(link);
   }
@@ -247,5 +250,5 @@ export class LinkCalls {
 /** Errors cross a link as values. */
 function errorOf({ code, detail, ...about }: Why): AyesError {
   if (isErrorCode(code)) return new AyesError(code, detail, about);
-  return new AyesError("assertion", `the cluster answered with an unknown code ${JSON.stringify(code)}`);
+  return new AyesError("assertion", `the server returned the unknown error code ${JSON.stringify(code)}`);
 }

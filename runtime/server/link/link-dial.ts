@@ -30,19 +30,22 @@ export function parseUrl(url: string, { token }: ConnectOptions = {}): URL {
   const isKnown = parsed?.protocol === "http:" || parsed?.protocol === "https:";
   const plain = isKnown && !parsed.search && !parsed.hash && !parsed.username;
   if (parsed?.protocol === "http:" && token !== undefined && !isLoopback(parsed.hostname.replace(/^\[|\]$/g, ""))) {
-    throw new AyesError("invalid", `a token is sent by https:// only, and this is ${parsed.origin}`);
+    throw new AyesError("invalid", `a token cannot be sent unencrypted to ${parsed.origin}`, {
+      next: "connect with https://",
+    });
   }
   if (token !== undefined && !/^[\x21-\x7e]+$/.test(token)) {
-    throw new AyesError(
-      "invalid",
-      "what was given as a token is none: it is one word, as `ayes token add` has printed it",
-    );
+    throw new AyesError("invalid", "the token is malformed: it must be one word of printable ASCII characters", {
+      next: "pass the token exactly as `ayes token add` printed it",
+    });
   }
   if (parsed && plain) {
     parsed.pathname = parsed.pathname.replace(/\/*$/, "/");
     return parsed;
   }
-  throw new AyesError("invalid", `${JSON.stringify(url)} is no address of a cluster; write http://127.0.0.1:7411`);
+  throw new AyesError("invalid", `${JSON.stringify(url)} is not a valid cluster URL`, {
+    next: "use a URL such as http://127.0.0.1:7411",
+  });
 }
 
 /** Connects, and waits for what passes by itself, as while the cluster is being opened. */
@@ -88,7 +91,7 @@ function upgrade(url: URL, options: ConnectOptions): Promise<{ socket: Socket; h
       resolve({ socket, head });
     });
     attempt.once("response", (response) => void refusalIn(url, response).then(reject));
-    attempt.once("timeout", () => attempt.destroy(new Error("no answer in time")));
+    attempt.once("timeout", () => attempt.destroy(new Error("the connection timed out")));
     attempt.on("error", (error) => reject(unreachable(url, error)));
     attempt.end();
   });
@@ -104,7 +107,7 @@ async function refusalIn(url: URL, response: IncomingMessage): Promise<AyesError
     }
     const { error } = JSON.parse(text) as { error?: { code: unknown; message: unknown } };
     // A request without its header `upgrade` is one for a page that there is not.
-    if (error?.code === "not-found") return noCluster(url, NO_UPGRADE);
+    if (error?.code === "not-found") return noCluster(url, NO_UPGRADE, FORWARD_UPGRADE);
     if (isErrorCode(error?.code) && typeof error.message === "string") return new AyesError(error.code, error.message);
   } catch {
     // Answers that are cut off or no JSON are not from a cluster.
@@ -112,20 +115,23 @@ async function refusalIn(url: URL, response: IncomingMessage): Promise<AyesError
     response.destroy();
   }
   const { statusCode: status, headers } = response;
-  const name = /^[\w./-]{1,40}/.exec(String(headers.server ?? ""))?.[0] ?? "something";
+  const [server] = /^[\w./-]{1,40}/.exec(String(headers.server ?? "")) ?? [];
+  const name = server === undefined ? "" : `${server}, `;
   if (!NOTHING_BEHIND.includes(status))
-    return noCluster(url, `${name} answers there (status ${status}), but no cluster`);
-  const says = `a proxy answers there (${name}, status ${status}), and no cluster behind it; see whether that runs`;
-  return new AyesError("unavailable", `${placeOf(url)}: ${says}`);
+    return noCluster(url, `the server there is not an Ayes cluster (${name}HTTP status ${status})`);
+  const says = `a proxy responded (${name}HTTP status ${status}), but it cannot reach the cluster`;
+  return new AyesError("unavailable", `cannot connect to ${placeOf(url)}: ${says}`, {
+    next: "check that the cluster is running",
+  });
 }
 
-const NO_UPGRADE =
-  "a proxy between does not pass on the upgrade of the connection; have it speak HTTP/1.1 and send the headers `upgrade` and `connection`";
+const NO_UPGRADE = "a proxy did not forward the connection upgrade";
+const FORWARD_UPGRADE = "configure the proxy to use HTTP/1.1 and to forward the headers `upgrade` and `connection`";
 
 function receiveGreeting(url: URL, socket: Socket, head: Buffer): Promise<DialedLink> {
   const reader = new FrameReader();
   return new Promise<DialedLink>((resolve, reject) => {
-    const lost = () => reject(noCluster(url, "the connection ended before the greeting"));
+    const lost = () => reject(noCluster(url, "the connection closed or timed out before the handshake"));
     socket.setTimeout(GREETING_TIMEOUT_MS, lost);
     const receive = (chunk: Buffer) => {
       try {
@@ -134,7 +140,9 @@ function receiveGreeting(url: URL, socket: Socket, head: Buffer): Promise<Dialed
         socket.setTimeout(0).off("timeout", lost).off("data", receive).off("close", lost).pause();
         resolve({ socket, ...greetedBy(url, greeting), reader, early });
       } catch (error) {
-        reject(error instanceof AyesError ? error : noCluster(url, "what answers there does not speak our language"));
+        reject(
+          error instanceof AyesError ? error : noCluster(url, "the server there does not speak the Ayes protocol"),
+        );
       }
     };
     socket.on("error", () => {});
@@ -145,15 +153,16 @@ function receiveGreeting(url: URL, socket: Socket, head: Buffer): Promise<Dialed
 }
 
 function greetedBy(url: URL, greeting: unknown): Pick<DialedLink, "cluster" | "delayMs"> {
-  if (!isGreeting(greeting)) throw noCluster(url, "what answers there does not greet as a cluster");
+  if (!isGreeting(greeting)) throw noCluster(url, "the server there did not send an Ayes handshake");
   const { ayes, cluster, delayMs = 0 } = greeting;
   if (ayes === LINK_VERSION) return { cluster, delayMs };
-  const detail = `${url.origin} speaks version ${ayes} of the link, this program version ${LINK_VERSION}`;
-  throw new AyesError("other-version", detail);
+  const detail = `the server at ${url.origin} uses protocol version ${ayes}, but this client uses version ${LINK_VERSION}`;
+  const next = "use the same release of Ayes on both sides";
+  throw new AyesError("other-version", detail, { next });
 }
 
 function noCluster(url: URL, reason: string, next?: string): AyesError {
-  return new AyesError("no-cluster", `${placeOf(url)}: ${reason}`, compact({ next }));
+  return new AyesError("no-cluster", `cannot connect to ${placeOf(url)}: ${reason}`, compact({ next }));
 }
 
 function placeOf({ origin, pathname }: URL): string {
@@ -165,19 +174,19 @@ const UNKNOWN_ISSUER = /^(DEPTH_ZERO_SELF_SIGNED_CERT|SELF_SIGNED_CERT_IN_CHAIN|
 
 /** What to do about a failed connection, by the code of its error. */
 const REMEDIES: readonly [RegExp, string][] = [
-  [UNKNOWN_ISSUER, "say who has issued it with --ca FILE, or who you are with --cert FOLDER"],
-  [/^ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED$/, "say who you are with --cert FOLDER"],
-  [/^ERR_TLS_CERT_ALTNAME_INVALID$/, "connect by a name that it has"],
-  [/^CERT_HAS_EXPIRED$/, "renew it at the server, which takes it without a restart"],
-  [/^CERT_NOT_YET_VALID$/, "compare the clocks of both computers"],
+  [UNKNOWN_ISSUER, "pass the certificate authority with --ca FILE, or a client certificate folder with --cert FOLDER"],
+  [/^ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED$/, "pass a client certificate folder with --cert FOLDER"],
+  [/^ERR_TLS_CERT_ALTNAME_INVALID$/, "connect with a host name that the server's certificate lists"],
+  [/^CERT_HAS_EXPIRED$/, "renew the server's certificate. The server loads the new file without a restart"],
+  [/^CERT_NOT_YET_VALID$/, "check the clocks of both computers"],
 ];
 
 /** A connection that has failed. With several addresses its message is in the first of several errors. */
 function unreachable(url: URL, error: NodeJS.ErrnoException): AyesError {
   const [first] = error instanceof AggregateError ? (error.errors as Error[]) : [];
-  const says = error.message || first?.message || "no connection";
+  const says = error.message || first?.message || "the connection failed";
   const [, next] = REMEDIES.find(([codes]) => codes.test(error.code ?? "")) ?? [];
-  if (next !== undefined) return noCluster(url, `${says}: ${next}`, next);
+  if (next !== undefined) return noCluster(url, says, next);
   const isPlain = url.protocol === "http:" && error.code === "ECONNRESET";
-  return noCluster(url, isPlain ? `${says}: perhaps it speaks https:// only` : says);
+  return noCluster(url, isPlain ? `${says}. The server may accept only https://` : says);
 }

@@ -58,12 +58,14 @@ function linked(calls: LinkCalls): Cluster {
     {
       backup: () => piecesOf(parts.backups),
       observe: () => {
-        const detail = "only the program that opened a cluster hears of each step; others read /v1/live";
-        throw new AyesError("invalid", detail);
+        const detail = "`tracing.observe()` is available only in the process that opened the cluster";
+        const next = "over HTTP, use GET /v1/live";
+        throw new AyesError("invalid", detail, { next });
       },
       record: () => {
-        const detail = "only the program that opened a cluster hears all of it; others post /v1/recording";
-        throw new AyesError("invalid", detail);
+        const detail = "`tracing.record()` is available only in the process that opened the cluster";
+        const next = "over HTTP, use POST /v1/recording";
+        throw new AyesError("invalid", detail, { next });
       },
       close: async () => calls.close(),
     },
@@ -82,9 +84,9 @@ function refuseOlder(error: unknown): never {
   const { code, message } = asAyesError(error);
   const flaw = code === "invalid" ? /unknown (?:method|field) "(\w+)"|begins with U\+0000/.exec(message) : undefined;
   if (!flaw) throw error;
-  const unknown = flaw[1] === undefined ? "jobs and ids of functions" : `\`${flaw[1]}\``;
-  const detail = `the server is older than this program, and does not know ${unknown}: upgrade it`;
-  throw new AyesError("other-version", detail, { next: "upgrade it" });
+  const unknown = flaw[1] === undefined ? "jobs or idempotency keys of transaction functions" : `\`${flaw[1]}\``;
+  const detail = `the server runs an older release of Ayes than this client, and does not support ${unknown}`;
+  throw new AyesError("other-version", detail, { next: "upgrade the server" });
 }
 
 async function transact(

@@ -153,7 +153,7 @@ export class Decision {
     const { leader } = this.#options.question;
     if (this.round.objection !== undefined) return this.round.objection;
     if (this.#learned.wasLost) return `${leader} went down before it had decided`;
-    return why ? explain(why) : "the cluster does not know the transaction";
+    return why ? explain(why) : "the cluster has no record of the transaction";
   }
 
   async #release(): Promise<void> {

@@ -14,21 +14,21 @@ const CONTROL = /\p{Cc}/u;
 /** A name also becomes that of a file. Blanks at its ends, which phones add, are left out. */
 export function checkName(given: unknown): string {
   const name = checkText(given, "the name", NAME_CHARACTERS).normalize("NFC").trim().replaceAll(/\s+/g, " ");
-  if (name === "") throw new AyesError("invalid", "a name has at least one letter");
+  if (name === "") throw new AyesError("invalid", "the name is empty");
   if (UNSEEN.test(name) || name.includes("/")) {
-    throw new AyesError("invalid", 'a name cannot have "/" or invisible characters');
+    throw new AyesError("invalid", 'a name cannot contain "/" or invisible characters');
   }
   return name;
 }
 
 export function checkPart(part: unknown): Part {
   if (part === "participant" || part === "coordinator") return part;
-  throw new AyesError("invalid", `part is ${describe(part)}; known: participant, coordinator`);
+  throw new AyesError("invalid", `part must be "participant" or "coordinator", not ${describe(part)}`);
 }
 
 export function checkChoice(vote: unknown): Choice {
   if (vote === "commit" || vote === "abort") return vote;
-  throw new AyesError("invalid", `vote is ${describe(vote)}; known: commit, abort`);
+  throw new AyesError("invalid", `vote must be "commit" or "abort", not ${describe(vote)}`);
 }
 
 export function checkMessage(text: unknown): string {
@@ -38,7 +38,7 @@ export function checkMessage(text: unknown): string {
 /** A text to be voted on becomes one line of each file. */
 export function checkProposal(given: unknown): string {
   const text = checkMessage(given);
-  if (CONTROL.test(text)) throw new AyesError("invalid", "the text is one line, without control characters");
+  if (CONTROL.test(text)) throw new AyesError("invalid", "the text must be a single line without control characters");
   return text;
 }
 
@@ -53,7 +53,7 @@ function checkText(text: unknown, what: string, most: number): string {
   if (typeof text !== "string") throw new AyesError("invalid", `${what} must be a string, not ${describe(text)}`);
   if (text.trim() === "") throw new AyesError("invalid", `${what} is empty`);
   if (text.length > most)
-    throw new AyesError("too-large", `${what} has ${text.length} characters; the limit is ${most}`);
-  if (!isWellFormed(text)) throw new AyesError("invalid", `${what} contains a lone surrogate, which is no character`);
+    throw new AyesError("too-large", `${what} has ${text.length} characters, but the limit is ${most}`);
+  if (!isWellFormed(text)) throw new AyesError("invalid", `${what} is not valid Unicode: it contains a lone surrogate`);
   return text;
 }

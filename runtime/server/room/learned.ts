@@ -67,7 +67,7 @@ export class Learned {
     const isCoordinator = node === this.#coordinator;
     const hearers = isCoordinator ? [...this.#peopled] : [node];
     return [
-      `${nameOf(this.#coordinator)} went down in the middle.`,
+      `${nameOf(this.#coordinator)} went down during the vote.`,
       ...(isCoordinator ? [] : this.#position(node, nameOf)),
       ...hearers.flatMap((to) => this.#toldTo(to, nameOf)),
       ...this.#rest(node, nameOf),
@@ -77,9 +77,9 @@ export class Learned {
   #position(node: NodeId, nameOf: Naming): string[] {
     if (this.#told.get(nameFor(this.#coordinator, node))?.when === "before") return [];
     if (this.#promised.has(node)) {
-      return [`${nameOf(node)} had voted yes, may not change that alone, and so asked the others.`];
+      return [`${nameOf(node)} had voted yes and cannot decide alone, so it asked the other participants.`];
     }
-    return [`${nameOf(node)} had not voted yet, and votes no: without its yes nobody can commit.`];
+    return [`${nameOf(node)} had not voted yet, so it votes no. The transaction cannot commit without its yes.`];
   }
 
   /** Begins with what is no information. */
@@ -89,26 +89,28 @@ export class Learned {
     const merelyVoted = told.filter(({ says, from }) => says === "voted" && this.#promised.has(from));
     const voted = merelyVoted.map(({ from }) => nameOf(from));
     const have = voted.length === 1 ? "it has" : "they have";
-    const merely = `${listed(voted)} told ${nameOf(node)} that ${have} merely voted, too: that is no information.`;
+    const merely = `${listed(voted)} told ${nameOf(node)} that ${have} also voted yes, which does not reveal the outcome.`;
     const others = told.filter(({ says }) => says !== "voted").map((one) => this.#sentenceOf(one, nameOf));
     const outcome = this.#promised.has(node) ? this.#ended.get(node) : undefined;
-    const led = outcome && others.length === 0 ? [`${nameOf(node)} took the lead and decided: ${outcome}.`] : others;
+    const led =
+      outcome && others.length === 0 ? [`${nameOf(node)} took over as coordinator and decided: ${outcome}.`] : others;
     return voted.length === 0 ? led : [merely, ...led];
   }
 
   #sentenceOf({ from, to, says, when }: Told, nameOf: Naming): string {
     const verb = { before: "had told", meanwhile: "told", after: "is back, and told" }[when];
     const begin = `${nameOf(from)} ${verb} ${nameOf(to)}`;
-    if (says === "unvoted") return `${begin} that it had not voted: so nobody can have committed, and it is aborted.`;
+    if (says === "unvoted")
+      return `${begin} that it had not voted. No node can have committed, so the transaction is aborted.`;
     const source = [...this.#told.values()].find((told) => told.to === from && told.says === "unvoted");
     const because = source && says === "aborted" ? `, because ${nameOf(source.from)} had not voted` : "";
-    return `${begin} that it is ${says}${because}.`;
+    return `${begin} that the transaction is ${says}${because}.`;
   }
 
   #rest(node: NodeId, nameOf: Naming): string[] {
     const isOpen = this.#promised.has(node) ? !this.#ended.has(node) : this.#promised.size > 0 && !this.outcome;
     if (!isOpen || this.#isBack) return [];
-    return [`Nobody who answers knows the decision, so all wait for ${nameOf(this.#coordinator)}.`];
+    return [`No reachable node knows the decision, so all participants wait for ${nameOf(this.#coordinator)}.`];
   }
 
   #note({ node, inputs, records }: Step): void {

@@ -22,7 +22,9 @@ export async function readOwnFile({ files }: Files, name: string): Promise<OwnFi
     const reading = await files.read(pathOf(name), { read: "committed" });
     if (reading.size <= BYTES_MOST) return { bytes: await reading.bytes(), version: reading.version };
     await reading.close();
-    throw new AyesError("too-large", `${pathOf(name)} has over 1 MiB; move it away to go on`);
+    throw new AyesError("too-large", `${pathOf(name)} is larger than 1 MiB`, {
+      next: "rename or delete the file to continue",
+    });
   } catch (error) {
     if (error instanceof AyesError && error.code === "not-found") return { bytes: Buffer.alloc(0), version: undefined };
     throw error;

@@ -52,17 +52,20 @@ export class People {
   /** Throws `invalid` for a name or a part that is taken, and `overloaded` when the room is full. */
   requireFree(name: string, part: Part): void {
     const before = this.all.find((one) => one.name === name);
-    if (before && before.pages > 0) throw new AyesError("invalid", `${name} is here already: choose another name`);
+    if (before && before.pages > 0)
+      throw new AyesError("invalid", `the name ${name} is already taken`, { next: "choose another name" });
     // Their page has closed, and they log in again.
     if (before) this.#remove(before);
     if (part === "coordinator") this.requireNoLeader();
-    if (this.#seats.size >= PEOPLE_MOST) throw new AyesError("overloaded", `${PEOPLE_MOST} people are here`);
+    if (this.#seats.size >= PEOPLE_MOST)
+      throw new AyesError("overloaded", `the room is full: it holds at most ${PEOPLE_MOST} people`);
   }
 
   /** Throws `invalid` when somebody coordinates. */
   requireNoLeader(): void {
     const leader = this.coordinator;
-    if (leader) throw new AyesError("invalid", `${leader.name} is the coordinator: take part as a participant`);
+    if (leader)
+      throw new AyesError("invalid", `${leader.name} is already the coordinator`, { next: "join as a participant" });
   }
 
   /** Returns the person, and the seat for their page. */
@@ -80,14 +83,16 @@ export class People {
   at(seat: string): Resident {
     const person = this.#seats.get(nameOf(seat));
     if (person) return person;
-    throw new AyesError("not-found", "you are not logged in here, or your page was closed for too long");
+    throw new AyesError("not-found", "you are not logged in, or your page was closed for too long", {
+      next: "log in again",
+    });
   }
 
   /** Counts a message. Throws `overloaded` for one who floods the others. */
   speak(person: Resident): void {
     const now = performance.now();
     const until = Math.max(now, person.busyUntil) + PACE_MS;
-    if (until - now > BURST * PACE_MS) throw new AyesError("overloaded", "you send too many messages: wait a moment");
+    if (until - now > BURST * PACE_MS) throw new AyesError("overloaded", "you are sending messages too quickly");
     person.busyUntil = until;
   }
 

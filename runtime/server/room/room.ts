@@ -72,7 +72,7 @@ export class Room {
   /** Makes a participant the coordinator, while there is none. */
   async lead(seat: string): Promise<void> {
     const person = this.#people.at(seat);
-    if (this.#decision?.isOver === false) throw new AyesError("overloaded", "a vote is under way");
+    if (this.#decision?.isOver === false) throw new AyesError("overloaded", "a vote is in progress");
     const node = leaderIn(await this.#cluster.status());
     this.#people.requireNoLeader();
     Object.assign(person, { part: "coordinator", node } satisfies Partial<Resident>);
@@ -90,9 +90,13 @@ export class Room {
   async ask(seat: string, { text: given, seconds }: Record<string, unknown>, request: string): Promise<string> {
     const person = this.#people.at(seat);
     const [text, lastsMs] = [checkProposal(given), checkSeconds(seconds) * 1000];
-    if (person.part !== "coordinator") throw new AyesError("forbidden", "only the coordinator asks for votes");
-    if (this.#isAsking || this.#decision?.isOver === false) throw new AyesError("overloaded", "a vote is under way");
-    if (this.#people.participants.length === 0) throw new AyesError("invalid", "no participant is here to vote");
+    if (person.part !== "coordinator") throw new AyesError("forbidden", "only the coordinator can start a vote");
+    if (this.#isAsking || this.#decision?.isOver === false)
+      throw new AyesError("overloaded", "a vote is already in progress");
+    if (this.#people.participants.length === 0)
+      throw new AyesError("invalid", "there are no participants in the room to vote", {
+        next: "wait until a participant joins",
+      });
     this.#isAsking = true;
     try {
       await this.#settle();
@@ -108,7 +112,7 @@ export class Room {
     const round = this.#decision?.round;
     const isMeant = round !== undefined && (txn === undefined || txn === round.txn);
     if (!isMeant || !round.cast(person.name, choice)) {
-      throw new AyesError("not-waiting", "this vote is not waited for: it is too late, or you have voted");
+      throw new AyesError("not-waiting", "your vote was not counted: the vote has ended, or you have already voted");
     }
     this.#note({ ...by(person), kind: "voted", text: choice, request });
   }
@@ -118,9 +122,9 @@ export class Room {
     const person = this.#people.at(seat);
     const moment = MOMENTS.find((known) => known === at);
     if (!moment) throw new AyesError("invalid", `at must be one of ${MOMENTS.join(", ")}`);
-    if (person.part !== "coordinator") throw new AyesError("forbidden", "only the coordinator has a node to kill here");
+    if (person.part !== "coordinator") throw new AyesError("forbidden", "only the coordinator can kill its node");
     const round = this.#decision?.round;
-    if (!round || this.#decision?.isOver) throw new AyesError("not-waiting", "no vote is under way");
+    if (!round || this.#decision?.isOver) throw new AyesError("not-waiting", "no vote is in progress");
     const targets = round.votes.slice(0, 1).map(({ node }) => node);
     const plan = moment === "now" ? {} : { at: moment satisfies CrashPoint, txn: round.txn };
     this.#struck = this.#decision;
@@ -164,8 +168,9 @@ export class Room {
   async #settle(): Promise<void> {
     const isSettled = this.#decision?.settled.then(() => true) ?? true;
     if (await Promise.race([isSettled, sleep(SETTLING_MS, false, { ref: false })])) return this.#decision?.close();
-    const detail = "the coordinator's node has not ended the last vote yet: ask again when it is up";
-    throw new AyesError("overloaded", detail);
+    const detail = "the coordinator's node has not finished the previous vote yet";
+    const next = "try again when the node is up";
+    throw new AyesError("overloaded", detail, { next });
   }
 
   async #begin(person: Resident, text: string, lastsMs: number, request: string): Promise<string> {
@@ -311,6 +316,7 @@ function idFor(node: NodeId, { nodes, leader }: Status): string {
 function requireFreeNodes({ nodes }: Status, used: readonly NodeId[]): void {
   const ruled = nodes.find(({ id, validator }) => used.includes(id) && validator && validator.rule !== "always");
   if (!ruled) return;
-  const detail = `${ruled.id} votes by the rule ${ruled.validator?.rule}, and not by its people; \`ayes validator ${ruled.id} always\` ends that`;
-  throw new AyesError("invalid", detail);
+  const detail = `${ruled.id} has the validator ${ruled.validator?.rule}, so people cannot vote for it`;
+  const next = `remove the validator with \`ayes validator ${ruled.id} always\``;
+  throw new AyesError("invalid", detail, { next });
 }

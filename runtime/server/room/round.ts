@@ -101,9 +101,9 @@ export class Round {
       case "refused":
         return `${this.#end.name} voted abort`;
       case "late":
-        return `the ${votes} of ${missing} did not come in time`;
+        return `the ${votes} of ${missing} did not arrive in time`;
       case "lost":
-        return `${this.#end.says} before the ${votes} of ${missing} came`;
+        return `${this.#end.says} before the ${votes} of ${missing} arrived`;
       default:
         return undefined;
     }
@@ -117,11 +117,11 @@ export class Round {
     const has = voted.length === 1 ? "has" : "have";
     const unvoted = this.votes.filter(({ choice }) => choice === undefined);
     return [
-      `${this.by}, who coordinates, left in the middle.`,
-      ...(own?.choice ? [`You had voted ${own.choice}, and may not change that alone.`] : []),
-      ...(voted.length > 0 ? [`${listed(voted)} ${has} merely voted: that is no information.`] : []),
+      `The coordinator, ${this.by}, left during the vote.`,
+      ...(own?.choice ? [`You had voted ${own.choice} and cannot decide alone.`] : []),
+      ...(voted.length > 0 ? [`${listed(voted)} ${has} voted, which does not reveal the outcome.`] : []),
       ...unvoted.map((vote) => `${vote === own ? "You" : vote.name} had not voted, so ${vote.node} votes no.`),
-      "Without all votes nobody can have committed: it is aborted.",
+      "No node can have committed without all votes, so the transaction is aborted.",
     ];
   }
 

@@ -12,9 +12,9 @@ import { sendPieces } from "../send-file.js";
 const Compacted = z
   .object({
     node: z.string().meta({ example: "n2" }),
-    before: z.int().meta({ description: "Bytes of its store." }),
+    before: z.int().meta({ description: "Size of the node's storage before compaction, in bytes." }),
     after: z.int(),
-    awayMs: z.int().meta({ description: "How long the node was away." }),
+    awayMs: z.int().meta({ description: "How long the node was unavailable, in milliseconds." }),
   })
   .openapi("Compacted");
 
@@ -23,16 +23,17 @@ export const backupRoutes: readonly Route[] = [
     operationId: "backup",
     method: "post",
     path: "/v1/backup",
-    summary: "A backup for `ayes restore`; the header x-ayes: backup says that it is meant",
-    description: "The connection is cut if something goes wrong later. `ayes restore` takes nothing that is not whole.",
-    request: { body: json(z.object({}), "Nothing.") },
+    summary: "Download a backup",
+    description:
+      "Streams a backup for `ayes restore`. If an error occurs after the response has begun, the server closes the connection. `ayes restore` refuses an incomplete backup.",
+    request: { body: json(z.object({}), "An empty object.") },
     responses: {
       200: {
-        description: "The bytes of a backup.",
+        description: "The backup.",
         content: { "application/octet-stream": { schema: z.any() } },
       },
-      415: json(Problem, "No JSON."),
-      504: json(Problem, "A transaction stays undecided."),
+      415: json(Problem, "The content type is not application/json."),
+      504: json(Problem, "The backup timed out waiting for an undecided transaction."),
       ...BAD,
     },
     call: "openBackup",
@@ -46,12 +47,13 @@ export const backupRoutes: readonly Route[] = [
     operationId: "compact",
     method: "post",
     path: "/v1/compaction",
-    summary: "Give disk space back, node by node; the header x-ayes: compact says that it is meant",
-    request: { body: json(z.object({ node: z.string().optional() }), "One node, or all.") },
+    summary: "Compact storage to free disk space",
+    description: "Compacts one node at a time. A node is unavailable while it is compacted.",
+    request: { body: json(z.object({ node: z.string().optional() }), "The node to compact. Default: all nodes.") },
     responses: {
-      200: json(z.object({ compacted: z.array(Compacted) }), "What became of each store."),
-      404: json(Problem, "There is no such node."),
-      415: json(Problem, "No JSON."),
+      200: json(z.object({ compacted: z.array(Compacted) }), "The size of each node's storage before and after."),
+      404: json(Problem, "The node does not exist."),
+      415: json(Problem, "The content type is not application/json."),
       ...BAD,
     },
     call: "compact",

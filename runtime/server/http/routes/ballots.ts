@@ -9,8 +9,8 @@ import { queryOf, readObject } from "../request.js";
 import type { Route } from "../route.js";
 import { BAD, Check, Id, json, NOT_JSON, Operation, Problem } from "../schemas.js";
 
-const NodeName = z.string().meta({ description: "A node whose validator is a person.", example: "n2" });
-const Instant = z.int().meta({ description: "Milliseconds since 1970." });
+const NodeName = z.string().meta({ description: "A node whose validator is `person`.", example: "n2" });
+const Instant = z.int().meta({ description: "Milliseconds since the Unix epoch." });
 const Ballot = z
   .object({
     txn: Id,
@@ -19,7 +19,7 @@ const Ballot = z
     checks: z.array(Check),
     askedAt: Instant,
     deadlineAt: Instant,
-    leftMs: z.int().min(0).meta({ description: "Then it is a no, because nobody answered." }),
+    leftMs: z.int().min(0).meta({ description: "Milliseconds left to vote. After that, the node votes no." }),
   })
   .openapi("Ballot");
 const Cast = z
@@ -31,7 +31,7 @@ const Cast = z
       .string()
       .max(LIMITS.reasonCharacters)
       .optional()
-      .meta({ description: "Of an abort, for whoever proposed it." }),
+      .meta({ description: "The reason for an abort. It is returned to the client that sent the transaction." }),
   })
   .openapi("Cast");
 
@@ -40,11 +40,12 @@ export const ballotRoutes: readonly Route[] = [
     operationId: "readBallots",
     method: "get",
     path: "/v1/ballots",
-    summary: "Votes that wait for a person",
+    summary: "List pending manual votes",
+    description: "Lists the transactions that are waiting for a person to vote for a node.",
     request: { query: z.object({ node: NodeName }).partial() },
     responses: {
-      200: json(z.object({ ballots: z.array(Ballot) }), "Oldest first."),
-      404: json(Problem, "No such node that votes."),
+      200: json(z.object({ ballots: z.array(Ballot) }), "The pending votes, oldest first."),
+      404: json(Problem, "The node does not exist or does not vote."),
       ...BAD,
     },
     async answer(request, { cluster }) {
@@ -56,12 +57,15 @@ export const ballotRoutes: readonly Route[] = [
     operationId: "castVote",
     method: "post",
     path: "/v1/ballots",
-    summary: "Vote for the person of a node",
+    summary: "Cast a manual vote for a node",
     request: { body: json(Cast, "The vote.") },
     responses: {
-      200: json(Cast, "What was said."),
-      404: json(Problem, "No such node that votes."),
-      409: json(Problem, "Nobody waits for it: too late, answered already, or unknown."),
+      200: json(Cast, "The vote that was cast."),
+      404: json(Problem, "The node does not exist or does not vote."),
+      409: json(
+        Problem,
+        "The vote is not pending: it is too late, it was already cast, or the transaction is unknown.",
+      ),
       ...NOT_JSON,
       ...BAD,
     },
@@ -72,7 +76,7 @@ export const ballotRoutes: readonly Route[] = [
         string
       >;
       if (vote !== "commit" && vote !== "abort") {
-        throw new AyesError("invalid", `vote is ${describe(vote)}; known: commit, abort`);
+        throw new AyesError("invalid", `vote must be "commit" or "abort", not ${describe(vote)}`);
       }
       return ok(await cluster.castVote(txn as string, node as string, vote === "commit", reason));
     },

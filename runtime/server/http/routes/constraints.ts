@@ -25,7 +25,9 @@ import {
 
 const CHANGE_FIELDS = ["protocol", "deadlineMs"];
 
-const Prefix = z.string().meta({ description: "What keys begin with; nothing means every key.", example: "accounts/" });
+const Prefix = z
+  .string()
+  .meta({ description: "A key prefix. The empty string matches every key.", example: "accounts/" });
 const Schema = z
   .record(z.string(), z.any())
   .meta({ description: `A JSON Schema (2020-12) of at most ${inUnits(LIMITS.schemaBytes)}.` });
@@ -48,7 +50,7 @@ const Constraint = z
 const Constraints = z.object({ constraints: z.array(Constraint) });
 const Kinds = z
   .string()
-  .meta({ description: "Which kinds, with commas between them. Default: all.", example: "min,max" });
+  .meta({ description: "A comma-separated list of the rules to remove. Default: all.", example: "min,max" });
 const Change = z.object({ protocol: Protocol, deadlineMs: Deadline }).partial();
 
 export const constraintRoutes: readonly Route[] = [
@@ -67,8 +69,8 @@ export const constraintRoutes: readonly Route[] = [
     operationId: "putConstraint",
     method: "put",
     path: "/v1/constraints",
-    summary: "Add or change constraints of a prefix",
-    request: { query: Change, body: json(Constraint, "Whose keys, and at least one demand.") },
+    summary: "Add or change the constraints on a key prefix",
+    request: { query: Change, body: json(Constraint, "The prefix and at least one rule.") },
     responses: { ...WRITTEN, ...BAD, ...LARGE },
     async answer(request, { cluster }) {
       const options = changeOptionsOf(queryOf(request, CHANGE_FIELDS));
@@ -80,11 +82,11 @@ export const constraintRoutes: readonly Route[] = [
     operationId: "deleteConstraint",
     method: "delete",
     path: "/v1/constraints",
-    summary: "Remove constraints of a prefix",
+    summary: "Remove constraints from a key prefix",
     request: {
       query: Change.extend({ prefix: Prefix.optional(), prefixJson: KeyJson.optional(), kinds: Kinds.optional() }),
     },
-    responses: { ...WRITTEN, 404: json(Problem, "No such constraint."), ...BAD },
+    responses: { ...WRITTEN, 404: json(Problem, "The constraint does not exist."), ...BAD },
     async answer(request, { cluster }) {
       const query = queryOf(request, ["prefix", jsonName("prefix"), "kinds", ...CHANGE_FIELDS]);
       const { prefix } = keysIn(query, ["prefix"]);

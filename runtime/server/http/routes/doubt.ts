@@ -16,8 +16,8 @@ const Forced = z
     outcome: Outcome,
     reason: z.string(),
     by: z.string(),
-    at: z.number().meta({ description: "Milliseconds since 1970." }),
-    real: Outcome.optional().meta({ description: "The real outcome, if it is another one: a heuristic mismatch." }),
+    at: z.number().meta({ description: "Milliseconds since the Unix epoch." }),
+    real: Outcome.optional().meta({ description: "The real outcome, if it differs from the heuristic decision." }),
   })
   .openapi("Forced");
 const Doubt = z
@@ -35,34 +35,47 @@ const Doubt = z
           store: z.string(),
           txn: Id,
           scope: z.string(),
-          since: z.number().meta({ description: "Milliseconds since 1970." }),
-          isHeld: z.boolean().optional().meta({ description: "Whether the program that promised is still connected." }),
+          since: z.number().meta({ description: "Milliseconds since the Unix epoch." }),
+          isHeld: z
+            .boolean()
+            .optional()
+            .meta({ description: "Whether the process that prepared the transaction is still connected." }),
           owner: z.string().optional(),
           locks: z.array(z.string()).optional(),
-          problem: z.string().optional().meta({ description: "Why recovery cannot end it now." }),
+          problem: z
+            .string()
+            .optional()
+            .meta({ description: "Why recovery cannot resolve the transaction at the moment." }),
         }),
       )
       .optional()
-      .meta({ description: "Databases and folders that have promised it and not ended it." }),
-    readers: z.record(z.string(), z.int()).meta({ description: "How many readers wait for it at each node." }),
+      .meta({ description: "The databases and folders in which the transaction is still prepared." }),
+    readers: z
+      .record(z.string(), z.int())
+      .meta({ description: "The number of reads that the transaction blocks on each node." }),
     logs: z.array(z.object({ node: NodeName, isUp: z.boolean(), proves: z.string() })),
     forced: z.array(Forced),
     objections: z
       .object({ commit: z.string(), abort: z.string() })
       .partial()
-      .meta({ description: "Why something cannot be forced; what is not named can be." }),
+      .meta({ description: "Why an outcome cannot be forced. An outcome that is not listed can be forced." }),
   })
   .openapi("Doubt");
 const OrderBody = z
   .object({
-    order: z.enum(["commit", "abort", "forget"]).meta({ description: "`forget`: somebody has seen the mismatch." }),
+    order: z.enum(["commit", "abort", "forget"]).meta({
+      description: "`commit` and `abort` make a heuristic decision. `forget` acknowledges one that was wrong.",
+    }),
     reason: z
       .string()
       .max(LIMITS.reasonCharacters)
       .optional()
-      .meta({ description: "Needed to force anything; it stays in the logs." }),
-    nodes: z.array(NodeName).optional().meta({ description: "All that have promised it and are up, unless named." }),
-    by: z.string().optional().meta({ description: "Who does it; the user of the server, unless named." }),
+      .meta({ description: "Required for `commit` and `abort`. It is recorded in the logs." }),
+    nodes: z
+      .array(NodeName)
+      .optional()
+      .meta({ description: "The nodes to force. Default: all running nodes that have prepared the transaction." }),
+    by: z.string().optional().meta({ description: "The operator's name. Default: the user that runs the server." }),
   })
   .openapi("Order");
 
@@ -71,8 +84,8 @@ export const doubtRoutes: readonly Route[] = [
     operationId: "readDoubt",
     method: "get",
     path: "/v1/doubt",
-    summary: "Transactions in doubt, and forced outcomes",
-    responses: { 200: json(z.object({ doubts: z.array(Doubt) }), "Oldest first."), ...BAD },
+    summary: "List in-doubt transactions and heuristic decisions",
+    responses: { 200: json(z.object({ doubts: z.array(Doubt) }), "The transactions, oldest first."), ...BAD },
     async answer(request, { cluster }) {
       queryOf(request, []);
       return ok({ doubts: await cluster.doubt.list() });
@@ -82,15 +95,20 @@ export const doubtRoutes: readonly Route[] = [
     operationId: "resolveDoubt",
     method: "post",
     path: "/v1/doubt/{id}",
-    summary: "Force an outcome, or acknowledge that it was wrong",
+    summary: "Resolve an in-doubt transaction",
+    description:
+      "Forces a commit or an abort (a heuristic decision), or acknowledges a heuristic decision that turned out to be wrong.",
     request: {
       params: IdPath,
-      body: json(OrderBody, "What to do."),
+      body: json(OrderBody, "The decision and its reason."),
     },
     responses: {
-      200: json(z.union([Doubt, z.object({ txn: Id, nodes: z.array(NodeName) })]), "What came of it."),
-      404: json(Problem, "It is not in doubt."),
-      409: json(Problem, "It could contradict a log that can be read."),
+      200: json(
+        z.union([Doubt, z.object({ txn: Id, nodes: z.array(NodeName) })]),
+        "The state of the transaction afterwards.",
+      ),
+      404: json(Problem, "The transaction is not in doubt."),
+      409: json(Problem, "The decision could contradict the log of a running node."),
       ...NOT_JSON,
       ...BAD,
     },

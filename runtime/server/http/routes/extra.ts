@@ -20,13 +20,13 @@ export type Extra = {
 
 export function extraRoute({ name, method = "post", path, summary, word, answer }: Extra): Route {
   const hasId = path.endsWith("{id}");
-  const asked = { ...(hasId && { params: z.object({ id: Id }) }), body: json(Anything, "What it needs.") };
+  const asked = { ...(hasId && { params: z.object({ id: Id }) }), body: json(Anything, "The arguments of the call.") };
   return {
     operationId: name,
     method,
     path,
     summary,
-    responses: { 200: json(Anything, "What came of it."), ...BAD, ...DOWN },
+    responses: { 200: json(Anything, "The result of the call."), ...BAD, ...DOWN },
     ...(method === "post" && { request: asked, word }),
     async answer(request, { rights }, id) {
       requireRole(rights.grant, "admin");

@@ -22,14 +22,14 @@ const Damage = z
     between: z
       .array(z.string())
       .length(2)
-      .meta({ description: "Two nodes.", example: ["c1", "n1"] }),
+      .meta({ description: "The two nodes at the ends of the link.", example: ["c1", "n1"] }),
     cut: z.boolean().optional(),
     delayMs: z.int().min(0).max(60_000).optional(),
   })
   .openapi("Damage");
 const FAULT = {
-  200: json(z.object({ node: z.string() }).catchall(z.any()), "Done."),
-  404: json(Problem, "No such node, or started without --chaos."),
+  200: json(z.object({ node: z.string() }).catchall(z.any()), "The request was carried out."),
+  404: json(Problem, "The node does not exist, or the server was started without --chaos."),
   ...NOT_JSON,
 };
 
@@ -39,8 +39,8 @@ function callOf(call: "pause" | "resume" | "restart", summary: string, done: obj
     operationId: call,
     method: "post",
     path: `/v1/nodes/{id}/${call}`,
-    summary: `${summary} (chaos only)`,
-    request: { params: NodePath, body: json(z.object({}), "Nothing.") },
+    summary: `${summary} (requires --chaos)`,
+    request: { params: NodePath, body: json(z.object({}), "An empty object.") },
     responses: { ...FAULT, ...responses },
     call,
     word: "chaos",
@@ -53,17 +53,17 @@ function callOf(call: "pause" | "resume" | "restart", summary: string, done: obj
 }
 
 export const faultRoutes: readonly Route[] = [
-  callOf("pause", "Pause a node that is a process", { paused: true }, { ...BAD, ...DOWN }),
+  callOf("pause", "Pause a node's process", { paused: true }, { ...BAD, ...DOWN }),
   callOf("resume", "Resume a paused node", { paused: false }, { ...BAD, ...DOWN }),
   {
     operationId: "damageLink",
     method: "post",
     path: "/v1/links",
-    summary: "Cut, slow or mend the link between two nodes (chaos only)",
-    request: { body: json(Damage, "Which, and how.") },
+    summary: "Cut, delay or restore the link between two nodes (requires --chaos)",
+    request: { body: json(Damage, "The link and the fault to apply.") },
     responses: {
-      200: json(z.object({ links: z.array(Damage) }), "All links that are damaged now."),
-      404: json(Problem, "No such node, or started without --chaos."),
+      200: json(z.object({ links: z.array(Damage) }), "All links that are now cut or delayed."),
+      404: json(Problem, "The node does not exist, or the server was started without --chaos."),
       ...NOT_JSON,
       ...BAD,
     },
@@ -80,8 +80,8 @@ export const faultRoutes: readonly Route[] = [
     operationId: "crash",
     method: "post",
     path: "/v1/nodes/{id}/crash",
-    summary: "Crash a node, at once or at a crash point (chaos only)",
-    request: { params: NodePath, body: json(Plan, "When. Nothing means at once.") },
+    summary: "Crash a node, now or at a crash point (requires --chaos)",
+    request: { params: NodePath, body: json(Plan, "When to crash. An empty object crashes the node immediately.") },
     responses: { ...FAULT, ...BAD },
     call: "crash",
     word: "chaos",
@@ -91,5 +91,5 @@ export const faultRoutes: readonly Route[] = [
       return ok({ node, crash: plan.at ?? "now" });
     },
   },
-  callOf("restart", "Start a node, and wait until it serves", { state: "up" }),
+  callOf("restart", "Restart a node and wait until it is up", { state: "up" }),
 ];

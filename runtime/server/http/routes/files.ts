@@ -53,7 +53,7 @@ import {
 import { sendFile } from "../send-file.js";
 import { declaredIn } from "../upload-headers.js";
 
-const Tag = z.string().meta({ description: "The digest in quotes." });
+const Tag = z.string().meta({ description: "The file's ETag: its digest in quotes." });
 const Octets = z.string().meta({ format: "binary" });
 const BODY = { content: { "application/octet-stream": { schema: Octets } } };
 
@@ -63,44 +63,48 @@ const Stat = z
     size: Size,
     digest: Digest,
     version: Id,
-    modifiedAt: z.int().meta({ description: "In milliseconds since 1970." }),
-    type: z.string().optional().meta({ description: "Its content type." }),
+    modifiedAt: z.int().meta({ description: "Milliseconds since the Unix epoch." }),
+    type: z.string().optional().meta({ description: "The file's content type." }),
     mode: Mode.optional(),
   })
   .openapi("File");
 const ListQuery = z
   .object({
-    prefix: z.string().meta({ description: "Only files whose path begins with this." }),
-    after: z.string().meta({ description: "Only files that come after this path." }),
+    prefix: z.string().meta({ description: "List only files whose path begins with this prefix." }),
+    after: z.string().meta({ description: "List only files whose path sorts after this one." }),
     limit: Limit,
   })
   .partial();
 
 const Conditions = z
   .object({
-    "if-match": z.string().meta({ description: "Entity tags, one of which the file must have, or *." }),
-    "if-none-match": z.string().meta({ description: "Entity tags that it must not have; * for no file at all." }),
-    "if-unmodified-since": z.string().meta({ description: "The `last-modified` that the file must have." }),
+    "if-match": z.string().meta({ description: "The file must have one of these ETags. With *, the file must exist." }),
+    "if-none-match": z
+      .string()
+      .meta({ description: "The file must have none of these ETags. With *, the file must not exist." }),
+    "if-unmodified-since": z.string().meta({ description: "The file's `last-modified` must equal this date." }),
   })
   .partial();
 const Declared = z
   .object({
-    "content-type": z.string().meta({ description: "Kept with the file." }),
-    "content-digest": z.string().meta({ description: "`sha-256=:BASE64:`. Other bytes are refused." }),
+    "content-type": z.string().meta({ description: "Stored with the file." }),
+    "content-digest": z
+      .string()
+      .meta({ description: "`sha-256=:BASE64:`. The upload is refused if its digest differs." }),
   })
   .partial();
 const Reading = z
   .object({
-    range: z.string().meta({ description: "One range of bytes; several are answered as the whole file." }),
+    range: z.string().meta({ description: "One byte range. A request for several ranges returns the whole file." }),
     "if-range": z.string(),
-    "if-modified-since": z.string().meta({ description: "The `last-modified` of what the client has." }),
+    "if-modified-since": z.string().meta({ description: "The `last-modified` of the client's cached copy." }),
   })
   .partial()
   .extend(Conditions.shape);
 
-const CONDITION = { 412: json(Problem, "A precondition does not hold, before or at the commit.") };
-const ABSENT = { 404: json(Problem, "No such file.") };
-const SLOW = { 408: json(Problem, "The body came too slowly.") };
+const CONDITION = { 412: json(Problem, "A precondition failed, either before the write or at commit.") };
+const ABSENT = { 404: json(Problem, "The file does not exist.") };
+const SLOW = { 408: json(Problem, "The request body arrived too slowly.") };
 const FOUND = { content: { "application/octet-stream": { schema: Octets } } };
 const Wrote = Committed.extend({ path: Path, size: Size, digest: Digest, etag: Tag });
 
@@ -109,10 +113,14 @@ export const fileRoutes: readonly Route[] = [
     operationId: "listFiles",
     method: "get",
     path: "/v1/files",
-    summary: "List files by path, a page at a time",
+    summary: "List files",
+    description: "Returns one page of files, sorted by path.",
     request: { query: ListQuery.extend(ReadQuery.partial().shape) },
     responses: {
-      200: json(z.object({ files: z.array(Stat), next: ListQuery.optional() }), "A page, and what to ask for next."),
+      200: json(
+        z.object({ files: z.array(Stat), next: ListQuery.optional() }),
+        "A page of files. `next` is the query for the next page.",
+      ),
       ...BAD,
       ...DOWN,
       ...LATE,
@@ -128,13 +136,13 @@ export const fileRoutes: readonly Route[] = [
     operationId: "readFile",
     method: "get",
     path: "/v1/files/{path}",
-    summary: "Read a file, or one range of it",
+    summary: "Read a file, or a byte range of it",
     request: { params: z.object({ path: Path }), query: ReadQuery.partial(), headers: Reading },
     responses: {
-      200: { description: "Its bytes.", ...FOUND },
-      206: { description: "The bytes of the range.", ...FOUND },
-      304: { description: "The client has it already." },
-      416: json(Problem, "The range begins behind the end."),
+      200: { description: "The content of the file.", ...FOUND },
+      206: { description: "The requested range.", ...FOUND },
+      304: { description: "The client's cached copy is up to date." },
+      416: json(Problem, "The range starts beyond the end of the file."),
       ...ABSENT,
       ...CONDITION,
       ...BAD,
@@ -147,7 +155,8 @@ export const fileRoutes: readonly Route[] = [
     operationId: "writeFile",
     method: "put",
     path: "/v1/files/{path}",
-    summary: "Write a file, in a transaction of its own",
+    summary: "Write a file",
+    description: "The write is a transaction of its own.",
     request: {
       params: z.object({ path: Path }),
       query: WriteQuery,
@@ -156,14 +165,14 @@ export const fileRoutes: readonly Route[] = [
     },
     responses: {
       ...WRITTEN,
-      200: json(Wrote, "Durable on every replica."),
-      201: json(Wrote, "The same, with `if-none-match: *`: it is new."),
-      415: json(Problem, "With a content-encoding."),
+      200: json(Wrote, "Committed and durable on every replica."),
+      201: json(Wrote, "Committed, and the file is new. Returned only with `if-none-match: *`."),
+      415: json(Problem, "The request has a content-encoding, which is not supported."),
       ...CONDITION,
       ...SLOW,
       ...BAD,
       ...LARGE,
-      503: json(Refused, "Aborted: a node that must take part is down, or there is no room."),
+      503: json(Refused, "Aborted: a required node is down, or the disk is full."),
     },
     answer: (request, served, path) => write(request, served, checkPath(path)),
   },
@@ -171,7 +180,8 @@ export const fileRoutes: readonly Route[] = [
     operationId: "deleteFile",
     method: "delete",
     path: "/v1/files/{path}",
-    summary: "Delete a file, in a transaction of its own",
+    summary: "Delete a file",
+    description: "The deletion is a transaction of its own.",
     request: { params: z.object({ path: Path }), query: WriteQuery, headers: Conditions },
     responses: { ...WRITTEN, ...ABSENT, ...CONDITION, ...BAD },
     answer: (request, served, path) => remove(request, served, checkPath(path)),
@@ -180,11 +190,12 @@ export const fileRoutes: readonly Route[] = [
     operationId: "stageContent",
     method: "post",
     path: "/v1/contents",
-    summary: "Upload bytes for a transaction within ten minutes",
+    summary: "Stage file content for a later transaction",
+    description: "A `writeFile` operation must use the staged content within ten minutes.",
     request: { headers: Declared.omit({ "content-type": true }), body: BODY },
     responses: {
-      201: json(Staged, "The `content` of an operation `writeFile`."),
-      415: json(Problem, "With a content-encoding."),
+      201: json(Staged, "Pass this object as the `content` of a `writeFile` operation."),
+      415: json(Problem, "The request has a content-encoding, which is not supported."),
       ...SLOW,
       ...BAD,
       ...LARGE,
@@ -201,9 +212,12 @@ export const fileRoutes: readonly Route[] = [
     operationId: "releaseContent",
     method: "delete",
     path: "/v1/contents/{id}",
-    summary: "Drop uploaded bytes",
+    summary: "Discard staged file content",
     request: { params: z.object({ id: z.string() }) },
-    responses: { 200: json(z.object({ released: z.string() }), "They are gone, or were."), ...BAD },
+    responses: {
+      200: json(z.object({ released: z.string() }), "The content was discarded, or did not exist."),
+      ...BAD,
+    },
     async answer(request, { cluster }, id) {
       queryOf(request, []);
       await cluster.traffic.dropUpload(id);

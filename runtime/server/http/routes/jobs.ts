@@ -20,10 +20,15 @@ const Sent = z
   .object({
     data: Json,
     bytes: Bytes,
-    id: Id.meta({ description: "Sent twice within a day, or before it is done, it is one job." }),
+    id: Id.meta({
+      description:
+        "An idempotency key. The same id creates no second job within a day, or while the first job is unfinished.",
+    }),
     delayMs: z.int().min(0).max(LIMITS.ttlMs),
-    at: z.int().meta({ description: "Instead of delayMs: milliseconds since 1970." }),
-    group: z.string().meta({ description: "Jobs of one group are worked one after the other." }),
+    at: z
+      .int()
+      .meta({ description: "When the job is due, in milliseconds since the Unix epoch. An alternative to delayMs." }),
+    group: z.string().meta({ description: "Jobs in the same group run one at a time, in order." }),
   })
   .partial()
   .openapi("SentJob");
@@ -31,24 +36,33 @@ const Take = z
   .object({
     queue: Queue,
     limit: z.int().min(1).optional(),
-    deadlineMs: z.int().min(1).optional().meta({ description: "How long each may take; then another one gets it." }),
-    waitMs: z.int().min(0).optional().meta({ description: "How long to wait for a job, a minute at most." }),
+    deadlineMs: z.int().min(1).optional().meta({
+      description: "The lease on each job, in milliseconds. When it expires, another worker can claim the job.",
+    }),
+    waitMs: z
+      .int()
+      .min(0)
+      .optional()
+      .meta({ description: "How long to wait for a job, in milliseconds. At most one minute." }),
   })
   .openapi("TakeJobs");
 const Jobs = z.object({ jobs: z.array(Anything) });
-const Ticket = z.string().meta({ description: "As it came with the job." });
+const Ticket = z.string().meta({ description: "The ticket that was returned when the job was claimed." });
 const TicketPath = z.object({ ticket: Ticket });
 const JobId = z.string().meta({ description: "The id of a job.", example: "order-7" });
-const GONE = { 404: json(Problem, "There is no such job, or the ticket does not hold it any more.") };
+const GONE = { 404: json(Problem, "The job does not exist, or the ticket no longer holds its lease.") };
 
 export const jobRoutes: readonly Route[] = [
   {
     operationId: "readQueues",
     method: "get",
     path: "/v1/jobs",
-    summary: "List the queues of jobs",
+    summary: "List job queues",
     responses: {
-      200: json(z.object({ queues: z.array(Anything) }), "How many jobs wait, run and have failed."),
+      200: json(
+        z.object({ queues: z.array(Anything) }),
+        "The number of waiting, running and failed jobs in each queue.",
+      ),
       ...DOWN,
       ...LATE,
     },
@@ -61,10 +75,10 @@ export const jobRoutes: readonly Route[] = [
     operationId: "readJobs",
     method: "get",
     path: "/v1/jobs/{queue}",
-    summary: "List the jobs of a queue",
+    summary: "List the jobs in a queue",
     request: { params: QueuePath, query: z.object({ limit: Limit, id: JobId }).partial() },
     responses: {
-      200: json(Jobs, "Failed ones first; with an id that one, and its data."),
+      200: json(Jobs, "The jobs, failed ones first. With `id`, only that job, including its data."),
       ...GONE,
       ...BAD,
       ...DOWN,
@@ -82,7 +96,7 @@ export const jobRoutes: readonly Route[] = [
     method: "post",
     path: "/v1/jobs/{queue}",
     summary: "Send a job",
-    request: { params: QueuePath, body: json(Sent, "Its data, and when it is due.") },
+    request: { params: QueuePath, body: json(Sent, "The job's data and options.") },
     responses: { ...WRITTEN, ...BAD, ...LARGE },
     async answer(request, { cluster }, queue) {
       const fields = ["data", "bytes", "id", "delayMs", "at", "group"];
@@ -102,7 +116,7 @@ export const jobRoutes: readonly Route[] = [
     path: "/v1/jobs/{queue}",
     summary: "Remove a job",
     request: { params: QueuePath, query: z.object({ id: JobId }) },
-    responses: { 200: json(Anything, "In whatever state it was."), ...GONE, ...BAD, ...DOWN },
+    responses: { 200: json(Anything, "The job was removed, whatever its state."), ...GONE, ...BAD, ...DOWN },
     async answer(request, { cluster }, queue) {
       const { id } = queryOf(request, ["id"]);
       await remove(cluster, queue, id);
@@ -113,9 +127,11 @@ export const jobRoutes: readonly Route[] = [
     operationId: "retryJobs",
     method: "post",
     path: "/v1/retries",
-    summary: "Have failed jobs tried again",
-    request: { body: json(z.object({ queue: Queue, id: JobId.optional() }), "All of a queue, or one of them.") },
-    responses: { 200: json(Anything, "How many."), ...GONE, ...BAD, ...DOWN },
+    summary: "Retry failed (dead-lettered) jobs",
+    request: {
+      body: json(z.object({ queue: Queue, id: JobId.optional() }), "The queue. With `id`, only that job is retried."),
+    },
+    responses: { 200: json(Anything, "The number of jobs that will be retried."), ...GONE, ...BAD, ...DOWN },
     async answer(request, { cluster }) {
       const { queue, id } = await readObject(request, ["queue", "id"]);
       return ok({ retried: await retry(cluster, queue, id) });
@@ -125,9 +141,14 @@ export const jobRoutes: readonly Route[] = [
     operationId: "takeJobs",
     method: "post",
     path: "/v1/tickets",
-    summary: "Take jobs that are due",
-    request: { body: json(Take, "From which queue, and how many.") },
-    responses: { 200: json(Jobs, "Each with its ticket; none if there are none."), ...BAD, ...DOWN, ...LATE },
+    summary: "Claim jobs that are due",
+    request: { body: json(Take, "The queue, and how many jobs to claim.") },
+    responses: {
+      200: json(Jobs, "The claimed jobs, each with a ticket. The list is empty if no job is due."),
+      ...BAD,
+      ...DOWN,
+      ...LATE,
+    },
     async answer(request, { cluster }) {
       const leaving = new AbortController();
       request.env.outgoing.once("close", () => leaving.abort());
@@ -139,9 +160,9 @@ export const jobRoutes: readonly Route[] = [
     operationId: "finishJob",
     method: "delete",
     path: "/v1/tickets/{ticket}",
-    summary: "Say that a job is done",
+    summary: "Complete a claimed job",
     request: { params: TicketPath },
-    responses: { 200: json(Anything, "It is removed."), ...GONE, ...BAD, ...DOWN },
+    responses: { 200: json(Anything, "The job is complete and was removed."), ...GONE, ...BAD, ...DOWN },
     async answer(request, { cluster }, ticket) {
       queryOf(request, []);
       await finishTicket(cluster, ticket);
@@ -152,12 +173,17 @@ export const jobRoutes: readonly Route[] = [
     operationId: "failJob",
     method: "put",
     path: "/v1/tickets/{ticket}",
-    summary: "Say that a job has failed",
-    request: { params: TicketPath, body: json(z.object({ error: z.string() }), "Why.") },
-    responses: { 200: json(Anything, "When it is tried again, if it is."), ...GONE, ...BAD, ...DOWN },
+    summary: "Report that a claimed job failed",
+    request: { params: TicketPath, body: json(z.object({ error: z.string() }), "The error message.") },
+    responses: {
+      200: json(Anything, "`dueAt` is the time of the next attempt. It is absent if the job was dead-lettered."),
+      ...GONE,
+      ...BAD,
+      ...DOWN,
+    },
     async answer(request, { cluster }, ticket) {
       const { error } = await readObject(request, ["error"]);
-      if (typeof error !== "string") throw new AyesError("invalid", `error must be a text, not ${describe(error)}`);
+      if (typeof error !== "string") throw new AyesError("invalid", `error must be a string, not ${describe(error)}`);
       const dueAt = await failTicket(cluster, ticket, error);
       return ok(dueAt === undefined ? { failed: ticket } : { failed: ticket, dueAt });
     },

@@ -48,15 +48,21 @@ const Read = z
     version: Id,
     replica: z.string(),
     read: z.enum(["linearizable", "committed"]),
-    waited: z.boolean().meta({ description: "Whether it had to wait for an undecided write." }),
+    waited: z.boolean().meta({ description: "Whether the read had to wait for an undecided write." }),
   })
   .openapi("Read");
-const FOUND = { 200: json(Read, "Its value."), 404: json(Problem, "No such key."), ...BAD, ...DOWN, ...LATE };
+const FOUND = {
+  200: json(Read, "The value of the key."),
+  404: json(Problem, "The key does not exist."),
+  ...BAD,
+  ...DOWN,
+  ...LATE,
+};
 const VALUE = {
   content: { "application/json": { schema: Json }, "application/octet-stream": { schema: z.any() } },
 };
 const PutQuery = WriteQuery.extend({ ttlMs: Ttl.optional() });
-const Existed = z.boolean().meta({ description: "Whether to say if there was something to delete." });
+const Existed = z.boolean().meta({ description: "If true, the response says whether the key existed." });
 const DeleteQuery = WriteQuery.extend({ existed: Existed.optional() });
 
 const read: Route["answer"] = async (request, { cluster }, subject) => {
@@ -94,7 +100,8 @@ function routesAt(path: string, name: string, subject: string, params: object, i
       operationId: `put${name}`,
       method: "put",
       path,
-      summary: `Set ${subject}, in a transaction of its own`,
+      summary: `Set ${subject}`,
+      description: "The write is a transaction of its own.",
       request: { ...params, query: z.object(inQuery).extend(PutQuery.shape), body: VALUE },
       responses: { ...WRITTEN, ...BAD, ...LARGE },
       answer: put,
@@ -103,7 +110,8 @@ function routesAt(path: string, name: string, subject: string, params: object, i
       operationId: `delete${name}`,
       method: "delete",
       path,
-      summary: `Delete ${subject}, in a transaction of its own`,
+      summary: `Delete ${subject}`,
+      description: "The deletion is a transaction of its own.",
       request: { ...params, query: z.object(inQuery).extend(DeleteQuery.shape) },
       responses: { ...WRITTEN, ...BAD },
       answer: del,
@@ -113,7 +121,7 @@ function routesAt(path: string, name: string, subject: string, params: object, i
 
 export const keyRoutes: readonly Route[] = [
   ...routesAt(IN_PATH, "Key", "a key", { params: z.object({ key: KeyText }) }, {}),
-  ...routesAt(IN_QUERY, "AnyKey", "a key that may be composite", {}, { key: KeyJson }),
+  ...routesAt(IN_QUERY, "AnyKey", "a string or composite key, given as JSON", {}, { key: KeyJson }),
 ];
 
 function keyAndQueryOf(
@@ -124,7 +132,9 @@ function keyAndQueryOf(
   if (pathOf(request.env) !== IN_QUERY) return { key: subject, query: queryOf(request, known) };
   const { key, ...query } = queryOf(request, ["key", ...known]);
   if (key !== undefined) return { key: parseText(key, "the parameter key") as Key, query };
-  throw new AyesError("invalid", `the parameter key is missing; for example ${IN_QUERY}?key=["accounts",5]`);
+  throw new AyesError("invalid", "the parameter key is missing", {
+    next: `add it as JSON, for example ${IN_QUERY}?key=["accounts",5]`,
+  });
 }
 
 /** `application/octet-stream` is bytes, every other type JSON. The cluster checks the value. */

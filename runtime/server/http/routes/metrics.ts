@@ -10,8 +10,13 @@ export const metricRoutes: readonly Route[] = [
     operationId: "readMetrics",
     method: "get",
     path: "/metrics",
-    summary: "Metrics for Prometheus",
-    responses: { 200: { description: "In its text format.", content: { "text/plain": { schema: z.string() } } } },
+    summary: "Get Prometheus metrics",
+    responses: {
+      200: {
+        description: "The metrics in the Prometheus text format.",
+        content: { "text/plain": { schema: z.string() } },
+      },
+    },
     async answer(request, { cluster, traffic }) {
       queryOf(request, []);
       const text = `${await cluster.metrics()}\n${await traffic.text()}`;

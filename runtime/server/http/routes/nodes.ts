@@ -8,14 +8,14 @@ import { BAD, DOWN, json, NO_NODE, NOT_JSON, NodePath, Problem } from "../schema
 
 const Name = z.string().meta({ example: "n4" });
 const At = z.string().meta({ example: "10.0.0.4:8001" });
-const Waited = z.int().meta({ description: "For how many milliseconds transactions had to wait." });
-const Kept = z.string().optional().meta({ description: "Where the old folder is kept." });
+const Waited = z.int().meta({ description: "How long transactions were paused, in milliseconds." });
+const Kept = z.string().optional().meta({ description: "The path to which the node's old folder was moved." });
 const Added = z
   .object({
     node: Name,
-    source: z.string().meta({ description: "The replica that it was copied from." }),
+    source: z.string().meta({ description: "The replica that the data was copied from." }),
     keys: z.int(),
-    contents: z.int().meta({ description: "Contents of files that were copied." }),
+    contents: z.int().meta({ description: "The number of file contents that were copied." }),
     lost: z.array(z.string()).optional(),
     kept: Kept,
     waitedMs: Waited,
@@ -25,24 +25,24 @@ const Removed = z.object({ node: Name, kept: Kept, waitedMs: Waited }).openapi("
 
 const REFUSED = {
   ...NO_NODE,
-  409: json(
-    Problem,
-    "Transactions in doubt keep it from being done, or another change is under way. Nothing has changed.",
-  ),
+  409: json(Problem, "Transactions are in doubt, or another change is in progress. Nothing was changed."),
   ...NOT_JSON,
   ...BAD,
   ...DOWN,
 };
-const request = { params: NodePath, body: json(z.object({}), "Nothing.") };
+const request = { params: NodePath, body: json(z.object({}), "An empty object.") };
 
 export const nodeRoutes: readonly Route[] = [
   {
     operationId: "addNode",
     method: "post",
     path: "/v1/nodes",
-    summary: "Add a replica, and wait until it votes",
-    request: { body: json(z.object({ id: Name }).partial(), "Its name, if it is not to be found for it.") },
-    responses: { 200: json(Added, "It votes."), ...REFUSED },
+    summary: "Add a replica",
+    description: "Copies the data from another replica, and responds when the new replica votes on transactions.",
+    request: {
+      body: json(z.object({ id: Name }).partial(), "The name of the new replica. Default: the first free name."),
+    },
+    responses: { 200: json(Added, "The replica was added and now votes."), ...REFUSED },
     call: "addNode",
     word: "nodes",
     async answer(request, { cluster }) {
@@ -54,9 +54,10 @@ export const nodeRoutes: readonly Route[] = [
     operationId: "removeNode",
     method: "post",
     path: "/v1/nodes/{id}/remove",
-    summary: "Remove a replica, whether it runs or not",
+    summary: "Remove a replica",
+    description: "The replica may be up or down.",
     request,
-    responses: { 200: json(Removed, "The others go on without it."), ...REFUSED },
+    responses: { 200: json(Removed, "The replica was removed."), ...REFUSED },
     call: "removeNode",
     word: "nodes",
     async answer(request, { cluster }, node) {
@@ -68,12 +69,13 @@ export const nodeRoutes: readonly Route[] = [
     operationId: "replaceNode",
     method: "post",
     path: "/v1/nodes/{id}/replace",
-    summary: "Give a replica a new store, and wait until it votes",
+    summary: "Replace a replica's storage or machine",
+    description: "Copies the data from another replica, and responds when the replica votes again.",
     request: {
       params: NodePath,
-      body: json(z.object({ at: At }).partial(), "Its new machine, if it has one of its own."),
+      body: json(z.object({ at: At }).partial(), "The address of the new machine, in a cluster on several machines."),
     },
-    responses: { 200: json(Added, "It votes."), ...REFUSED },
+    responses: { 200: json(Added, "The replica was replaced and now votes."), ...REFUSED },
     call: "replaceNode",
     word: "nodes",
     async answer(request, { cluster }, node) {

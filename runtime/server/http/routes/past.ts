@@ -29,8 +29,9 @@ const pastRoutes: readonly Route<PastServed>[] = [
     operationId: "past",
     method: "get",
     path: "/v1/past",
-    summary: "How it ended: nodes, what is in doubt, locks, and how many steps there are before",
-    responses: { 200: json(z.looseObject({ steps: z.int() }), "The past."), ...BAD },
+    summary: "Get the final state of a stopped cluster or a recording",
+    description: "Returns the nodes, the in-doubt transactions, the locks and the number of steps in the history.",
+    responses: { 200: json(z.looseObject({ steps: z.int() }), "The final state."), ...BAD },
     async answer(request, { history }) {
       queryOf(request, []);
       return ok(history.past);
@@ -40,7 +41,8 @@ const pastRoutes: readonly Route<PastServed>[] = [
     operationId: "pastStep",
     method: "get",
     path: "/v1/past/step",
-    summary: "How it was after so many commits, or turns of a recording",
+    summary: "Get the state at an earlier step",
+    description: "A step is a commit in a data folder, or a turn of a node in a recording.",
     request: {
       query: z.object({
         step: z.int(),
@@ -51,7 +53,7 @@ const pastRoutes: readonly Route<PastServed>[] = [
       }),
     },
     responses: {
-      200: json(z.looseObject({ step: z.int() }), "That moment."),
+      200: json(z.looseObject({ step: z.int() }), "The state after that step."),
       ...NO_NODE,
       ...BAD,
     },

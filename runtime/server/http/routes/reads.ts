@@ -53,21 +53,27 @@ const CLEAR_FIELDS = [...BOUNDS, ...BOUNDS.map(jsonName), "limit", "reverse"];
 const SCAN_FIELDS = [...CLEAR_FIELDS, "values"];
 const LINES = "application/x-ndjson";
 
-const BoundText = z.string().meta({ description: "As text; what comes after a key has no other form." });
-const RangeVersion = z.string().meta({ description: "For the check `rangeUnchanged`.", example: "2.1u7z2zxe48o" });
+const BoundText = z
+  .string()
+  .meta({ description: "A bound as a string. Bounds between two keys, such as those in `next`, have only this form." });
+const RangeVersion = z
+  .string()
+  .meta({ description: "The version to pass to a `rangeUnchanged` check.", example: "2.1u7z2zxe48o" });
 const ScanText = z
   .object({
-    prefix: z.string().meta({ description: "Instead of bounds." }),
+    prefix: z.string().meta({ description: "A key prefix. An alternative to start and end." }),
     start: BoundText,
     end: BoundText,
     limit: Limit,
-    reverse: z.boolean().meta({ description: "From the last one down." }),
-    values: z.boolean().meta({ description: "With `false` there are only keys." }),
+    reverse: z.boolean().meta({ description: "If true, keys are returned in descending order." }),
+    values: z.boolean().meta({ description: "If false, only keys are returned." }),
   })
   .partial();
 const BoundsJson = z.object({ prefixJson: KeyJson, startJson: KeyJson, endJson: KeyJson }).partial();
 const Scan = ScanText.extend({
-  prefix: Key.optional().meta({ description: "Instead of bounds: a text, or parts." }),
+  prefix: Key.optional().meta({
+    description: "A string, or the first parts of a composite key. An alternative to start and end.",
+  }),
   start: Bound.optional(),
   end: Bound.optional(),
 }).openapi("Scan");
@@ -78,14 +84,17 @@ const READING = { replica: z.string(), read: z.enum(["linearizable", "committed"
 const Page = z
   .object({
     entries: z.array(EntryBody),
-    range: Range.meta({ description: "What these entries are all of." }),
+    range: Range.meta({ description: "The range that this page covers completely." }),
     version: RangeVersion,
-    next: ScanText.optional().meta({ description: "How to ask for the next page." }),
+    next: ScanText.optional().meta({ description: "The query for the next page." }),
     ...READING,
   })
   .openapi("Page");
 const Cleared = z
-  .object({ outcome: z.literal("committed"), deleted: z.int().meta({ description: "How many keys there were." }) })
+  .object({
+    outcome: z.literal("committed"),
+    deleted: z.int().meta({ description: "The number of keys that were deleted." }),
+  })
   .openapi("Cleared");
 const Question = z
   .object({
@@ -94,7 +103,7 @@ const Question = z
     held: z
       .array(Check)
       .max(LIMITS.checks)
-      .meta({ description: "What was read before and has to be true at the same moment." }),
+      .meta({ description: "Checks on earlier reads, which must still hold in this snapshot." }),
   })
   .partial()
   .extend(ReadQuery.partial().shape)
@@ -106,9 +115,10 @@ export const readRoutes: readonly Route[] = [
     operationId: "scan",
     method: "get",
     path: "/v1/scan",
-    summary: "Read a range of keys, as a page or as a stream",
+    summary: "Read a range of keys",
+    description: "Returns one page. With `accept: application/x-ndjson`, the response is a stream of JSON lines.",
     request: { query: ScanText.extend(ReadQuery.partial().shape).extend(BoundsJson.shape) },
-    responses: { 200: json(Page, "A page as it was at one moment."), ...BAD, ...DOWN, ...LATE },
+    responses: { 200: json(Page, "One page, read from a consistent snapshot."), ...BAD, ...DOWN, ...LATE },
     async answer(request, { cluster }) {
       const given = queryOf(request, [...SCAN_FIELDS, ...READ_FIELDS]);
       const look = lookWith(cluster, readOptionsOf(given), flagOf(given.values) !== false);
@@ -120,7 +130,7 @@ export const readRoutes: readonly Route[] = [
     operationId: "clear",
     method: "delete",
     path: "/v1/scan",
-    summary: "Delete all keys with a prefix, or of a range",
+    summary: "Delete all keys with a prefix or in a range",
     request: {
       query: ScanText.omit({ values: true })
         .extend(BoundsJson.shape)
@@ -128,7 +138,7 @@ export const readRoutes: readonly Route[] = [
     },
     responses: {
       ...WRITTEN,
-      200: json(Cleared, "All are deleted: every 1,000 by a transaction of their own."),
+      200: json(Cleared, "All keys were deleted, in transactions of up to 1,000 keys each."),
       ...BAD,
     },
     async answer(request, { cluster }) {
@@ -144,11 +154,11 @@ export const readRoutes: readonly Route[] = [
     operationId: "snapshot",
     method: "post",
     path: "/v1/snapshot",
-    summary: "Read keys and ranges at one moment",
-    request: { body: json(Question, "What to read. It changes nothing.") },
+    summary: "Read keys and ranges from one consistent snapshot",
+    request: { body: json(Question, "The keys and ranges to read.") },
     responses: {
-      200: json(SnapshotBody, "In the order of the question."),
-      409: json(Problem, "What was held is not true any more."),
+      200: json(SnapshotBody, "The results, in the order of the request."),
+      409: json(Problem, "A check in `held` failed."),
       ...BAD,
       ...LARGE,
       ...DOWN,

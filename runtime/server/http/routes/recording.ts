@@ -20,15 +20,15 @@ export const recordingRoutes: readonly Route[] = [
     operationId: "record",
     method: "post",
     path: "/v1/recording",
-    summary: "A recording from now on, in lines of JSON; the header x-ayes: record says that it is meant",
-    description: "Of each node first from what it goes on. It slows the cluster down. What comes is for `ayes replay`.",
+    summary: "Stream a recording for `ayes replay`",
+    description: "The recording begins with the current state of each node. Recording slows the cluster down.",
     request: { body: { content: { "application/json": { schema: z.object({}) } } } },
     responses: {
       200: {
-        description: "Lines, until the client ends it.",
+        description: "JSON lines, until the client disconnects.",
         content: { "application/x-ndjson": { schema: z.any() } },
       },
-      415: json(Problem, "No JSON."),
+      415: json(Problem, "The content type is not application/json."),
       ...BAD,
     },
     call: "record",
@@ -70,7 +70,7 @@ function linesOf(request: Request, cluster: Cluster): Response {
       await out.sleep(PAUSE_MS);
     }
     end();
-    const reason = "whoever records is slower than the cluster";
+    const reason = "the client did not read the recording fast enough";
     const last = isOver ? "" : lineOf({ kind: "given-up", reason });
     if (!out.aborted) await out.write(lines.join("") + last);
   });

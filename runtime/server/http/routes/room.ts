@@ -82,7 +82,7 @@ export const roomRoutes: readonly Route<Served>[] = [
       requireOwnFiles(rights);
       const { since = "0" } = queryOf(request, ["since"]);
       const seen = numberOf(since);
-      if (typeof seen !== "number") throw new AyesError("invalid", "since must be the number of a line");
+      if (typeof seen !== "number") throw new AyesError("invalid", "since must be a line number");
       return eventsOf(request, room, seen);
     },
   },

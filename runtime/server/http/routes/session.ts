@@ -15,15 +15,21 @@ import { BAD, json, Key, Problem } from "../schemas.js";
 const Who = z
   .object({
     role: z.enum(ROLES),
-    chaos: z.boolean().meta({ description: "Whether admins may ask for faults." }),
-    prefixes: z.array(Key).optional().meta({ description: "Nothing but what begins with one of these." }),
-    name: z.string().optional().meta({ description: "Of the token. Absent where nobody needs one." }),
-    expiresAt: z.int().optional().meta({ description: "Milliseconds since 1970." }),
+    chaos: z.boolean().meta({ description: "Whether admins may inject faults." }),
+    prefixes: z
+      .array(Key)
+      .optional()
+      .meta({ description: "If present, the token can access only keys and files with these prefixes." }),
+    name: z.string().optional().meta({ description: "The name of the token. Absent if the server requires no token." }),
+    expiresAt: z
+      .int()
+      .optional()
+      .meta({ description: "When the token expires, in milliseconds since the Unix epoch." }),
   })
   .openapi("Who");
 const STRANGER = {
-  401: json(Problem, "The token is missing, wrong or removed."),
-  429: json(Problem, "Too many wrong tokens came from this address."),
+  401: json(Problem, "The token is missing, invalid or has been removed."),
+  429: json(Problem, "Too many invalid tokens were sent from this address."),
 };
 const path = "/v1/session";
 
@@ -35,20 +41,20 @@ export const sessionRoutes: readonly Route<Session>[] = [
     operationId: "who",
     method: "get",
     path,
-    summary: "Your rights",
-    responses: { 200: json(Who, "It is this."), ...STRANGER, ...BAD },
+    summary: "Get the caller's role and permissions",
+    responses: { 200: json(Who, "The caller's role and permissions."), ...STRANGER, ...BAD },
     answer: async ({ env }, { authenticator, chaos }) => ok(rightsOf(authenticator.authenticate(env.incoming), chaos)),
   },
   {
     operationId: "signIn",
     method: "post",
     path,
-    summary: "Exchange a token for a cookie, for pages",
+    summary: "Sign in: exchange a token for a session cookie",
     request: { body: { content: { "application/json": { schema: z.object({ token: z.string() }) } } } },
-    responses: { 200: json(Who, "The cookie is good for 12 hours."), ...STRANGER, ...BAD },
+    responses: { 200: json(Who, "Signed in. The cookie is valid for 12 hours."), ...STRANGER, ...BAD },
     async answer(request, { authenticator, chaos }) {
       const { token } = await readObject(request, ["token"], BODY_BYTES.token);
-      if (typeof token !== "string") throw new AyesError("invalid", "token must be the text of one");
+      if (typeof token !== "string") throw new AyesError("invalid", "token must be a string");
       const { incoming } = request.env;
       const client = authenticator.clientWith(token.trim(), incoming);
       const name = client.token ? authenticator.sessions.begin(client.token) : "";
@@ -60,8 +66,8 @@ export const sessionRoutes: readonly Route<Session>[] = [
     operationId: "signOut",
     method: "delete",
     path,
-    summary: "End the session",
-    responses: { 200: json(z.object({}), "Done."), ...BAD },
+    summary: "Sign out",
+    responses: { 200: json(z.object({}), "The session has ended."), ...BAD },
     async answer({ env: { incoming } }, { authenticator }) {
       authenticator.sessions.end(cookieIn(incoming, authenticator.cookie) ?? "");
       return { ...ok({}), headers: { "set-cookie": cookieFor(incoming, authenticator.cookie, "", 0) } };

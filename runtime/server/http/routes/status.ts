@@ -18,8 +18,8 @@ export const statusRoutes: readonly Route[] = [
     operationId: "readLocks",
     method: "get",
     path: "/v1/locks",
-    summary: "Locked keys, with node and transaction",
-    responses: { 200: json(Locks, "For each node that is up, and each transaction."), ...DOWN },
+    summary: "List locked keys",
+    responses: { 200: json(Locks, "The locks of each transaction on each running node."), ...DOWN },
     async answer(request, { cluster }) {
       queryOf(request, []);
       return ok({ locks: await cluster.locks() });
@@ -29,12 +29,12 @@ export const statusRoutes: readonly Route[] = [
     operationId: "readLog",
     method: "get",
     path: "/v1/nodes/{id}/log",
-    summary: "The newest records of a node's log, oldest first",
+    summary: "Read the latest records in a node's write-ahead log",
     request: {
       params: NodePath,
       query: z.object({ limit: Limit }).partial(),
     },
-    responses: { 200: json(Log, "Its records."), ...NO_NODE, ...BAD, ...DOWN },
+    responses: { 200: json(Log, "The records, oldest first."), ...NO_NODE, ...BAD, ...DOWN },
     async answer(request, { cluster }, node) {
       const { limit } = queryOf(request, ["limit"]);
       const records = await cluster.log(node, limit === undefined ? undefined : (numberOf(limit) as number));
@@ -45,8 +45,8 @@ export const statusRoutes: readonly Route[] = [
     operationId: "readStatus",
     method: "get",
     path: "/v1/status",
-    summary: "Nodes, and transactions in doubt",
-    responses: { 200: json(Status, "The cluster as it is."), ...DOWN },
+    summary: "Get the status of nodes and in-doubt transactions",
+    responses: { 200: json(Status, "The current status of the cluster."), ...DOWN },
     answer: async (_, { cluster }) => ok(await cluster.status()),
   },
 ];

@@ -8,19 +8,19 @@ import { queryOf, readObject } from "../request.js";
 import type { Route } from "../route.js";
 import { BAD, Id, json, NOT_JSON, Problem } from "../schemas.js";
 
-const HeldId = z.int().min(1).meta({ description: "Counts what was held since the cluster was opened." });
+const HeldId = z.int().min(1).meta({ description: "The number of a held step, counted since the cluster was opened." });
 const Held = z
   .object({
     id: HeldId,
-    node: z.string().meta({ description: "Where it is held." }),
+    node: z.string().meta({ description: "The node at which the step is held." }),
     kind: z.enum(["message", "commit"]).meta({
-      description: "A message that has arrived, or a node that is about to make records durable.",
+      description: "`message`: a message has arrived. `commit`: the node is about to flush log records.",
     }),
     txn: Id.optional(),
-    says: z.string().meta({ description: "In one line.", example: "vote t1 yes" }),
-    at: z.int().meta({ description: "Since when, in milliseconds since 1970." }),
-    after: HeldId.optional().meta({ description: "What has to be released before it." }),
-    source: z.string().optional().meta({ description: "Of a message." }),
+    says: z.string().meta({ description: "A one-line description of the step.", example: "vote t1 yes" }),
+    at: z.int().meta({ description: "When the step was held, in milliseconds since the Unix epoch." }),
+    after: HeldId.optional().meta({ description: "The step that must be released before this one." }),
+    source: z.string().optional().meta({ description: "The sender, if the step is a message." }),
     body: z.object({ kind: z.string() }).catchall(z.any()).optional(),
     records: z.array(z.record(z.string(), z.any())).optional(),
     keys: z.array(z.any()).optional(),
@@ -28,15 +28,18 @@ const Held = z
   .openapi("Held");
 const HeldList = z
   .object({
-    stepping: z.object({ txn: Id }).partial().optional().meta({ description: "Absent when it is off." }),
+    stepping: z.object({ txn: Id }).partial().optional().meta({ description: "Absent if stepping is off." }),
     held: z.array(Held),
-    more: z.int().min(0).meta({ description: "How many are held behind those that are listed." }),
+    more: z.int().min(0).meta({ description: "The number of held steps that are not listed." }),
   })
   .openapi("HeldList");
-const Plan = z.object({ on: z.boolean(), txn: Id.optional().meta({ description: "Only this transaction." }) });
+const Plan = z.object({
+  on: z.boolean(),
+  txn: Id.optional().meta({ description: "Hold only the steps of this transaction." }),
+});
 const Release = z.object({ release: z.union([HeldId, z.literal("next")]) });
 const REFUSED = {
-  404: json(Problem, "Started without --chaos."),
+  404: json(Problem, "The server was started without --chaos."),
   ...NOT_JSON,
   ...BAD,
 };
@@ -46,8 +49,8 @@ export const steppingRoutes: readonly Route[] = [
     operationId: "readHeld",
     method: "get",
     path: "/v1/step",
-    summary: "Held steps (chaos only)",
-    responses: { 200: json(HeldList, "What is held."), ...REFUSED },
+    summary: "List held protocol steps (requires --chaos)",
+    responses: { 200: json(HeldList, "The held steps."), ...REFUSED },
     call: "held",
     async answer(request, { cluster }) {
       queryOf(request, []);
@@ -58,9 +61,9 @@ export const steppingRoutes: readonly Route[] = [
     operationId: "step",
     method: "put",
     path: "/v1/step",
-    summary: "Hold steps, or end that (chaos only)",
-    request: { body: json(Plan, "Whether, and what.") },
-    responses: { 200: json(HeldList, "What is held."), ...REFUSED },
+    summary: "Turn stepping on or off (requires --chaos)",
+    request: { body: json(Plan, "Whether to hold steps, and for which transaction.") },
+    responses: { 200: json(HeldList, "The held steps."), ...REFUSED },
     call: "step",
     word: "chaos",
     async answer(request, { cluster }) {
@@ -72,11 +75,15 @@ export const steppingRoutes: readonly Route[] = [
     operationId: "release",
     method: "post",
     path: "/v1/step",
-    summary: "Release a step by its number, or the next one within a second (chaos only)",
-    request: { body: json(Release, "Which.") },
+    summary: "Release a held step (requires --chaos)",
+    description: "With `next`, the server waits up to a second for a step to release.",
+    request: { body: json(Release, "The number of the step, or `next`.") },
     responses: {
-      200: json(HeldList.extend({ released: Held.nullable() }), "What was let go, and what is held now."),
-      409: json(Problem, "It is not held, or something else has to go before."),
+      200: json(
+        HeldList.extend({ released: Held.nullable() }),
+        "The released step, and the steps that are still held.",
+      ),
+      409: json(Problem, "The step is not held, or another step must be released first."),
       ...REFUSED,
     },
     call: "release",
@@ -90,6 +97,6 @@ export const steppingRoutes: readonly Route[] = [
 ];
 
 function requireOff(plan: object): "off" {
-  requireFields({ ...plan }, [], "the body without on");
+  requireFields({ ...plan }, [], "a body that turns stepping off");
   return "off";
 }

@@ -22,7 +22,7 @@ const Step = z.object({
   node: z.string(),
   epoch: z.int(),
   turn: z.int(),
-  at: z.number().meta({ description: "Milliseconds since 1970." }),
+  at: z.number().meta({ description: "Milliseconds since the Unix epoch." }),
   inputs: z.array(z.unknown()),
   records: z.array(z.object({ record: z.unknown(), forced: z.boolean() })),
   messages: z.array(z.object({ target: z.string(), body: z.unknown() })),
@@ -38,11 +38,16 @@ const Life = z.object({
 const Trace = z
   .object({
     txn: z.string(),
-    source: z.enum(["journal", "logs"]).meta({ description: "`logs`: nobody looked on; no messages are known." }),
+    source: z
+      .enum(["journal", "logs"])
+      .meta({ description: "`logs` means that the transaction was not traced, so its messages are unknown." }),
     nodes: z.array(z.string()),
     steps: z.array(Step),
     lives: z.array(Life),
-    omitted: z.int().optional().meta({ description: "Steps of the middle that are not kept, if there were many." }),
+    omitted: z
+      .int()
+      .optional()
+      .meta({ description: "The number of steps that were dropped from the middle of a long trace." }),
   })
   .openapi("Trace");
 const Summary = z
@@ -52,7 +57,7 @@ const Summary = z
     way: z
       .enum(["counted", "alone", "register", "store"])
       .optional()
-      .meta({ description: "In two phases: who has decided, if not the coordinator by itself." }),
+      .meta({ description: "In two-phase commit: how the outcome was decided, if not by the coordinator alone." }),
     coordinator: z.string().optional(),
     outcome: z.enum(["committed", "aborted", "undecided"]),
     why: z.unknown().optional(),
@@ -71,12 +76,12 @@ const Query = z
       .int()
       .min(0)
       .max(LIMITS.traces)
-      .meta({ description: `How many at most, default ${DEFAULT_ENTRIES}.` }),
-    id: z.string().meta({ description: "A part of the id." }),
-    key: z.string().meta({ description: "A part of the name of a key or file." }),
-    node: z.string().meta({ description: "A node that took part." }),
+      .meta({ description: `The maximum number of traces. Default: ${DEFAULT_ENTRIES}.` }),
+    id: z.string().meta({ description: "A substring of the transaction id." }),
+    key: z.string().meta({ description: "A substring of a key or file path." }),
+    node: z.string().meta({ description: "A node that took part in the transaction." }),
     outcome: z.enum(["committed", "aborted", "undecided"]),
-    reason: z.string().meta({ description: "A part of why it was aborted." }),
+    reason: z.string().meta({ description: "A substring of the reason for an abort." }),
     olderThanMs: z.int(),
   })
   .partial();
@@ -89,18 +94,27 @@ export const traceRoutes: readonly Route<{ cluster: Traced }>[] = [
     operationId: "traces",
     method: "get",
     path: "/v1/traces",
-    summary: "The latest traces, newest first",
+    summary: "List recent transaction traces",
     request: { query: Query },
-    responses: { 200: json(z.object({ traces: z.array(Summary) }), "Those that meet all conditions."), ...BAD },
+    responses: {
+      200: json(z.object({ traces: z.array(Summary) }), "The traces that match all filters, newest first."),
+      ...BAD,
+    },
     answer: async (request, { cluster }) => ok({ traces: await cluster.tracing.traces(traceQueryOf(request)) }),
   },
   {
     operationId: "trace",
     method: "get",
     path: "/v1/traces/{id}",
-    summary: "Messages, records and crashes of a transaction",
+    summary: "Get the trace of a transaction",
+    description: "A trace has the transaction's messages and log records, and the crashes of its nodes.",
     request: { params: IdPath },
-    responses: { 200: json(Trace, "What is known."), 404: json(Problem, "Nothing is known of it."), ...BAD, ...DOWN },
+    responses: {
+      200: json(Trace, "The trace."),
+      404: json(Problem, "There is no trace or log record of the transaction."),
+      ...BAD,
+      ...DOWN,
+    },
     async answer(request, { cluster }, id) {
       queryOf(request, []);
       return ok(await cluster.tracing.trace(checkId(id)));
@@ -110,10 +124,10 @@ export const traceRoutes: readonly Route<{ cluster: Traced }>[] = [
     operationId: "live",
     method: "get",
     path: "/v1/live",
-    summary: "Steps and changes of nodes, as server-sent events",
+    summary: "Stream protocol steps and node state changes (server-sent events)",
     responses: {
       200: {
-        description: "Events, until the client ends it.",
+        description: "Events, until the client disconnects.",
         content: { "text/event-stream": { schema: z.string() } },
       },
       ...BAD,

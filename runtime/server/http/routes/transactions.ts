@@ -42,7 +42,7 @@ const Transaction = z
     operations: z
       .array(Operation)
       .max(LIMITS.fileOperations)
-      .meta({ description: `At most ${grouped(LIMITS.operations)} on keys.` }),
+      .meta({ description: `At most ${grouped(LIMITS.operations)} of the operations may be on keys.` }),
   })
   .openapi("Transaction");
 
@@ -51,15 +51,16 @@ export const transactionRoutes: readonly Route[] = [
     operationId: "transact",
     method: "post",
     path: "/v1/transactions",
-    summary: "Commit all operations or none",
-    request: { body: json(Transaction, "Operations and what must hold for them.") },
+    summary: "Run a transaction",
+    description: "Commits all operations or none.",
+    request: { body: json(Transaction, "The operations, and the checks that must hold for them to commit.") },
     responses: { ...WRITTEN, ...BAD, ...LARGE },
     async answer(request, { cluster }) {
       const fields = ["id", "protocol", "deadlineMs", "checks", "operations"];
       const body = await readObject(request, fields, BODY_BYTES.transaction);
       const { operations = [], checks, ...rest } = body;
       if (body.operations === undefined && checks === undefined) {
-        throw new AyesError("invalid", "the body has no operations and no checks");
+        throw new AyesError("invalid", "the body must have operations or checks");
       }
       const options = { ...rest, ...(checks !== undefined && { checks: withBytes(checks, "checks") }) };
       // The cluster checks what is in the lists.
@@ -71,9 +72,15 @@ export const transactionRoutes: readonly Route[] = [
     operationId: "readOutcome",
     method: "get",
     path: "/v1/transactions/{id}",
-    summary: "The outcome of a transaction",
+    summary: "Get the outcome of a transaction",
     request: { params: IdPath },
-    responses: { 200: json(Outcome, "What is known."), 404: json(Problem, "It never ran."), ...BAD, ...DOWN, ...LATE },
+    responses: {
+      200: json(Outcome, "The outcome, as far as it is known."),
+      404: json(Problem, "The cluster has no record of the transaction."),
+      ...BAD,
+      ...DOWN,
+      ...LATE,
+    },
     async answer(request, { cluster }, id) {
       queryOf(request, []);
       return answerToOutcome(await cluster.outcome(checkId(id)));

@@ -7,7 +7,7 @@ import { readObject } from "../request.js";
 import type { Route } from "../route.js";
 import { BAD, DOWN, json, NodePath, Problem } from "../schemas.js";
 
-const Keys = z.string().meta({ description: "A key in which each * stands for any text.", example: "accounts/*" });
+const Keys = z.string().meta({ description: "A key pattern in which * matches any text.", example: "accounts/*" });
 const Rule = z
   .union([
     z.object({ rule: z.enum(["always", "no-next", "person"]) }),
@@ -25,9 +25,13 @@ export const validatorRoutes: readonly Route[] = [
     operationId: "readValidator",
     method: "get",
     path: "/v1/nodes/{id}/validator",
-    summary: "The validator of a node",
+    summary: "Get a node's validator",
     request: { params: NodePath },
-    responses: { 200: json(Ruled, "Its validator."), 404: json(Problem, "No such node that votes."), ...BAD },
+    responses: {
+      200: json(Ruled, "The node's validator."),
+      404: json(Problem, "The node does not exist or does not vote."),
+      ...BAD,
+    },
     async answer(_, { cluster }, node) {
       return ok({ node, validator: await cluster.validator(node) });
     },
@@ -36,11 +40,11 @@ export const validatorRoutes: readonly Route[] = [
     operationId: "putValidator",
     method: "put",
     path: "/v1/nodes/{id}/validator",
-    summary: "Set the validator of a node",
-    request: { params: NodePath, body: json(Rule, "The rule.") },
+    summary: "Set a node's validator",
+    request: { params: NodePath, body: json(Rule, "The rule by which the node votes.") },
     responses: {
-      200: json(Ruled, "The node votes by it."),
-      404: json(Problem, "No such node that votes."),
+      200: json(Ruled, "The validator is in effect."),
+      404: json(Problem, "The node does not exist or does not vote."),
       ...BAD,
       ...DOWN,
     },

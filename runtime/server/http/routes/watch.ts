@@ -19,23 +19,34 @@ export const watchRoutes: readonly Route[] = [
     operationId: "watch",
     method: "get",
     path: "/v1/watch",
-    summary: "Committed changes in order, as server-sent events",
+    summary: "Stream committed changes in order (server-sent events)",
     request: {
       query: z
         .object({
-          prefix: z.string().meta({ description: "Only keys that start with this." }),
-          since: z.string().meta({ description: "A position, or `begin`. Absent: from now on." }),
+          prefix: z.string().meta({ description: "Watch only keys that begin with this prefix." }),
+          since: z.string().meta({
+            description: "Start after this position. `begin` starts at the oldest retained change. Default: now.",
+          }),
           replica: z.string(),
         })
         .partial(),
-      headers: z.object({ "last-event-id": z.string().meta({ description: "Instead of since." }) }).partial(),
+      headers: z
+        .object({
+          "last-event-id": z
+            .string()
+            .meta({ description: "An alternative to `since`, which browsers send when they reconnect." }),
+        })
+        .partial(),
     },
     responses: {
       200: {
-        description: "Events, until the client ends it.",
+        description: "Events, until the client disconnects.",
         content: { "text/event-stream": { schema: z.string() } },
       },
-      410: json(Problem, "What comes next is not kept any more: read again, then watch from there."),
+      410: json(
+        Problem,
+        "The changes after this position are no longer retained. Read the data again, then watch from the position of that read.",
+      ),
       ...BAD,
       ...DOWN,
     },
