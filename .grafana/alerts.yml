@@ -1,4 +1,4 @@
-# Rules for Prometheus (rule_files). What each metric means stands in cli/docs/observing.md.
+# Rules for Prometheus (rule_files). The metrics are described in docs/reference/metrics.md.
 groups:
   - name: ayes
     rules:
@@ -7,46 +7,46 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: No cluster answers at /metrics.
-          action: See whether `ayes up` runs, and the end of its log.
+          summary: Prometheus receives no metrics from Ayes.
+          action: Check that `ayes up` is running, and read the end of its log.
 
       - alert: AyesNodeDown
         expr: ayes_node_state{state="up"} == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.node }} has not been up for a minute, so writes may abort."
-          action: "`ayes status` says why, and what to do."
+          summary: "{{ $labels.node }} has been unavailable for a minute, so writes may abort."
+          action: "Run `ayes status` for the cause and the next step."
 
       - alert: AyesNodeGaveUp
         expr: ayes_node_state{state="gave-up"} == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.node }} does not come back by itself."
-          action: "`ayes status` says why; `ayes repair {{ $labels.node }}` copies a healthy replica."
+          summary: "{{ $labels.node }} has failed and will not be restarted automatically."
+          action: "Run `ayes status` for the cause. If the node's data is damaged, run `ayes repair {{ $labels.node }}`."
 
       - alert: AyesRestarts
         expr: increase(ayes_node_restarts_total[15m]) > 3
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node }} was started again {{ $value | humanize }} times in 15 minutes."
-          action: The log tells the reason of each end (event node-down).
+          summary: "{{ $labels.node }} was restarted {{ $value | humanize }} times in 15 minutes."
+          action: Search the log for the event node-down, which gives the cause of each failure.
 
       - alert: AyesInDoubt
         expr: ayes_in_doubt_oldest_seconds > 30
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "A transaction has been in doubt for {{ $value | humanizeDuration }} and holds its keys."
-          action: "`ayes doubt` says who is waited for. Bring that node back before you force anything."
+          summary: "A transaction has been in doubt for {{ $value | humanizeDuration }} and still holds its locks."
+          action: "Run `ayes doubt` to see which node the transaction is waiting for. Try to bring that node back before you force an outcome."
 
       - alert: AyesStoreInDoubt
         expr: ayes_store_oldest_promise_seconds > 60
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.store }} has held rows for {{ $value | humanizeDuration }} for a transaction that has not ended there."
-          action: "`ayes doubt` says what it waits for."
+          summary: "Database {{ $labels.store }} has had an unresolved prepared transaction for {{ $value | humanizeDuration }}."
+          action: "The transaction still holds its row locks. Run `ayes doubt` to see what it is waiting for."
 
       - alert: AyesExpires
         expr: >-
@@ -56,31 +56,31 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The {{ $labels.is }} {{ $labels.name }} expires in {{ $value | humanizeDuration }}."
-          action: "Renew it: clients are refused from then on. The log says how (event {{ $labels.is }}-expires)."
+          action: "Renew it before then, or clients will be unable to connect. The log has instructions (event {{ $labels.is }}-expires)."
 
       - alert: AyesForcedOutcomes
         expr: ayes_forced_outcomes > 0
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} outcomes were forced by hand and are not known to be right."
-          action: "`ayes doubt` shows them, and whether one was wrong."
+          summary: "{{ $value }} heuristic decisions (outcomes forced by an operator) are unconfirmed or wrong."
+          action: "Run `ayes doubt` to list them and to see whether any was wrong."
 
       - alert: AyesJobsFailed
         expr: ayes_jobs_failed > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} jobs of queue {{ $labels.queue }} have failed for good."
-          action: "`ayes jobs list {{ $labels.queue }}` shows why; `ayes jobs retry {{ $labels.queue }}` has them tried again."
+          summary: "{{ $value }} jobs in queue {{ $labels.queue }} are dead-lettered and will not be retried automatically."
+          action: "Run `ayes jobs list {{ $labels.queue }}` to see their errors, and `ayes jobs retry {{ $labels.queue }}` to retry them."
 
       - alert: AyesJobsWait
         expr: ayes_jobs_oldest_seconds > 600
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "A job of queue {{ $labels.queue }} has been waiting for {{ $value | humanizeDuration }}."
-          action: Look whether its workers run, and start more of them if they cannot keep up.
+          summary: "A job in queue {{ $labels.queue }} has been waiting for {{ $value | humanizeDuration }}."
+          action: Check that the queue's workers are running. If they cannot keep up, add workers or raise their concurrency.
 
       - alert: AyesAborts
         expr: >-
@@ -90,36 +90,36 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value | humanizePercentage }} of all transactions are aborted."
-          action: The label `reason` of ayes_transactions_total says why.
+          action: Group ayes_transactions_total by the label `reason` to see why.
 
       - alert: AyesRefuses
         expr: sum by (reason) (rate(ayes_transactions_total{reason=~"unavailable|overloaded|disk-full"}[5m])) > 0
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "Writes are refused: {{ $labels.reason }}."
-          action: "`ayes status` shows which node is missing, `ayes doctor` whether a disk is full."
+          summary: "Writes are being refused: {{ $labels.reason }}."
+          action: "Run `ayes status` to find unavailable nodes, and `ayes doctor` to check the disk space."
 
       - alert: AyesUnknownOutcomes
         expr: sum(rate(ayes_transactions_total{outcome="unknown"}[5m])) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Clients are left without an answer and have to ask for the outcome.
-          action: Look for nodes that are down or slow.
+          summary: Transactions are ending with an unknown outcome, which their clients have to look up.
+          action: Run `ayes status` to find nodes that are down or slow.
 
       - alert: AyesDiskNearlyFull
         expr: ayes_disk_room_bytes < 2e9 or predict_linear(ayes_disk_room_bytes[6h], 86400) < 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node }} will soon have no room: the cluster then only reads."
-          action: Free some space on its disk, or give it a larger one.
+          summary: "{{ $labels.node }} is running out of disk space. When its disk is full, the cluster accepts only reads and deletes."
+          action: Free space on the node's disk, or enlarge the disk.
 
       - alert: AyesSlowFlushes
         expr: histogram_quantile(0.99, sum by (node, le) (rate(ayes_flush_duration_seconds_bucket[5m]))) > 0.5
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node }} needs {{ $value | humanizeDuration }} to write to its disk, and every commit waits for it."
-          action: See what else uses the disk.
+          summary: "{{ $labels.node }} takes {{ $value | humanizeDuration }} to flush to disk (p99), which delays commits."
+          action: Check whether another process is using the same disk heavily.

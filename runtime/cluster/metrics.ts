@@ -34,7 +34,7 @@ const NONE_YET = {
 export const CLUSTER_METRICS: readonly Metric<ClusterSeen>[] = [
   {
     name: "ayes_info",
-    help: "What runs here; always 1.",
+    help: "Version and configuration of the cluster, as labels. The value is always 1.",
     type: "gauge",
     samples: ({ version, status: { cluster, hosts, protocol, membership } }) => [
       { labels: { version, cluster, hosts, protocol, membership }, value: 1 },
@@ -42,7 +42,7 @@ export const CLUSTER_METRICS: readonly Metric<ClusterSeen>[] = [
   },
   {
     name: "ayes_transactions_total",
-    help: "Transactions that have ended, by outcome, and aborted ones by the code of their reason.",
+    help: "Finished transactions, by outcome. For aborted transactions, the label reason is the error code.",
     type: "counter",
     samples: ({ status: { traffic } }) => [
       { labels: { outcome: "committed", reason: "" }, value: traffic.committed },
@@ -55,38 +55,38 @@ export const CLUSTER_METRICS: readonly Metric<ClusterSeen>[] = [
   },
   {
     name: "ayes_transaction_duration_seconds",
-    help: "How long transactions took, from the request until the answer, by outcome.",
+    help: "Transaction latency from request to response, by outcome.",
     type: "histogram",
     samples: ({ transactions }) =>
       Object.entries(transactions).map(([outcome, durations]) => ({ labels: { outcome }, durations })),
   },
   {
     name: "ayes_read_duration_seconds",
-    help: "How long reads took, of one key or many.",
+    help: "Latency of reads of one or more keys.",
     type: "histogram",
     samples: ({ reads }) => [{ durations: reads }],
   },
   {
     name: "ayes_transactions_in_doubt",
-    help: "Transactions that a node has promised and does not know the outcome of, those under way included.",
+    help: "Transactions that a node has prepared and whose outcome it does not know, including those still in progress.",
     type: "gauge",
     samples: ({ status: { inDoubt } }) => [{ value: inDoubt.length }],
   },
   {
     name: "ayes_in_doubt_oldest_seconds",
-    help: "Age of the oldest transaction in doubt; 0 when there is none.",
+    help: "Age of the oldest in-doubt transaction, or 0 if there is none.",
     type: "gauge",
     samples: ({ status: { inDoubt } }) => [{ value: Math.max(0, ...inDoubt.map(({ ageMs }) => ageMs)) / 1000 }],
   },
   {
     name: "ayes_forced_outcomes",
-    help: "Outcomes that people have forced and that are not known to be right.",
+    help: "Heuristic decisions (outcomes forced by an operator) that are unconfirmed or turned out to be wrong.",
     type: "gauge",
     samples: ({ status: { forced = [] } }) => [{ value: forced.length }],
   },
   {
     name: "ayes_program_event_loop_delay_seconds",
-    help: "How late the event loop was of the program that has the cluster open, looked at five times a second.",
+    help: "Event loop delay of the process that opened the cluster, sampled five times a second.",
     type: "histogram",
     samples: ({ lateness }) => [{ durations: lateness }],
   },
@@ -96,14 +96,14 @@ export const CLUSTER_METRICS: readonly Metric<ClusterSeen>[] = [
 export const STORE_METRICS: readonly Metric<readonly StoreSeen[]>[] = [
   {
     name: "ayes_store_promised",
-    help: "Branches that a store outside of the cluster has promised and not ended, those under way included.",
+    help: "Prepared transactions in a database or custom participant, including those still in progress.",
     type: "gauge",
     samples: (seen) =>
       seen.map(({ store, promised, strange = [] }) => ({ labels: { store }, value: promised.length + strange.length })),
   },
   {
     name: "ayes_store_oldest_promise_seconds",
-    help: "Age of the oldest promise of a store; 0 when there is none.",
+    help: "Age of the oldest prepared transaction in a database or custom participant, or 0 if there is none.",
     type: "gauge",
     samples: (seen) =>
       seen.map(({ store, promised, strange = [] }) => {
@@ -113,7 +113,7 @@ export const STORE_METRICS: readonly Metric<readonly StoreSeen[]>[] = [
   },
   {
     name: "ayes_store_stuck",
-    help: "Promises of a store that recovery cannot end; the log and `ayes doubt` have the reason.",
+    help: "Prepared transactions in a database that recovery cannot resolve. The log and `ayes doubt` give the reason.",
     type: "gauge",
     samples: (seen) =>
       seen.map(({ store, promised }) => ({
@@ -123,13 +123,13 @@ export const STORE_METRICS: readonly Metric<readonly StoreSeen[]>[] = [
   },
   {
     name: "ayes_store_awaited",
-    help: "Transactions that replicas have promised, and that wait for the word of a store that decides.",
+    help: "Transactions that the replicas have prepared and that are waiting for the outcome from their deciding database.",
     type: "gauge",
     samples: (seen) => seen.map(({ store, awaited }) => ({ labels: { store }, value: awaited })),
   },
   {
     name: "ayes_store_ended_by_recovery_total",
-    help: "Promises of a store that recovery has ended, since their own program did not.",
+    help: "Prepared transactions in a database that recovery resolved, because the process that began them did not.",
     type: "counter",
     samples: (seen) =>
       seen.flatMap(({ store, recovered }) =>
@@ -150,7 +150,7 @@ const STATES: readonly NodeState[] = ["starting", "catching-up", "up", "silent",
 export const NODE_METRICS: readonly Metric<readonly NodeSeen[]>[] = [
   {
     name: "ayes_node_state",
-    help: "1 for the state that a node is in, 0 for all others.",
+    help: "State of each node: 1 for the current state, 0 for all other states.",
     type: "gauge",
     samples: (seen) =>
       seen.flatMap(({ node: { id, state } }) =>
@@ -159,21 +159,21 @@ export const NODE_METRICS: readonly Metric<readonly NodeSeen[]>[] = [
   },
   {
     name: "ayes_node_restarts_total",
-    help: "How often a node was started again since the cluster was opened.",
+    help: "Restarts of a node since the cluster was opened.",
     type: "counter",
     samples: (seen) => seen.map(({ node: { id, restarts } }) => ({ labels: { node: id }, value: restarts })),
   },
   {
     name: "ayes_flush_duration_seconds",
-    help: "How long a node needed to bring a commit of its store to disk.",
+    help: "Time that a node takes to flush a commit to disk.",
     type: "histogram",
     samples: (seen) => timings(seen, ({ flushes }) => [{ durations: flushes }]),
   },
   {
     name: "ayes_phase_duration_seconds",
     help:
-      "How long phases of transactions took, by coordinator: vote, until the last one was in; decision, until the commit " +
-      "was on disk; acknowledgement, if it is asked for, until all had given it (in three-phase commit, the pre-commit).",
+      "Duration of commit phases, by coordinator. vote: until the last vote arrives. decision: until the commit is on disk. " +
+      "acknowledgement: until all requested acknowledgements arrive (in three-phase commit, those of the pre-commit).",
     type: "histogram",
     samples: (seen) =>
       timings(seen.filter(coordinates), ({ phases }) =>
@@ -182,42 +182,47 @@ export const NODE_METRICS: readonly Metric<readonly NodeSeen[]>[] = [
   },
   {
     name: "ayes_node_event_loop_delay_seconds",
-    help: "How late the event loop of a node was, looked at five times a second. Flushes are part of it.",
+    help: "Event loop delay of a node, sampled five times a second. It includes the time spent in flushes.",
     type: "histogram",
     samples: (seen) => timings(seen, ({ lateness }) => [{ durations: lateness }]),
   },
-  detail("ayes_turns_total", "counter", "turns", "Turns of a node: batches of messages that it took in at once."),
+  detail("ayes_turns_total", "counter", "turns", "Batches of messages (turns) that a node has processed."),
   detail(
     "ayes_messages_sent_total",
     "counter",
     "messages",
-    "Messages of the protocols that a node sent, or got from a program that counts votes itself.",
+    "Protocol messages that a node has sent, or has received from a process that collects the votes itself.",
   ),
-  detail("ayes_forced_writes_total", "counter", "forcedWrites", "Log records that a protocol forced to disk."),
-  detail("ayes_mailbox_messages", "gauge", "mailbox", "Messages that wait for the next turn of a node."),
-  detail("ayes_locks", "gauge", "locks", "Transactions that hold locks at a node."),
-  detail("ayes_waiting_readers", "gauge", "readers", "Reads that wait for an undecided transaction."),
-  detail("ayes_followers", "gauge", "followers", "Questions for changes that wait for the next one."),
-  detail("ayes_undecided_votes", "gauge", "considering", "Transactions that wait for the verdict of a validator."),
+  detail(
+    "ayes_forced_writes_total",
+    "counter",
+    "forcedWrites",
+    "Log records that the commit protocol required to be flushed to disk.",
+  ),
+  detail("ayes_mailbox_messages", "gauge", "mailbox", "Messages that are queued for a node."),
+  detail("ayes_locks", "gauge", "locks", "Transactions that hold locks on a node."),
+  detail("ayes_waiting_readers", "gauge", "readers", "Reads that are blocked by an undecided transaction."),
+  detail("ayes_followers", "gauge", "followers", "Watch requests that are waiting for the next change."),
+  detail("ayes_undecided_votes", "gauge", "considering", "Transactions that are waiting for a validator's vote."),
   detail("ayes_keys", "gauge", "keys", "Keys that a node stores."),
-  detail("ayes_log_records", "gauge", "logRecords", "Records in the log of a node that still count."),
-  detail("ayes_log_bytes", "gauge", "logBytes", "Room that the log takes in the store of a node."),
-  detail("ayes_store_bytes", "gauge", "bytes", "Size of the store of a node on disk, its log included."),
+  detail("ayes_log_records", "gauge", "logRecords", "Live records in a node's write-ahead log."),
+  detail("ayes_log_bytes", "gauge", "logBytes", "Size of a node's write-ahead log."),
+  detail("ayes_store_bytes", "gauge", "bytes", "Size of a node's storage on disk, including its write-ahead log."),
   {
     name: "ayes_disk_room_bytes",
-    help: "What a node may still promise to write before its disk counts as full. At 0 only what gives room back is written.",
+    help: "Bytes that a node can still write before its disk counts as full. At 0, only writes that free space are accepted.",
     type: "gauge",
     samples: (seen) => measurements(seen, ({ roomBytes }) => roomBytes),
   },
   {
     name: "ayes_node_cpu_seconds_total",
-    help: "Processor time of a node that is a process of its own.",
+    help: "CPU time of a node that runs as a separate process.",
     type: "counter",
     samples: (seen) => measurements(seen, ({ process }) => process?.cpuSeconds),
   },
   {
     name: "ayes_node_resident_memory_bytes",
-    help: "Memory of a node that is a process of its own.",
+    help: "Resident memory of a node that runs as a separate process.",
     type: "gauge",
     samples: (seen) => measurements(seen, ({ process }) => process?.residentBytes),
   },
