@@ -11,11 +11,19 @@ import { connectLink } from "./server/link/link.js";
 import type { RepairService } from "./upkeep/repair-service.js";
 
 /** What needs the stores of all replicas on one machine, and what to do instead. */
-const REFUSALS: Partial<Record<keyof Parts, string>> = {
-  folders: "folders can be attached to a cluster on one machine only: use one for them",
-  keeping: "each participant compacts its own store: ask it by its URL",
-  nodes:
-    "participants on machines of their own stay as many as they are: `ayes node replace NODE --at HOST:PORT` puts another machine in the place of one; for more or fewer, start a new cluster and move the data there, `ayes export URL | ayes import NEW-URL`",
+const REFUSALS: Partial<Record<keyof Parts, { detail: string; next: string }>> = {
+  folders: {
+    detail: "folders cannot be attached to a cluster on several machines",
+    next: "use a cluster on one machine for folders",
+  },
+  keeping: {
+    detail: "the coordinator cannot compact participants on other machines",
+    next: "compact each participant through its own URL",
+  },
+  nodes: {
+    detail: "participants cannot be added to or removed from a cluster on several machines",
+    next: "to move a participant to another machine, run `ayes node replace NODE --at HOST:PORT`. To change their number, start a new cluster and copy the data with `ayes export URL | ayes import NEW-URL`",
+  },
 };
 
 /** Parts that take the place of those of a cluster on one machine. */
@@ -25,12 +33,13 @@ export function distantParts(
 ): Pick<Cluster, "folders" | "keeping" | "nodes"> {
   const { machines, certificates } = distance;
   const refuse = async (part: keyof Parts = "nodes"): Promise<never> => {
-    throw new AyesError("invalid", REFUSALS[part]);
+    const { detail, ...about } = REFUSALS[part] ?? {};
+    throw new AyesError("invalid", detail, about);
   };
   const { folders, nodes, keeping } = partsFrom((method) => refuse(rowOf(method).part));
   async function* backup(): AsyncGenerator<Uint8Array> {
     const [node, at] = Object.entries(machines).find(([name]) => supervisor.host(name) !== undefined) ?? [];
-    if (node === undefined) throw new AyesError("unavailable", "no participant is up that could send its data");
+    if (node === undefined) throw new AyesError("unavailable", "no participant is up to take the backup from");
     const participant = await connectLink(`${certificates ? "https" : "http"}://${at}`, certificates);
     try {
       yield* participant.keeping.backup();

@@ -18,7 +18,7 @@ import { requireMounted, requireOneMoment } from "./upkeep/folder-checks.js";
 
 export async function openCluster(options: OpenOptions): Promise<Cluster> {
   if (options.detour !== undefined && !(options.chaos && options.hosts === "processes")) {
-    throw new AyesError("invalid", "a detour goes with chaos and nodes in processes only");
+    throw new AyesError("invalid", 'the option `detour` requires `chaos: true` and `hosts: "processes"`');
   }
   checkShapeOptions(options);
   const register = registerPlace(options);

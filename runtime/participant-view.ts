@@ -67,7 +67,8 @@ class View {
     const refuse = async (): Promise<never> => {
       throw new AyesError(
         "not-leader",
-        `this is participant ${self}, which only reads and shows what it knows; ${this.#shape.coordinators.join()} coordinates`,
+        `this server is participant ${self}, which serves only reads and its own status`,
+        { next: `send the request to the coordinator, ${this.#shape.coordinators.join()}` },
       );
     };
     const own: Own = {
@@ -152,7 +153,7 @@ class View {
   #otherStatus(id: string, coordinates: boolean): Status["nodes"][number] {
     const known = this.#post.sees(id)
       ? ({ state: "up" } as const)
-      : ({ state: "silent", reason: "there is no line to its machine" } as const);
+      : ({ state: "silent", reason: "there is no connection to its machine" } as const);
     const role = coordinates ? "coordinator" : "replica";
     return { id, role, host: "machine", pid: undefined, epoch: undefined, restarts: 0, ...known };
   }

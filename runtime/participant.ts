@@ -94,7 +94,7 @@ async function serve(options: Checked): Promise<RunningParticipant> {
     },
   });
   const tls = cert === undefined ? {} : { tls: filesIn(cert) };
-  const reason = () => `participant ${id} waits for its coordinator to greet it`;
+  const reason = () => `participant ${id} is waiting for its coordinator to connect`;
   const place = { ...endpointOf(listen), ...tls, chaos, ...(log && { log }) };
   const onLine = (line: Line, bearer: string | undefined) => post.accept(line, bearer);
   const entrance = await listenFirst({ ...place, onLine }, folder, reason);

@@ -179,11 +179,13 @@ export class Runner {
 /** STORE3. In a cluster of another kind participants end transactions without their coordinator, and would not ask the store. */
 function requirePromising({ membership, register }: Shape, protocol: ProtocolName | undefined): void {
   const other = register
-    ? "a cluster with a register"
+    ? "an external decision log (register)"
     : membership === "up-set" || protocol === "3pc"
       ? "three-phase commit"
       : undefined;
   if (other === undefined) return;
-  const next = "use it in transactions without keys and files, or a store that can promise";
-  throw new AyesError("invalid", `a store that cannot promise has to decide, which ${other} does itself: ${next}`);
+  const next =
+    "use this database only in transactions without keys and files, or use a database that supports prepared transactions";
+  const detail = `a database without prepared transactions must be the deciding database, which is not possible with ${other}`;
+  throw new AyesError("invalid", detail, { next });
 }

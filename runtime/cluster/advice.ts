@@ -1,7 +1,6 @@
 /** Advice for an operator whose node does not come back by itself. Following it must never lose what was committed. */
 
 import type { NodeId } from "../../actors/transaction.js";
-import { RESTORE } from "../api/error-table.js";
 
 export type Helpers = {
   /** Whether another replica has all data. */
@@ -11,12 +10,13 @@ export type Helpers = {
 };
 
 /** For a store that may not be read. Nothing says that it is damaged. */
-export const ADVICE_FOR_RIGHTS = "give its folder back to the user that runs ayes (chown -R), and start it again";
+export const ADVICE_FOR_RIGHTS =
+  "make the user that runs Ayes the owner of the node's folder (chown -R), then restart the node";
 
 export function adviceFor(node: NodeId, { complete, held = [] }: Helpers): string {
-  if (complete) return `\`ayes repair ${node}\` copies a healthy replica`;
-  if (held.length > 0) return `first \`ayes restart ${held[0]}\`: no replica that is up has all data`;
-  return `no other replica has all data: put back what is missing in the folder of ${node}; else, ${RESTORE}`;
+  if (complete) return `run \`ayes repair ${node}\` to copy the data from a healthy replica`;
+  if (held.length > 0) return `run \`ayes restart ${held[0]}\` first, because no running replica has all the data`;
+  return `no other replica has all the data, so put the missing files back into the folder of ${node}. If they are lost, run \`ayes restore\` to create a new cluster from the latest backup`;
 }
 
 /**
@@ -24,21 +24,21 @@ export function adviceFor(node: NodeId, { complete, held = [] }: Helpers): strin
  * latest.
  */
 export function adviceForOdd(node: NodeId, isKnown: boolean): string {
-  if (isKnown) return `\`ayes repair ${node} force\` copies one that holds what was committed last`;
-  return `nobody remembers what was committed last: look at it with \`ayes get KEY --replica ${node}\`, and write these keys again`;
+  if (isKnown) return `run \`ayes repair ${node} force\` to copy a replica that has the latest committed values`;
+  return `no node remembers which values were committed last. Inspect the keys with \`ayes get KEY --replica ${node}\`, then write them again`;
 }
 
 /** For a replica on another machine: only there can its store be removed. */
 export function adviceForAway(node: NodeId): string {
-  return `stop ${node}, remove its folder, start it, and then \`ayes repair ${node}\` copies one that holds what was committed last`;
+  return `stop ${node}, delete its data folder and start it again. Then run \`ayes repair ${node}\` to copy a replica that has the latest committed values`;
 }
 
 /** For a replica that only lacks contents of files. */
 export function adviceForFiles(node: NodeId): string {
-  return `\`ayes repair ${node}\` brings back what another replica has of these files`;
+  return `run \`ayes repair ${node}\` to copy these files from another replica that has them`;
 }
 
 /** The log of a coordinator exists once, but what it may still be asked stands in those of the replicas, too. */
 export function adviceForCoordinator(node: NodeId): string {
-  return `if its log is lost, \`ayes repair ${node}\` makes a new one of what the replicas know`;
+  return `if the coordinator's log is lost, run \`ayes repair ${node}\` to rebuild it from the logs of the replicas`;
 }

@@ -73,7 +73,7 @@ export class BallotBox {
     this.#runs.delete(txn);
     if (this.#waiting.size === 0) return;
     for (const node of this.#options.shape.replicas)
-      this.#withdraw(nameOf(txn, node), "it has ended without this vote");
+      this.#withdraw(nameOf(txn, node), "the transaction ended without this vote");
   }
 
   /** Takes a question from a node whose votes a person decides. */
@@ -83,9 +83,14 @@ export class BallotBox {
     if (!run) return;
     const size = sizeOf(question);
     if (this.#waiting.size >= LIMIT || this.#characters + size > LIMIT_CHARACTERS) {
-      return this.#tell(question, node, false, `the person at ${node} could not be asked: too much waits for people`);
+      return this.#tell(
+        question,
+        node,
+        false,
+        `the person at ${node} could not be asked, because too many votes are already pending`,
+      );
     }
-    this.#withdraw(nameOf(question.txn, node), "it was asked again");
+    this.#withdraw(nameOf(question.txn, node), "the vote was requested again");
     const aheadMs = Math.min(AHEAD_MS, question.deadlineMs * AHEAD_PART);
     const deadlineAt = run.since + question.deadlineMs - aheadMs;
     this.#waiting.set(nameOf(question.txn, node), { question, node, askedAt: dateBy(clock), deadlineAt });
@@ -115,9 +120,9 @@ export class BallotBox {
     const [vote, said] = [checkFlag(yes, "yes") ? "commit" : "abort", checkReason(reason)] as const;
     const ballot = this.#waiting.get(nameOf(id, voter));
     if (!ballot) throw new AyesError("not-waiting", this.#whyNot(id, voter), { node: voter });
-    this.#withdraw(nameOf(id, voter), `${voter} has answered ${vote} already`);
+    this.#withdraw(nameOf(id, voter), `${voter} has already voted ${vote}`);
     const answer = vote === "commit" ? "yes" : "no";
-    this.#tell(ballot.question, voter, vote === "commit", said ?? `the person at ${voter} said ${answer}`);
+    this.#tell(ballot.question, voter, vote === "commit", said ?? `the person at ${voter} voted ${answer}`);
     return { txn: id, node: voter, vote, ...(said !== undefined && { reason: said }) };
   }
 
@@ -125,7 +130,7 @@ export class BallotBox {
   peer(node: NodeId, up: boolean): void {
     if (up) return;
     for (const [name, ballot] of this.#waiting) {
-      if (ballot.node === node) this.#withdraw(name, `${node} went down, and does not wait any more`);
+      if (ballot.node === node) this.#withdraw(name, `${node} went down, which cancelled the vote`);
       else if (ballot.question.coordinator === node) this.#withdraw(name, `its coordinator ${node} went down`);
     }
   }
@@ -158,10 +163,12 @@ export class BallotBox {
 
   #whyNot(txn: TxnId, node: NodeId): string {
     const known = this.#over.get(nameOf(txn, node));
-    if (known !== undefined) return `${txn} does not wait for ${node}: ${known}`;
+    if (known !== undefined) return `transaction ${txn} is not waiting for a vote from ${node}: ${known}`;
     const ruling = this.#options.ruling(node);
     const isPerson = ruling.rule === "person";
-    return isPerson ? `${txn} does not wait for ${node}` : `${node} asks nobody: it votes by ${validatorText(ruling)}`;
+    return isPerson
+      ? `transaction ${txn} is not waiting for a vote from ${node}`
+      : `${node} does not take manual votes: its validator is ${validatorText(ruling)}`;
   }
 
   #tell({ txn, attempt }: Consider, node: NodeId, yes: boolean, detail: string): void {

@@ -238,7 +238,7 @@ export function sourceOf(router: Following, { replicas, membership }: Asked): So
     const isLast = membership === "up-set" || !answers.includes(undefined);
     const haveLeft = answers.some((answer) => answer && "missing" in answer && answer.missing === "left");
     if (isLast && haveLeft) throw new AyesError("watch-too-old", undefined, { node });
-    throw new AyesError("unavailable", "no replica that is up can tell of changes now", { node });
+    throw new AyesError("unavailable", "no running replica can report changes at the moment", { node });
   };
 }
 

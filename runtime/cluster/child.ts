@@ -89,7 +89,8 @@ export function newChild(spec: NodeSpec): [NodeId, ChildRecord] {
 export function returnOf(child: ChildRecord, epoch: number): string | undefined {
   const { spec, epoch: before } = child;
   if (spec.machine === undefined) return undefined;
-  if (spec.sinceEpoch === epoch) return before === undefined ? "it has run on" : "it was cut off, and has run on";
+  if (spec.sinceEpoch === epoch)
+    return before === undefined ? "it was already running" : "it was unreachable, but kept running";
   if (before !== undefined) child.restarts += 1;
   return undefined;
 }

@@ -133,5 +133,7 @@ export class Constraints implements Constraining {
 
 function notFound(prefix: string): AyesError {
   const bound = prefix === "" ? "all keys" : `keys that begin with ${JSON.stringify(prefix)}`;
-  return new AyesError("not-found", `no such constraint is on ${bound}`);
+  return new AyesError("not-found", `there is no such constraint on ${bound}`, {
+    next: "run `ayes constraint list` to see all constraints",
+  });
 }

@@ -79,7 +79,7 @@ export class DecisionService implements Decisions {
     );
     const outcome = ruledOut.outcome === "committed" ? "aborted" : outcomeIn(await this.#read(key));
     if (outcome) return outcome;
-    throw new AyesError("unavailable", `nobody can say yet how transaction ${txn} ended`);
+    throw new AyesError("unavailable", `the outcome of transaction ${txn} cannot be determined yet`);
   }
 
   async decisions(): Promise<Decision[]> {
@@ -115,7 +115,7 @@ export class DecisionService implements Decisions {
 
   async settle(txn: string, ending: Ending, position?: string): Promise<void> {
     if (ending !== "committed" && ending !== "aborted")
-      throw new AyesError("invalid", `no transaction ends so: ${describe(ending)}`);
+      throw new AyesError("invalid", `the outcome must be "committed" or "aborted", not ${describe(ending)}`);
     const at = position === undefined ? undefined : positionIn(this.#options.cluster, position);
     await this.#options.claims.settle(checkId(txn), ending, at);
   }
@@ -147,7 +147,10 @@ export class DecisionService implements Decisions {
     const { claims } = this.#options;
     const claim = claims.open.find((open) => open.txn === txn);
     if (!claim) return false;
-    if (this.#isThere(claim)) throw new AyesError("contradicted", `store ${JSON.stringify(claim.store)}: ${DECIDES}`);
+    if (this.#isThere(claim)) {
+      const detail = `database ${JSON.stringify(claim.store)} is the deciding database of this transaction, and an application is still connected to it`;
+      throw new AyesError("contradicted", detail, { next: WAIT });
+    }
     await claims.settle(txn, outcome, position);
     return true;
   }
@@ -164,8 +167,8 @@ export class DecisionService implements Decisions {
     const names = [...new Set([...decided.flatMap(({ stores }) => stores), ...promised.map(({ store }) => store)])];
     const there = names.find((name) => seen.some(({ store, isGone }) => store === name && !isGone));
     if (there !== undefined) {
-      const detail = `a program had store ${JSON.stringify(there)} within the last minute: what it has promised ends by itself`;
-      throw new AyesError("contradicted", detail);
+      const detail = `an application used database ${JSON.stringify(there)} within the last minute`;
+      throw new AyesError("contradicted", detail, { next: WAIT });
     }
     if (decided.length > 0) await this.forget([txn]);
     for (const name of names) this.#options.reports.forget(txn, name);
@@ -181,9 +184,10 @@ export class DecisionService implements Decisions {
   }
 }
 
-const DECIDES = "it decides this transaction, and a program that has it is there: it ends by itself";
+const DECIDES = "an application is still connected to the deciding database, and will resolve the transaction";
+const WAIT = "wait for that application to resolve the transaction automatically";
 const IF_GONE =
-  "no program has this store any more; one that has it ends the rest by itself. If it is gone for good, or has another name: doubt forget";
+  "no running application uses this database. The transaction is resolved automatically once an application opens the database again. If the database was removed or renamed, run `ayes doubt forget` with the id of the transaction";
 
 /** Adds the decision to a transaction that stores have promised, so that both commit together. */
 export function withDecision(transaction: CheckedTransaction): CheckedTransaction {
@@ -208,7 +212,7 @@ function forgetting(txns: readonly string[]): ClientOperation[] {
 function requireYoung(txn: string): void {
   const ageMs = Date.now() - (timeOf(txn) ?? 0);
   if (ageMs <= OLDEST_MS) return;
-  const detail = `transaction ${txn} is older than a day by the clock of the cluster: its stores may have been told to abort`;
+  const detail = `transaction ${txn} is more than a day old by the cluster's clock, so its databases may already have rolled it back`;
   throw new AyesError("abandoned", detail);
 }
 

@@ -76,13 +76,13 @@ export class DoubtService implements Doubts {
     const { outcome, reason, nodes, by } = checkOrder(order, options);
     const accounts = await this.#accountsOf(id);
     if (await this.#stores.settle(id, outcome, promiseIn(accounts)?.position)) {
-      const says = `${by} decided to ${order} ${id} in place of a lost store: ${reason}`;
+      const says = `${by} made a heuristic decision to ${order} transaction ${id}, because its deciding database is lost: ${reason}`;
       this.#log?.({ level: "warn", event: "outcome-forced", says, txn: id, outcome, nodes: [], by });
       return doubtOf(id, accounts);
     }
     const objection = objectionsTo(accounts)[outcome];
     if (objection !== undefined)
-      throw new AyesError("contradicted", `${id} cannot be forced to ${order}: ${objection}`);
+      throw new AyesError("contradicted", `transaction ${id} cannot be forced to ${order}: ${objection}`);
     const { attempt, position } = promiseIn(accounts) as Promised;
     const targets = targetsOf(accounts, nodes);
     for (const { node, child } of targets) {
@@ -91,10 +91,13 @@ export class DoubtService implements Doubts {
         return control.evidenceOf([id]);
       });
       if (seen?.[0]?.forced === outcome) continue;
-      throw new AyesError("contradicted", `${node} was not forced: it has learned more meanwhile, or does not answer`);
+      throw new AyesError(
+        "contradicted",
+        `${node} did not apply the heuristic decision: it has since learned more about the transaction, or did not respond`,
+      );
     }
     const forced = targets.map(({ node }) => node);
-    const says = `${by} forced ${id} to ${order} at ${forced.join(", ")}: ${reason}`;
+    const says = `${by} made a heuristic decision to ${order} transaction ${id} at ${forced.join(", ")}: ${reason}`;
     this.#log?.({ level: "warn", event: "outcome-forced", says, txn: id, outcome, nodes: forced, by });
     return doubtOf(id, (await this.#look([id])).get(id) ?? accounts);
   }
@@ -108,7 +111,10 @@ export class DoubtService implements Doubts {
     if (!accounts) throw notInDoubt(id);
     const wrong = accounts.filter(({ doubts }) => doubts?.forced.some((forced) => forced.txn === id && forced.real));
     if (wrong.length === 0) {
-      throw new AyesError("contradicted", `nobody knows yet whether what was forced upon ${id} was right`);
+      throw new AyesError(
+        "contradicted",
+        `transaction ${id} cannot be forgotten, because its real outcome is not known yet`,
+      );
     }
     for (const { child } of wrong) await callOn(child, (control) => control.obey({ kind: "forget", txn: id }));
     return { txn: id, nodes: wrong.map(({ node }) => node) };
@@ -146,7 +152,9 @@ export class DoubtService implements Doubts {
 }
 
 function notInDoubt(txn: string): AyesError {
-  return new AyesError("not-found", `${txn} is not in doubt, and nothing was forced upon it`);
+  return new AyesError("not-found", `transaction ${txn} is not in doubt and has no heuristic decision`, {
+    next: "run `ayes doubt` to list the transactions in doubt",
+  });
 }
 
 async function callOn<T>({ state, host }: Child, work: Call<T>): Promise<T | undefined> {
@@ -223,26 +231,26 @@ function doubtOf(txn: TxnId, accounts: readonly Account[]): Doubt {
 
 function evidenceOf({ node, isUp, evidence, child }: Account, promise: Promised | undefined): DoubtEvidence {
   if (!isUp)
-    return { node, isUp, proves: `it is down, so its log cannot be read${child.reason ? `: ${child.reason}` : ""}` };
-  if (!evidence) return { node, isUp, proves: "it is up but does not answer" };
+    return { node, isUp, proves: `is down, so its log cannot be read${child.reason ? `: ${child.reason}` : ""}` };
+  if (!evidence) return { node, isUp, proves: "is running but does not respond" };
   const votes = !promise || promise.participants.includes(node) || promise.protocol === "3pc";
-  return { node, isUp, proves: votes ? provenBy(evidence) : "it coordinates: it will decide, or has" };
+  return { node, isUp, proves: votes ? provenBy(evidence) : "is the coordinator, and has decided or will decide" };
 }
 
 function provenBy({ says, forced }: LogEvidence): string {
-  if (forced !== undefined && says === "promised") return `it promised to commit, and was forced: ${forced}`;
-  if (forced !== undefined) return `it was forced: ${forced}, but it is ${says}`;
+  if (forced !== undefined && says === "promised") return `voted yes, then was ${forced} by a heuristic decision`;
+  if (forced !== undefined) return `was ${forced} by a heuristic decision, but the real outcome is ${says}`;
   return PROVEN[says];
 }
 
 const PROVEN: Readonly<Record<LogEvidence["says"], string>> = {
-  unseen: "it has not voted yes",
-  forgotten: "it may have known, and has forgotten",
-  working: "it asks for votes: nothing is decided",
-  promised: "it voted yes: it has promised to commit if told so",
-  precommitted: "it knows that all voted yes",
-  committed: "it knows that it committed",
-  aborted: "it knows that it was aborted",
+  unseen: "has not voted yes",
+  forgotten: "no longer remembers the transaction, and may have known its outcome",
+  working: "is collecting votes and has not decided",
+  promised: "voted yes and is prepared, but does not know the outcome",
+  precommitted: "is pre-committed: it knows that all participants voted yes",
+  committed: "knows that the transaction committed",
+  aborted: "knows that the transaction was aborted",
 };
 
 /** The nodes to force: all that have promised and were not forced, or those of them that are named. */
@@ -250,7 +258,10 @@ function targetsOf(accounts: readonly Account[], nodes: readonly string[] | unde
   const able = accounts.filter(({ evidence }) => evidence?.promise !== undefined && evidence.forced === undefined);
   const stranger = nodes?.find((name) => !able.some(({ node }) => node === name));
   if (stranger !== undefined) {
-    throw new AyesError("invalid", `${stranger} is not up with a promise that nobody has decided`);
+    throw new AyesError(
+      "invalid",
+      `the outcome cannot be forced at ${stranger}: that node is not running, or the transaction is not in doubt there`,
+    );
   }
   return nodes ? able.filter(({ node }) => nodes.includes(node)) : able;
 }
@@ -260,7 +271,7 @@ type Checked = { outcome: Outcome; reason: string; by: string; nodes: readonly s
 /** Checks what is to be forced, and by whom. */
 export function checkOrder(order: unknown, options: unknown): Checked {
   if (order !== "commit" && order !== "abort")
-    throw new AyesError("invalid", "an outcome is forced to commit or abort");
+    throw new AyesError("invalid", 'a heuristic decision must be "commit" or "abort"');
   const { reason, nodes, by } = checkResolveOptions(options);
   return { outcome: OUTCOMES[order], reason, nodes, by: by ?? userName() };
 }
@@ -269,9 +280,10 @@ export function checkOrder(order: unknown, options: unknown): Checked {
 export function checkResolveOptions(options: unknown): ResolveOptions {
   const record = requireObject(options, "the options", ["reason", "nodes", "by"]);
   const reason = checkReason(typeof record.reason === "string" ? record.reason.trim() : record.reason);
-  if (reason === undefined) throw new AyesError("invalid", "a forced outcome needs a reason, which stays in the logs");
+  if (reason === undefined)
+    throw new AyesError("invalid", "a heuristic decision needs a reason, which is recorded in the logs");
   if (record.nodes !== undefined && !Array.isArray(record.nodes)) {
-    throw new AyesError("invalid", "nodes must be a list of names");
+    throw new AyesError("invalid", "nodes must be an array of node names");
   }
   const nodes = (record.nodes as unknown[] | undefined)?.map((node) => checkNode(node));
   const by = checkReason(record.by);

@@ -13,14 +13,18 @@ export function readEnrolment(folder: string, id: string): Enrolment | undefined
   const path = join(folder, PARTICIPANT_FILE);
   if (!isFile(path)) {
     if (existsSync(join(folder, SHAPE_FILE))) {
-      throw new AyesError("wrong-cluster", `${folder} holds a whole cluster; name another folder for a participant`);
+      throw new AyesError("wrong-cluster", `${folder} is the data folder of a whole cluster, not of a participant`, {
+        next: "give the participant a folder of its own",
+      });
     }
     return undefined;
   }
   const found = parse(path);
   const { self } = found.spec;
   if (self === id) return found;
-  throw new AyesError("wrong-cluster", `${folder} holds the data of participant ${self}, not of ${id}`);
+  throw new AyesError("wrong-cluster", `${folder} holds the data of participant ${self}, not of ${id}`, {
+    next: `start participant ${self} on this folder, or give ${id} another folder`,
+  });
 }
 
 export function writeEnrolment(folder: string, enrolment: Enrolment): void {
@@ -32,16 +36,19 @@ type Belonging = { id: NodeId; folder: string; known: Enrolment["spec"] | undefi
 /** Throws unless the participant `id` can belong to that cluster. `known`: what it belongs to already. */
 export function requireFit({ spec }: Enrolment, source: NodeId, { id, folder, known }: Belonging): void {
   if (known && known.cluster !== spec.cluster) {
-    const detail = `participant ${id} belongs to another cluster (${known.cluster}): start the coordinator on that one's folder; or, to begin anew, stop ${id} and move ${folder} aside: nothing else may have these data`;
+    const detail = `participant ${id} belongs to another cluster (${known.cluster}). Start the coordinator on that cluster's data folder. To start over instead, stop ${id} and move ${folder} aside. Do not delete the folder, because it may hold the only copy of the data`;
     throw new AyesError("foreign-store", detail);
   }
   if (!known && !spec.create && spec.copyFrom === undefined) {
-    const detail = `the data of ${id} are gone: ${folder} is empty there; put them back if you have them`;
+    const detail = `participant ${id} has lost its data: ${folder} on its machine is empty. Put the data back if you have a copy`;
     throw new AyesError("no-store", detail);
   }
   const { coordinators } = known ?? spec;
   if (!coordinators.includes(source)) {
-    throw new AyesError("foreign-store", `${id} is coordinated by ${coordinators.join(", ")}, not by ${source}`);
+    throw new AyesError(
+      "foreign-store",
+      `the coordinator of participant ${id} is ${coordinators.join(", ")}, not ${source}`,
+    );
   }
 }
 
@@ -53,5 +60,5 @@ function parse(path: string): Enrolment {
   } catch {
     // Reported below, like JSON of another shape.
   }
-  throw new AyesError("damaged-store", `${path} is damaged; put it back from a copy`);
+  throw new AyesError("damaged-store", `${path} is damaged. Restore the file from a copy`);
 }

@@ -110,7 +110,10 @@ export class Expirer {
         while (this.due.has(due) && performance.now() < until) await sleep(LOOK_MS);
       }
       const left = over.filter((due) => this.due.has(due)).length;
-      if (left > 0) throw new AyesError("timeout", `${left} keys have expired together and are still being removed`);
+      if (left > 0)
+        throw new AyesError("timeout", `${left} keys expired at about the same time and are still being removed`, {
+          next: "try again in a moment",
+        });
     }
   }
 

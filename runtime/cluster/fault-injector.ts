@@ -91,10 +91,9 @@ export class FaultInjector implements Disturbing {
     const host = this.#supervisor.host(node);
     if (!host) throw new AyesError("unavailable", `${node} is down`, { node });
     if (host.kind === "process" && host.pid !== undefined) return { host, pid: host.pid };
-    throw new AyesError(
-      "invalid",
-      `${node} is a thread; only a process can be stopped for a while (--hosts processes)`,
-    );
+    throw new AyesError("invalid", `${node} cannot be paused or resumed, because it runs as a thread`, {
+      next: "start the cluster with --hosts processes",
+    });
   }
 
   async #change(one: string, other: string, change: Partial<LinkStatus>): Promise<void> {
@@ -102,7 +101,8 @@ export class FaultInjector implements Disturbing {
     const ends = [checkNode(one), checkNode(other)].sort() as [NodeId, NodeId];
     const nodes = ends.filter((end) => end !== REGISTER || !this.#shape.register);
     for (const node of nodes) this.#supervisor.host(node);
-    if (ends[0] === ends[1]) throw new AyesError("invalid", `${one} has no link to itself`);
+    if (ends[0] === ends[1])
+      throw new AyesError("invalid", `a link needs two different nodes, but both ends are ${one}`);
     const isIt = ({ between }: LinkStatus) => between[0] === ends[0] && between[1] === ends[1];
     const before = this.#links.find(isIt) ?? { between: ends, cut: false, delayMs: 0 };
     const link = { ...before, ...change };

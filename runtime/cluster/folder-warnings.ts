@@ -10,7 +10,8 @@ const OTHERS = 0o077;
 export function warnOf(folder: string, log: Log | undefined): void {
   warnOfRights(folder, log);
   const flaw = networkFlaw(folder);
-  if (flaw) log?.({ level: "warn", event: "folder-on-network", says: `${flaw.says}; ${flaw.next}`, folder });
+  if (flaw)
+    log?.({ level: "warn", event: "folder-on-network", says: `${flaw.says}. Keep the data on a local disk`, folder });
 }
 
 /** Folders that Ayes makes are for their owner alone. One made by hand may be open to others. */
@@ -18,7 +19,7 @@ function warnOfRights(folder: string, log: Log | undefined): void {
   if (process.platform === "win32") return;
   const mode = statSync(folder).mode & 0o777;
   if ((mode & OTHERS) === 0) return;
-  const says = `others may look into ${folder} (its rights are ${mode.toString(8)}); chmod 700 makes it yours alone`;
+  const says = `other users can access the data folder ${folder} (mode ${mode.toString(8)}). Restrict it with \`chmod 700\``;
   log?.({ level: "warn", event: "folder-open-to-others", says, folder, mode: mode.toString(8) });
 }
 
@@ -26,6 +27,6 @@ function warnOfRights(folder: string, log: Log | undefined): void {
 export function networkFlaw(folder: string): { says: string; next: string } | undefined {
   const found = fileSystemOf(folder);
   if (found?.kind !== "network") return undefined;
-  const says = `${folder} is on ${found.name}: stores are mapped into memory, which a network file system does not keep right`;
-  return { says, next: "keep the data on a disk of this computer" };
+  const says = `${folder} is on a network file system (${found.name}). Ayes uses memory-mapped files, which can be corrupted there`;
+  return { says, next: "keep the data on a local disk" };
 }

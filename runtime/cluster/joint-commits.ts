@@ -38,7 +38,7 @@ const SMALL = 4096;
 
 /** Parts to remember whose whole has not ended for certain. */
 const UNSETTLED_MOST = 10_000;
-const GIVEN_UP: Why = { code: "abandoned", detail: "its program has heard no votes in time" };
+const GIVEN_UP: Why = { code: "abandoned", detail: "the votes of the replicas did not arrive in time" };
 
 /** How transactions of a line commit. */
 export function jointCommits<Of extends Joinable>(ground: Ground<Of>): Commits<Of> {

@@ -174,18 +174,18 @@ function ownerWithoutLock(left: Note, own: Note, folder: string | undefined): Ho
 }
 
 export function holderText({ pid, isHere }: Holder): string {
-  if (pid === undefined) return "another program";
-  return `process ${pid}${isHere ? "" : " of another container or computer"}`;
+  if (pid === undefined) return "another process";
+  return `process ${pid}${isHere ? "" : " in another container or on another computer"}`;
 }
 
 /** A development server that loads a module again opens the same folder twice. */
-const KEPT = "keep one cluster for all of it, over reloads too: await (globalThis.shop ??= open({ ... }))";
+const KEPT = "open it once and share the cluster, also across hot reloads: await (globalThis.shop ??= open({ ... }))";
 
 function inUse(folder: string, holder: Holder): AyesError {
   if (holder.isHere && holder.pid === process.pid) {
-    return new AyesError("in-use", `${folder} is already open in this program; ${KEPT}`);
+    return new AyesError("in-use", `${folder} is already open in this process`, { next: KEPT });
   }
-  return new AyesError("in-use", `${folder} is in use by ${holderText(holder)}; ${ERRORS["in-use"].next}`);
+  return new AyesError("in-use", `${folder} is in use by ${holderText(holder)}`, { next: ERRORS["in-use"].next });
 }
 
 /** Makes the file with our own note, if there is none: an earlier release must not find an empty one. */
@@ -249,7 +249,7 @@ function writable<T>(folder: string, work: () => T): T {
     return work();
   } catch (error) {
     if (error instanceof AyesError) throw error;
-    throw new AyesError("not-writable", `${folder}: ${messageOf(error)}`);
+    throw new AyesError("not-writable", `cannot lock the data folder ${folder}: ${messageOf(error)}`);
   }
 }
 

@@ -74,13 +74,13 @@ export class Neighbours {
   follow({ machines }: Enrolment): void {
     const before = this.#options.enrolment()?.machines;
     for (const [line, node] of this.#lines) {
-      if (before?.[node] !== machines[node]) line.end("another machine took its place");
+      if (before?.[node] !== machines[node]) line.end("the node was replaced by another machine");
     }
   }
 
   close(): void {
     this.#ending.abort();
-    for (const line of this.#lines.keys()) line.end("it was stopped");
+    for (const line of this.#lines.keys()) line.end("the participant was stopped");
   }
 
   async #keepLine(target: NodeId): Promise<void> {
@@ -112,7 +112,7 @@ export class Neighbours {
   }
 
   #tellRefusal(node: NodeId, reason: string): void {
-    const says = `${node} does not take a line from here: ${reason}`;
+    const says = `${node} refused a connection from this participant: ${reason}`;
     this.#options.log?.({ level: "warn", event: "neighbour-refuses", says, node });
   }
 }

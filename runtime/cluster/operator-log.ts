@@ -11,13 +11,13 @@ const LOOK_EVERY_MS = 5000;
 
 /** How loud the log is about a state, and what it says. */
 const STATES: Readonly<Record<NodeState, { level: LogLevel; says: string }>> = {
-  starting: { level: "debug", says: "starts" },
-  "catching-up": { level: "info", says: "catches up" },
+  starting: { level: "debug", says: "is starting" },
+  "catching-up": { level: "info", says: "is catching up" },
   up: { level: "info", says: "is up" },
-  silent: { level: "warn", says: "does not answer" },
-  down: { level: "warn", says: "is down and will be started again" },
-  held: { level: "warn", says: "is held down" },
-  "gave-up": { level: "error", says: "was given up" },
+  silent: { level: "warn", says: "is not responding" },
+  down: { level: "warn", says: "is down and will be restarted" },
+  held: { level: "warn", says: "is down and will not be restarted automatically" },
+  "gave-up": { level: "error", says: "has failed and will not be restarted" },
   stopped: { level: "debug", says: "has stopped" },
 };
 
@@ -68,13 +68,14 @@ export class OperatorLog {
     for (const doubt of long) if (!this.#doubts.has(doubt.txn)) this.#tellDoubt(doubt);
     const left = new Set(long.map(({ txn }) => txn));
     for (const txn of this.#doubts) {
-      if (!left.has(txn)) this.#log({ level: "info", event: "in-doubt-over", says: `${txn} is decided`, txn });
+      if (!left.has(txn))
+        this.#log({ level: "info", event: "in-doubt-over", says: `transaction ${txn} is no longer in doubt`, txn });
     }
     this.#doubts = left;
     const wrong = forced.filter(({ real }) => real !== undefined);
     for (const { txn, node, outcome } of wrong) {
       if (this.#wrong.has(txn)) continue;
-      const says = `${txn} was forced to ${outcome} at ${node}, and that was wrong; see \`ayes doubt\``;
+      const says = `transaction ${txn} was ${outcome} at ${node} by a heuristic decision, but its real outcome differs. Run \`ayes doubt\` for details`;
       this.#log({ level: "error", event: "forced-wrong", says, txn, node });
     }
     this.#wrong = new Set(wrong.map(({ txn }) => txn));
@@ -84,19 +85,19 @@ export class OperatorLog {
   #noteSilence(nodes: Status["nodes"]): void {
     const silent = new Set(nodes.filter(({ state }) => state === "silent").map(({ id }) => id));
     for (const node of silent) {
-      const says = `${node} runs and does not answer: transactions that need it abort; see \`ayes status\``;
+      const says = `${node} is not responding, so transactions that need it will abort. Run \`ayes status\` for details`;
       if (!this.#silent.has(node)) this.#log({ level: STATES.silent.level, event: "node-silent", says, node });
     }
     for (const node of this.#silent) {
       if (!silent.has(node))
-        this.#log({ level: "info", event: "node-silent-over", says: `${node} is silent no more`, node });
+        this.#log({ level: "info", event: "node-silent-over", says: `${node} is responding again`, node });
     }
     this.#silent = silent;
   }
 
   #tellDoubt({ txn, ageMs, waitingFor }: InDoubtStatus): void {
     const seconds = Math.round(ageMs / 1000);
-    const says = `${txn} has been in doubt for ${seconds} s and waits for ${waitingFor.join(", ")}; see \`ayes doubt\``;
+    const says = `transaction ${txn} has been in doubt for ${seconds} s and is waiting for ${waitingFor.join(", ")}. Run \`ayes doubt\` for details`;
     this.#log({ level: "warn", event: "in-doubt", says, txn, ageMs, waitingFor });
   }
 }

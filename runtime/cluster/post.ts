@@ -129,7 +129,7 @@ export class Post {
     let hear: Hear = (frame) => {
       try {
         // A line that comes after the others were ended would never end.
-        if (this.#ending.signal.aborted) throw new AyesError("unavailable", `${this.#options.id} is being stopped`);
+        if (this.#ending.signal.aborted) throw new AyesError("unavailable", `${this.#options.id} is shutting down`);
         hear = this.#greet(line, bearer, frame);
       } catch (error) {
         line.refuse(asAyesError(error));
@@ -150,7 +150,7 @@ export class Post {
     await this.examiners.close();
     await this.supervisor.stop();
     this.#neighbours.close();
-    for (const line of [this.#coordinator, ...this.#offers.keys()]) line?.end("it was stopped");
+    for (const line of [this.#coordinator, ...this.#offers.keys()]) line?.end("the participant was stopped");
     this.#switchboard.detach();
   }
 
@@ -164,19 +164,19 @@ export class Post {
     const { source, target, cluster } = greeting;
     const { id } = this.#options;
     if (bearer !== undefined && bearer !== source) {
-      throw new AyesError("invalid", `${source} has shown the certificate of ${bearer}`);
+      throw new AyesError("invalid", `${source} presented the certificate of ${bearer}`);
     }
-    if (target !== id) throw new AyesError("foreign-store", `participant ${id} is there, not ${target}`);
+    if (target !== id) throw new AyesError("foreign-store", `the participant at this address is ${id}, not ${target}`);
     const { enrolment, begins, contents, examine, copyAfter, at } = greeting as Wish;
     if (enrolment) return this.#serveCoordinator(line, source, enrolment);
     if (begins) return this.#tellVacant(line, cluster);
     const known = this.#enrolment;
     const sources = contents || examine ? known?.spec.coordinators : known?.spec.replicas;
     if (known?.spec.cluster !== cluster || !sources?.includes(source)) {
-      throw new AyesError("unavailable", `${id} does not belong to that cluster, or not yet`);
+      throw new AyesError("unavailable", `${id} is not a member of that cluster, or has not joined it yet`);
     }
     if (at !== undefined && at !== known.machines[source]) {
-      const detail = `${id} knows ${source} at ${known.machines[source]}, not at ${at}: if another machine has taken its place, remove its folder`;
+      const detail = `${id} expects ${source} at ${known.machines[source]}, not at ${at}. If ${source} was replaced, delete the data folder on its old machine`;
       throw new AyesError("stale-store", detail, { node: source });
     }
     if (contents) return this.#keepOffer(line, this.#options.serveContents(line));
@@ -191,7 +191,7 @@ export class Post {
       const { cluster: own = cluster } = this.#enrolment?.spec ?? {};
       if (!this.#hasData && own === cluster) return line.send({ begins: true });
       const { id, folder } = this.#options;
-      line.refuse(new AyesError("foreign-store", `participant ${id} has data there already, in ${folder}`));
+      line.refuse(new AyesError("foreign-store", `participant ${id} already has data in ${folder}`));
     };
     void tell();
     return () => undefined;
@@ -204,7 +204,8 @@ export class Post {
 
   #offer(line: Line, node: NodeId, epoch: number): Hear {
     const { state, spec } = this.#child ?? {};
-    if (!spec || state !== "up") throw new AyesError("unavailable", `${this.#options.id} is not up to be copied`);
+    if (!spec || state !== "up")
+      throw new AyesError("unavailable", `${this.#options.id} cannot be copied, because it is not up`);
     const copy = {
       folder: join(this.#options.folder, "copies", node),
       identity: { cluster: spec.cluster, node },
@@ -237,10 +238,10 @@ export class Post {
     this.#neighbours.follow(enrolment);
     this.#enrolment = this.#keep({ ...enrolment, spec, seen: this.#enrolment?.seen });
     if (isNews) this.#belong(this.#enrolment);
-    this.#coordinator?.end("another line took its place");
+    this.#coordinator?.end("a newer connection replaced this one");
     this.#coordinator = line;
     this.#switchboard.connect([source, ROUTER], line);
-    const says = `${source} coordinates, and is connected`;
+    const says = `coordinator ${source} is connected`;
     this.#options.log?.({ level: "info", event: "coordinator-connected", says, node: source });
     let control: Hear = () => undefined;
     exposeControl(this.#controlFor(line), {
@@ -276,7 +277,7 @@ export class Post {
     const { since, seen, ...known } = this.#enrolment as Enrolment;
     if (seen && (epoch < seen.epoch || (epoch === seen.epoch && since !== seen.since))) {
       const { id } = this.#options;
-      const detail = `the folder of ${node} is an older copy, which ${id} knows by its starts: put the newer one back. If it is lost, \`ayes export\` reads all data at ${id}`;
+      const detail = `the data folder of coordinator ${node} is an outdated copy: ${id} has seen a later start of ${node}. Put the newer folder back. If it is lost, run \`ayes export\` against ${id} to save the data`;
       const error = new AyesError("stale-store", detail, { node });
       line.refuse(error);
       throw error;
@@ -286,7 +287,7 @@ export class Post {
 
   /** Shows the coordinator that its node is up, or says why not. */
   async #present(line: Line, { validator = ALWAYS, traceFilter }: Enrolment["spec"]): Promise<void> {
-    const { state, epoch, code = "unavailable", reason = "its node does not run" } = this.#child ?? {};
+    const { state, epoch, code = "unavailable", reason = "the participant's node is not running" } = this.#child ?? {};
     if (line !== this.#coordinator) return;
     if (state !== "up" || epoch === undefined) return line.refuse({ code, message: reason });
     this.#listen(traceFilter);
@@ -320,8 +321,10 @@ export class Post {
     this.#coordinator = undefined;
     this.#aloneSince = Date.now();
     this.#listen(undefined);
-    const fate = this.#enrolment?.spec.register ? "ends by the register" : "stays locked until it is back";
-    const says = `the coordinator is away: what is promised here ${fate}`;
+    const fate = this.#enrolment?.spec.register
+      ? "will be resolved from the external decision log (register)"
+      : "keep their locks until it is back";
+    const says = `the coordinator is unreachable. Transactions that are prepared here ${fate}`;
     this.#options.log?.({ level: "warn", event: "coordinator-away", says });
   }
 
@@ -358,7 +361,7 @@ export class Post {
   #onDown(): void {
     this.#switchboard.detach();
     this.#neighbours.tell({ down: this.#child?.epoch });
-    this.#coordinator?.end("its node has ended");
+    this.#coordinator?.end("the participant's node has stopped");
   }
 
   /** The node of this machine, once it was started. */
@@ -375,7 +378,7 @@ export class Post {
   /** The coordinator must not stop the node, and knows only the nodes of its own machine. */
   #controlFor(line: Line): NodeControl {
     return relayedControl((ask) => this.#own(ask), line, {
-      stop: () => line.end("it was let go"),
+      stop: () => line.end("the coordinator closed the connection"),
       listen: (filter) => this.#listen(filter),
       peer: (node, up, epoch) => {
         if (!this.#enrolment?.spec.coordinators.includes(node)) return;

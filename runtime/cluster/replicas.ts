@@ -42,7 +42,7 @@ export class Replicas {
     const { names, up, responders } = this.#parts;
     if (named !== undefined) {
       if (!names.includes(named)) {
-        throw new AyesError("no-such-node", `there is no replica ${named}; there are ${names.join(", ")}`);
+        throw new AyesError("no-such-node", `there is no replica ${named}. The replicas are ${names.join(", ")}`);
       }
       if (!up.has(named)) throw new AyesError("unavailable", `${named} is down`, { node: named });
       return named;
@@ -70,7 +70,8 @@ export class Replicas {
       const request = ask(node, question.deadlineMs, {
         ...(named === undefined && { onQuiet: askAnother }),
         onAnswer: (body, replica) => questions.end(request, () => resolve([body, replica])),
-        onLate: () => reject(new AyesError("timeout", `${node} did not answer`, { node })),
+        onLate: () =>
+          reject(new AyesError("timeout", `${node} did not respond within ${question.deadlineMs} ms`, { node })),
         onPeer: (up) => {
           try {
             if (!up) move(request, this.#choose(named), { ...question, request });

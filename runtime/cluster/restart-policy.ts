@@ -38,7 +38,7 @@ export function withDeath(history: readonly Millis[], wasUp: boolean, now: Milli
 }
 
 export function fateOf({ code, reason, wasUp, everUp, isElsewhere = false, hold, history }: Death): Fate {
-  if (hold !== undefined) return { state: "held", reason: `${reason}; ${hold}` };
+  if (hold !== undefined) return { state: "held", reason: `${reason}, and ${hold}` };
   if (code !== undefined && HOPELESS.has(code)) return { state: "gave-up", reason };
   // Not the node's fault: once it has been up, it comes back when there is room again. At the start of a cluster it is
   // an error.
@@ -46,7 +46,7 @@ export function fateOf({ code, reason, wasUp, everUp, isElsewhere = false, hold,
   if (code === "disk-full" && !everUp) return { state: "gave-up", reason };
   if (history.length > LIMIT && !isPatient) {
     const spanMs = (history.at(-1) ?? 0) - (history[0] ?? 0);
-    const often = `it failed ${history.length} times in ${Math.ceil(spanMs / 1000)} s, last: ${reason}`;
+    const often = `it failed ${history.length} times in ${Math.ceil(spanMs / 1000)} s. Last failure: ${reason}`;
     return { state: "gave-up", reason: often };
   }
   const restartAfterMs = Math.min(FIRST_BACKOFF_MS * 2 ** (history.length - 1), LONGEST_BACKOFF_MS);

@@ -195,7 +195,7 @@ export class Router {
             this.#questions.end(request, () => reject(new AyesError("unavailable", "no replica is up")));
           else this.#questions.end(request, () => resolve(answerOf(txn, standing)));
         },
-        onLate: () => reject(new AyesError("timeout", `${first} did not answer`, { node: first })),
+        onLate: () => reject(new AyesError("timeout", `${first} did not respond in time`, { node: first })),
         onPeer: (up) => up && this.#outbox.post(first, { ...question, request, protocol }),
       });
       this.#outbox.post(first, { ...question, request, protocol });

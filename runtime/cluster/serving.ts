@@ -23,7 +23,7 @@ export async function servingOf(nodes: readonly NodeId[], supervisor: Supervisor
 export async function requireServing(replicas: readonly NodeId[], supervisor: Supervisor): Promise<NodeId[]> {
   const serving = await servingOf(replicas, supervisor);
   if (serving.length > 0) return serving;
-  throw new AyesError("unavailable", `no replica is up and complete: ${await lacksOf(replicas, supervisor)}`);
+  throw new AyesError("unavailable", `no running replica has all the data: ${await lacksOf(replicas, supervisor)}`);
 }
 
 /**
@@ -39,7 +39,7 @@ export async function requireOthers(
   const serving = await servingOf(others, supervisor);
   if (serving.length > 0) return serving;
   const why = others.length === 0 ? "" : ` (${await lacksOf(others, supervisor)})`;
-  const detail = `no other replica is up and complete${why}, so nobody else holds the data; nothing has changed`;
+  const detail = `no running replica other than ${node} has all the data${why}. Nothing was changed`;
   throw new AyesError("unavailable", detail, { node });
 }
 
@@ -56,14 +56,14 @@ export async function openServing(
   const opened = await examiner.open(targetOf(supervisor.child(node).spec));
   const after = await servingLife(supervisor.child(node));
   if (before !== undefined && before === after) return opened;
-  throw new AyesError("unavailable", `${node} does not have all data now`, { node });
+  throw new AyesError("unavailable", `${node} does not have all the data at the moment`, { node });
 }
 
 /** Why a replica does not serve, in words; nothing when it does. */
 export async function lackOf(node: NodeId, supervisor: Supervisor): Promise<string | undefined> {
   const child = supervisor.child(node);
   const report = await reportOf(child);
-  if (!report) return `${node} is ${child.state === "up" ? "silent" : child.state}`;
+  if (!report) return `${node} is ${child.state === "up" ? "not responding" : child.state}`;
   const { membership } = report;
   return membership?.serves === false ? `${node} is catching up: ${waitText(membership)}` : undefined;
 }
@@ -71,7 +71,9 @@ export async function lackOf(node: NodeId, supervisor: Supervisor): Promise<stri
 /** Explains what a replica that catches up waits for. */
 export function waitText({ waitingFor }: Pick<MembershipStatus, "waitingFor">): string {
   const names = waitingFor.join(", ");
-  return names ? `it waits for ${names}, who may have failed last` : "it is being copied";
+  return names
+    ? `it is waiting for ${names}, which may have failed last and so may have newer data`
+    : "it is copying data from another replica";
 }
 
 /** Whether a replica with this report has all data. */

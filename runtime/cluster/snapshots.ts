@@ -25,7 +25,7 @@ export type CheckedSnapshot = { keys: string[]; ranges: RangeQuery[]; held: Core
 export function checkSnapshot(query: unknown): CheckedSnapshot {
   const record = requireObject(query, "the query", QUERY_FIELDS);
   if (record.keys === undefined && record.scans === undefined) {
-    throw new AyesError("invalid", "there is nothing to read: name keys or scans");
+    throw new AyesError("invalid", "the query must have keys or scans");
   }
   const keys = listOf(record.keys, LIMITS.readKeys, "keys").map((key, index) =>
     checkReadableKey(key, `keys[${index}]`),
@@ -43,7 +43,9 @@ export function checkScan(query: unknown = {}, place = ""): RangeQuery {
   const record = requireObject(query, name, SCAN_FIELDS);
   const { prefix, start, end, limit = DEFAULT_ENTRIES, reverse = false, values = true } = record;
   if (prefix !== undefined && (start !== undefined || end !== undefined)) {
-    throw new AyesError("invalid", `${name} has a prefix and bounds; it takes one or the other`);
+    throw new AyesError("invalid", `${name} has both a prefix and start or end`, {
+      next: "give either a prefix, or start and end",
+    });
   }
   if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > LIMITS.pageEntries) {
     throw new AyesError(
@@ -118,6 +120,7 @@ export function nextAfter({ range, limit, reverse }: RangeQuery, key: string): S
 function listOf(list: unknown, limit: number, name: string): readonly unknown[] {
   if (list === undefined) return [];
   if (!Array.isArray(list)) throw new AyesError("invalid", `${name} must be an array, not ${describe(list)}`);
-  if (list.length > limit) throw new AyesError("too-large", `there are ${list.length} ${name}; the limit is ${limit}`);
+  if (list.length > limit)
+    throw new AyesError("too-large", `the query has ${list.length} ${name}, but the limit is ${limit}`);
   return [...list];
 }

@@ -27,7 +27,7 @@ export async function statusOf(
     ...nextFor(child, reports[index], { children, reports, shape }),
     ...(paused[index] && {
       state: "silent" as const,
-      reason: "it was stopped for a while (SIGSTOP)",
+      reason: "it is paused (SIGSTOP)",
       next: `resume ${child.spec.self}`,
     }),
   }));

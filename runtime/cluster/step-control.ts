@@ -68,15 +68,15 @@ export class StepControl {
     const { node, number } = place;
     const done = await this.#supervisor.host(node)?.control.call((control) => control.release(number));
     if (done) return found;
-    throw new AyesError("not-waiting", `${found.id} is not held at ${node} any more`, { node });
+    throw new AyesError("not-waiting", `step ${found.id} is no longer held at ${node}`, { node });
   }
 
   async #found(id: number): Promise<Held> {
     const { held } = await this.held();
     const found = held.find((item) => item.id === id);
-    if (!found) throw new AyesError("not-waiting", `nothing with the number ${id} is held`);
+    if (!found) throw new AyesError("not-waiting", `step ${id} is not being held`);
     if (found.after === undefined) return found;
-    const detail = `${found.after} has to go before ${id}: ${whyAfter(held, found)}`;
+    const detail = `step ${found.after} must be released before step ${id}: ${whyAfter(held, found)}`;
     throw new AyesError("not-waiting", detail, { node: found.node });
   }
 
@@ -123,6 +123,6 @@ function textOf({ node, epoch, number }: Place): string {
 
 function whyAfter(held: readonly Held[], { after, node }: Held): string {
   const first = held.find(({ id }) => id === after);
-  if (first?.kind === "message") return `messages of one link keep their order (${first.source} to ${node})`;
-  return `${node} is in a turn, ${first?.says ?? "which it has to end"}`;
+  if (first?.kind === "message") return `messages from ${first.source} to ${node} are delivered in order`;
+  return `${node} must first finish its current step${first ? ` (${first.says})` : ""}`;
 }

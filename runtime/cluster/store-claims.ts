@@ -77,7 +77,13 @@ export class StoreClaims {
   async decide({ txn, decider = "", deadlineMs }: Counted, end: End): Promise<End> {
     if (end?.standing.state !== "committed") return end;
     const ending = await this.#hold(txn, decider, end.standing.position ?? 0, deadlineMs);
-    if (ending === "aborted") return { standing: { state: ending, why: { code: "abandoned", detail: "its store" } } };
+    if (ending === "aborted")
+      return {
+        standing: {
+          state: ending,
+          why: { code: "abandoned", detail: "the deciding database did not commit the transaction" },
+        },
+      };
     return ending && end;
   }
 
@@ -138,7 +144,7 @@ export class StoreClaims {
     const { replicas, tell } = this.#options;
     const position = at ?? open?.position;
     if (ending === "committed" && position === undefined)
-      throw new AyesError("unavailable", `nobody says at which position ${txn} has committed`);
+      throw new AyesError("unavailable", `the commit position of transaction ${txn} is not known`);
     this.#open.delete(txn);
     open?.end?.(ending);
     if (ending === "committed") return this.#spread(decisionAt(txn, position));
@@ -162,7 +168,12 @@ export class StoreClaims {
       };
       const say = (tries: number) => {
         if (tries > AGAIN_MOST)
-          return end(new AyesError("unavailable", `${[...silent].join(", ")} does not know yet how ${txn} ended`));
+          return end(
+            new AyesError(
+              "unavailable",
+              `${[...silent].join(", ")} did not acknowledge the outcome of transaction ${txn}`,
+            ),
+          );
         for (const node of silent) this.#options.tell(node, decide);
         timer = setTimeout(say, AGAIN_MS, tries + 1).unref();
       };

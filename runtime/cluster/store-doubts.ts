@@ -13,12 +13,12 @@ export type KnownPromises = Pick<StoreSeen, "store" | "promised" | "strange" | "
   lane?: string;
 };
 
-const BY_ITSELF = "stores end by themselves what the decider says, as soon as they can be asked";
+const BY_ITSELF = "recovery applies the recorded decision automatically as soon as the databases are reachable";
 
-const STUCK = "recovery tries it again each second, and cannot end it yet: ";
+const STUCK = "recovery retries every second, but cannot resolve the transaction yet: ";
 
 const STRANGE =
-  "only the cluster or group to which it was promised knows; if that is lost for good, a program with this store can end it by doubt.resolve";
+  "it was prepared for another cluster or group of databases, and only that one knows the outcome. If that cluster or group is permanently lost, call `doubt.resolve()` in an application that uses this database";
 
 /** The age from which a commit is listed when its stores cannot be asked. A younger one may be ending just now. */
 const LATE_MS = 10_000;
@@ -54,7 +54,11 @@ export function withStoreDoubts(
     const away = needed.filter((name) => !stores.some(({ store, problem }) => store === name && problem === undefined));
     const ageMs = Date.now() - (timeOf(txn) ?? 0);
     if (known.has(txn) || away.length === 0 || ageMs < LATE_MS) continue;
-    const logs = away.map((name) => ({ node: laneOf(name), isUp: false, proves: "no program that has it can ask it" }));
+    const logs = away.map((name) => ({
+      node: laneOf(name),
+      isUp: false,
+      proves: "is not reachable from any running application",
+    }));
     const isRemoved = away.some((name) => !stores.some(({ store }) => store === name));
     const objection = ifGone ?? (isRemoved ? ifRemoved(txn) : BY_ITSELF);
     known.set(txn, { ...ofStores(txn, "ending", objection), ageMs, waitingFor: away.map(laneOf), logs });
@@ -63,7 +67,7 @@ export function withStoreDoubts(
 }
 
 function ifRemoved(txn: string): string {
-  return `it has committed, and any process that has the missing database finishes it there. If that database was removed for good, end the wait with \`ayes doubt forget ${txn} --removed NAME\`; a part that is still prepared there would then be rolled back`;
+  return `it has committed, and any process that uses the missing database will complete the commit there. If that database was removed permanently, stop waiting for it with \`ayes doubt forget ${txn} --removed NAME\`. Anything that is still prepared there would then be rolled back`;
 }
 
 /** Why nobody has to force an outcome, or why that would not help. */
@@ -100,12 +104,12 @@ function branchesIn(known: KnownPromises): Held[] {
 
 function evidenceOf({ branch, problem, isStrange, ...known }: Held): DoubtEvidence {
   const { owner, isHeld, locks = [], problem: refusal } = branch;
-  const whose = owner === undefined ? "" : `, for ${owner}`;
-  const held = isHeld === false ? ", whose program is gone" : "";
-  const locked = locks.length > 0 ? `; it locks ${locks.join(", ")}` : "";
-  const whom = isStrange ? ` to another cluster or group, ${branch.scope}` : "";
-  const stuck = refusal === undefined ? "" : `; it cannot be ended: ${refusal}`;
-  const proves = `it has promised to commit${whom}${whose}${held}${locked}${stuck}`;
+  const whose = owner === undefined ? "" : `, owned by ${owner}`;
+  const held = isHeld === false ? ", and the process that prepared it has disconnected" : "";
+  const locked = locks.length > 0 ? `. It locks ${locks.join(", ")}` : "";
+  const whom = isStrange ? ` for another cluster or group (${branch.scope})` : "";
+  const stuck = refusal === undefined ? "" : `. Recovery cannot resolve it: ${refusal}`;
+  const proves = `has prepared the transaction${whom}${whose}${held}${locked}${stuck}`;
   return { node: nameOf(known), isUp: problem === undefined, proves };
 }
 

@@ -85,7 +85,7 @@ export class Supervisor {
     const [failed] = lacking;
     if (!failed || canWait(lacking)) return;
     await this.stop();
-    throw new AyesError(failed.code ?? "unavailable", failed.reason ?? "a node did not start", {
+    throw new AyesError(failed.code ?? "unavailable", failed.reason ?? `${failed.spec.self} did not start`, {
       node: failed.spec.self,
     });
   }
@@ -126,10 +126,15 @@ export class Supervisor {
   async crash(node: NodeId, plan: CrashPlan): Promise<void> {
     const child = this.#child(node);
     const host = this.host(node);
-    if (!host) throw new AyesError("unavailable", `${node} is ${child.state} already`, { node });
+    if (!host)
+      throw new AyesError(
+        "unavailable",
+        `${node} cannot be crashed, because it is not up (its state is ${child.state})`,
+        { node },
+      );
     const { at } = plan;
     if (at === VOTE_NO) return host.control.call((control) => control.validate({ rule: "no-next" }));
-    child.hold = plan.restart === false ? "it was asked to stay down until restarted" : undefined;
+    child.hold = plan.restart === false ? "it was told to stay down until it is restarted" : undefined;
     if (at !== undefined) {
       child.armed = { at, host };
       const armed = host.control.call((control) => control.arm({ ...plan, at }));
@@ -150,7 +155,8 @@ export class Supervisor {
    */
   async restart(node: NodeId, scrubbed = false): Promise<void> {
     const child = this.#child(node);
-    if (child.keeper !== undefined) throw new AyesError("unavailable", `${node} is ${child.keeper}`, { node });
+    if (child.keeper !== undefined)
+      throw new AyesError("unavailable", `${node} cannot be restarted while it is ${child.keeper}`, { node });
     if (child.state === "up" && !(await isDying(child))) return disarm(child);
     child.hold = undefined;
     child.history = [];
@@ -165,7 +171,7 @@ export class Supervisor {
   /** Ends a node, if it runs, and keeps it down until the returned function is called. */
   async keepDown(node: NodeId, keeper: string): Promise<Release> {
     const child = this.#child(node);
-    if (child.keeper !== undefined) throw new AyesError("unavailable", `${node} is ${child.keeper} already`, { node });
+    if (child.keeper !== undefined) throw new AyesError("unavailable", `${node} is already ${child.keeper}`, { node });
     const { state, reason, code, host } = child;
     clearTimeout(child.timer);
     Object.assign(child, { keeper, hold: `it is ${keeper}` });
@@ -321,6 +327,9 @@ export class Supervisor {
   #child(node: NodeId): ChildRecord {
     const child = this.#children.get(node);
     if (child) return child;
-    throw new AyesError("no-such-node", `there is no node ${node}; there are ${[...this.#children.keys()].join(", ")}`);
+    throw new AyesError(
+      "no-such-node",
+      `there is no node ${node}. The nodes are ${[...this.#children.keys()].join(", ")}`,
+    );
   }
 }

@@ -52,7 +52,7 @@ export class Switchboard {
     for (const [address, known] of this.#lines) {
       if (known !== line) continue;
       this.#lines.delete(address);
-      this.peer(address, false, undefined, "there is no line to its machine");
+      this.peer(address, false, undefined, "there is no connection to its machine");
     }
   }
 
@@ -79,7 +79,7 @@ export class Switchboard {
 
   #note(node: NodeId, up: boolean, epoch: number, why: string | undefined): void {
     const hasRunOn = up && this.#known.get(node) === epoch;
-    const reason = hasRunOn ? "it was cut off, and has run on" : why;
+    const reason = hasRunOn ? "it was unreachable, but kept running" : why;
     const state = up ? "up" : reason === undefined ? "down" : "silent";
     this.#known.set(node, epoch);
     this.#live({ node, epoch, at: Date.now(), state, ...(reason !== undefined && { reason }) });

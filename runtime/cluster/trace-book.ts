@@ -88,7 +88,7 @@ export class TraceBook {
     if (heard) return heard;
     const told = this.#kept.get(txn) ?? [];
     const steps = withLogs(told, await this.#fromSettledLogs(txn));
-    if (steps.length === 0) throw new AyesError("not-found", `nothing is known of a transaction ${txn}`);
+    if (steps.length === 0) throw new AyesError("not-found", `there is no trace or log record of transaction ${txn}`);
     return this.#traceOf(txn, steps, told.length > 0 ? "journal" : "logs");
   }
 

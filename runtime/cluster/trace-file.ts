@@ -59,7 +59,8 @@ export function livesIn(entries: readonly TraceEntry[], over: readonly NodeId[] 
   const lives: Life[] = [];
   let at = 0;
   const end = (life: Life | undefined) => {
-    if (life?.state === "up") lives.push({ ...life, at, state: "down", reason: "its program was ended after this" });
+    if (life?.state === "up")
+      lives.push({ ...life, at, state: "down", reason: "its process ended some time after this" });
   };
   for (const entry of entries) {
     if ("life" in entry) {

@@ -116,10 +116,12 @@ export class Tracer implements Tracing {
   }
 
   record(hear: (entry: RecordingEntry) => void): () => void {
-    if (this.#recorder) throw new AyesError("invalid", "a recording is under way already; end it first");
+    if (this.#recorder)
+      throw new AyesError("invalid", "a recording is already in progress", { next: "stop that recording first" });
     if (this.#options.heading().membership === "up-set") {
-      const detail = "the nodes of an up-set can only be recorded from their start: `ayes up --record FILE`";
-      throw new AyesError("invalid", detail);
+      const detail = "a cluster with in-sync replicas (up-set) can only be recorded from startup";
+      const next = "restart it with `ayes up --record FILE`";
+      throw new AyesError("invalid", detail, { next });
     }
     const recorder = this.#begin(hear);
     return () => {

@@ -37,12 +37,12 @@ export function readRules(folder: string): Record<NodeId, Validator> {
   if (sealed === undefined) return {};
   const text = unsealText(sealed);
   if (text === undefined) {
-    const help = "put a copy of it back, or remove it: then every node votes by `always`";
-    throw new AyesError("damaged-store", `${path} is damaged; ${help}`);
+    const help = "Restore the file from a copy, or delete it to reset every node's validator to `always`";
+    throw new AyesError("damaged-store", `${path} is damaged. ${help}`);
   }
   const { format, rules } = JSON.parse(text) as { format: number; rules: Record<NodeId, Validator> };
   if (format === FORMAT) return rules;
-  throw new AyesError("other-version", `${path} has format ${format}; this version of ayes reads ${FORMAT}`);
+  throw new AyesError("other-version", `${path} has format ${format}, but this version of Ayes reads format ${FORMAT}`);
 }
 
 /** Writes the rules. They are on disk when it returns. */
@@ -115,12 +115,12 @@ export class Validators {
       return { kind: "verdict", txn, attempt, yes, detail: truncate(detail, LIMITS.reasonCharacters) };
     };
     const vote = this.#functions.get(node);
-    if (!vote) return said(false, "whoever was to judge it is gone");
+    if (!vote) return said(false, `the validator function of ${node} is no longer registered`);
     try {
       const answer: unknown = await vote(proposalOf(question, node));
       if (answer === true) return said(true);
       if (typeof answer === "string") return said(false, answer);
-      return said(false, `its function answered ${describe(answer)}`);
+      return said(false, `the validator function of ${node} returned ${describe(answer)}`);
     } catch (error) {
       return said(false, messageOf(error));
     }

@@ -102,7 +102,7 @@ export class VoteCounter {
     const counting = this.#open.get(ballot.txn);
     if (!counting || this.#late.has(ballot.txn)) return this.#hearLate(voter, ballot);
     if (!counting.count.silent.includes(voter)) return;
-    const { vote, why = unavailable(voter, "voted no"), unfit } = ballot;
+    const { vote, why = unavailable(voter, `${voter} voted no`), unfit } = ballot;
     if (vote === "no") return this.#lose(counting, voter, why, true, unfit);
     const next = counted(counting.count, voter, ballot);
     counting.count = next;
@@ -122,7 +122,7 @@ export class VoteCounter {
     for (const counting of [...this.#open.values()]) {
       const { silent } = counting.count;
       if (counting.isGivenUp || now < counting.until) continue;
-      this.#giveUp(counting, unavailable(silent[0] ?? "", `no vote in time from ${silent.join(", ")}`), false);
+      this.#giveUp(counting, unavailable(silent[0] ?? "", `${silent.join(", ")} did not vote in time`), false);
     }
     for (const [txn, { until }] of this.#late) if (now >= until) this.#late.delete(txn);
   }
@@ -139,7 +139,11 @@ export class VoteCounter {
     const { count, then, isAtStore } = counting;
     const { txn, position, yes } = count;
     if ((yes.length > 0 || isAtStore) && !isComplete(count, this.#options.replicas)) {
-      return this.#giveUp(counting, unavailable(yes[0] ?? "", "replicas differ in what there is to write"), false);
+      return this.#giveUp(
+        counting,
+        unavailable(yes[0] ?? "", "the replicas disagree about what the transaction writes"),
+        false,
+      );
     }
     this.#open.delete(txn);
     if (yes.length === 0) return then("read");

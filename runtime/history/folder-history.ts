@@ -85,14 +85,14 @@ class FolderHistory implements History {
     }
     throw new AyesError(
       "invalid",
-      `the changes that are known have positions ${first} to ${last}; ${position} is none`,
+      `position ${position} is not in the history, which has positions ${first} to ${last}`,
     );
   }
 
   at({ step, ...query }: PastQuery): PastMoment {
     const { steps, nodes, locks, inDoubt } = this.past;
     if (!Number.isInteger(step) || step < 0 || step > steps) {
-      throw new AyesError("invalid", `a step is a whole number from 0 to ${steps}, not ${step}`);
+      throw new AyesError("invalid", `step must be an integer from 0 to ${steps}, not ${step}`);
     }
     const change = this.#changes[step - 1];
     const isEnd = step === steps;
@@ -136,7 +136,7 @@ class FolderHistory implements History {
 
   #nodeOf({ node, past, problem }: ReadStore, locks: number | undefined): PastNode {
     const role = roleOf(node, this.#shape);
-    if (!past) return { id: node, role, state: "unreadable", problems: [problem ?? "it cannot be read"] };
+    if (!past) return { id: node, role, state: "unreadable", problems: [problem ?? "its storage cannot be read"] };
     const problems = past.damages.map(({ message }) => message);
     const has = this.#has.get(node);
     return {
@@ -217,6 +217,7 @@ function proven({ node, core, records }: Ended, txn: TxnId, { coordinators, repl
   if (decided && "outcome" in decided) return `decided ${decided.outcome}`;
   const { says, forced } = core.evidenceOf(txn);
   if (forced !== undefined) return `forced ${forced}`;
-  if (says !== "unseen" || replicas.includes(node)) return says === "unseen" ? "no promise" : says;
+  if (says === "promised") return "prepared";
+  if (says !== "unseen" || replicas.includes(node)) return says === "unseen" ? "not prepared" : says;
   return coordinators.includes(node) ? "no decision" : says;
 }

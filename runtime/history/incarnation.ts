@@ -106,7 +106,7 @@ function differenceOf(what: string, now: readonly unknown[], then: readonly unkn
   const places = Array.from({ length: Math.max(now.length, then.length) }, (_, index) => index);
   const index = places.find((place) => textOf([now[place]]) !== textOf([then[place]])) ?? 0;
   const shown = (one: unknown) => (one === undefined ? "nothing" : textOf(one).slice(0, SHOWN));
-  return `${what}[${index}] was ${shown(then[index])} and is ${shown(now[index])}`;
+  return `${what}[${index}] was ${shown(then[index])} in the recording, but is ${shown(now[index])} in the replay`;
 }
 
 /** Whether a list has all elements of another one, in the same order. */

@@ -60,7 +60,7 @@ export class LogBook {
 
   trace(asked: string): Trace {
     const txn = checkId(asked);
-    if (!this.#items.has(txn)) throw new AyesError("not-found", `the logs know nothing of a transaction ${txn}`);
+    if (!this.#items.has(txn)) throw new AyesError("not-found", `the logs have no record of transaction ${txn}`);
     return { txn, source: "logs", nodes: this.#nodes, steps: this.#steps(txn), lives: [] };
   }
 

@@ -25,7 +25,7 @@ export async function historyOfRecording(place: string, entries: AsyncIterable<R
     if (entry.kind === "recording") heading ??= entry;
     else rest.push(entry);
   }
-  if (!heading) throw new AyesError("invalid", `${place} is no recording: it does not begin as one`);
+  if (!heading) throw new AyesError("invalid", `${place} is not a recording: it has no recording header`);
   return new RecordedHistory(place, heading, rest);
 }
 
@@ -71,17 +71,18 @@ class RecordedHistory implements History {
   }
 
   stepAt(): number {
-    throw new AyesError("invalid", "a recording goes by turns, not by positions: use --step");
+    throw new AyesError("invalid", "a recording has steps, not commit positions", { next: "use --step" });
   }
 
   at({ step, replica = this.#heading.replicas[0] ?? "", ...query }: PastQuery): PastMoment {
     const { steps } = this.past;
     if (!Number.isInteger(step) || step < 0 || step > steps) {
-      throw new AyesError("invalid", `a step is a whole number from 0 to ${steps}, not ${step}`);
+      throw new AyesError("invalid", `step must be an integer from 0 to ${steps}, not ${step}`);
     }
     this.#fold(step === steps ? this.#entries.length : (this.#turns[step] ?? 0));
     const node = this.#nodes.get(replica);
-    if (!node) throw new AyesError("no-such-node", `there is no node ${replica}; there are ${this.#ids.join(", ")}`);
+    if (!node)
+      throw new AyesError("no-such-node", `there is no node ${replica}. The nodes are ${this.#ids.join(", ")}`);
     const line = this.#lineAt(step);
     return {
       step,
@@ -100,7 +101,7 @@ class RecordedHistory implements History {
   trace(asked: string): Trace {
     const txn = checkId(asked);
     const steps = this.#steps(txn);
-    if (steps.length === 0) throw new AyesError("not-found", `no transaction ${txn} was recorded`);
+    if (steps.length === 0) throw new AyesError("not-found", `transaction ${txn} is not in the recording`);
     const [first, last] = [Math.min(...steps.map(({ at }) => at)), Math.max(...steps.map(({ at }) => at))];
     const lives = this.#entries.flatMap((entry) => (entry.kind === "life" ? [entry.life] : []));
     return {

@@ -44,8 +44,9 @@ export class Rerun {
 
   /** Throws what is wrong with a heading. */
   constructor(heading: RecordingEntry | undefined) {
-    if (heading?.kind !== "recording") throw new Error("it does not begin as a recording does");
-    if (heading.format !== FORMAT) throw new Error(`it has format ${heading.format}; this version reads ${FORMAT}`);
+    if (heading?.kind !== "recording") throw new Error("the file has no recording header");
+    if (heading.format !== FORMAT)
+      throw new Error(`the recording has format ${heading.format}, but this version of Ayes reads format ${FORMAT}`);
     this.heading = heading;
   }
 
@@ -133,7 +134,12 @@ export class Rerun {
     played.unheard += 1;
     const lost = lostOf(had, found);
     if (lost === undefined) return undefined;
-    return { node: begun.node, epoch: begun.epoch, turn: 0, what: `its log began without ${lost.slice(0, 500)}` };
+    return {
+      node: begun.node,
+      epoch: begun.epoch,
+      turn: 0,
+      what: `after the restart, the node's log was missing ${lost.slice(0, 500)}`,
+    };
   }
 
   #played(node: NodeId): Played {
@@ -150,7 +156,7 @@ function attempted(work: () => Deviation | undefined): Deviation | undefined {
   try {
     return work();
   } catch (error) {
-    return { what: `it broke: ${messageOf(error)}`, cutShort: false };
+    return { what: `the replay threw an error: ${messageOf(error)}`, cutShort: false };
   }
 }
 

@@ -133,7 +133,7 @@ export class RemoteControl {
       const giveUp = (patience: number) => {
         const { excuse } = this;
         if (excuse !== undefined && patience > 0) timer = setTimeout(giveUp, ANSWER_MS, patience - 1);
-        else reject(new AyesError("unavailable", `the node does not answer${excuse ? `: ${excuse}` : ""}`));
+        else reject(new AyesError("unavailable", `the node did not respond${excuse ? `: ${excuse}` : ""}`));
       };
       timer = setTimeout(giveUp, deadlineMs ?? ANSWER_MS, deadlineMs === undefined ? PATIENCE : 0);
     });

@@ -76,7 +76,7 @@ export class NodeMeter {
   #tellSlow(at: Millis, tookMs: Millis): void {
     if (at - this.#toldAt < TELL_EVERY_MS) return;
     this.#toldAt = at;
-    const says = `${this.#self} needed ${(tookMs / 1000).toFixed(1)} s to write to its disk; commits wait for that`;
+    const says = `${this.#self} took ${(tookMs / 1000).toFixed(1)} s to flush to disk, which delays commits`;
     this.#log({ level: "warn", event: "slow-flush", says, node: this.#self, tookMs: Math.round(tookMs) });
   }
 

@@ -17,5 +17,9 @@ export function requireRoom(source: string, parent: string, reserve = RESERVE_BY
   const { bavail, bsize } = statfsSync(existsSync(parent) ? parent : dirname(parent));
   const needed = existsSync(fileOf(source)) ? usedBytes(fileOf(source)).held : 0;
   const room = Math.max(0, bavail * bsize - reserve);
-  if (room < needed) throw new AyesError("disk-full", `a copy needs ${needed} bytes; there is room for ${room}`);
+  if (room < needed)
+    throw new AyesError(
+      "disk-full",
+      `a copy of the node's storage needs ${needed} bytes, but only ${room} bytes of disk space are available`,
+    );
 }

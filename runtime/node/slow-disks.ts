@@ -135,7 +135,7 @@ export function excuseOf({ beganAt, endedAt }: LastFlush, now: Millis): string |
   const tookMs = (isFlushing ? now : endedAt) - beganAt;
   if (tookMs < SLOW_MS || (!isFlushing && now - endedAt > AFTERMATH_MS)) return undefined;
   const seconds = (tookMs / 1000).toFixed(1);
-  return isFlushing ? `its disk has taken ${seconds} s for a flush so far` : `its disk took ${seconds} s for a flush`;
+  return isFlushing ? `it has been flushing to disk for ${seconds} s` : `its last flush to disk took ${seconds} s`;
 }
 
 /**

@@ -12,7 +12,8 @@ export type Written = { file: string; bytes: number; digest: string };
 
 /** Throws `invalid` for a place that is taken: nothing is replaced. */
 export function requireNew(path: string): void {
-  if (existsSync(path)) throw new AyesError("invalid", `${path} exists; name a new file`);
+  if (existsSync(path))
+    throw new AyesError("invalid", `${path} already exists`, { next: "choose a file name that is not in use" });
 }
 
 export async function writeBackup(pieces: AsyncIterable<Uint8Array>, path: string): Promise<Written> {

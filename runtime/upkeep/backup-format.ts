@@ -70,7 +70,7 @@ export async function* readBackup(source: AsyncIterable<Uint8Array>): AsyncGener
     rest = Buffer.concat([rest, piece]);
     if (!isTitled && rest.length >= TITLE.length) {
       if (!rest.subarray(0, TITLE.length).equals(TITLE))
-        throw new AyesError("damaged-backup", "it is no backup of ayes");
+        throw new AyesError("damaged-backup", "the file is not an Ayes backup");
       hash.update(TITLE);
       rest = rest.subarray(TITLE.length);
       isTitled = true;
@@ -83,10 +83,11 @@ export async function* readBackup(source: AsyncIterable<Uint8Array>): AsyncGener
       yield entry;
     }
   }
-  if (!isTitled) throw new AyesError("damaged-backup", "it is no backup of ayes");
-  if (last?.kind !== "end") throw new AyesError("damaged-backup", "it ends too early: it was cut, or never finished");
+  if (!isTitled) throw new AyesError("damaged-backup", "the file is not an Ayes backup");
+  if (last?.kind !== "end")
+    throw new AyesError("damaged-backup", "the backup is incomplete: it was truncated or never finished");
   if (!hash.digest().equals(rest))
-    throw new AyesError("damaged-backup", "it is not as it was written: a byte has changed");
+    throw new AyesError("damaged-backup", "the backup is damaged: its checksum does not match");
 }
 
 function* entriesIn(frames: FrameReader, bytes: Buffer, hash: Hash): Iterable<BackupEntry> {
@@ -98,12 +99,12 @@ function* entriesIn(frames: FrameReader, bytes: Buffer, hash: Hash): Iterable<Ba
     }
   } catch (error) {
     if (error instanceof AyesError) throw error;
-    throw new AyesError("damaged-backup", `it is damaged: ${(error as Error).message}`);
+    throw new AyesError("damaged-backup", `the backup is damaged: ${(error as Error).message}`);
   }
 }
 
 function checkFormat(entry: BackupEntry): void {
   if (entry.kind !== "begin" || entry.format <= BACKUP_FORMAT) return;
-  const detail = `it has format ${entry.format} and was written by ayes ${entry.version}; restore it with that version or a newer one`;
+  const detail = `the backup has format ${entry.format} and was written by Ayes ${entry.version}. Restore it with that version or a newer one`;
   throw new AyesError("other-version", detail);
 }

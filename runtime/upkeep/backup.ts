@@ -90,8 +90,9 @@ async function* bytesOf(
     try {
       for (let position = 0; position < size; ) {
         const chunk = await bytes.read(position).catch(() => {
-          const detail = `no replica has the file with digest ${digest} whole; see \`ayes verify\``;
-          throw new AyesError("corrupt-data", detail);
+          const detail = `no replica has an intact copy of the file with digest ${digest}`;
+          const next = "run `ayes verify` to find the damaged file";
+          throw new AyesError("corrupt-data", detail, { next });
         });
         yield { kind: "bytes", bytes: chunk };
         position += chunk.length;

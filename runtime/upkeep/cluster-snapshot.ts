@@ -94,8 +94,9 @@ async function committedOf(promised: readonly TxnId[], node: NodeId, supervisor:
     committed.push(...asked.filter((txn) => ends.get(txn) === "committed"));
     open = open.filter((txn) => ends.get(txn) === undefined);
     if (performance.now() < end) continue;
-    const detail = `${open.length} transactions are undecided, ${open[0]} among them; see \`ayes doubt\``;
-    throw new AyesError("blocked", detail, { node });
+    const detail = `the backup timed out waiting for undecided transactions (${open.length}, including ${open[0]})`;
+    const next = "run `ayes doubt` to see what they are waiting for";
+    throw new AyesError("blocked", detail, { next, node });
   }
   return committed;
 }
@@ -105,7 +106,11 @@ function endIn({ txn, says, forced }: LogEvidence): Outcome | undefined {
   const end = forced ?? says;
   if (end === "committed" || end === "aborted") return end;
   if (end !== "unseen" && end !== "forgotten") return undefined;
-  throw new AyesError("unavailable", `how ${txn} ended was forgotten before it was asked for; try again`);
+  throw new AyesError(
+    "unavailable",
+    `the outcome of transaction ${txn} was discarded before the backup could read it`,
+    { next: "start the backup again" },
+  );
 }
 
 /** Keeps a replica from removing contents of files while backups copy them. */

@@ -113,7 +113,10 @@ function canCopy(folder: string): boolean {
   } catch (error) {
     if (hasLittleFree(folder, held)) return false;
     const { code, message } = asAyesError(error);
-    throw new AyesError(code, `${message}; what is free in the store serves later writes without that`);
+    throw new AyesError(
+      code,
+      `${message}. Even without compaction, new writes reuse the free space inside the storage`,
+    );
   }
 }
 

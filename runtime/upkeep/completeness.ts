@@ -23,10 +23,10 @@ export function behindIn(replicas: readonly Looked[], { founders, running, servi
   const isComplete = ({ node, number }: MemberReport) =>
     serving.includes(node) || (missing.length === 0 && last.includes(node) && number === newest);
   const howFor = (node: NodeId) => {
-    if (serving.length > 0) return running.includes(node) ? "it is catching up" : "it catches up when it starts";
+    if (serving.length > 0) return running.includes(node) ? "it is catching up" : "it will catch up when it starts";
     const awaited = missing.length > 0 ? missing : last;
     const mustWait = running.includes(node) || !awaited.some((other) => sound.has(other));
-    return mustWait ? `it waits for ${awaited.join(", ")}` : "it catches up when it starts";
+    return mustWait ? `it is waiting for ${awaited.join(", ")}` : "it will catch up when it starts";
   };
   const behind = reports.filter((report) => sound.has(report.node) && !isComplete(report));
   return new Map(behind.map(({ node }) => [node, howFor(node)]));

@@ -51,8 +51,9 @@ export async function renewLog(node: NodeId, force: boolean, parts: CoordinatorL
   await requireLost(node, parts);
   const away = shape.replicas.find((replica) => supervisor.host(replica) === undefined);
   if (away !== undefined) {
-    const detail = `a new log for ${node} is made of what all replicas know, and ${away} is ${supervisor.child(away).state}: start or repair ${away} first`;
-    throw new AyesError("unavailable", detail, { node: away });
+    const detail = `rebuilding the log of ${node} requires all replicas, but ${away} is not up (its state is ${supervisor.child(away).state})`;
+    const next = `start or repair ${away} first`;
+    throw new AyesError("unavailable", detail, { next, node: away });
   }
   const release = await supervisor.keepDown(node, "being repaired");
   let made = false;
@@ -68,8 +69,9 @@ export async function renewLog(node: NodeId, force: boolean, parts: CoordinatorL
 
 /** Rejects with `invalid` when the node has its log: a new one would forget what only this one knows. */
 async function requireLost(node: NodeId, { supervisor, examinerOf }: CoordinatorLogParts): Promise<void> {
-  const whole = (way: string) => new AyesError("invalid", `the log of ${node} is whole${way}`, { node });
-  if (supervisor.host(node) !== undefined) throw whole(", and it is up");
+  const whole = (state: string, about = {}) =>
+    new AyesError("invalid", `the log of ${node} is intact${state}, so it needs no repair`, { node, ...about });
+  if (supervisor.host(node) !== undefined) throw whole(" and the node is up");
   const examiner = examinerOf(node);
   try {
     await examiner.open(targetOf(supervisor.child(node).spec));
@@ -80,7 +82,7 @@ async function requireLost(node: NodeId, { supervisor, examinerOf }: Coordinator
   } finally {
     examiner.close();
   }
-  throw whole(`: \`ayes restart ${node}\` starts it`);
+  throw whole("", { next: `start the node with \`ayes restart ${node}\`` });
 }
 
 /** Resolves when no transaction waits for this coordinator. Rejects with `in-doubt` when a person has to decide one. */
@@ -95,7 +97,7 @@ async function settle(node: NodeId, force: boolean, { doubt, supervisor }: Coord
     const joined = await withDatabases(supervisor);
     const plain = force ? open.filter(({ txn }) => !joined.has(txn)) : [];
     if (plain.length === 0) throw undecided(node, open, joined);
-    const reason = `the log of ${node} is lost, and all replicas have promised`;
+    const reason = `the log of ${node} is lost, and all replicas had prepared the transaction`;
     for (const { txn } of plain) await doubt.resolve(txn, "commit", { reason });
   }
 }
@@ -108,15 +110,15 @@ async function withDatabases(supervisor: Supervisor): Promise<Set<TxnId>> {
 }
 
 function undecided(node: NodeId, open: readonly Doubt[], joined: ReadonlySet<TxnId>): AyesError {
-  const names = open.map(({ txn }) => (joined.has(txn) ? `${txn} (with databases)` : txn));
+  const names = open.map(({ txn }) => (joined.has(txn) ? `${txn} (includes databases)` : txn));
   const more = names.length > NAMED_MOST ? `, and ${names.length - NAMED_MOST} more` : "";
+  const detail = `all replicas have prepared these transactions, and only the lost log of ${node} had their outcomes: ${names.slice(0, NAMED_MOST).join(", ")}${more}. A client may have been told that they committed`;
   const ways = [
-    `only the lost log knew how they ended: ${names.slice(0, NAMED_MOST).join(", ")}${more}`,
-    `a program may have been told that they are committed, and \`ayes repair ${node} force\` commits them`,
-    "`ayes doubt` shows what they write, and `ayes doubt resolve ID commit|abort --reason TEXT` decides one",
-    "with databases, choose what these have done",
+    `run \`ayes repair ${node} force\` to commit those that include no database`,
+    "To decide them one by one, inspect them with `ayes doubt` and run `ayes doubt resolve ID commit|abort --reason TEXT`",
+    "If a transaction includes databases, choose the outcome that it had in those databases",
   ];
-  return new AyesError("in-doubt", `all replicas have promised, and ${ways.join("; ")}`, { node });
+  return new AyesError("in-doubt", detail, { node, next: ways.join(". ") });
 }
 
 /** What the logs of all replicas say together. */

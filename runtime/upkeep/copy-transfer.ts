@@ -59,7 +59,7 @@ export async function fetchCopy(line: Line, folder: string): Promise<void> {
   try {
     await new Promise<void>((resolve, reject) => {
       const lost = (reason: string) =>
-        reject(new AyesError("unavailable", `the copy of the store was cut off: ${reason}`));
+        reject(new AyesError("unavailable", `the transfer of the replica's storage was interrupted: ${reason}`));
       const hear = (frame: unknown) => {
         const piece = frame as Piece;
         if ("whole" in piece) return resolve();
@@ -72,14 +72,15 @@ export async function fetchCopy(line: Line, folder: string): Promise<void> {
     for (const file of files.values()) fsyncSync(file);
   } finally {
     for (const file of files.values()) closeSync(file);
-    line.end("the copy is over");
+    line.end("the transfer has ended");
   }
   for (const part of [join(draft, "lmdb"), draft]) flushFolder(part);
   place(folder, "damaged");
 }
 
 function openIn(draft: string, name: string, files: Map<string, number>): number {
-  if (!FILES.includes(name)) throw new AyesError("invalid", `${JSON.stringify(name)} is no file of a store`);
+  if (!FILES.includes(name))
+    throw new AyesError("invalid", `the other replica sent the unexpected file ${JSON.stringify(name)}`);
   mkdirSync(dirname(join(draft, name)), { recursive: true, mode: 0o700 });
   const file = openSync(join(draft, name), "w", 0o600);
   files.set(name, file);

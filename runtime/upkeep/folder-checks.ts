@@ -19,10 +19,11 @@ import { storedSpecsOf } from "../node/specs.js";
 export function requireCluster(folder: string): void {
   if (isFile(join(folder, SHAPE_FILE))) return;
   if (isFile(join(folder, PARTICIPANT_FILE))) {
-    const detail = `${folder} holds one participant of a cluster on several machines: start it with \`ayes participant\`, and ask it by its URL`;
-    throw new AyesError("wrong-cluster", detail);
+    const detail = `${folder} holds only one participant of a cluster on several machines`;
+    const next = "start it with `ayes participant`, then use its URL instead of the folder";
+    throw new AyesError("wrong-cluster", detail, { next });
   }
-  throw new AyesError("no-cluster", `${folder} holds no cluster`);
+  throw new AyesError("no-cluster", `there is no cluster in ${folder}`);
 }
 
 /** The same for a service, whose cluster may lie on a disk that is not mounted. */
@@ -32,7 +33,7 @@ export function requireMounted(folder: string): void {
   } catch (error) {
     const { code, message } = asAyesError(error);
     if (code !== "no-cluster") throw error;
-    throw new AyesError(code, `${message}, and its disk may not be mounted: \`must-exist\` begins none`);
+    throw new AyesError(code, `${message}, and \`must-exist\` prevents creating one. Check that the disk is mounted`);
   }
 }
 

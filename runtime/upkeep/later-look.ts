@@ -62,7 +62,7 @@ async function hasDamage(spec: NodeSpec, examiners: Examiners): Promise<boolean>
 
 /** Lets the node start with a look at all rows, which refuses a damaged store and says so. */
 async function startAgain({ self, folder }: NodeSpec, supervisor: Supervisor): Promise<void> {
-  const release = await supervisor.keepDown(self, "being looked at");
+  const release = await supervisor.keepDown(self, "being checked");
   vouchFor(folder, undefined);
   await release(true);
 }

@@ -14,7 +14,7 @@ export type Members = Pick<Shape, "coordinators" | "replicas">;
 const NAME = /^[a-z][a-z0-9-]{0,15}$/;
 /** Addresses that are taken; and `constructor`, which every object has: many objects have a field for each node. */
 const RESERVED: readonly string[] = [ROUTER, "client", "operator", "constructor"];
-const ONCE = "the log of a coordinator exists once, and says how transactions ended for as long as anybody may ask";
+const ONCE = "it is a coordinator, and its log is the only record of the outcomes that it decided";
 
 export function nodesOf({ coordinators, replicas }: Members): NodeId[] {
   return [...new Set([...coordinators, ...replicas])];
@@ -35,7 +35,9 @@ export function assignMembers(shape: Shape, { coordinators, replicas }: Members)
 export function checkNewcomer(node: unknown, shape: Shape): NodeId {
   const taken = nodesOf(shape);
   if (shape.replicas.length >= MOST_NODES) {
-    throw new AyesError("invalid", `there are ${MOST_NODES} replicas, which is the most; remove one first`);
+    throw new AyesError("invalid", `the cluster already has ${MOST_NODES} replicas, which is the limit`, {
+      next: "remove a replica first",
+    });
   }
   if (node === undefined) {
     const free = Array.from({ length: MOST_NODES + 1 }, (_, index) => `n${index + 1}`).find(
@@ -44,14 +46,14 @@ export function checkNewcomer(node: unknown, shape: Shape): NodeId {
     return free ?? "n0";
   }
   if (typeof node !== "string" || !NAME.test(node) || RESERVED.includes(node)) {
-    const form = `up to 16 lower-case letters, digits and hyphens, a letter first, and none of ${RESERVED.join(", ")}`;
-    throw new AyesError("invalid", `a node cannot be called ${describe(node)}: ${form}`);
+    const form = `use up to 16 lower-case letters, digits and hyphens, starting with a letter. These names are reserved: ${RESERVED.join(", ")}`;
+    throw new AyesError("invalid", `${describe(node)} is not a valid node name`, { next: form });
   }
   if (!taken.includes(node)) return node;
   const next = isIrreplaceable(node, shape)
     ? "choose another name"
-    : `\`ayes node replace ${node}\` gives it a new store`;
-  throw new AyesError("invalid", `there is a node ${node} already; ${next}`);
+    : `choose another name, or run \`ayes node replace ${node}\` to give that node new storage`;
+  throw new AyesError("invalid", `a node named ${node} already exists`, { next });
 }
 
 /** The name of a replica that may be removed, or replaced. */
@@ -59,7 +61,7 @@ export function checkMember(node: unknown, shape: Shape, what: "removed" | "repl
   const name = checkNode(node);
   const known = nodesOf(shape);
   if (!known.includes(name)) {
-    throw new AyesError("no-such-node", `there is no node ${name}; there are ${known.join(", ")}`);
+    throw new AyesError("no-such-node", `there is no node ${name}. The nodes are ${known.join(", ")}`);
   }
   if (isIrreplaceable(name, shape))
     throw new AyesError("invalid", `${name} cannot be ${what}: ${ONCE}`, { node: name });

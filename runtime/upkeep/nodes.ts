@@ -75,7 +75,8 @@ export class NodeService implements Nodes {
   async remove(asked: string): Promise<Removed> {
     const { shape } = this.#options.parts;
     const node = checkMember(asked, shape, "removed");
-    if (shape.replicas.length === 1) throw new AyesError("invalid", `${node} is the last replica`, { node });
+    if (shape.replicas.length === 1)
+      throw new AyesError("invalid", `${node} cannot be removed, because it is the last replica`, { node });
     await this.#sourcesFor(node);
     return this.#alone(`remove ${node}`, () => this.#still(() => this.#expel(node)));
   }
@@ -83,7 +84,9 @@ export class NodeService implements Nodes {
   async replace(asked: string, options: ReplaceOptions = {}): Promise<Added> {
     warnOfOptions("nodes.replace", options, REPLACE_RULES);
     if (options.at !== undefined)
-      throw new AyesError("invalid", "all replicas of this cluster are on one machine: leave out `at`");
+      throw new AyesError("invalid", "`at` does not apply, because all replicas of this cluster are on one machine", {
+        next: "leave out `at`",
+      });
     const node = checkMember(asked, this.#options.parts.shape, "replaced");
     const { spec } = this.#options.supervisor.child(node);
     return this.#change(`replace ${node}`, (newcomer) => this.#still(() => this.#exchange(spec, newcomer)), spec);
@@ -91,7 +94,7 @@ export class NodeService implements Nodes {
 
   /** Rejects with `changing` while members are being changed. */
   requireIdle(): void {
-    if (this.#changing !== undefined) throw new AyesError("changing", this.#changing);
+    if (this.#changing !== undefined) throw inProgress(this.#changing);
   }
 
   /** Resolves when no change is under way. To end a copy, close the examiners first. */
@@ -201,8 +204,11 @@ export class NodeService implements Nodes {
     checkOpen();
     this.requireIdle();
     const other = tasks.all.find((task) => /^(repair|compact) /.test(task.what));
-    if (other) throw new AyesError("changing", other.what);
-    if (stepping.isOn) throw new AyesError("in-doubt", "transactions are held for steps; `ayes step off` lets them go");
+    if (other) throw inProgress(other.what);
+    if (stepping.isOn)
+      throw new AyesError("in-doubt", "the replicas cannot be changed while stepping is on", {
+        next: "run `ayes step off` to release the held transactions",
+      });
     this.#changing = what;
     const done = tasks.run(what, work).finally(() => {
       this.#changing = undefined;
@@ -248,7 +254,13 @@ export class NodeService implements Nodes {
   }
 }
 
+function inProgress(what: string): AyesError {
+  return new AyesError("changing", `another operation is in progress: ${what}`);
+}
+
 async function renew(newcomer: StoreCopy): Promise<void> {
   if (await newcomer.renew()) return;
-  throw new AyesError("unavailable", "the copy could not follow what was written; nothing has changed");
+  throw new AyesError("unavailable", "the new replica could not catch up with concurrent writes. Nothing was changed", {
+    next: "try again when there are fewer writes",
+  });
 }

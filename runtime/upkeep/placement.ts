@@ -17,7 +17,7 @@ import { messageOf } from "../api/thrown.js";
 export function requireMovable(folder: string): void {
   const here = lstatSync(folder, { throwIfNoEntry: false });
   if (!here?.isDirectory() || here.dev === statSync(join(folder, "..")).dev) return;
-  throw new AyesError("not-writable", `${folder} is mounted, so it cannot be moved aside: unmount it first`);
+  throw new AyesError("not-writable", `${folder} is a mount point, so it cannot be moved aside. Unmount it first`);
 }
 
 export function draftOf(folder: string): string {
@@ -36,7 +36,7 @@ export function place(folder: string, became: "damaged" | "replaced" | "removed"
     renameSync(complete, folder);
     flushFolder(parent);
   } catch (error) {
-    throw new AyesError("not-writable", `${folder}: ${messageOf(error)}`);
+    throw new AyesError("not-writable", `cannot move the new storage into ${folder}: ${messageOf(error)}`);
   }
   return kept;
 }

@@ -47,7 +47,7 @@ export type RepairServiceOptions = {
 /** Attempts to compare a key that changes. One that changes each time counts as equal. */
 const TRIES = 5;
 const READ_MS = 5000;
-const DIFFERS = "holds other data than the other replicas";
+const DIFFERS = "has data that differs from the other replicas";
 
 export class RepairService {
   readonly #options: RepairServiceOptions;
@@ -111,7 +111,7 @@ export class RepairService {
     for (const { node, next = "" } of found.nodes) {
       if (!odd.has(node)) continue;
       this.#odd.set(node, next);
-      log?.({ level: "error", event: "replica-differs", says: `${node} ${DIFFERS}; ${next}`, node });
+      log?.({ level: "error", event: "replica-differs", says: `${node} ${DIFFERS}: ${next}`, node });
     }
     return found;
   }
@@ -138,7 +138,10 @@ export class RepairService {
     const children = supervisor.children().filter(({ spec }) => nodes.includes(spec.self));
     const away = children.find(({ spec }) => spec.machine !== undefined && !supervisor.host(spec.self))?.spec.self;
     if (away !== undefined) {
-      throw new AyesError("unavailable", `${away} is away; ask each of the others by its URL`, { node: away });
+      throw new AyesError("unavailable", `${away} is unavailable, so the replicas cannot be compared`, {
+        next: "verify each of the other participants through its own URL",
+        node: away,
+      });
     }
     const stores = children.map(({ spec }) => ({
       node: spec.self,

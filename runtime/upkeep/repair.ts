@@ -103,8 +103,9 @@ export async function repairAway(
   if (supervisor.host(node) !== undefined) {
     const mended = await restorer.mendAll(node);
     if (mended.contents + mended.lost.length > 0) return { node, keys: 0, logRecords: 0, ...shownRestored(mended) };
-    const detail = `${node} is up, and all its files are right; to give it a new store, stop it, remove its folder, start it, and repair it then`;
-    throw new AyesError("invalid", detail, { node });
+    const detail = `${node} is up and all its files are intact`;
+    const next = `to rebuild its storage anyway, stop ${node}, delete its data folder, start it, and run the repair again`;
+    throw new AyesError("invalid", detail, { next, node });
   }
   await requireOthers(node, shape.replicas, supervisor);
   const release = await supervisor.keepDown(node, "being repaired");
@@ -170,8 +171,15 @@ async function findFlaws(node: NodeId, parts: RepairParts): Promise<FlawedConten
     examiner.close();
   }
   const lack = await lackOf(node, parts.supervisor);
-  if (lack !== undefined) throw new AyesError("invalid", `none of its rows is damaged, and ${lack}`, { node });
-  throw new AyesError("invalid", `${node} is up and all of it is right; force rebuilds it all the same`, { node });
+  if (lack !== undefined)
+    throw new AyesError("invalid", `${node} has no damaged rows, and ${lack}`, {
+      next: `to rebuild it anyway, run \`ayes repair ${node} force\``,
+      node,
+    });
+  throw new AyesError("invalid", `${node} is up and its data is intact`, {
+    next: `to rebuild it anyway, run \`ayes repair ${node} force\``,
+    node,
+  });
 }
 
 /** Undefined when its rows are damaged or cannot be read. */
@@ -222,5 +230,8 @@ async function rest(node: NodeId, { supervisor, router }: Resting): Promise<void
     const busy = await Promise.all(others.map(async (other) => !(await rests(other))));
     if (!busy.includes(true) && router?.restsWithout(node) !== false) return;
   }
-  throw new AyesError("unavailable", `transactions are still under way without ${node}; try again`, { node });
+  throw new AyesError("unavailable", `transactions that began without ${node} are still in progress`, {
+    next: "try again in a moment",
+    node,
+  });
 }

@@ -34,7 +34,10 @@ export async function replaceAway(
   requireProof(target, distance.certificates !== undefined);
   const beganAt = performance.now();
   if (supervisor.host(node) !== undefined) {
-    throw new AyesError("invalid", `${node} is up at ${before}: stop it there first, for good`, { node });
+    throw new AyesError("invalid", `${node} is still running at ${before}`, {
+      next: "stop it there permanently before you replace it",
+      node,
+    });
   }
   await requireOthers(node, shape.replicas, supervisor);
   await requireVacant(node, target, shape.cluster, distance);
@@ -51,7 +54,7 @@ export async function replaceAway(
 async function requireVacant(target: NodeId, at: MachineAddress, cluster: string, distance: Distance): Promise<void> {
   const { self: source, certificates } = distance;
   const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
-  let said = `${target} does not answer at ${at}`;
+  let said = `${target} did not respond at ${at}`;
   const failed = (reason: string) => {
     said = reason;
   };
@@ -62,18 +65,18 @@ async function requireVacant(target: NodeId, at: MachineAddress, cluster: string
       signal.addEventListener("abort", () => resolve(said));
       line.open({ hear: () => resolve(undefined), end: resolve });
     });
-    line.end("it was asked");
+    line.end("the check has finished");
     if (refused === undefined) return;
     said = refused;
   } catch {
     // The last failure says why.
   }
-  const way = `start \`ayes participant --id ${target}\` there on an empty folder, and say where: \`ayes node replace ${target} --at HOST:PORT\``;
-  throw new AyesError("unavailable", `${said}; nothing has changed: ${way}`, { node: target });
+  const way = `start \`ayes participant --id ${target}\` with an empty data folder on the new machine, then run \`ayes node replace ${target} --at HOST:PORT\``;
+  throw new AyesError("unavailable", `${said}. Nothing was changed`, { node: target, next: way });
 }
 
 /** Tells a participant where the others are. One that is away hears it when it is back. */
 async function greetAgain(node: NodeId, supervisor: Supervisor): Promise<void> {
-  const release = await supervisor.keepDown(node, "being told of another machine");
+  const release = await supervisor.keepDown(node, "being updated with another participant's new address");
   await release(true).catch(() => undefined);
 }

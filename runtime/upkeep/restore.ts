@@ -65,7 +65,9 @@ function requireFree(folder: string): void {
   const found = existsSync(folder) ? readdirSync(folder).filter((name) => !NOTHING.has(name)) : [];
   const isLeft = found.every((name) => DRAFTS.test(name)) && found.some((name) => name.startsWith(RESTORING_FILE));
   if (found.length === 0 || isLeft) return;
-  throw new AyesError("invalid", `${folder} is not empty; name a new folder, or remove what is there first`);
+  throw new AyesError("invalid", `${folder} is not empty`, {
+    next: "restore into a new folder, or empty this one first",
+  });
 }
 
 function clear(folder: string): void {
@@ -126,7 +128,7 @@ async function fill(
     } else await contents.take(entry);
   }
   if (beginning) return beginning;
-  throw new AyesError("damaged-backup", "the backup does not say what it is");
+  throw new AyesError("damaged-backup", "the backup has no header");
 }
 
 /** A forced outcome counts, since the data follow it. */

@@ -48,7 +48,8 @@ export async function requireAbsent(supervisor: Supervisor, node: NodeId): Promi
 function unsettled(unrest: readonly Unrest[]): AyesError {
   const named = [...new Set(unrest.map(({ says }) => says))];
   const more = named.length > NAMED_MOST ? `, and ${named.length - NAMED_MOST} more` : "";
-  return new AyesError("in-doubt", `${named.slice(0, NAMED_MOST).join("; ")}${more}; nothing has changed`);
+  const detail = `the cluster did not become idle: ${named.slice(0, NAMED_MOST).join("; ")}${more}. Nothing was changed`;
+  return new AyesError("in-doubt", detail);
 }
 
 /** Why a node is not at rest. */
@@ -73,7 +74,7 @@ type Circumstances = {
 async function rest(supervisor: Supervisor, withinMs: Millis, around: Circumstances): Promise<Unrest[]> {
   const { absent, isIdle = () => true } = around;
   for (const end = performance.now() + withinMs; ; await sleep(LOOK_EVERY_MS)) {
-    const awaited = isIdle() ? [] : [{ says: "clients wait for the end of a transaction" }];
+    const awaited = isIdle() ? [] : [{ says: "clients are still waiting for a transaction to finish" }];
     const children = supervisor.children().filter(({ spec }) => spec.self !== absent);
     const down = supervisor.children().flatMap(({ spec, host }) => (host ? [] : [spec.self]));
     const lost = await lostPromises(children, down);
@@ -113,14 +114,16 @@ async function unrestOf({ spec, state, host }: Child, { down, lost, absent }: Lo
     }
     if (absent === undefined) return [];
     if (!(await host.control.call((control) => control.restsWithout(absent)))) {
-      return [{ says: `${node} may still ask ${absent} for its vote` }];
+      return [{ says: `${node} may still request a vote from ${absent}` }];
     }
     const { membership } = await host.control.call((control) => control.inspect());
-    return membership?.serves && membership.up.includes(absent) ? [{ says: `${node} counts on ${absent}` }] : [];
+    return membership?.serves && membership.up.includes(absent)
+      ? [{ says: `${node} still counts ${absent} as an in-sync replica` }]
+      : [];
   } catch {
     // A node that hangs may go on later, so ending it is left to the user.
-    const cure = host.pid === undefined ? "" : `: if it hangs, end it with kill -9 ${host.pid}`;
-    return [{ says: `${node} does not answer${cure}` }];
+    const cure = host.pid === undefined ? "" : ` (if it hangs, stop it with \`kill -9 ${host.pid}\`)`;
+    return [{ says: `${node} is not responding${cure}` }];
   }
 }
 
@@ -130,5 +133,5 @@ function isOver({ role, phase, waitingFor }: InDoubt, down: readonly NodeId[]): 
 }
 
 function textOf(node: NodeId, { txn, phase, waitingFor }: InDoubt): string {
-  return `${txn} is ${phase} at ${node}${waitingFor.length > 0 ? `, which waits for ${waitingFor.join(", ")}` : ""}`;
+  return `transaction ${txn} is ${phase} at ${node}${waitingFor.length > 0 ? `, which is waiting for ${waitingFor.join(", ")}` : ""}`;
 }

@@ -36,14 +36,14 @@ export class StoreCopy {
 
   /** Copies the first of these replicas that is not damaged. */
   async copy(sources: readonly NodeId[]): Promise<Copied & { source: NodeId }> {
-    let failure = new AyesError("unavailable", "no other replica is up to copy from");
+    let failure = new AyesError("unavailable", "there is no other running replica to copy from");
     for (const source of sources) {
       this.#source = source;
       try {
         return { source, ...(await this.#copy(source)) };
       } catch (error) {
         const { code, message } = asAyesError(error);
-        failure = new AyesError(code, `copying ${source}: ${message}`, { node: source });
+        failure = new AyesError(code, `cannot copy ${source}: ${message}`, { node: source });
         this.close();
         if (code === "disk-full" || code === "closed") break;
       }
@@ -90,6 +90,9 @@ export class StoreCopy {
     }
     // The source writes faster than it is copied: the last round takes longer, and is as right.
     if (copied) return copied;
-    throw new AyesError("unavailable", `${source} forgets changes before they are copied`);
+    throw new AyesError(
+      "unavailable",
+      `${source} is written to so quickly that it discards changes before they can be copied`,
+    );
   }
 }

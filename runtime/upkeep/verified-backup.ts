@@ -16,7 +16,7 @@ const PIECE_BYTES = 1024 * 1024;
 /** Reads the entries of a file. Rejects with `damaged-backup` and the name of the file. */
 export async function* entriesOf(file: string, task: Task): AsyncGenerator<BackupEntry> {
   const size = statSync(file, { throwIfNoEntry: false })?.size;
-  if (size === undefined) throw new AyesError("not-found", `there is no file ${file}`);
+  if (size === undefined) throw new AyesError("not-found", `the file ${file} does not exist`);
   Object.assign(task, { done: 0, of: size, unit: "bytes" });
   async function* pieces() {
     for await (const piece of createReadStream(file, { highWaterMark: PIECE_BYTES })) {
@@ -62,13 +62,15 @@ class Check {
       this.#bytes += entry.bytes.length;
     } else if (entry.kind === "end") {
       this.#endContent();
-      if (entry.rows !== this.#rows || entry.contents !== this.#contents) throw damaged("some of it is missing");
+      if (entry.rows !== this.#rows || entry.contents !== this.#contents)
+        throw damaged("the backup is incomplete: rows or files are missing");
     }
   }
 
   inventory(file: string): Inventory {
     const [lacking] = this.#needed;
-    if (!this.#beginning || lacking !== undefined) throw damaged(`${file}: some of it is missing`);
+    if (!this.#beginning || lacking !== undefined)
+      throw damaged(`${file}: the backup is incomplete: its header or the content of a file is missing`);
     const [keys, files, contents, bytes] = [this.#keys, this.#files, this.#contents, this.#bytes];
     return { beginning: this.#beginning, keys, files, contents, bytes };
   }
@@ -78,7 +80,7 @@ class Check {
     for (const { key, value } of rows) {
       const name = Buffer.from(key).toString();
       const stored = decodeStored(name, value);
-      if (!stored) throw damaged(`the value of key ${JSON.stringify(name)} is damaged`);
+      if (!stored) throw damaged(`the backup has a damaged value for key ${JSON.stringify(name)}`);
       if (key[0] !== 0) this.#keys += 1;
       if (pathIn(name) === undefined) continue;
       this.#files += 1;
@@ -90,7 +92,7 @@ class Check {
   #endContent(): void {
     if (!this.#content) return;
     const { digest, left, hash } = this.#content;
-    if (left !== 0 || hash.digest("hex") !== digest) throw damaged(`the bytes of a file are damaged: ${digest}`);
+    if (left !== 0 || hash.digest("hex") !== digest) throw damaged(`the backup has a damaged file (digest ${digest})`);
     this.#needed.delete(digest);
     this.#content = undefined;
   }

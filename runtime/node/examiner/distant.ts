@@ -19,24 +19,24 @@ export function examineAt(dialled: Dialled): StartExaminer {
     const signal = AbortSignal.any([closing.signal, AbortSignal.timeout(DIAL_WITHIN_MS)]);
     const lost = (reason: string, refused?: { code: string; message: string }) => {
       const code = refused && isErrorCode(refused.code) ? refused.code : "unavailable";
-      exit(new AyesError(code, `${node} cannot be examined: ${reason}`, { node }));
+      exit(new AyesError(code, `cannot check the storage of ${node}: ${reason}`, { node }));
     };
     let line: Line | undefined;
-    let said = "it does not answer";
+    let said = "its machine did not respond";
     const failed = (reason: string) => {
       said = reason;
     };
     const begin = (found: Line) => {
       line = found;
       found.open({ hear: (message) => hear(message as ExaminerMessage), end: lost });
-      if (closing.signal.aborted) found.end("it was given up");
+      if (closing.signal.aborted) found.end("the check was cancelled");
     };
     void dialPatiently(dialled, { signal, failed }).then(begin, () => lost(said));
     return {
       send: (order) => line?.send(order),
       close: () => {
         closing.abort();
-        line?.end("the examination is over");
+        line?.end("the check has finished");
       },
     };
   };
@@ -50,7 +50,7 @@ export function lendExaminer(line: Line, target: Target): { hear(order: unknown)
     hear: (said) => {
       const order = said as Order;
       if (!READING.some((name) => name in order))
-        return line.refuse(new AyesError("invalid", "an examiner only reads"));
+        return line.refuse(new AyesError("invalid", "the storage of another machine can only be read, not changed"));
       channel.send("open" in order ? { open: target } : order);
     },
     // It lets go of the store by itself.

@@ -53,10 +53,13 @@ export const examineHere: StartExaminer = ({ hear, fail, exit }) => {
 
 function reasonOf(folder: string, code: number | null, signal: NodeJS.Signals | null): AyesError {
   if (isDamageSignal(signal)) {
-    const detail = `${folder}: reading it ends a process by ${signal}: a page is damaged`;
+    const detail = `the storage in ${folder} has a damaged page: the process that read it crashed with ${signal}`;
     return new AyesError("damaged-store", detail);
   }
-  return new AyesError("storage-failed", `${folder}: looking at it was ended (${signal ?? `code ${code}`})`);
+  return new AyesError(
+    "storage-failed",
+    `the process that was checking ${folder} ended unexpectedly (${signal ?? `exit code ${code}`})`,
+  );
 }
 
 export class Examiner {
@@ -151,7 +154,7 @@ export class Examiner {
   /** Ends the process. The call that is under way rejects with `closed`. */
   close(): void {
     const idle = this.#waiting === undefined;
-    this.#end(new AyesError("closed", "the examination was given up"));
+    this.#end(new AyesError("closed", "the storage check was cancelled"));
     this.#channel.close(idle);
   }
 

@@ -71,8 +71,8 @@ class DistantHost implements Host {
   /** Lets go of the node, which runs on. */
   kill(): void {
     this.#ending.abort();
-    if (this.#line) this.#line.end("it was let go");
-    else this.#exit("it was let go");
+    if (this.#line) this.#line.end("the coordinator closed the connection");
+    else this.#exit("the coordinator closed the connection");
   }
 
   async #dial(events: HostEvents): Promise<void> {
@@ -89,7 +89,7 @@ class DistantHost implements Host {
         hear: (frame) => this.#hear(frame as CoordinatorFrame),
         end: (reason, refused) => {
           if (refused && isErrorCode(refused.code)) this.#board.fail(refused.code, refused.message);
-          this.#exit(`the line to ${dialled.at} was lost: ${reason}`);
+          this.#exit(`the connection to ${dialled.at} was lost: ${reason}`);
         },
       });
     } catch {
@@ -145,7 +145,7 @@ class DistantHost implements Host {
     for (const kept of this.#late) this.#deliver(kept);
     for (const port of this.#ports.values()) port.close();
     this.#ports.clear();
-    this.#board.exit(reason, new AyesError("unavailable", `${this.#spec.self} is away: ${reason}`));
+    this.#board.exit(reason, new AyesError("unavailable", `${this.#spec.self} is unavailable: ${reason}`));
   }
 }
 

@@ -36,9 +36,10 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
   });
   child.on("exit", (code, signal) => {
     flushSign.close();
-    const reason = signal ? `its process was ended by ${signal}` : `its process ended with code ${code}`;
+    const reason = signal ? `its process was killed by ${signal}` : `its process exited with code ${code}`;
     // A node reads its whole store when it opens it.
-    if (!board.ready && isDamageSignal(signal)) board.fail("damaged-store", `${reason} at a damaged page of its store`);
+    if (!board.ready && isDamageSignal(signal))
+      board.fail("damaged-store", `${reason} while reading a damaged page of its storage`);
     board.exit(reason, new AyesError("unavailable", `${spec.self} is down`));
   });
   const control = new RemoteControl(

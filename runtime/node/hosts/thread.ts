@@ -51,7 +51,7 @@ function startWorker(data: ThreadData, board: NoticeBoard, gone: (reason: string
   const worker = roomy(() => new Worker(programOf(ENTRY), options));
   worker.on("message", (notice: Notice) => board.take(notice));
   worker.on("error", (error) => board.fail("assertion", error.message));
-  worker.on("exit", (code) => gone(`its thread ended with code ${code}`));
+  worker.on("exit", (code) => gone(`its thread exited with code ${code}`));
   return worker;
 }
 

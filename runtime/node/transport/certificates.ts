@@ -15,13 +15,14 @@ export function readCertificates(folder: string, node?: string): Certificates {
   const [authority, own] = [parse(ca, at("ca.pem")), parse(cert, at("cert.pem"))];
   requireKey(own, key, folder);
   if (!own.checkIssued(authority) || !own.verify(authority.publicKey)) {
-    throw refusal(`${at("cert.pem")} was signed by another authority than ${at("ca.pem")}`);
+    throw refusal(`${at("cert.pem")} was not signed by the certificate authority in ${at("ca.pem")}`);
   }
   requireDate(authority, at("ca.pem"));
   requireDate(own, at("cert.pem"));
   const name = /^CN=(.+)$/m.exec(own.subject)?.[1];
-  if (name === undefined) throw refusal(`${at("cert.pem")} names no node: its subject has no CN`);
-  if (node !== undefined && name !== node) throw refusal(`${at("cert.pem")} is for the node ${name}, not for ${node}`);
+  if (name === undefined) throw refusal(`${at("cert.pem")} does not name a node: its subject has no common name (CN)`);
+  if (node !== undefined && name !== node)
+    throw refusal(`${at("cert.pem")} was issued for node ${name}, not for ${node}`);
   return { name, ca, cert, key };
 }
 
@@ -30,9 +31,9 @@ function read(path: string): string {
     return readFileSync(path, "utf8");
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    if (code !== "ENOENT") throw refusal(`${path} cannot be read: ${message}`);
+    if (code !== "ENOENT") throw refusal(`cannot read ${path}: ${message}`);
     throw refusal(
-      `there is no ${path}; \`ayes cert\` makes a folder with ca.pem, cert.pem and key.pem for each machine`,
+      `${path} does not exist. Run \`ayes cert\` to create a folder with ca.pem, cert.pem and key.pem for each machine`,
     );
   }
 }
@@ -41,7 +42,7 @@ function parse(text: string, path: string): X509Certificate {
   try {
     return new X509Certificate(text);
   } catch {
-    throw refusal(`${path} is no certificate in PEM`);
+    throw refusal(`${path} is not a certificate in PEM format`);
   }
 }
 
@@ -51,9 +52,9 @@ function requireKey(own: X509Certificate, key: string, folder: string): void {
   try {
     isPair = own.checkPrivateKey(createPrivateKey(key));
   } catch {
-    throw refusal(`${path} is no key in PEM, or has a password`);
+    throw refusal(`${path} is not a private key in PEM format, or is protected by a passphrase`);
   }
-  if (!isPair) throw refusal(`${path} is not the key of ${join(folder, "cert.pem")}`);
+  if (!isPair) throw refusal(`the private key ${path} does not match the certificate ${join(folder, "cert.pem")}`);
 }
 
 function requireDate({ validFrom, validTo }: X509Certificate, path: string): void {
@@ -61,11 +62,11 @@ function requireDate({ validFrom, validTo }: X509Certificate, path: string): voi
   const day = (text: string) => new Date(text).toISOString().slice(0, 10);
   if (now > Date.parse(validTo)) {
     throw refusal(
-      `${path} has expired on ${day(validTo)}; remove the machine's folder and make it again with \`ayes cert\``,
+      `${path} expired on ${day(validTo)}. Delete this machine's certificate folder and create it again with \`ayes cert\``,
     );
   }
   if (now < Date.parse(validFrom)) {
-    throw refusal(`${path} is not valid before ${day(validFrom)}: set the clock of this machine`);
+    throw refusal(`${path} is not valid before ${day(validFrom)}. Check the clock of this machine`);
   }
 }
 

@@ -108,7 +108,7 @@ export class Line {
 
   #tick(): void {
     this.#quiet += 1;
-    if (this.#quiet > QUIET_TICKS) this.end(`it has said nothing for ${(QUIET_TICKS * TICK_MS) / 1000} s`);
+    if (this.#quiet > QUIET_TICKS) this.end(`the other machine sent nothing for ${(QUIET_TICKS * TICK_MS) / 1000} s`);
     else this.send({ tick: this.#now() });
   }
 
@@ -120,7 +120,7 @@ export class Line {
         else this.#early.push(frame);
       }
     } catch (error) {
-      this.end(`it says what cannot be understood: ${messageOf(error)}`);
+      this.end(`the other machine sent an invalid message: ${messageOf(error)}`);
     }
   }
 
@@ -142,7 +142,7 @@ export class Line {
     clearInterval(this.#ticker);
     const events = this.#events;
     this.#events = undefined;
-    events?.end(this.#refused?.message ?? this.#reason ?? "it has ended the connection", this.#refused);
+    events?.end(this.#refused?.message ?? this.#reason ?? "the other machine closed the connection", this.#refused);
   }
 }
 
@@ -193,9 +193,9 @@ function dialLine({ at, greeting, certificates }: Dialled, signal: AbortSignal):
     });
     attempt.once("response", (response) => {
       response.destroy();
-      reject(new Error(`something else answers there (status ${response.statusCode})`));
+      reject(new Error(`the server at that address is not an Ayes participant (HTTP status ${response.statusCode})`));
     });
-    attempt.once("timeout", () => attempt.destroy(new Error("no answer in time")));
+    attempt.once("timeout", () => attempt.destroy(new Error("the connection timed out")));
     attempt.on("error", reject);
     attempt.end();
   });
@@ -212,7 +212,7 @@ export function flawOf({ subject }: Pick<PeerCertificate, "subject">, node: Node
   const named = subject?.CN;
   return named === node
     ? undefined
-    : new Error(`the certificate there is that of ${JSON.stringify(named)}, not of ${node}`);
+    : new Error(`its certificate was issued for ${JSON.stringify(named)}, not for ${node}`);
 }
 
 /** Reads the first frame of a line. */
@@ -220,18 +220,18 @@ export function readGreeting(frame: unknown): Greeting {
   if (isGreeting(frame)) return frame;
   throw new AyesError(
     "other-version",
-    `it does not greet as ayes does that speaks version ${VERSION} between machines`,
+    `the other machine did not send a valid handshake for version ${VERSION} of the protocol between Ayes machines`,
   );
 }
 
 function reasonOf(error: unknown): string {
   const { message, code } = error as NodeJS.ErrnoException;
-  if (code === "ECONNREFUSED") return "nothing listens there (connection refused)";
+  if (code === "ECONNREFUSED") return "nothing is listening there (connection refused)";
   if (code === "ECONNRESET" || code === "EPROTO")
-    return `${message}: perhaps only one of the two has certificates (--cert)`;
+    return `${message}. Check that both machines were started with --cert, or both without it`;
   if (/SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code ?? "")) {
-    return "its certificate was signed by another authority than ours: all folders of --cert have to come from one";
+    return "its certificate was signed by a different certificate authority. The --cert folders of all machines must come from the same authority";
   }
   const [first] = error instanceof AggregateError ? (error.errors as Error[]) : [];
-  return message || first?.message || "no connection";
+  return message || first?.message || "the connection failed";
 }

@@ -70,20 +70,21 @@ export function requirePlain(bytes: Buffer): void {
     open[level] = left - 1;
     const elements = elementsAt(bytes, position);
     position += lengthAt(bytes, position);
-    if (position + elements > bytes.length) throw new Error("more is announced than there is");
+    if (position + elements > bytes.length) throw new Error("the message is shorter than its declared length");
     if (elements === 0) continue;
     level += 1;
-    if (level > DEPTH_MOST) throw new Error("nested too deeply");
+    if (level > DEPTH_MOST) throw new Error("the message is nested too deeply");
     open[level] = elements;
   }
-  if (position !== bytes.length) throw new Error("something follows the value");
+  if (position !== bytes.length) throw new Error("the message has trailing bytes");
 }
 
 /** The number of elements of the value that begins here. */
 function elementsAt(bytes: Buffer, position: number): number {
   const first = bytes[position];
-  if (first === undefined) throw new Error("more is announced than there is");
-  if (REFUSED[first] === 1 || (first === UNDEFINED && bytes[position + 1] !== 0)) throw new Error("an extension type");
+  if (first === undefined) throw new Error("the message is shorter than its declared length");
+  if (REFUSED[first] === 1 || (first === UNDEFINED && bytes[position + 1] !== 0))
+    throw new Error("the message uses an unsupported MessagePack extension type");
   const counts = COUNTS[first] as number;
   return counts === 0 ? (ELEMENTS[first] as number) : counts * bytes.readUIntBE(position + 1, WIDTH[first] as number);
 }

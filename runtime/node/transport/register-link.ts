@@ -181,18 +181,19 @@ export class RegisterLink implements Transport {
       this.#toldAt = performance.now();
       const { self: node, log } = this.#options;
       const reason = messageOf(error);
-      const says = `${node} gets no answer from the register, and transactions wait for it: ${reason}`;
+      const says = `${node} cannot reach the external decision log (register), so transactions are waiting: ${reason}`;
       log({ level: "warn", event: "register-away", says, node });
     }
   }
 }
 
 function lostRegister(): AyesError {
-  return new AyesError("wrong-cluster", "this etcd holds no register of the cluster");
+  return new AyesError("wrong-cluster", "this etcd does not hold the cluster's external decision log (register)");
 }
 
 function entryIn(text: string): Entry {
   const found: unknown = JSON.parse(text);
-  if (!isEntry(found)) throw new AyesError("damaged-store", "an entry of the register is damaged");
+  if (!isEntry(found))
+    throw new AyesError("damaged-store", "an entry in the external decision log (register) is damaged");
   return found as Entry;
 }
