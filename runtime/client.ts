@@ -6,7 +6,7 @@ import "./api/node-version.js";
 import type { Cluster } from "./api/api.js";
 import { CONNECT_RULES, type ConnectOptions } from "./api/connect-options.js";
 import { GROUP_RULES, type Group, type GroupOptions, type ThrowingGroup } from "./api/group-api.js";
-import { handled } from "./api/handled-promises.js";
+import { handedOut } from "./api/handled-promises.js";
 import type { Log } from "./api/log.js";
 import { warnOfOptions } from "./api/option-rules.js";
 import type { NoStores, Stores } from "./api/participant-api.js";
@@ -86,7 +86,7 @@ export function open({
   ...options
 }: OpenOptions | ThrowingOptions<OpenOptions> = {}): Promise<Cluster | ThrowingCluster> {
   warnOfOptions("open", { aborts, ...options }, OPEN_RULES, options.log);
-  return handled(handOut(() => embed(withGuardedLog(options)), aborts));
+  return handedOut(handOut(() => embed(withGuardedLog(options)), aborts));
 }
 
 /** Loads the engine when it is first needed: programs that only connect start in half the time, and may be bundled. */
@@ -129,7 +129,7 @@ export function connect(
 ): Promise<Cluster | ThrowingCluster | Store | ThrowingStore> {
   warnOfOptions("connect", { aborts, ...options }, CONNECT_RULES, options.log);
   const guarded = withGuardedLog(options);
-  return handled(handOut<Store>(() => (isEtcd(url) ? toEtcd(url, guarded) : link(url, guarded)), aborts));
+  return handedOut(handOut<Store>(() => (isEtcd(url) ? toEtcd(url, guarded) : link(url, guarded)), aborts));
 }
 
 /** Loaded when it is needed, like the engine. */
@@ -157,7 +157,7 @@ export function join<Joined extends Stores>(
   { aborts, ...options }: GroupOptions | ThrowingOptions<GroupOptions> = {},
 ): Promise<Group<Joined> | ThrowingGroup<Joined>> {
   warnOfOptions("join", { aborts, ...options }, GROUP_RULES, options.log);
-  return handled(handOut<Store>(() => joinStores(stores, withGuardedLog(options)), aborts)) as Promise<Group<Joined>>;
+  return handedOut(handOut<Store>(() => joinStores(stores, withGuardedLog(options)), aborts)) as Promise<Group<Joined>>;
 }
 
 function withGuardedLog<Options extends { log?: Log | undefined }>(options: Options): Options {

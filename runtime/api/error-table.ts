@@ -1,15 +1,21 @@
 /** The error table: what a caller may conclude from each code, and what to do next. HTTP and exit codes come from here. */
 
 /**
- * `refused`: nothing happened, or ever will. `unknown`: it may have happened; ask by its id. `broken`: an assumption
- * failed and a node stopped.
+ * What an error code says about the effect of a call.
+ * - `refused`: the call had no effect, and never will.
+ * - `unknown`: a write may have taken effect. Look up its outcome by the transaction id.
+ * - `broken`: data is damaged, or an internal error occurred. The affected node stops.
  */
 export type ErrorClass = "refused" | "unknown" | "broken";
 
 /**
- * Kinds of errors, by what to do about them. `conflict`: others changed the data first; read again, and decide again.
- * `rule`: a rule refuses it, and will refuse it again. `unavailable`: nothing happened; try later. `unknown`: it may have
- * happened; ask by its id. `request`: the call itself is wrong. `broken`: a node stopped.
+ * The category of an error, which tells what to do about it.
+ * - `conflict`: another transaction got to the data first. Read the data again and retry.
+ * - `rule`: a constraint, a validator, a database or the transaction function rejected the write. A retry will fail too.
+ * - `unavailable`: nothing was written. Retry later.
+ * - `unknown`: the transaction may have committed. Look up its outcome by its id before you retry.
+ * - `request`: the call itself is wrong. Correct the arguments or the configuration.
+ * - `broken`: data is damaged, or an internal error occurred. An operator has to act.
  */
 export type ErrorKind = "conflict" | "rule" | "unavailable" | "unknown" | "request" | "broken";
 
@@ -41,135 +47,208 @@ const wrong = (http: number, ...says: Says) => refused("request", http, EXIT.usa
 const misfit = (http: number, ...says: Says) => refused("request", http, EXIT.aborted, ...says);
 
 /** A backup of a cluster has no folders of nodes: it becomes a new cluster. */
-export const RESTORE = "`ayes restore` makes a new cluster of the latest backup";
-const MEND = `\`ayes repair NODE\` gives it a new store of what the others hold, if they are whole; else, ${RESTORE}`;
+export const RESTORE = "create a new cluster from the latest backup with `ayes restore`";
+const REBUILD = `\`ayes repair NODE\` to rebuild the node from the other replicas. If no replica is intact, ${RESTORE}`;
+const MEND = `run ${REBUILD}`;
+const OR_MEND = `Otherwise run ${REBUILD}`;
+export const LOOK_UP = "look up the outcome by the transaction id before you retry";
+const LOOK_UP_WRITE = "if the request was a write, look up its outcome by the transaction id before you retry";
 
 export const ERRORS = {
   // The transaction was aborted: nothing of it took effect.
-  conflict: conflict("another transaction holds a key", "try again after the winner has ended"),
-  "check-failed": conflict("what was read or required does not hold", "start again: read, then decide what to write"),
+  conflict: conflict("the transaction conflicted with another transaction", "try again"),
+  "check-failed": conflict(
+    "a precondition of the transaction failed",
+    "read the current data, then decide whether to try again",
+  ),
   constraint: rule(
-    "a constraint of the cluster would not hold",
-    "write what it demands, or change it: `ayes constraint list` shows all",
+    "the transaction would violate a constraint",
+    "correct the data, or change the constraint (see `ayes constraint list`)",
   ),
   "not-a-number": rule(
-    "add needs a number, and the key holds something else",
-    "put a number first, or use another key",
+    "cannot add to a key whose value is not a number",
+    "store a number in the key first, or use another key",
   ),
-  "out-of-range": rule("the sum cannot be held exactly", "keep sums within 2^53"),
-  vetoed: rule("a validator voted no", "write what it lets pass, or change it: `ayes validator NODE` shows it"),
-  "store-refused": rule("a store that takes part refuses it", "change what it names, and try again"),
-  "store-away": unavailable(503, "a store that takes part does not answer", "try again when it does"),
-  declined: rule("the transaction function said no", "what it says against it is the reason"),
-  "id-reused": misfit(409, "this id belongs to another transaction", "use a new id"),
-  repeated: unavailable(409, "this id was voted on before and did not commit", "use a new id"),
+  "out-of-range": rule(
+    "the result of an addition is too large to be stored exactly",
+    "keep the value between -(2^53 - 1) and 2^53 - 1",
+  ),
+  vetoed: rule(
+    "a validator rejected the transaction",
+    "correct the data, or change the node's validator (see `ayes validator NODE`)",
+  ),
+  "store-refused": rule(
+    "a participant rejected the transaction",
+    "fix the problem that the database or participant reported, then try again",
+  ),
+  "store-away": unavailable(
+    503,
+    "a database or another participant is unavailable",
+    "check that it is reachable and that its pool has a free connection",
+  ),
+  declined: rule(
+    "the transaction function called t.abort()",
+    "handle the reason in your application, because Ayes does not retry this transaction",
+  ),
+  "id-reused": misfit(409, "the id was already used for a different transaction", "use a new id"),
+  repeated: unavailable(409, "an earlier attempt with this id did not commit", "try again with a new id"),
   abandoned: unavailable(
     409,
-    "the transaction was given up before it was decided",
-    "try again, with a new id if you chose it",
+    "the transaction timed out or was interrupted before it could commit",
+    "try again, with a new id if you passed one to put, del or transact",
   ),
   "disk-full": unavailable(
     503,
-    "the disk is too full",
-    "free some space and try again, or start it again if it has ended",
+    "there is not enough free disk space",
+    "free some space, restart the cluster if it has stopped, and try again",
   ),
-  "no-content": misfit(409, "the bytes of a file are no longer with all replicas", "send them again"),
+  "no-content": misfit(409, "the uploaded content of a file is no longer available", "upload the file again"),
   "path-taken": rule(
-    "a file stands where another one has its folder",
-    "choose another path, or delete what is there in the same transaction",
+    "the same path would be both a file and a folder",
+    "choose another path, or delete the conflicting files in the same transaction",
   ),
   unavailable: unavailable(
     503,
-    "a node that must take part is down or out of reach",
-    "see `ayes status`; try again when it is up",
+    "a required node or database is down or unreachable",
+    "try again when it is available (for a cluster, see `ayes status`)",
   ),
-  "not-leader": unavailable(503, "another node leads", "ask the one that leads; see `ayes status`"),
-  overloaded: unavailable(503, "too many requests are under way", "wait a moment and try again"),
+  "not-leader": unavailable(
+    503,
+    "the node that received the request is not the leader",
+    "send the request to the leader (see `ayes status`)",
+  ),
+  overloaded: unavailable(503, "too many requests are in progress", "wait a moment and try again"),
   // The request was refused before it became a transaction.
-  invalid: wrong(400, "the request is not valid", "correct it"),
-  "too-large": wrong(413, "the request is over a limit", "make it smaller, or split it"),
-  "no-such-node": wrong(404, "there is no such node", "see `ayes status` for their names"),
-  "not-found": misfit(404, "it does not exist", "check the name"),
-  "not-waiting": misfit(409, "it does not wait, or not for this", "see what waits: `ayes ballots`, `ayes step list`"),
-  contradicted: misfit(409, "it could contradict a log that can be read", "see `ayes doubt`"),
+  invalid: wrong(400, "an argument, an option or the configuration is invalid", "correct the request and try again"),
+  "too-large": wrong(413, "the request exceeds a size limit", "reduce the size, or split the request"),
+  "no-such-node": wrong(
+    404,
+    "the cluster has no node with that name",
+    "check the name of the node (see `ayes status`)",
+  ),
+  "not-found": misfit(404, "the requested item does not exist", "check the name or id"),
+  "not-waiting": misfit(
+    409,
+    "no transaction is waiting for that vote or step",
+    "see what is waiting with `ayes ballots` or `ayes step list`",
+  ),
+  contradicted: misfit(
+    409,
+    "the heuristic decision could contradict the real outcome of the transaction",
+    "run `ayes doubt` to see what is known about the transaction",
+  ),
   unauthenticated: wrong(
     401,
-    "this cluster answers only those who have a token",
-    "send one: `--token-file FILE` or AYES_TOKEN, `authorization: Bearer TOKEN` over HTTP; `ayes token add` makes one",
+    "the cluster requires a valid token",
+    "pass a token with the `token` option, `--token-file FILE`, AYES_TOKEN or the header `authorization: Bearer TOKEN`. Create one with `ayes token add`",
   ),
-  forbidden: wrong(403, "this token does not allow that", "ask whoever runs the cluster for another one"),
+  forbidden: wrong(
+    403,
+    "the token does not permit this operation",
+    "ask the administrator for credentials that permit it",
+  ),
   "too-many-tries": refused(
     "unavailable",
     429,
     EXIT.unreachable,
-    "too many wrong tokens came from this address",
-    "wait a moment, and send the right one",
+    "too many requests with an invalid token came from this address",
+    "wait a moment, then try again with a valid token",
   ),
   "in-doubt": unavailable(
     409,
-    "transactions are undecided that have to end first",
-    "wait for the nodes that they name, or see `ayes doubt`",
+    "in-doubt transactions must be resolved first",
+    "wait for them to be resolved, or inspect them with `ayes doubt`",
   ),
   changing: unavailable(
     409,
-    "the cluster is changing its members",
-    "wait for its end: `ayes status` shows how far it is",
+    "a node is being added, removed or replaced",
+    "try again when the change has finished (see `ayes status`)",
   ),
-  "no-chaos": wrong(404, "faults are not allowed here", "start the cluster with --chaos"),
-  closed: unreachable("the cluster is closed", "open or connect again"),
+  "no-chaos": wrong(
+    404,
+    "fault injection is disabled for this cluster",
+    "start the cluster with --chaos, or open it with `chaos: true`",
+  ),
+  closed: unreachable("the cluster or connection is closed", "open, connect or join again"),
   "watch-too-old": misfit(
     410,
-    "changes since this position are not kept any more",
-    "read again, then watch from the position of that read",
+    "the changes since this position are no longer retained",
+    "read the data again, then watch from the position of that read",
   ),
   // The cluster could not be opened or reached.
-  "no-cluster": unreachable("no cluster answers there", "start one with `ayes up`, or name its URL"),
+  "no-cluster": unreachable(
+    "no cluster was found at that URL or in that folder",
+    "check the URL or folder, or start a cluster with `ayes up`",
+  ),
   "in-use": unreachable(
     "the data folder is in use by a running cluster",
-    "open a prompt on it with `ayes repl URL`, or call `connect(URL)` in a program; or stop it first",
+    "connect to the running cluster with `connect(URL)` or `ayes repl URL`, or stop it first",
   ),
   "live-copy": unreachable(
-    "this folder is a copy that was made while its cluster ran; use `ayes backup`",
-    "use `ayes backup`",
+    "the data folder was copied while its cluster was running, so it may be inconsistent",
+    "copy a running cluster with `ayes backup` and `ayes restore`",
   ),
   "not-writable": refused(
     "request",
     503,
     EXIT.unreachable,
     "the data folder cannot be read or written",
-    "check its owner and rights, or name another one",
+    "check the folder's owner and permissions, or choose another folder",
   ),
   "wrong-cluster": wrong(
     503,
-    "the data folder holds a cluster of another shape",
-    "open it with the options it was made with, or name another folder",
+    "the data folder or URL belongs to a different cluster, or to one with different options",
+    "use the options that the cluster was created with, or choose another folder or URL",
   ),
-  "port-taken": unreachable("the port is taken", "choose another with --port, or 0 for a free one"),
+  "port-taken": unreachable(
+    "the port is already in use",
+    "choose another port with --port, or use --port 0 for any free port",
+  ),
   // Unknown outcome: it may have happened.
-  timeout: unknown(504, "no answer in time", "ask for the outcome by its id"),
-  blocked: unknown(504, "an undecided transaction holds the key", "ask again when it is decided; see `ayes status`"),
-  "gateway-lost": unknown(504, "the connection was lost before the answer", "ask for the outcome by its id"),
-  cancelled: unknown(504, "its caller has ended the wait", "ask for the outcome by its id, if it has one"),
+  timeout: unknown(504, "the request timed out", LOOK_UP_WRITE),
+  blocked: unknown(
+    504,
+    "the request is blocked by a transaction that is not yet decided",
+    "try again when that transaction has committed or aborted (see `ayes status`)",
+  ),
+  "gateway-lost": unknown(504, "the connection was lost before the response arrived", LOOK_UP_WRITE),
+  cancelled: unknown(504, "the call was cancelled by its AbortSignal", LOOK_UP_WRITE),
   expired: unknown(
     504,
-    "the id is too old to be remembered: it may have committed or aborted, and is not run again",
-    "look at the data; use a new id",
+    "the transaction id is too old for its outcome to be looked up, and it will not be run again",
+    "check the data to see whether the transaction committed, and use a new id to retry",
   ),
   // An assumption failed: the node stopped rather than go on.
-  assertion: broken("a node stopped: an assumption of the protocol failed", "keep its log and report this"),
-  "corrupt-log": broken("a record of the log is damaged", MEND),
-  "corrupt-data": broken("a stored value is damaged", MEND),
-  "storage-failed": broken("the disk refused to read or write", "check the disk"),
-  fenced: broken("another incarnation opened the store", "only one may run"),
-  "no-store": broken("the store of a node is missing", `put its folder back; ${MEND}`),
-  "empty-store": broken("the store of a node held data and is empty", `put its data back; ${MEND}`),
-  "stale-store": broken("the store of a node is an older copy", `restore the newer one; ${MEND}`),
-  "foreign-store": broken("the store belongs to another node or cluster", `put the right folder back; ${MEND}`),
-  "damaged-store": broken("a file of the store is damaged", MEND),
-  "damaged-backup": broken("the backup cannot be used", "take another one; nothing was made of this one"),
-  "other-version": broken("the store was written by another version", "use that version"),
+  assertion: broken("an unexpected error occurred", "if the cause is in Ayes, keep the logs and report it as a bug"),
+  "corrupt-log": broken("a record in a node's write-ahead log is corrupt", MEND),
+  "corrupt-data": broken("a stored value or file is corrupt", MEND),
+  "storage-failed": broken("a disk read or write failed", "check the disk, its free space and the file permissions"),
+  fenced: broken(
+    "another instance of the node has opened its storage",
+    "make sure that only one process runs on the data folder",
+  ),
+  "no-store": broken("a node's storage is missing", `put the node's folder back if you have it. ${OR_MEND}`),
+  "empty-store": broken(
+    "a node's storage is empty, but it held data before",
+    `put the node's data back if you have it. ${OR_MEND}`,
+  ),
+  "stale-store": broken(
+    "a node's storage was replaced by an older copy",
+    `put the newer copy back if you have it. ${OR_MEND}`,
+  ),
+  "foreign-store": broken(
+    "a node's storage belongs to another node or cluster",
+    `put the correct folder back if you have it. ${OR_MEND}`,
+  ),
+  "damaged-store": broken("a file in the data folder is damaged", MEND),
+  "damaged-backup": broken("the backup is damaged or incomplete", "use another backup, or take a new one"),
+  "other-version": broken(
+    "the data or the server is from an incompatible version of Ayes",
+    "use a matching version of Ayes",
+  ),
 } as const satisfies Record<string, ErrorRow>;
 
+/** The stable code of an error. docs/reference/errors.md explains each one. */
 export type ErrorCode = keyof typeof ERRORS;
 
 /** The data of a node are not what they were. */

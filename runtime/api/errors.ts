@@ -4,61 +4,70 @@ import type { Why as CoreWhy } from "../../actors/transaction.js";
 import type { Range, Result } from "./api.js";
 import { compact } from "./compact.js";
 import type { Key } from "./composite.js";
-import { ERRORS, type ErrorCode, type ErrorKind, isErrorCode } from "./error-table.js";
+import { ERRORS, type ErrorCode, type ErrorKind, isErrorCode, LOOK_UP } from "./error-table.js";
 import { rangeText } from "./range-text.js";
 import { isInstance, messageOf, propertyOf } from "./thrown.js";
 
-/** The reason why something did not happen, or may not have. */
+/** Why a transaction was aborted, why its outcome is unknown, or why a call failed. */
 export type Why = Omit<CoreWhy, "code" | "key" | "range"> & {
+  /** The error code. Codes are stable between releases, and messages are not. */
   code: ErrorCode;
+  /** The key that caused the error. */
   key?: Key;
+  /** The range in which a key was added, changed or deleted after the range was read. */
   range?: Range;
-  /** The id under which the log of the server has the cause. */
+  /** For an internal error of a server: the id of the entry in the server's log that has the cause. */
   errorId?: string;
-  /** What to do next, where the code says too little. */
+  /** Advice that is more specific than the usual advice for the code. */
   next?: string;
 };
 
 /**
- * The error of every rejected promise of this package. An abort is a result, unless the cluster was opened with
- * `aborts: "throw"`. `code` is stable and one of `ERRORS`; `definite` says whether it is certain that nothing happened.
+ * The error that Ayes throws and rejects with. Branch on `code` or `kind`, not on `message`. A transaction that does not commit
+ * is reported as a result, and becomes an `AyesError` only with the option `aborts: "throw"`.
  */
 export class AyesError extends Error {
   override readonly name = "AyesError";
+  /** The error code. Codes are stable between releases, and messages are not. */
   readonly code: ErrorCode;
+  /** The code and the facts that are known, such as the key, the node or the conflicting transaction. */
   readonly why: Why;
-  /** With `aborts: "throw"`: how the transaction ended, and its id, if it had one. */
+  /** With `aborts: "throw"`: `aborted` if nothing was written, `unknown` if the transaction may have committed. */
   declare readonly outcome?: "aborted" | "unknown";
+  /** With `aborts: "throw"`: the transaction id, if one was assigned. Pass it to `outcome()` when the outcome is unknown. */
   declare readonly txn?: string;
 
+  /** `detail` states the facts, and replaces the standard text for the code. Advice belongs in `about.next`. */
   constructor(code: ErrorCode, detail?: string, about: Omit<Why, "code" | "detail"> = {}) {
-    super(detail ?? ERRORS[code].says);
+    const why = { code, ...about, ...compact({ detail }) };
+    super(plainMessage(why));
     this.code = code;
-    this.why = { code, ...about, ...compact({ detail }) };
+    this.why = why;
   }
 
-  /** Turns the result of a transaction that did not commit into an error. */
-  static ofResult({ outcome, txn, why }: Uncommitted): AyesError {
+  /** Converts the result of a transaction that did not commit, or may not have, into an error that can be thrown. */
+  static ofResult(result: Uncommitted): AyesError {
+    const { outcome, txn, why } = result;
     const { code, detail, ...about } = why;
     const error = new AyesError(code, detail, about);
     // The reason that a function gives is for its caller: it is the message as it is.
-    if (outcome === "unknown") error.message = `nobody knows yet whether ${txn} has committed: ${explain(why)}`;
-    else if (code !== "declined") error.message = `nothing was written: ${explain(why)}`;
+    if (outcome === "unknown" || code !== "declined") setMessage(error, describeResult(result));
     return Object.assign(error, { outcome, ...compact({ txn }) });
   }
 
+  /** True if it is certain that nothing was written. If it is false, a write may have taken effect. */
   get definite(): boolean {
     return this.outcome === undefined ? ERRORS[this.code].class === "refused" : this.outcome === "aborted";
   }
 
-  /** Kind of the error, which says what to do about it. */
+  /** The category of the error, which tells whether a retry can help. See `ErrorKind`. */
   get kind(): ErrorKind {
     const { kind } = ERRORS[this.code];
     if (this.outcome === "unknown") return "unknown";
     return this.outcome === "aborted" && kind === "unknown" ? "unavailable" : kind;
   }
 
-  /** Advice for the caller. */
+  /** What to do about the error, as text for a person. */
   get next(): string {
     return nextAfter(this.why);
   }
@@ -69,7 +78,7 @@ export type Uncommitted = Omit<Exclude<Result, { outcome: "committed" }>, "txn">
 
 /** Advises the caller what to do about an error. */
 export function nextAfter({ code, errorId, next = ERRORS[code].next }: Why): string {
-  return errorId === undefined ? next : `look up ${errorId} in the log of the server, which has the reason; ${next}`;
+  return errorId === undefined ? next : sentences(`search the server's log for ${errorId} to find the cause`, next);
 }
 
 /** Errors of the system that say no more of a file than that the disk refuses. What was done before is not known. */
@@ -84,20 +93,27 @@ export function asAyesError(error: unknown): AyesError {
   return new AyesError(known, messageOf(error));
 }
 
-/** Explains a reason in one sentence: what happened, to what, and what to do next. */
+/** Words to put before a detail that is often a bare reason from a rule, a driver or the system. */
+const INTRODUCTIONS: Partial<Record<ErrorCode, string>> = {
+  conflict: "transaction conflict",
+  "check-failed": "a precondition failed",
+  constraint: ERRORS.constraint.says,
+  vetoed: ERRORS.vetoed.says,
+  declined: ERRORS.declined.says,
+  "store-refused": ERRORS["store-refused"].says,
+  "storage-failed": ERRORS["storage-failed"].says,
+  assertion: ERRORS.assertion.says,
+};
+
+/** Describes an error and says what to do about it. The text starts in lower case and has no final full stop. */
 export function explain(why: Why): string {
-  const said = causeOf(why);
-  // The reason may have brought some of the advice.
-  const next = nextAfter(why)
-    .split("; ")
-    .filter((part) => !said.includes(part));
-  return [said, ...next].join("; ");
+  return sentences(causeOf(why), adviceFor(why));
 }
 
-/** The same without what to do next, for what is long over. */
+/** Describes an error without the advice, for a log or for a transaction that ended long ago. */
 export function causeOf(why: Why): string {
   const { code, node, key, file, range, winner, constraint, detail } = why;
-  const row = ERRORS[code];
+  const { says } = ERRORS[code];
   const reason = [constraint, detail].filter(Boolean).join(": ");
   const about = [
     key !== undefined && `key ${JSON.stringify(key)}`,
@@ -105,12 +121,75 @@ export function causeOf(why: Why): string {
     range !== undefined && rangeText(range),
     node !== undefined && !reason.includes(node) && `at ${node}`,
     winner !== undefined && `held by transaction ${winner}`,
-  ].filter(Boolean);
-  const what = reason && !row.says.includes(reason) ? `${row.says}: ${reason}` : row.says;
+  ].filter((part) => part && !reason.includes(part));
+  const introduction = INTRODUCTIONS[code];
+  const needsIntroduction = introduction !== undefined && !reason.includes(introduction) && !reason.includes(says);
+  const what = reason === "" ? says : needsIntroduction ? `${introduction}: ${reason}` : reason;
   return `${what}${about.length > 0 ? ` (${about.join(", ")})` : ""}`;
 }
 
-/** The message of an error without what to do next, for callers that know better advice. */
+/** Returns the message of an error without the advice, for callers that have better advice. */
 export function withoutAdvice({ message, next }: AyesError): string {
-  return message.replace(`; ${next}`, "");
+  const start = Math.max(message.indexOf(`. ${capitalized(next)}`), message.indexOf(`; ${next}`));
+  return start < 0 ? message : message.slice(0, start) + message.slice(start + next.length + 2);
+}
+
+/**
+ * Adds the key, the node and the standard advice to the message of an error that is about to reach the application. Until then a
+ * message holds only what its author wrote, because other errors, log entries and node states quote it.
+ */
+export function completeMessage(error: unknown): void {
+  if (!isInstance(error, AyesError) || error.outcome !== undefined || error.code === "declined") return;
+  if (error.message === plainMessage(error.why)) setMessage(error, explain(error.why));
+}
+
+function plainMessage({ code, detail = ERRORS[code].says, next }: Why): string {
+  return sentences(detail, next);
+}
+
+function describeResult({ outcome, txn, why }: Uncommitted): string {
+  const isUncertain = ERRORS[why.code].class === "unknown";
+  const subject = txn === undefined ? "the transaction" : `transaction ${txn}`;
+  // The standard advice for a code assumes the outcome that the code usually has.
+  const rest =
+    outcome === "unknown"
+      ? [`the outcome of ${subject} is unknown`, isUncertain ? adviceFor(why) : sentences(why.next ?? "", LOOK_UP)]
+      : ["nothing was written", isUncertain ? (why.next ?? "it is safe to try again") : adviceFor(why)];
+  return withStop(sentences(causeOf(why), ...rest));
+}
+
+/** Returns the advice to print after the cause. A detail that already says how to correct a request needs none. */
+function adviceFor(why: Why): string | undefined {
+  const { code, detail, next, errorId } = why;
+  if (detail === undefined || next !== undefined || errorId !== undefined) return nextAfter(why);
+  const hasOwnAdvice = code === "invalid" || (ERRORS[code].kind === "request" && /[.?] [A-Z]/.test(detail));
+  return hasOwnAdvice ? undefined : nextAfter(why);
+}
+
+/** Joins sentences. One that the text already contains is left out, so an error that is wrapped again repeats nothing. */
+export function sentences(first: string, ...rest: readonly (string | undefined)[]): string {
+  let text = first;
+  for (const sentence of rest) {
+    if (!sentence || text.toLowerCase().includes(sentence.toLowerCase())) continue;
+    text = text === "" ? sentence : `${withStop(text)} ${capitalized(sentence)}`;
+  }
+  return text;
+}
+
+function withStop(text: string): string {
+  return /[.?!]$/.test(text) ? text : `${text}.`;
+}
+
+/** Leaves a name or a piece of code at the start as it is. */
+function capitalized(sentence: string): string {
+  return sentence.replace(/^(?!ayes |etcd )[a-z](?=[a-z'-]*(?:[ ,:]|$))/, (letter) => letter.toUpperCase());
+}
+
+/** Also changes the stack, which begins with the message and is what Node prints for an uncaught error. */
+function setMessage(error: AyesError, message: string): void {
+  if (message === error.message) return;
+  const stack = error.stack?.replace(`: ${error.message}`, () => `: ${message}`);
+  // Unlike an assignment, this does not throw for an error that the application has frozen.
+  Reflect.set(error, "message", message);
+  Reflect.set(error, "stack", stack);
 }

@@ -3,6 +3,8 @@
  * await a result late or never, so every promise that the package hands out goes through here.
  */
 
+import { completeMessage } from "./errors.js";
+
 export type Method = (this: unknown, ...asked: unknown[]) => unknown;
 export type Methods = { [name: string | symbol]: Method };
 
@@ -14,11 +16,17 @@ export function handled<T>(promise: Promise<T>): Promise<T> {
   return promise;
 }
 
+/** Like `handled`, for a promise that goes to the application: the message of its error is completed before any listener runs. */
+export function handedOut<T>(promise: Promise<T>): Promise<T> {
+  Promise.prototype.then.call(promise, undefined, completeMessage);
+  return promise;
+}
+
 /** Handles all promises that the methods of this prototype return. */
 export function handleAll(prototype: object): void {
   for (const [name, method] of methodsOf(prototype)) {
     define(prototype, name, function (...asked) {
-      return handledAnswer(Reflect.apply(method, this, asked));
+      return handledAnswer(Reflect.apply(method, this, asked), handled);
     });
   }
 }
@@ -31,13 +39,13 @@ export function facadeOf<Owner extends object>(owner: Owner, others: Methods = {
   const facade = Object.create(owner) as Owner;
   for (const [name, method] of methodsOf(owner)) {
     const call = others[name] ?? method;
-    define(facade, name, (...asked) => handledAnswer(Reflect.apply(call, owner, asked)));
+    define(facade, name, (...asked) => handledAnswer(Reflect.apply(call, owner, asked), handedOut));
   }
   return facade;
 }
 
-function handledAnswer(answer: unknown): unknown {
-  if (answer instanceof Promise) return handled(answer);
+function handledAnswer(answer: unknown, handle: typeof handled): unknown {
+  if (answer instanceof Promise) return handle(answer);
   return isIterator(answer) ? facadeOf(answer) : answer;
 }
 

@@ -41,8 +41,8 @@ export class Outages {
     this.#reported.set(reason, loops + 1);
     // The log must not contain keys.
     const { key: _key, range: _range, file: _file, ...why } = error.why;
-    // The code "assertion" stands for any unknown error, and its standard text would blame a node.
-    const cause = error.code === "assertion" ? error.message : causeOf(why);
+    // The code "assertion" stands for any unknown error, and its standard text adds nothing.
+    const cause = error.code === "assertion" ? (why.detail ?? error.message) : causeOf(why);
     if (loops === 0) this.#report(`${consequence}: ${cause}. Ayes keeps retrying and does not repeat this warning.`);
     return () => {
       const left = (this.#reported.get(reason) ?? 1) - 1;

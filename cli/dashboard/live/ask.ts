@@ -54,7 +54,11 @@ async function send<Answer>(path: string, request: RequestInit, patienceMs = PAT
   if (body.error?.code === "unauthenticated") isStranger.value = true;
   const { code = "assertion", message = `the cluster answered ${response.status}`, next = "" } = body.error ?? {};
   // People type one key into a field, and the page shows what a shell has to ask for.
-  throw new Refusal(code, message.replace(/^operations\[\d+\]\./, "the "), next.replace(/see `ayes status`(; )?/, ""));
+  throw new Refusal(
+    code,
+    message.replace(/^operations\[\d+\]\./, "the "),
+    next.replace(/ \([^()]*see `ayes status`\)/, ""),
+  );
 }
 
 /** The path of a name, as one part of an address. */
