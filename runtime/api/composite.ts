@@ -45,7 +45,7 @@ const ENDS: Readonly<Record<string, string>> = {
 /** Encodes parts. The text is also the prefix of all keys that begin with these parts. Throws `invalid`. */
 export function encodeComposite(parts: readonly unknown[], name = "the key"): string {
   if (parts.length === 0 || parts.length > LIMITS.keyParts) {
-    throw new AyesError("invalid", `${name} has ${parts.length} parts; it must have 1 to ${LIMITS.keyParts}`);
+    throw new AyesError("invalid", `${name} has ${parts.length} parts, but must have 1 to ${LIMITS.keyParts}`);
   }
   let text = COMPOSITE_MARK;
   for (let index = 0; index < parts.length; index += 1) text += encodePart(parts[index], name, index);
@@ -72,12 +72,12 @@ function encodePart(part: unknown, name: string, index: number): string {
   if (typeof part === "boolean") return part ? TRUE : FALSE;
   if (typeof part === "number" && Number.isFinite(part)) return encodeNumber(part);
   if (typeof part !== "string") {
-    const detail = `${name}[${index}] must be a text, a finite number, true or false, not ${describe(part)}`;
+    const detail = `${name}[${index}] must be a string, a finite number or a boolean, not ${describe(part)}`;
     throw new AyesError("invalid", detail);
   }
   if (PLAIN.test(part)) return `${TEXT}${part}${TEXT_END}`;
   if (!isWellFormed(part)) {
-    throw new AyesError("invalid", `${name}[${index}] contains a lone surrogate, which is no character`);
+    throw new AyesError("invalid", `${name}[${index}] contains a lone surrogate, so it is not valid Unicode`);
   }
   return `${TEXT}${part.replaceAll("\u0001", ESCAPED_MARK).replaceAll("\u0000", ESCAPED_NUL)}${TEXT_END}`;
 }

@@ -54,7 +54,8 @@ const PROTOCOLS: readonly string[] = ["2pc", "3pc"] satisfies readonly ProtocolN
 const MEMBERSHIPS: readonly string[] = ["all", "up-set"] satisfies readonly Membership[];
 
 /** Two-phase commit cannot end a transaction without its dead coordinator, so no replica could join again. */
-export const ONLY_3PC = "an up-set needs three-phase commit: two-phase commit waits for a coordinator that is down";
+export const ONLY_3PC =
+  'membership "up-set" requires three-phase commit (3pc), because two-phase commit blocks while a coordinator is down';
 
 export const SHAPE_FILE = "cluster.json";
 /** Takes the place of `cluster.json` while a backup is restored. */
@@ -81,11 +82,17 @@ export function checkShapeOptions(options: ShapeOptions): void {
   checkName("protocol", options.protocol, PROTOCOLS);
   checkName("membership", options.membership, MEMBERSHIPS);
   if (options.register !== undefined && (options.membership === "up-set" || options.protocol === "3pc")) {
-    throw new AyesError("invalid", "a register keeps the decisions of two-phase commit; three-phase commit asks none");
+    throw new AyesError(
+      "invalid",
+      'an external decision log (register) works only with two-phase commit, not with 3pc or membership "up-set"',
+    );
   }
   if (options.membership === "up-set" && options.protocol === "2pc") throw new AyesError("invalid", ONLY_3PC);
   if (options.membership === "up-set" && options.coordinators !== undefined) {
-    throw new AyesError("invalid", "with membership up-set every replica may coordinate: leave out coordinators");
+    throw new AyesError(
+      "invalid",
+      'with membership "up-set" every replica can act as coordinator. Remove the coordinators option',
+    );
   }
 }
 
@@ -94,14 +101,16 @@ export function readShape(folder: string, options: ShapeOptions): Shape {
   const path = join(folder, SHAPE_FILE);
   if (isFile(path)) return checkShape(folder, parse(path), options);
   if (existsSync(join(folder, RESTORING_FILE))) {
-    throw new AyesError("invalid", `restoring a backup into ${folder} was interrupted; run \`ayes restore\` again`);
+    throw new AyesError("invalid", `restoring a backup into ${folder} was interrupted. Run \`ayes restore\` again`);
   }
   if (isFile(join(folder, PARTICIPANT_FILE))) {
-    const detail = `${folder} holds one participant of a cluster on several machines; start it with \`ayes participant\``;
+    const detail = `${folder} belongs to a participant of a multi-machine cluster. Start it with \`ayes participant\``;
     throw new AyesError("wrong-cluster", detail);
   }
   if (existsSync(join(folder, "nodes"))) {
-    throw new AyesError("damaged-store", `${path} is missing, but there are nodes beside it; put it back`);
+    throw new AyesError("damaged-store", `${path} is missing, but the folder contains node data`, {
+      next: "restore the file from a copy",
+    });
   }
   const shape = newShape(options);
   writeShape(folder, shape);
@@ -152,7 +161,9 @@ export function readEpochs(folder: string): Record<NodeId, number> {
   try {
     return JSON.parse(text) as Record<NodeId, number>;
   } catch {
-    throw new AyesError("damaged-store", `${path} is damaged; remove it: it only tells older copies of nodes`);
+    throw new AyesError("damaged-store", `${path} is damaged`, {
+      next: "delete the file, which is only used to detect outdated copies of a node's storage",
+    });
   }
 }
 
@@ -184,14 +195,14 @@ function parse(path: string): Shape {
   }
   const whole = !isReadable(found) || (Array.isArray(found?.coordinators) && Array.isArray(found?.replicas));
   if (typeof found?.format === "number" && whole) return found as Shape;
-  throw new AyesError("damaged-store", `${path} is damaged; put a copy of it back`);
+  throw new AyesError("damaged-store", `${path} is damaged`, { next: "restore the file from a copy" });
 }
 
 function isReadable(shape: Partial<Shape> | null): boolean {
   return shape?.format === 1 || shape?.format === 2;
 }
 
-const TO_USE = "; use ayes ";
+const TO_USE = ". Use ayes ";
 
 /** Names the version to use in an error about a newer file of the folder. Returns any other error as it is. */
 export function withVersion(error: unknown, folder: string): unknown {
@@ -203,13 +214,13 @@ export function withVersion(error: unknown, folder: string): unknown {
 
 function checkShape(folder: string, shape: Shape, options: ShapeOptions): Shape {
   if (!isReadable(shape)) {
-    const { format, version = "a newer one" } = shape as { format: number; version?: string };
-    const detail = `${folder} has format ${format}, and this is ayes ${VERSION}, which reads up to 2${TO_USE}${version}`;
+    const { format, version = "in a newer version" } = shape as { format: number; version?: string };
+    const detail = `${folder} has data format ${format}, but ayes ${VERSION} reads only formats 1 and 2${TO_USE}${version}`;
     throw new AyesError("other-version", detail);
   }
   if (options.membership !== undefined && options.membership !== shape.membership) {
-    const way = `back it up, and restore that into a new folder with \`--membership ${options.membership}\``;
-    const detail = `${folder} holds a cluster of membership ${shape.membership}, not ${options.membership}; to change that, ${way}`;
+    const way = `back up the cluster and restore it into a new folder with \`--membership ${options.membership}\``;
+    const detail = `${folder} holds a cluster with membership "${shape.membership}", not "${options.membership}". To change the membership, ${way}`;
     throw new AyesError("wrong-cluster", detail);
   }
   for (const role of ["replicas", "coordinators"] as const) {
@@ -237,12 +248,14 @@ function placesOf(given: Readonly<Record<NodeId, MachineAddress>>, { machines = 
 function checkMachines(folder: string, { coordinators, replicas, machines }: Shape, options: ShapeOptions): void {
   const { participants, id } = options;
   const known = machines
-    ? `a coordinator, ${coordinators.join()}, with participants ${replicas.join(", ")}`
-    : "a whole cluster";
+    ? `coordinator ${coordinators.join()} with participants ${replicas.join(", ")}`
+    : "a single-machine cluster";
   const wanted = participants && Object.keys(participants);
   const isSame = machines && wanted?.length === replicas.length && wanted.every((node) => replicas.includes(node));
   if ((wanted && !isSame) || (id !== undefined && !coordinators.includes(id))) {
-    throw new AyesError("wrong-cluster", `${folder} holds ${known}, not ${id ?? "one"} with ${wanted?.join(", ")}`);
+    const coordinator = id === undefined ? "a coordinator" : `coordinator ${id}`;
+    const asked = wanted ? `${coordinator} with participants ${wanted.join(", ")}` : coordinator;
+    throw new AyesError("wrong-cluster", `${folder} holds ${known}, not ${asked}`);
   }
 }
 
@@ -250,19 +263,19 @@ function checkMachines(folder: string, { coordinators, replicas, machines }: Sha
 export function checkRegister(folder: string, shape: Shape, { register }: ShapeOptions): void {
   if ((register !== undefined) === (shape.register === true)) return;
   const detail = shape.register
-    ? `the decisions of ${folder} are in a register; say where: \`--register etcd://HOST:PORT/NAME\``
-    : `${folder} holds a cluster without a register; only a new one can have it`;
+    ? `the cluster in ${folder} uses an external decision log (register). Pass its address with \`--register etcd://HOST:PORT/NAME\``
+    : `${folder} holds a cluster that was created without an external decision log (register). A register can be set only for a new cluster`;
   throw new AyesError("wrong-cluster", detail);
 }
 
 function checkName(what: string, name: string | undefined, known: readonly string[]): void {
   if (name === undefined || known.includes(name)) return;
-  throw new AyesError("invalid", `unknown ${what} ${JSON.stringify(name)}; known: ${known.join(", ")}`);
+  throw new AyesError("invalid", `unknown ${what} ${JSON.stringify(name)}. Expected one of: ${known.join(", ")}`);
 }
 
 function checkCount(what: string, count: number | undefined): void {
   if (count === undefined || (Number.isInteger(count) && count >= 1 && count <= MOST_NODES)) return;
-  throw new AyesError("invalid", `${what} must be a whole number from 1 to ${MOST_NODES}, not ${count}`);
+  throw new AyesError("invalid", `${what} must be an integer from 1 to ${MOST_NODES}, not ${count}`);
 }
 
 function names(prefix: string, count: number): NodeId[] {
@@ -273,6 +286,6 @@ function writable(folder: string, work: () => void): void {
   try {
     work();
   } catch (error) {
-    throw new AyesError("not-writable", `${folder}: ${messageOf(error)}`);
+    throw new AyesError("not-writable", `cannot write to ${folder}: ${messageOf(error)}`);
   }
 }

@@ -25,17 +25,18 @@ export function checkRules(rules: unknown, name = "the rules"): { [K in Kind]?: 
   const record = requireObject(rules, name, CONSTRAINT_KINDS);
   const kinds = CONSTRAINT_KINDS.filter((kind) => record[kind] !== undefined);
   if (kinds.length === 0)
-    throw new AyesError("invalid", `${name} demand nothing; known: ${CONSTRAINT_KINDS.join(", ")}`);
+    throw new AyesError("invalid", `${name} must contain at least one of: ${CONSTRAINT_KINDS.join(", ")}`);
   const checked = Object.fromEntries(kinds.map((kind) => [kind, LIMITS[kind](record[kind], kind)]));
   const { min, max } = checked as Limits;
-  if (min > max) throw new AyesError("invalid", `no number is at least ${min} and at most ${max}`);
+  if (min > max) throw new AyesError("invalid", `min (${min}) must not be greater than max (${max})`);
   return checked;
 }
 
 /** Checks kinds of constraints, at least one. */
 export function checkKinds(kinds: unknown): Kind[] {
   if (!Array.isArray(kinds)) throw new AyesError("invalid", `the kinds must be an array, not ${describe(kinds)}`);
-  if (kinds.length === 0) throw new AyesError("invalid", "the kinds are none; leave them out to name all");
+  if (kinds.length === 0)
+    throw new AyesError("invalid", "the list of kinds is empty. Omit it to remove all constraints on the prefix");
   return [...new Set(kinds.map((kind) => requireKind(kind, FIELDS, "a kind")))];
 }
 
@@ -61,7 +62,7 @@ export function checkConstraint(constraint: unknown): { prefix: Key; rules: Cons
 
 /** Requires a prefix, so that a forgotten word does not constrain all keys. */
 export function checkRequiredPrefix(prefix: unknown): string {
-  if (prefix === undefined) throw new AyesError("invalid", 'the prefix is missing; "" means all keys');
+  if (prefix === undefined) throw new AyesError("invalid", 'the prefix is missing. Use "" for all keys');
   return checkPrefix(prefix);
 }
 
@@ -113,15 +114,15 @@ function checkNumber(limit: unknown, name: string): number {
 function checkType(limit: unknown): ValueType {
   const type = VALUE_TYPES.find((known) => known === limit);
   if (type) return type;
-  throw new AyesError("invalid", `the type is ${describe(limit)}; known: ${VALUE_TYPES.join(", ")}`);
+  throw new AyesError("invalid", `the type must be one of ${VALUE_TYPES.join(", ")}, not ${describe(limit)}`);
 }
 
 function checkTrue(limit: unknown, name: string): true {
   if (limit === true) return limit;
-  throw new AyesError("invalid", `${name} must be true, not ${describe(limit)}; remove the constraint instead`);
+  throw new AyesError("invalid", `${name} must be true, not ${describe(limit)}. To turn it off, remove the constraint`);
 }
 
 function checkBytes(limit: unknown, name: string): number {
   if (typeof limit === "number" && Number.isSafeInteger(limit) && limit >= 0) return limit;
-  throw new AyesError("invalid", `${name} must be a whole number of at least 0, not ${describe(limit)}`);
+  throw new AyesError("invalid", `${name} must be an integer of at least 0, not ${describe(limit)}`);
 }

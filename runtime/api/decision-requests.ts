@@ -17,7 +17,11 @@ export function checkSteps(steps: unknown): StoreStep[] {
   return requireList(steps, "steps").map((given) => {
     const step = requireObject(given, "a step", ["store", "at", "is"]);
     const is = STEPS.find((known) => known === step.is);
-    if (!is) throw new AyesError("invalid", `a store did one of ${STEPS.join(", ")}, not ${describe(step.is)}`);
+    if (!is)
+      throw new AyesError(
+        "invalid",
+        `the step of a participant must be one of ${STEPS.join(", ")}, not ${describe(step.is)}`,
+      );
     return { store: checkName(step.store, "store"), at: checkNumber(step.at), is };
   });
 }
@@ -28,9 +32,9 @@ export function checkReports(reports: unknown): StoreReport[] {
     const { committed, aborted } = requireObject(recovered, "recovered");
     return {
       store: checkName(store, "store"),
-      promised: requireList(promised, "promises").map(checkBranch),
-      strange: requireList(strange, "promises").map(checkBranch),
-      renamed: requireList(renamed, "promises").map(checkBranch),
+      promised: requireList(promised, "prepared transactions").map(checkBranch),
+      strange: requireList(strange, "prepared transactions").map(checkBranch),
+      renamed: requireList(renamed, "prepared transactions").map(checkBranch),
       recovered: { committed: checkNumber(committed), aborted: checkNumber(aborted) },
       ...(scope !== undefined && { scope: checkText(scope) }),
       ...(problem !== undefined && { problem: checkText(problem) }),
@@ -39,7 +43,7 @@ export function checkReports(reports: unknown): StoreReport[] {
 }
 
 function checkBranch(given: unknown): LeftBranch {
-  const { scope, txn, store, since, isHeld, owner, locks, problem } = requireObject(given, "a promise");
+  const { scope, txn, store, since, isHeld, owner, locks, problem } = requireObject(given, "a prepared transaction");
   return {
     scope: checkText(scope),
     txn: checkId(txn),
@@ -56,10 +60,10 @@ const TEXT_MOST = 1000;
 
 function checkText(text: unknown): string {
   if (typeof text === "string") return text.slice(0, TEXT_MOST);
-  throw new AyesError("invalid", `a text is needed, not ${describe(text)}`);
+  throw new AyesError("invalid", `expected a string, not ${describe(text)}`);
 }
 
 function checkNumber(number: unknown): number {
   if (typeof number === "number" && Number.isFinite(number)) return number;
-  throw new AyesError("invalid", `a number is needed, not ${describe(number)}`);
+  throw new AyesError("invalid", `expected a number, not ${describe(number)}`);
 }

@@ -27,28 +27,52 @@ export interface Faults {
 /** The names people use, each a moment of the turn that sends or records something. */
 export const CRASH_POINTS = {
   "partial-vote-request": { on: "prepare", moment: "partial-release", says: "only the targets were asked to vote" },
-  "before-vote": { on: "vote", moment: "before-commit", says: "the promise is not durable, the vote not sent" },
+  "before-vote": {
+    on: "vote",
+    moment: "before-commit",
+    says: "the prepare record is not flushed, and the vote is not sent",
+  },
   "after-vote": { on: "vote", moment: "after-release", says: "the vote is sent" },
-  "before-precommit": { on: "precommit", moment: "before-commit", says: "3pc: all said yes, which is not durable" },
+  "before-precommit": {
+    on: "precommit",
+    moment: "before-commit",
+    says: "3pc: all votes are yes, and the pre-commit is not yet flushed",
+  },
   "partial-precommit": {
     on: "precommit",
     moment: "partial-release",
     says: "3pc: only the targets were told to pre-commit",
   },
-  "before-precommit-ack": { on: "precommit-ack", moment: "before-commit", says: "3pc: the pre-commit is not durable" },
+  "before-precommit-ack": {
+    on: "precommit-ack",
+    moment: "before-commit",
+    says: "3pc: the pre-commit has arrived, but is not flushed",
+  },
   "after-precommit-ack": {
     on: "precommit-ack",
     moment: "after-release",
     says: "3pc: pre-committed, and the ack is sent",
   },
-  "before-decision": { on: "decision", moment: "before-commit", says: "all votes are in, the decision is not durable" },
-  "after-decision": { on: "decision", moment: "before-release", says: "the decision is durable, nobody knows it" },
+  "before-decision": {
+    on: "decision",
+    moment: "before-commit",
+    says: "all votes are in, but the decision is not flushed",
+  },
+  "after-decision": { on: "decision", moment: "before-release", says: "the decision is flushed, but not sent" },
   "partial-decision": { on: "decision", moment: "partial-release", says: "only the targets were told the decision" },
-  "before-ack": { on: "ack", moment: "before-commit", says: "2pc: the decision arrived, its data is not durable" },
-  "after-ack": { on: "ack", moment: "after-release", says: "2pc: the data is durable, the ack is sent" },
-  "before-commit": { on: "turn", moment: "before-commit", says: "any turn: nothing of it is durable, nothing is sent" },
-  "before-release": { on: "turn", moment: "before-release", says: "any turn: all of it is durable, nothing is sent" },
-  "after-release": { on: "turn", moment: "after-release", says: "any turn: all of it is durable and sent" },
+  "before-ack": {
+    on: "ack",
+    moment: "before-commit",
+    says: "2pc: the decision has arrived, but the data is not flushed",
+  },
+  "after-ack": { on: "ack", moment: "after-release", says: "2pc: the data is flushed, and the ack is sent" },
+  "before-commit": { on: "turn", moment: "before-commit", says: "any step: nothing is flushed or sent" },
+  "before-release": {
+    on: "turn",
+    moment: "before-release",
+    says: "any step: everything is flushed, but nothing is sent",
+  },
+  "after-release": { on: "turn", moment: "after-release", says: "any step: everything is flushed and sent" },
 } as const satisfies Record<string, { on: Trigger; moment: Moment; says: string }>;
 
 export type CrashPoint = keyof typeof CRASH_POINTS;
@@ -59,7 +83,7 @@ export const VOTE_NO = "vote-no";
 /** All points that can be asked for. */
 export const POINTS = {
   ...CRASH_POINTS,
-  [VOTE_NO]: { says: "it goes on: its next vote that would be yes is no" },
+  [VOTE_NO]: { says: "no crash: the node's next yes vote becomes a no" },
 } as const;
 
 export type Point = keyof typeof POINTS;

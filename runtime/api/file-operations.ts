@@ -20,7 +20,7 @@ export const FILE_OPERATION_FIELDS: Record<FileOperation["op"], readonly string[
 
 /** For calls that take no staged contents. */
 export const NOTHING_STAGED: ContentOf = () => {
-  throw new AyesError("no-content", "nothing is staged here");
+  throw new AyesError("no-content", "this call does not accept staged content");
 };
 
 /** For checks before the call is sent to the cluster, which alone knows what is staged. */
@@ -106,19 +106,23 @@ export function shownFileCheck(check: CoreCheck): FileCheck | undefined {
 
 function checkContent(content: unknown, name: string, contentOf: ContentOf): Content {
   if (typeof content === "string" && !isWellFormed(content)) {
-    throw new AyesError("invalid", `${name} contains a lone surrogate, which is no character`);
+    throw new AyesError("invalid", `${name} contains a lone surrogate, so it is not valid Unicode`);
   }
   const bytes = typeof content === "string" ? Buffer.from(content) : content;
   if (bytes instanceof Uint8Array) {
     if (bytes.length <= LIMITS.inlineBytes) return inlineContent(bytes);
     throw new AyesError(
       "too-large",
-      `${name} has ${bytes.length} bytes; stage what has more than ${LIMITS.inlineBytes} first`,
+      `${name} has ${bytes.length} bytes; the limit for inline content is ${LIMITS.inlineBytes}`,
+      { next: "upload larger content with files.stage() first, or use files.write()" },
     );
   }
   const { staged } = Object(content) as { staged?: unknown };
   if (typeof staged === "string") return contentOf(staged);
-  throw new AyesError("invalid", `${name} must be bytes, a text or what was staged, not ${describe(content)}`);
+  throw new AyesError(
+    "invalid",
+    `${name} must be a Uint8Array, a string or the result of files.stage(), not ${describe(content)}`,
+  );
 }
 
 /** Checks permissions. Bits such as setuid are refused. */
@@ -129,5 +133,5 @@ function checkMode(mode: unknown, name: string): number {
 
 function checkInstant(instant: unknown, name: string): number {
   if (typeof instant === "number" && Number.isSafeInteger(instant) && instant >= 0) return instant;
-  throw new AyesError("invalid", `${name} must be milliseconds since 1970, not ${describe(instant)}`);
+  throw new AyesError("invalid", `${name} must be a time in milliseconds since 1970, not ${describe(instant)}`);
 }

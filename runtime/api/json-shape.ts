@@ -28,11 +28,11 @@ function visit(value: unknown, survey: Survey, depth: number): Flaw | undefined 
     case "boolean":
       return undefined;
     case "number":
-      return Number.isFinite(value) ? undefined : { path: "", says: `is ${value}, which JSON cannot carry` };
+      return Number.isFinite(value) ? undefined : { path: "", says: `is ${value}, which JSON cannot represent` };
     case "object":
       return value === null ? undefined : visitObject(value, survey, depth);
     case "bigint":
-      return { path: "", says: "is a bigint, which JSON cannot carry; write it as a text: String(value)" };
+      return { path: "", says: "is a bigint, which JSON cannot represent. Convert it with String(value)" };
     default:
       return { path: "", says: `is ${describe(value)}, which is not a JSON value` };
   }
@@ -40,19 +40,22 @@ function visit(value: unknown, survey: Survey, depth: number): Flaw | undefined 
 
 function visitText(text: string, survey: Survey): Flaw | undefined {
   survey.size += text.length;
-  return isWellFormed(text) ? undefined : { path: "", says: "contains a lone surrogate, which is no character" };
+  return isWellFormed(text) ? undefined : { path: "", says: "contains a lone surrogate, so it is not valid Unicode" };
 }
 
 function visitObject(value: object, survey: Survey, depth: number): Flaw | undefined {
   if (depth === NESTING_LIMIT) {
     const cyclic = survey.ancestors.includes(value);
-    return { path: "", says: cyclic ? "contains itself" : `is nested deeper than ${NESTING_LIMIT} levels` };
+    return {
+      path: "",
+      says: cyclic ? "contains a circular reference" : `is nested deeper than ${NESTING_LIMIT} levels`,
+    };
   }
   survey.ancestors[depth] = value;
   if (Array.isArray(value)) return visitElements(value, survey, depth + 1);
   if (isPlain(value)) return visitProperties(value as Record<string, unknown>, survey, depth + 1);
   if (survey.onBytes && isBytes(value)) return visitBytes(value, survey, survey.onBytes);
-  const hint = ArrayBuffer.isView(value) || value instanceof ArrayBuffer ? "; write bytes as a Uint8Array" : "";
+  const hint = ArrayBuffer.isView(value) || value instanceof ArrayBuffer ? ". Pass bytes as a Uint8Array" : "";
   return { path: "", says: `is ${describe(value)}, which is not a JSON value${hint}` };
 }
 

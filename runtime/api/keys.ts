@@ -35,12 +35,16 @@ export function checkPrefix(prefix: unknown = ""): string {
 export function checkText(text: unknown, name: string): string {
   if (typeof text !== "string") throw new AyesError("invalid", `${name} must be a string, not ${describe(text)}`);
   requireShort(text, name);
-  if (!isWellFormed(text)) throw new AyesError("invalid", `${name} contains a lone surrogate, which is no character`);
+  if (!isWellFormed(text))
+    throw new AyesError("invalid", `${name} contains a lone surrogate, so it is not valid Unicode`);
   if (isOwnKey(text) && !isHiddenKey(text)) {
-    throw new AyesError("invalid", `${name} begins with U+0000, as only the cluster's own keys do`);
+    throw new AyesError("invalid", `${name} begins with U+0000, which is reserved for the internal keys of Ayes`);
   }
   if (text.startsWith(COMPOSITE_MARK)) {
-    throw new AyesError("invalid", `${name} begins with U+0001, as composite keys do inside; write one as an array`);
+    throw new AyesError(
+      "invalid",
+      `${name} begins with U+0001, which is reserved for encoded composite keys. Pass a composite key as an array`,
+    );
   }
   return text;
 }
@@ -48,7 +52,7 @@ export function checkText(text: unknown, name: string): string {
 function requireShort(key: string, name: string, limit = LIMITS.keyBytes): string {
   if (!bytesBeyond(key, limit)) return key;
   const detail = `${name} has ${Buffer.byteLength(key)} bytes; the limit is ${limit}`;
-  throw new AyesError("too-large", detail, { next: "choose a shorter one" });
+  throw new AyesError("too-large", detail, { next: "use a shorter key" });
 }
 
 /**
@@ -60,8 +64,10 @@ export function checkBound(bound: unknown, name: string): string {
   if (typeof bound !== "string")
     throw new AyesError("invalid", `${name} must be a string or an array, not ${describe(bound)}`);
   if (isReadableBound(bound)) return requireShort(bound, name, ROW_LIMIT_BYTES);
-  if (bytesBeyond(bound, LIMITS.keyBytes + 1)) throw new AyesError("too-large", `${name} is longer than a key can be`);
-  if (!isWellFormed(bound)) throw new AyesError("invalid", `${name} contains a lone surrogate, which is no character`);
+  if (bytesBeyond(bound, LIMITS.keyBytes + 1))
+    throw new AyesError("too-large", `${name} is longer than the limit for keys, ${LIMITS.keyBytes} bytes`);
+  if (!isWellFormed(bound))
+    throw new AyesError("invalid", `${name} contains a lone surrogate, so it is not valid Unicode`);
   return compareKeys(bound, FIRST_KEY) < 0 ? FIRST_KEY : bound;
 }
 

@@ -18,13 +18,13 @@ export function endpointOf(address: unknown): Endpoint {
   if (typeof address === "string" && host !== undefined && port <= PORT_MOST) return { host, port };
   throw new AyesError(
     "invalid",
-    `a machine is named as HOST:PORT, for example 10.0.0.2:8001, not ${describe(address)}`,
+    `the address of a machine must be HOST:PORT, such as 10.0.0.2:8001, not ${describe(address)}`,
   );
 }
 
 /** Throws `invalid` for an address on another machine when there is no certificate to prove who is there. */
 export function requireProof(address: MachineAddress, hasCertificate: boolean): void {
   if (hasCertificate || isLoopback(endpointOf(address).host)) return;
-  const detail = `${address} is reached over a network, so both ends have to prove who they are: make certificates by \`ayes cert\`, and name the folder of this machine with --cert`;
+  const detail = `${address} is not a loopback address, so both ends need a TLS certificate. Create certificates with \`ayes cert\`, and pass this machine's certificate folder with --cert`;
   throw new AyesError("invalid", detail);
 }

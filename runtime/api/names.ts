@@ -12,13 +12,14 @@ export const ULID = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/;
 
 export function checkName(name: unknown, of: "folder" | "store" | "queue"): string {
   if (typeof name === "string" && NAME.test(name)) return name;
-  const form = "1 to 64 letters, digits, . _ and -, a letter or digit first";
-  throw new AyesError("invalid", `the name of a ${of} must be ${form}, not ${describe(name)}`);
+  const form = '1 to 64 letters, digits, ".", "_" or "-", starting with a letter or digit';
+  const noun = of === "store" ? "database or participant" : of;
+  throw new AyesError("invalid", `the name of a ${noun} must be ${form}, not ${describe(name)}`);
 }
 
 /** Checks the id of a node, which is also the name of a folder and stands in a certificate. */
 export function checkNodeId(id: unknown): string {
   if (typeof id === "string" && NODE.test(id)) return id;
-  const form = "1 to 64 letters, digits, _ and -, a letter or digit first";
+  const form = '1 to 64 letters, digits, "_" or "-", starting with a letter or digit';
   throw new AyesError("invalid", `the id of a node must be ${form}, not ${describe(id)}`);
 }

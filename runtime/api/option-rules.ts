@@ -9,11 +9,11 @@ import { nearest } from "./text/nearest.js";
 import { warn } from "./warnings.js";
 
 const KINDS = {
-  text: { allows: "a text", fits: (value: unknown) => typeof value === "string" },
+  text: { allows: "a string", fits: (value: unknown) => typeof value === "string" },
   /** An empty path, which is usually an unset variable, means the current folder. */
-  path: { allows: "a path that is not empty", fits: (value: unknown) => typeof value === "string" && value !== "" },
+  path: { allows: "a non-empty path", fits: (value: unknown) => typeof value === "string" && value !== "" },
   flag: { allows: "true or false", fits: (value: unknown) => typeof value === "boolean" },
-  number: { allows: "a number, 0 or more", fits: (value: unknown) => typeof value === "number" && value >= 0 },
+  number: { allows: "a number of at least 0", fits: (value: unknown) => typeof value === "number" && value >= 0 },
   function: { allows: "a function", fits: (value: unknown) => typeof value === "function" },
   /** The call itself refuses a wrong value. */
   checked: { allows: "", fits: () => true },
@@ -29,7 +29,7 @@ const told = new Set<string>();
 
 /** Tells of options that a call does not know, and of values that it does not understand. */
 export function warnOfOptions(call: string, options: object, rules: Rules, log?: unknown): void {
-  const flaws = Object.hasOwn(options, "0") ? ["its options are an object, not a text"] : flawsIn(options, rules);
+  const flaws = Object.hasOwn(options, "0") ? ["the options must be an object, not a string"] : flawsIn(options, rules);
   if (flaws.length === 0) return;
   const says = `${call}: ${flaws.join("; ")}`;
   if (typeof log === "function") return (log as Log)({ level: "warn", event: "wrong-option", says });
@@ -42,18 +42,18 @@ function flawsIn(options: object, rules: Rules, within = ""): string[] {
   return Object.entries(options).flatMap(([name, value]: [string, unknown]) => {
     if (value === undefined || value === null) return [];
     const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
-    if (rule === undefined) return [`there is no option ${within}${name}${hintFor(name, Object.keys(rules), within)}`];
+    if (rule === undefined) return [`unknown option ${within}${name}${hintFor(name, Object.keys(rules), within)}`];
     if (typeof rule === "object" && !isList(rule) && typeof value === "object") {
       return flawsIn(value, rule, `${within}${name}.`);
     }
     const { allows, fits } = kindOf(rule);
-    return fits(value) ? [] : [`${within}${name} is ${allows}, not ${describe(value)}`];
+    return fits(value) ? [] : [`${within}${name} must be ${allows}, not ${describe(value)}`];
   });
 }
 
 function hintFor(name: string, known: readonly string[], within: string): string {
   const near = nearest(name, known);
-  return near === undefined ? ` (known: ${known.join(", ")})` : `; did you mean ${within}${near}?`;
+  return near === undefined ? ` (expected one of: ${known.join(", ")})` : ` (did you mean ${within}${near}?)`;
 }
 
 function kindOf(rule: Rule): { allows: string; fits(value: unknown): boolean } {

@@ -11,11 +11,10 @@ import { LIMITS } from "./limits.js";
 export function checkPath(path: unknown, name = "the path"): string {
   const text = checkText(path, name);
   if (text === "") throw new AyesError("invalid", `${name} must not be empty`);
-  if (text.startsWith("/")) throw new AyesError("invalid", `${name} must be relative: without / at its start`);
+  if (text.startsWith("/")) throw new AyesError("invalid", `${name} must be relative, so it cannot start with /`);
   for (const part of text.split("/")) {
-    if (part === "") throw new AyesError("invalid", `${name} has an empty part`);
-    if (part === "." || part === "..")
-      throw new AyesError("invalid", `${name} has a part "${part}", which names no file`);
+    if (part === "") throw new AyesError("invalid", `${name} has an empty segment (a double or trailing /)`);
+    if (part === "." || part === "..") throw new AyesError("invalid", `${name} must not contain the segment "${part}"`);
   }
   return text;
 }
@@ -33,8 +32,9 @@ export function rangeOfFiles(prefix: string, after?: string): KeyRange {
 
 function checkText(text: unknown, name: string): string {
   if (typeof text !== "string") throw new AyesError("invalid", `${name} must be a string, not ${describe(text)}`);
-  if (!isWellFormed(text)) throw new AyesError("invalid", `${name} contains a lone surrogate, which is no character`);
-  if (text.includes("\0")) throw new AyesError("invalid", `${name} contains NUL`);
+  if (!isWellFormed(text))
+    throw new AyesError("invalid", `${name} contains a lone surrogate, so it is not valid Unicode`);
+  if (text.includes("\0")) throw new AyesError("invalid", `${name} contains a NUL character`);
   const normal = text.length > LIMITS.pathBytes ? text : text.normalize("NFC");
   if (!bytesBeyond(normal, LIMITS.pathBytes)) return normal;
   throw new AyesError("too-large", `${name} has ${Buffer.byteLength(normal)} bytes; the limit is ${LIMITS.pathBytes}`);

@@ -18,11 +18,14 @@ export function positionIn(cluster: string, text: string): Position {
   if (dot < 1 || !/^(0|[1-9][0-9]{0,15})$/.test(number)) {
     throw new AyesError(
       "invalid",
-      `${describe(text)} is no position; use one that came with an event, a read or a result`,
+      `${describe(text)} is not a valid position. Use the position of a watch event, a read or a commit result`,
     );
   }
   if (text.slice(0, dot) !== cluster) {
-    throw new AyesError("invalid", `this position is of cluster ${text.slice(0, dot)}, and this is ${cluster}`);
+    throw new AyesError(
+      "invalid",
+      `the position belongs to cluster ${text.slice(0, dot)}, not to this cluster (${cluster})`,
+    );
   }
   return Number(number);
 }

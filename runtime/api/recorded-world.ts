@@ -55,15 +55,15 @@ export function replayAnswers(
     lagMs: found.lagMs,
     stepMs: found.stepMs,
     lean: found.lean,
-    room: () => asked(found.room, "how much room there is"),
+    room: () => asked(found.room, "for the free disk space"),
     // Recordings may lack it: then nothing had a reserve.
     spare: () => found.spare ?? 0,
-    holds: () => asked(holds.shift(), "for a content"),
+    holds: () => asked(holds.shift(), "for the content of a file"),
     changes: () => asked(changes.shift(), "for changes"),
   };
 }
 
 function asked<Answer>(answer: Answer | undefined, what: string): Answer {
-  if (answer === undefined) throw new Error(`it asked ${what}, which it did not ask then`);
+  if (answer === undefined) throw new Error(`the replayed node asked ${what}, which it did not do in the recording`);
   return answer;
 }

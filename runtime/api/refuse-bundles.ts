@@ -8,8 +8,8 @@ import { AyesError } from "./errors.js";
 /** The files that nodes in threads start from: in a package, and in a checkout. */
 const BEGINNINGS = ["../../bundled/runtime-node-hosts-thread-entry.cjs", "../node/hosts/thread-entry.js"];
 const BUNDLED =
-  "ayes was bundled into another file, from which no cluster can be opened; keep the package outside: " +
-  'esbuild --packages=external, or serverExternalPackages: ["ayes"] for Next.js. A bundle can connect() to a cluster';
+  "open() does not work when ayes is bundled into another file. Mark the package as external: " +
+  'esbuild --packages=external, or serverExternalPackages: ["ayes"] for Next.js. A bundled application can still call connect()';
 
 /** Throws `invalid`, and says how to bundle a program that opens a cluster. */
 export function requireUnbundled(): void {

@@ -95,38 +95,45 @@ export function checkPlanFor(
   const nodes = [...new Set([...coordinators, ...replicas])];
   const stranger = [name, ...(checked.targets ?? [])].find((id) => !nodes.includes(id));
   if (stranger !== undefined) {
-    throw new AyesError("no-such-node", `there is no node ${stranger}; there are ${nodes.join(", ")}`);
+    throw new AyesError("no-such-node", `there is no node ${stranger}. The nodes are ${nodes.join(", ")}`);
   }
   const replicates = replicas.includes(name);
   const crashes = pointsOf({ coordinates: coordinators.includes(name), replicates });
   const points: Point[] = replicates ? [...crashes, VOTE_NO] : crashes;
   if (checked.at === undefined || points.includes(checked.at)) return checked;
-  throw new AyesError("invalid", `${name} never comes to ${checked.at}; it comes to ${points.join(", ")}`);
+  throw new AyesError(
+    "invalid",
+    `${name} never reaches the crash point ${checked.at}. Its crash points are ${points.join(", ")}`,
+  );
 }
 
 /** Refuses fields that would be ignored, since a plan without a point is carried out at once. */
 function requireSense({ at, targets, txn, hit, restart }: Record<string, unknown>): void {
   if (at === VOTE_NO && [targets, txn, hit, restart].some((field) => field !== undefined)) {
-    throw new AyesError("invalid", `${VOTE_NO} stands alone: it is about the next vote, and the node goes on`);
+    throw new AyesError(
+      "invalid",
+      `${VOTE_NO} cannot be combined with targets, txn, hit or restart, because it only changes the next vote and does not crash the node`,
+    );
   }
   if (targets !== undefined && !TARGETED.some((point) => point === at)) {
-    throw new AyesError("invalid", `targets go with ${TARGETED.join(", ")} only`);
+    throw new AyesError("invalid", `targets can be used only with the crash points ${TARGETED.join(", ")}`);
   }
   if (at === undefined && (txn !== undefined || hit !== undefined)) {
-    throw new AyesError("invalid", `txn and hit need at, a crash point; known: ${POINT_NAMES.join(", ")}`);
+    throw new AyesError("invalid", `txn and hit require a crash point. Set "at" to one of: ${POINT_NAMES.join(", ")}`);
   }
 }
 
 function checkTargets(targets: unknown): string[] {
   if (!Array.isArray(targets)) throw new AyesError("invalid", `targets must be an array, not ${describe(targets)}`);
-  if (targets.length > LIMITS.pageEntries) throw new AyesError("too-large", `there are ${targets.length} targets`);
+  if (targets.length > LIMITS.pageEntries)
+    throw new AyesError("too-large", `there are ${targets.length} targets; the limit is ${LIMITS.pageEntries}`);
   return Array.from(targets, (target, index) => checkNode(target, `targets[${index}]`));
 }
 
 function checkChoice<Name extends string>(value: unknown, known: readonly Name[], name: string): Name {
   const choice = known.find((candidate) => candidate === value);
   if (choice !== undefined) return choice;
-  throw new AyesError("invalid", `${name} is ${describe(value)}; known: ${known.join(", ")}`);
+  throw new AyesError("invalid", `${name} must be one of ${known.join(", ")}, not ${describe(value)}`);
 }
 
 function checkCount(count: unknown, limit: number, name: string): number {
@@ -143,20 +150,20 @@ export function checkFlag(flag: unknown, name: string): boolean {
 /** Checks which transaction to hold. Undefined for `off`. */
 export function checkStepPlan(plan: unknown): StepPlan | undefined {
   if (plan === "off") return undefined;
-  const record = requireObject(plan, "what to step", ["txn"]);
+  const record = requireObject(plan, "the step plan", ["txn"]);
   return record.txn === undefined ? {} : { txn: checkId(record.txn, "txn") };
 }
 
 export function checkHeldId(id: unknown): number | "next" {
   if (id === "next" || (typeof id === "number" && Number.isSafeInteger(id) && id >= 1)) return id;
-  throw new AyesError("invalid", `what to release is a number of at least 1, or "next", not ${describe(id)}`);
+  throw new AyesError("invalid", `the step to release must be a positive integer or "next", not ${describe(id)}`);
 }
 
 /** Checks the reason that a person gives, of at most 1,000 characters. An empty one counts as none. */
 export function checkReason(reason: unknown): string | undefined {
   if (reason === undefined || reason === "") return undefined;
   if (typeof reason !== "string" || !isWellFormed(reason)) {
-    throw new AyesError("invalid", `the reason must be a text, not ${describe(reason)}`);
+    throw new AyesError("invalid", `the reason must be a string, not ${describe(reason)}`);
   }
   if (reason.length <= LIMITS.reasonCharacters) return reason;
   throw new AyesError(

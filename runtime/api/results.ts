@@ -28,7 +28,7 @@ export async function notBegun(
   node?: NodeId,
 ): Promise<Result> {
   await setImmediate();
-  const down = node === undefined ? {} : { node, detail: `its coordinator ${node} is down` };
+  const down = node === undefined ? {} : { node, detail: `coordinator ${node} is down` };
   return { outcome: "unknown", txn, why: { code, ...down } };
 }
 
@@ -103,7 +103,8 @@ export function readOf(
   replica: NodeId,
 ): ReadAnswer {
   if (values) return { values, pages: pages ?? [], replica, waited, position };
-  if (isTooLarge) throw new AyesError("too-large", "this is more than 32 MiB at once; read it in parts");
+  if (isTooLarge)
+    throw new AyesError("too-large", "the read would return more than 32 MiB", { next: "read fewer keys at a time" });
   if (refused) throw new AyesError(refused.code, refused.detail, { node: replica });
   if (changed) {
     const { code, detail, ...about } = shownWhy({ code: "check-failed", node: replica, ...changed });
@@ -115,7 +116,7 @@ export function readOf(
 
 /** Only its coordinator knows the outcome of a transaction. */
 export function isDown(node: NodeId): AyesError {
-  return new AyesError("unavailable", `its coordinator ${node} is down`, { node });
+  return new AyesError("unavailable", `coordinator ${node} is down`, { node });
 }
 
 /**

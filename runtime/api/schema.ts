@@ -26,7 +26,7 @@ const compiled = new Map<string, ValidateFunction>();
 /** Checks a schema, and returns its text. Throws `invalid` or `too-large`, with the mistake. */
 export function checkSchema(schema: unknown, name: string): string {
   if (typeof schema !== "object" || schema === null || Array.isArray(schema)) {
-    throw new AyesError("invalid", `${name} must be a JSON Schema, an object, not ${describe(schema)}`);
+    throw new AyesError("invalid", `${name} must be a JSON Schema object, not ${describe(schema)}`);
   }
   const flaw = findFlaw(schema, LIMITS.schemaBytes);
   const text = flaw ? "" : JSON.stringify(schema);
@@ -38,7 +38,7 @@ export function checkSchema(schema: unknown, name: string): string {
   }
   if (flaw) throw new AyesError("invalid", `${name}${flaw.path.slice(0, 100)} ${flaw.says}`);
   const reason = reasonAgainst(text);
-  if (reason !== undefined) throw new AyesError("invalid", `${name} is no schema to judge by: ${reason}`);
+  if (reason !== undefined) throw new AyesError("invalid", `${name} is not a usable JSON Schema: ${reason}`);
   return text;
 }
 
@@ -48,10 +48,10 @@ export function misfit(schema: string, value: string): string | undefined {
     const validate = validatorOf(schema);
     if (validate(JSON.parse(value))) return undefined;
     const [error] = validate.errors ?? [];
-    return brief(`${error?.instancePath || "it"} ${error?.message ?? "does not fit"}`);
+    return brief(`${error?.instancePath || "the value"} ${error?.message ?? "does not match the schema"}`);
   } catch (error) {
     // A schema may refer to itself without end.
-    return brief(`it cannot be judged: ${(error as Error).message}`);
+    return brief(`the value cannot be validated: ${(error as Error).message}`);
   }
 }
 
@@ -63,7 +63,7 @@ function reasonAgainst(text: string): string | undefined {
     const remarks: string[] = [];
     const ajv = compilerOf({ ...OPTIONS, strictSchema: "log", logger: listener(remarks) });
     const isAsync = ajv.compile(isOlder || $schema === undefined ? own : { $schema, ...own }).schemaEnv.$async === true;
-    if (isAsync) return "$async is not judged";
+    if (isAsync) return "$async is not supported";
     const strange = strangeIn(remarks, Object.keys(ajv.RULES.keywords));
     return strange ?? (isOlder ? differenceIn(own) : undefined);
   } catch (error) {
@@ -76,17 +76,17 @@ function reasonAgainst(text: string): string | undefined {
 
 /** Messages of ajv that do not name the cause or the remedy. */
 const CAUSES: readonly [RegExp, (message: string) => string][] = [
-  [/^unknown format/, () => "format is not judged; say it with pattern"],
-  [/^can't resolve/, (message) => `${message}; only references into itself are followed`],
+  [/^unknown format/, () => '"format" is not supported. Use "pattern" instead'],
+  [/^can't resolve/, (message) => `${message}. Only references within the schema are supported`],
   [
     /^no schema with key/,
-    () => "its $schema is not 2020-12 or draft-07; take that line out if the rest means the same",
+    () => "$schema must be 2020-12 or draft-07. Remove $schema if the schema means the same in 2020-12",
   ],
   [
     /\/items must be object,boolean/,
-    () => "a list of schemas is called prefixItems in 2020-12, and items is one schema",
+    () => "items must be a single schema in 2020-12. Use prefixItems for a list of schemas",
   ],
-  [/\/\$id must match/, () => "an $id has no # in 2020-12; take it out, or write $anchor"],
+  [/\/\$id must match/, () => "$id must not contain # in 2020-12. Remove it, or use $anchor"],
 ];
 
 /** Finds a word of a draft-07 schema that means something else in 2020-12. */
@@ -100,7 +100,7 @@ function differenceIn(schema: AnySchema): string | undefined {
   const word = remarks.map(unknownIn).find((unknown) => unknown !== undefined && CHANGED.includes(unknown));
   if (word !== undefined) return changeText(word);
   const beside = remarks.find((remark) => remark.startsWith("$ref:"));
-  return beside && "draft-07 ignores what stands beside a $ref, and 2020-12 does not; put both into an allOf";
+  return beside && "draft-07 ignores keywords next to $ref, but 2020-12 applies them. Put both into an allOf";
 }
 
 function validatorOf(text: string): ValidateFunction {
@@ -172,8 +172,8 @@ function strangeIn(remarks: readonly string[], known: readonly string[]): string
     const meant = keywords.find((keyword) => isLike(word, keyword));
     const isStrange = meant !== undefined || ELSEWHERE.includes(word);
     if (!isStrange) continue;
-    const hint = meant === undefined ? "" : `; did you mean ${meant}?`;
-    return `unknown keyword: "${word}"${hint}; a note of your own begins with x-`;
+    const hint = meant === undefined ? "." : `. Did you mean ${meant}?`;
+    return `unknown keyword "${word}"${hint} Custom annotations must start with x-`;
   }
   return undefined;
 }
@@ -185,6 +185,6 @@ function isLike(word: string, keyword: string): boolean {
 /** Why a keyword is refused in a schema that says it is of draft-07. */
 function changeText(word: string): string {
   return word === "dependencies"
-    ? "dependencies is called dependentRequired or dependentSchemas in 2020-12; write that, without the $schema line"
-    : `draft-07 does not know ${word}; take the $schema line out`;
+    ? "dependencies is called dependentRequired or dependentSchemas in 2020-12. Use one of those, and remove $schema"
+    : `${word} is not a draft-07 keyword. Remove $schema`;
 }

@@ -15,15 +15,15 @@ const OUTCOMES: readonly unknown[] = ["committed", "aborted", "undecided"];
 /** Checks a query, and fills in its limit. Throws `invalid`. */
 export function checkTraceQuery(query: unknown = {}): CheckedTraceQuery {
   const asked = requireObject(query, "the query", [...TEXTS, ...NUMBERS, "outcome"]);
-  for (const name of TEXTS) require(asked[name], typeof asked[name] === "string", `${name} must be a text`);
+  for (const name of TEXTS) require(asked[name], typeof asked[name] === "string", `${name} must be a string`);
   for (const name of NUMBERS) {
     const most = name === "limit" ? LIMITS.traces : Number.MAX_SAFE_INTEGER;
     const value = asked[name];
     require(value, Number.isInteger(value) &&
       Number(value) >= 0 &&
-      Number(value) <= most, `${name} must be a whole number, at most ${most}`);
+      Number(value) <= most, `${name} must be an integer from 0 to ${most}`);
   }
-  require(asked.outcome, OUTCOMES.includes(asked.outcome), `outcome must be ${OUTCOMES.join(", ")}`);
+  require(asked.outcome, OUTCOMES.includes(asked.outcome), `outcome must be one of ${OUTCOMES.join(", ")}`);
   return { limit: DEFAULT_ENTRIES, ...asked } as CheckedTraceQuery;
 }
 

@@ -95,7 +95,7 @@ export function checkOptions(options: unknown = {}): CheckedOptions {
 /** Checks for which stores an outcome is kept. Their branches are named by the id, which tells its age. */
 function checkDecision(decision: unknown, id: unknown): DecisionOptions {
   const record = requireObject(decision, "decision", ["stores", "forget", "decider"]);
-  if (!ULID.test(checkId(id))) throw new AyesError("invalid", "a decision needs a ULID as id");
+  if (!ULID.test(checkId(id))) throw new AyesError("invalid", "the decision option requires an id that is a ULID");
   const stores = requireList(record.stores, "decision.stores").map((name) => checkName(name, "store"));
   const forget = requireList(record.forget ?? [], "decision.forget").map((txn) => checkId(txn));
   return { stores, forget, ...(record.decider !== undefined && { decider: checkId(record.decider) }) };
@@ -114,7 +114,7 @@ export function checkOperations(operations: unknown, contentOf: ContentOf = NOTH
     const operation = checkOperation(list[index], `operations[${index}]`, contentOf);
     const earlier = first.get(operation.key);
     if (earlier !== undefined) {
-      const detail = `operations[${earlier}] and operations[${index}] both have this key or file; each may occur once`;
+      const detail = `operations[${earlier}] and operations[${index}] both write the same key or file. A transaction may contain only one operation for each`;
       throw new AyesError("invalid", detail, shownSubject(operation.key));
     }
     first.set(operation.key, index);
@@ -129,8 +129,8 @@ export function checkChecks(checks: unknown, name = "checks"): CoreCheck[] {
   if (checks === undefined) return [];
   const list = requireList(checks, name, Number.POSITIVE_INFINITY);
   if (list.length > LIMITS.checks) {
-    const limit = `the limit is ${LIMITS.checks}, beside those that t.scan reads`;
-    throw new AyesError("too-large", `there are ${list.length} checks or keys that were read; ${limit}`);
+    const limit = `the limit is ${LIMITS.checks}, not counting keys that were read with t.scan`;
+    throw new AyesError("too-large", `the transaction has ${list.length} checks or keys that it has read; ${limit}`);
   }
   const checked: CoreCheck[] = [];
   for (let index = 0; index < list.length; index += 1) checked.push(checkCheck(list[index], `${name}[${index}]`));
@@ -193,7 +193,10 @@ export function checkRange(range: unknown, place = ""): KeyRange {
 
 function checkRangeVersion(version: unknown, name: string): string {
   if (typeof version === "string" && /^\d{1,6}\.[0-9a-z]{1,11}$/.test(version)) return version;
-  throw new AyesError("invalid", `${name}.version must be that of a page of a scan, not ${describe(version)}`);
+  throw new AyesError(
+    "invalid",
+    `${name}.version must be the version of a page that scan() returned, not ${describe(version)}`,
+  );
 }
 
 // Letters of every language, but nothing that cannot be seen: ids are read aloud, logged and put in URLs.
@@ -217,7 +220,7 @@ export function checkId(id: unknown, name = "the id"): string {
 function checkLife(record: Readonly<Record<string, unknown>>, name: string): { ttlMs?: number; expiresAt?: number } {
   const { ttlMs, expiresAt } = record;
   if (ttlMs !== undefined && expiresAt !== undefined) {
-    throw new AyesError("invalid", `${name} has ttlMs and expiresAt; give one of them`);
+    throw new AyesError("invalid", `${name} has both ttlMs and expiresAt. Use only one of them`);
   }
   if (ttlMs !== undefined) return { ttlMs: checkMillis(ttlMs, `${name}.ttlMs`, LIMITS.ttlMs) };
   if (expiresAt === undefined) return {};
@@ -240,13 +243,16 @@ export function checkDeadline(ms: unknown): number {
 export function checkProtocol(protocol: unknown): ProtocolName {
   const known = PROTOCOLS.find((name) => name === protocol);
   if (known) return known;
-  throw new AyesError("invalid", `unknown protocol ${describe(protocol)}; known: ${PROTOCOLS.join(", ")}`);
+  throw new AyesError("invalid", `unknown protocol ${describe(protocol)}. Expected one of: ${PROTOCOLS.join(", ")}`);
 }
 
 function checkDelta(delta: unknown, name: string): number {
   // Adding 0 turns -0 into 0.
   if (typeof delta === "number" && Number.isSafeInteger(delta)) return delta + 0;
-  throw new AyesError("invalid", `${name} must be an integer within 2^53, not ${describe(delta)}`);
+  throw new AyesError(
+    "invalid",
+    `${name} must be a safe integer (at most 2^53 - 1 in magnitude), not ${describe(delta)}`,
+  );
 }
 
 /** Requires a list, within its limit. */
@@ -272,15 +278,15 @@ export function requireKind<Kind extends string>(
   name: string,
 ): Kind {
   if (typeof kind === "string" && Object.hasOwn(known, kind)) return kind as Kind;
-  throw new AyesError("invalid", `${name} is ${describe(kind)}; known: ${Object.keys(known).join(", ")}`);
+  throw new AyesError("invalid", `${name} must be one of ${Object.keys(known).join(", ")}, not ${describe(kind)}`);
 }
 
 /** Refuses unknown fields: a misspelt precondition must not be ignored. */
 export function requireFields(record: Record<string, unknown>, known: readonly string[], name: string): void {
   for (const field of Object.keys(record)) {
     if (known.includes(field) || record[field] === undefined) continue;
-    const hint = didYouMean(field, known) || `; known: ${known.join(", ")}`;
-    throw new AyesError("invalid", `${name} has an unknown field ${describe(field)}${hint}`);
+    const hint = didYouMean(field, known) || (known.length > 0 ? `. Expected one of: ${known.join(", ")}` : "");
+    throw new AyesError("invalid", `unknown field ${describe(field)} in ${name}${hint}`);
   }
 }
 
@@ -297,7 +303,10 @@ function requireTotal(operations: readonly CoreOperation[], checks: readonly Cor
     total += Buffer.byteLength(keyOf(entry)) + ("value" in entry ? Buffer.byteLength(entry.value) : 0);
   }
   if (total <= limit) return;
-  const many = extra > 0 ? `, of which ${extra} are for operations beyond ${LIMITS.lightOperations}` : "";
+  const many =
+    extra > 0
+      ? `, including ${extra} bytes of overhead for the operations after the first ${LIMITS.lightOperations}`
+      : "";
   const detail = `the transaction has ${total} bytes of keys and values${many}; the limit is ${limit} (${inUnits(limit)})`;
   throw new AyesError("too-large", detail);
 }

@@ -49,9 +49,10 @@ export function checkVoter(
 ): NodeId {
   const name = checkNode(node);
   if (replicas.includes(name)) return name;
-  const voters = `${replicas.join(", ")} ${replicas.length === 1 ? "does" : "do"}`;
-  if (coordinators.includes(name)) throw new AyesError("invalid", `${name} never votes; ${voters}`, { node: name });
-  throw new AyesError("no-such-node", `there is no node ${name} that votes; ${voters}`);
+  const voters = `${replicas.length === 1 ? "The only voting node is" : "The voting nodes are"} ${replicas.join(", ")}`;
+  if (coordinators.includes(name))
+    throw new AyesError("invalid", `${name} is a coordinator and does not vote. ${voters}`, { node: name });
+  throw new AyesError("no-such-node", `there is no node ${name}. ${voters}`);
 }
 
 /** Checks a pattern of keys. It is compared with keys as the core has them. */
@@ -62,7 +63,7 @@ function checkPattern(keys: unknown): string {
 
 function checkBytes(bytes: unknown): number {
   if (typeof bytes === "number" && Number.isSafeInteger(bytes) && bytes >= 0) return bytes;
-  throw new AyesError("invalid", `bytes must be a whole number of at least 0, not ${describe(bytes)}`);
+  throw new AyesError("invalid", `bytes must be an integer of at least 0, not ${describe(bytes)}`);
 }
 
 function checkLeast(least: unknown): number {

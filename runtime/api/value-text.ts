@@ -71,7 +71,7 @@ function signOf(bytes: Uint8Array): { [BYTES]: string } {
 }
 
 function refusal({ path, says, tooLarge: isTooLarge }: Flaw, name: string): AyesError {
-  if (isTooLarge) return tooLarge(name, "more");
+  if (isTooLarge) return tooLarge(name, "too many bytes");
   return new AyesError("invalid", `${name}${path.length > 100 ? "" : path} ${says}`);
 }
 

@@ -29,7 +29,7 @@ export function unicodeEscape(unit: string): string {
 export function guardLog(log: Log): Log {
   let hasWarned = false;
   const report = (entry: LogEntry, error: unknown): void => {
-    if (!hasWarned) warn("AYES_LOG", `the log function failed at the entry "${entry.says}": ${reportOf(error)}`);
+    if (!hasWarned) warn("AYES_LOG", `the log function threw while it logged "${entry.says}": ${reportOf(error)}`);
     hasWarned = true;
   };
   return (entry) => {

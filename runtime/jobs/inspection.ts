@@ -179,7 +179,7 @@ export async function jobOf(
 }
 
 function missing(queue: string, id: string): AyesError {
-  return new AyesError("not-found", `queue ${queue} has no job ${id}, or it has just changed its state`);
+  return new AyesError("not-found", `queue ${queue} has no job ${id}, or the job has just changed state`);
 }
 
 /** Where a job stands. `isBehind`: others of its group are before it. */

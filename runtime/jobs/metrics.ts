@@ -6,12 +6,16 @@ import type { Sharing } from "../cluster/sharing.js";
 import { type QueueStatus, queuesOf } from "./inspection.js";
 
 export const JOB_METRICS: readonly Metric<readonly QueueStatus[]>[] = [
-  gauge("ayes_jobs_waiting", "Jobs of a queue that wait, also for their time.", ({ waiting }) => waiting),
-  gauge("ayes_jobs_running", "Jobs of a queue that workers have.", ({ running }) => running),
-  gauge("ayes_jobs_failed", "Jobs of a queue that have failed for good and wait for a person.", ({ failed }) => failed),
+  gauge("ayes_jobs_waiting", "Jobs that are waiting in a queue, including delayed jobs.", ({ waiting }) => waiting),
+  gauge("ayes_jobs_running", "Jobs of a queue that workers have claimed.", ({ running }) => running),
+  gauge(
+    "ayes_jobs_failed",
+    "Dead-lettered jobs of a queue: they have used all their attempts.",
+    ({ failed }) => failed,
+  ),
   gauge(
     "ayes_jobs_oldest_seconds",
-    "How long the oldest job of a queue has been ready, and nobody has taken it.",
+    "How long the oldest ready job of a queue has been waiting for a worker.",
     ({ oldestMs }) => oldestMs / 1000,
   ),
 ];

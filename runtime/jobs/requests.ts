@@ -68,7 +68,8 @@ export type ScheduleRequest = { queue: string; pattern: string; timeZone: string
 export function checkSchedule(queue: unknown, pattern: unknown, options: unknown = {}): ScheduleRequest {
   const name = checkQueue(queue);
   const record = requireObject(options, "the options", ["timeZone", "data"]);
-  if (typeof pattern !== "string") throw new AyesError("invalid", `a schedule is a text, not ${describe(pattern)}`);
+  if (typeof pattern !== "string")
+    throw new AyesError("invalid", `the cron pattern must be a string, not ${describe(pattern)}`);
   // An unset environment variable often arrives as "" or null.
   const timeZone = record.timeZone || "UTC";
   if (typeof timeZone !== "string") {
@@ -80,7 +81,7 @@ export function checkSchedule(queue: unknown, pattern: unknown, options: unknown
 
 function dueIn({ delayMs, at }: SendOptions, now: number): number | undefined {
   if (delayMs !== undefined && at !== undefined) {
-    throw new AyesError("invalid", "a job has delayMs and at; give one of them");
+    throw new AyesError("invalid", "the job has both delayMs and at. Use only one of them");
   }
   if (delayMs !== undefined) return now + whole(delayMs, "delayMs", 0, LIMITS.ttlMs);
   if (at === undefined) return undefined;
@@ -93,8 +94,8 @@ export function checkWork(
   options: unknown = {},
 ): { queue: string; handler: JobHandler<Value, Store["transaction"]>; policy: Policy } {
   if (typeof handler !== "function") {
-    const order = "work(queue, handler, options): the handler is second, and gets one job, not a list";
-    throw new AyesError("invalid", `${order}; here ${describe(handler)} is second`);
+    const usage = "The signature is work(queue, handler, options), and the handler receives one job at a time";
+    throw new AyesError("invalid", `the handler must be a function, not ${describe(handler)}. ${usage}`);
   }
   // The deprecated names are taken out first, so that the error about an unknown option never suggests them.
   const { atOnce, pauseMs, ...current } = requireObject(options, "the options");

@@ -15,8 +15,9 @@ import type { Removal } from "./together.js";
 
 type Run = Store["transaction"];
 
-const LOST = "another worker has this job: it took too long, or its program gave no sign of life";
-const UNFINISHED = "the handler has returned, and its job.transaction has not committed";
+const LOST =
+  "this worker no longer holds the lease on the job: the job timed out, was removed, or its worker missed its heartbeats";
+const UNFINISHED = "the handler returned, but its job.transaction() did not commit";
 
 /** How a worker records the end of its jobs. `store` limits the concurrency of these writes. */
 export type Completion = { store: Pick<Store, "transaction">; removal: Removal; health: LoopHealth };
@@ -52,7 +53,8 @@ export class RunningJob {
   /** Removes the job, or has it tried again. Resolves when that is written, another worker has it, or the write is given up. */
   async end(flaw: string | undefined): Promise<void> {
     if (this.#own !== "committed") await this.#end(flaw);
-    else if (flaw !== undefined) warn("AYES_JOB", `${this.#name} is done, and then its handler failed: ${flaw}`);
+    else if (flaw !== undefined)
+      warn("AYES_JOB", `${this.#name} was completed by job.transaction(), but its handler failed afterwards: ${flaw}`);
   }
 
   #with(data: Value): Job<Value, Run> {
@@ -85,7 +87,10 @@ export class RunningJob {
     let timer: NodeJS.Timeout | undefined;
     const ending = new Promise((resolve, reject) => {
       timer = setTimeout(() => {
-        const late = new AyesError("timeout", `the job did not end within ${deadlineMs} ms, its worker's deadlineMs`);
+        const late = new AyesError(
+          "timeout",
+          `the job did not finish within ${deadlineMs} ms (the worker's deadlineMs)`,
+        );
         reject(late);
         this.#late.abort(late);
       }, deadlineMs);
@@ -103,12 +108,16 @@ export class RunningJob {
 
   async #transaction<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<FunctionResult<T>> {
     if (Object(options).id !== undefined)
-      throw new AyesError("invalid", "job.transaction takes no id: it is done once");
+      throw new AyesError(
+        "invalid",
+        "job.transaction() does not accept an id, because it already commits at most once for each job",
+      );
     if (typeof work !== "function") return this.#store.transaction(work, options);
     if (this.#own === "none") this.#own = "refused";
     const { queue, id, row } = this.#taken;
     const ended = await this.#store.transaction(async (t) => {
-      if (!(await letGo(t, this.#taken))) return t.abort(this.#own === "committed" ? `${this.#name} is done` : LOST);
+      if (!(await letGo(t, this.#taken)))
+        return t.abort(this.#own === "committed" ? `${this.#name} is already completed` : LOST);
       const value = await work(t);
       await leave(t, queue, id, row);
       return value;
@@ -123,12 +132,12 @@ export class RunningJob {
     if (flaw === undefined) return void (await removal.remove(this.#taken).catch(() => undefined));
     const ended = await fail(store, this.#taken, flaw, this.#policy, { health }).catch(() => undefined);
     if (ended === "lost") return;
-    warn("AYES_JOB", `${this.#name} has failed at attempt ${this.#taken.row.attempt} and ${fateOf(ended)}: ${flaw}`);
+    warn("AYES_JOB", `${this.#name} failed on attempt ${this.#taken.row.attempt} and ${fateOf(ended)}: ${flaw}`);
   }
 }
 
 function fateOf(recorded: { dueAt: number | undefined } | undefined): string {
   if (!recorded) return "stays claimed until its lease expires, because the failure could not be recorded";
   const { dueAt } = recorded;
-  return dueAt === undefined ? "is kept as failed" : `is tried again at ${new Date(dueAt).toISOString()}`;
+  return dueAt === undefined ? "was dead-lettered" : `will be retried at ${new Date(dueAt).toISOString()}`;
 }

@@ -30,7 +30,8 @@ export async function schedule(t: Keys, { queue, pattern, timeZone, data }: Sche
   t.put(dataKeyOf(queue), data);
   const kept = earlier?.pattern === pattern && earlier.timeZone === timeZone ? earlier.dueAt : undefined;
   if (kept !== undefined && kept <= (dueAt ?? kept)) return new Date(kept);
-  if (dueAt === undefined) throw new AyesError("invalid", `the schedule ${describe(pattern)} has no next time`);
+  if (dueAt === undefined)
+    throw new AyesError("invalid", `the cron pattern ${describe(pattern)} matches no future time`);
   if (earlier) t.del(placeOf(queue, earlier.dueAt));
   wait(t, queue, { pattern, timeZone, dueAt, ...(kept !== undefined && { replaces: kept }) });
   return new Date(dueAt);
@@ -110,7 +111,7 @@ function nextTime(pattern: string, timeZone: string, after: number = Date.now())
   } catch (error) {
     throw new AyesError(
       "invalid",
-      `no schedule can be made of ${describe(pattern)} in ${describe(timeZone)}: ${messageOf(error)}`,
+      `cannot schedule the cron pattern ${describe(pattern)} in time zone ${describe(timeZone)}: ${messageOf(error)}`,
     );
   }
 }

@@ -81,7 +81,7 @@ async function ticketed(store: Jobs, taken: readonly Taken[]): Promise<TicketedJ
 async function heldBy(store: Jobs, ticket: string): Promise<Taken> {
   const [queue, version = "", written = ""] = ticket.split(BETWEEN);
   const id = Buffer.from(written, "base64url").toString();
-  if (id === "") throw new AyesError("invalid", "this is no ticket of a job");
+  if (id === "") throw new AyesError("invalid", "the job ticket is not valid");
   const held = await store.get<RunningRow>(runningKey(checkQueue(queue), id));
   if (held.version !== version || held.value === undefined) throw lost();
   return { queue: checkQueue(queue), id, version, row: held.value };
@@ -90,7 +90,7 @@ async function heldBy(store: Jobs, ticket: string): Promise<Taken> {
 function lost(): AyesError {
   return new AyesError(
     "not-found",
-    "this ticket holds no job: it has ended, or its time was over and another one has it",
+    "the job ticket is no longer valid, because the job has ended or its lease has expired",
   );
 }
 
@@ -105,7 +105,10 @@ async function endOverdue(store: Jobs, queue: string): Promise<number> {
     if (overAt > Date.now()) nextAt = Math.min(nextAt, overAt);
     else if (row.program === undefined || (await store.get(signKey(row.program))).value === undefined) {
       const job = { queue, id: String(hiddenParts(String(key)).at(-1)), version, row };
-      const why = row.program === undefined ? "it was not finished in time" : "its program has died or hung";
+      const why =
+        row.program === undefined
+          ? "the job did not finish before its lease expired"
+          : "the worker crashed or stopped responding";
       await fail(store, job, why, { ...USUAL, pauseMs: () => 0 });
     }
   }

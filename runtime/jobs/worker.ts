@@ -36,7 +36,7 @@ export type Task = { queue: string; handler: JobHandler<Value, Store["transactio
 
 /** How often an idle worker looks, if no news come. */
 const SLOW_MS = 30_000;
-const LOST = "its program has died or hung, or it was not finished in time";
+const LOST = "the lease on the job expired: the worker crashed, stopped responding or did not finish in time";
 /** The longest pause after another worker was first. */
 const JOSTLE_MS = 20;
 const JOSTLED_MS = 1000;
@@ -80,11 +80,13 @@ export class Worker implements Hearer {
     this.queue = task.queue;
     this.#waiting = new Queue(store, task.queue);
     this.#polls = polls;
-    const health = outages.loop(`the end of a job of queue ${task.queue} cannot be recorded, so the job may run again`);
+    const health = outages.loop(
+      `the result of a job of queue ${task.queue} cannot be recorded, so the job may run again`,
+    );
     this.#completion = { store: completing, removal: new Removal(completing, health), health };
     this.#rescue = new Rescue(store, program, task.queue);
     this.#loops = [
-      this.#repeat(this.#bell, outages.loop(`no job of queue ${task.queue} can be worked`), () => this.#round()),
+      this.#repeat(this.#bell, outages.loop(`jobs of queue ${task.queue} cannot be claimed`), () => this.#round()),
       this.#repeat(this.#alarm, outages.loop(`abandoned jobs of queue ${task.queue} cannot be rescued`), () =>
         this.#save(),
       ),

@@ -10,7 +10,7 @@ export class AfterCommit {
 
   add(work: () => unknown): void {
     if (typeof work !== "function")
-      throw new AyesError("invalid", `the work must be a function, not ${describe(work)}`);
+      throw new AyesError("invalid", `the argument of t.afterCommit() must be a function, not ${describe(work)}`);
     this.#all.push(work);
   }
 
@@ -24,7 +24,7 @@ export class AfterCommit {
       try {
         await work();
       } catch (error) {
-        const says = "the transaction has committed, and what was to be done after it failed";
+        const says = "the transaction committed, but its afterCommit callback failed";
         warn("AYES_AFTER_COMMIT", `${says}: ${reportOf(error)}`);
       }
     }

@@ -31,7 +31,10 @@ export class Answers {
   async #run<T>(run: Run, work: TransactionFunction<T>, options: FunctionOptions): Promise<FunctionResult<T>> {
     const { id: asked, keepMs, ...rest } = Object(options) as FunctionOptions;
     if (asked === undefined && keepMs !== undefined) {
-      throw new AyesError("invalid", "keepMs says how long the answer under an id is kept: give an id, too");
+      throw new AyesError(
+        "invalid",
+        "keepMs requires the id option, because it sets how long the result for an idempotency key is kept",
+      );
     }
     if (asked === undefined || typeof work !== "function") return await run(work, rest);
     const id = checkId(asked);
@@ -95,7 +98,7 @@ function keyOf(id: string): string {
 /** Bytes stand for themselves. */
 function rowOf(value: unknown): Value {
   if (value === undefined) return {};
-  encodeValue(value, "what a function with an id returns");
+  encodeValue(value, "the return value of a transaction function with an id");
   return value instanceof Uint8Array ? value : { value: value as Json };
 }
 
@@ -106,5 +109,5 @@ function valueIn(row: unknown): unknown {
 function checkKeep(ms: unknown = DAY_MS): number {
   const most = LIMITS.ttlMs - MARGIN_MS;
   if (typeof ms === "number" && Number.isInteger(ms) && ms >= DAY_MS && ms <= most) return ms;
-  throw new AyesError("invalid", `keepMs must be an integer from ${DAY_MS}, a day, to ${most}, not ${describe(ms)}`);
+  throw new AyesError("invalid", `keepMs must be an integer from ${DAY_MS} (one day) to ${most}, not ${describe(ms)}`);
 }

@@ -33,7 +33,7 @@ export class AttachedCluster extends ReadingVerbs {
     super();
     const { port, cluster } = Object(shared) as SharedCluster;
     if (!(port instanceof MessagePort))
-      throw new AyesError("invalid", `what share() gave is needed, not ${describe(shared)}`);
+      throw new AyesError("invalid", `attach() expects the result of share(), not ${describe(shared)}`);
     this.#port = port;
     this.#direct = new DirectReads(cluster);
     port.on("message", (reply: SharedReply) => this.#onReply(reply));

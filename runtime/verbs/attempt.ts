@@ -206,7 +206,7 @@ export class Attempt implements Transaction {
   abort(reason: string): never {
     this.#requireOpen();
     if (typeof reason !== "string")
-      throw new AyesError("invalid", `the reason must be a text, not ${describe(reason)}`);
+      throw new AyesError("invalid", `the reason for t.abort() must be a string, not ${describe(reason)}`);
     this.#refusal ??= { code: "declined", detail: reason };
     throw new AyesError("declined", reason);
   }
@@ -257,7 +257,10 @@ export class Attempt implements Transaction {
   requireWritten(): void {
     const [call] = this.#writing;
     if (call)
-      throw new AyesError("invalid", `the function has ended before ${call.name}() had: await it; nothing was written`);
+      throw new AyesError(
+        "invalid",
+        `the transaction function returned before ${call.name}() had finished. Nothing was written. Await the call`,
+      );
   }
 
   /** Refuses all further calls. */
@@ -380,12 +383,14 @@ const OWN: Omit<ReadResult, "key"> = {
 
 function readsTooMuch(): AyesError {
   const most = grouped(LIMITS.checks);
-  return new AyesError(
-    "too-large",
-    `a function may read ${most} keys and pages; read many keys with t.scan or t.scanAll`,
-  );
+  return new AyesError("too-large", `a transaction function can read at most ${most} keys and pages`, {
+    next: "read large numbers of keys with t.scan or t.scanAll",
+  });
 }
 
 function isOver(): AyesError {
-  return new AyesError("invalid", "this transaction is over: its function has ended, or its time has passed");
+  return new AyesError(
+    "invalid",
+    "the transaction has already ended, because its function returned or its deadline passed. Use `t` only inside the transaction function, and await every call",
+  );
 }

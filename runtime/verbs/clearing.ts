@@ -1,7 +1,7 @@
 /** Deletes the keys of a range: those of a transaction function, or all, in as many transactions as they need. */
 
 import type { Key } from "../api/api.js";
-import { AyesError, asAyesError, explain, type Why } from "../api/errors.js";
+import { AyesError, asAyesError, causeOf, type Why } from "../api/errors.js";
 import type { ClearOptions, FunctionResult, Transaction, TransactionFunction } from "../api/function-api.js";
 import { grouped, LIMITS } from "../api/limits.js";
 import type { ClearQuery, KeyPage, ScanQuery } from "../api/reading-api.js";
@@ -78,16 +78,16 @@ async function clearPage(
 function boundedBy(query: ClearQuery): ScanQuery {
   const { prefix, start, end } = Object(query) as ClearQuery;
   if ((prefix ?? start ?? end) !== undefined) return query;
-  throw new AyesError(
-    "invalid",
-    'name a prefix, a start or an end of what to delete; { prefix: "" } stands for all keys',
-  );
+  throw new AyesError("invalid", 'clear() requires a prefix, a start or an end. Use { prefix: "" } to delete all keys');
 }
 
 function stopped(deleted: number, why: Why): AyesError {
   const { code, detail: _, ...about } = why;
-  const says = `${grouped(deleted)} keys are deleted, and others are left: ${explain(why)}`;
-  return Object.assign(new AyesError(code, says, { ...about, next: "call it again for the rest" }), {
-    outcome: "unknown",
-  });
+  const says = `${grouped(deleted)} keys were deleted before clear() failed, and other keys remain: ${causeOf(why)}`;
+  return Object.assign(
+    new AyesError(code, says, { ...about, next: "call clear() again to delete the remaining keys" }),
+    {
+      outcome: "unknown",
+    },
+  );
 }

@@ -43,7 +43,7 @@ class Layout<T, Input> {
     if (typeof last !== "string" || last === "") {
       throw new AyesError(
         "invalid",
-        `a collection is named by a text, or by parts that end with one, not ${describe(name)}`,
+        `the name of a collection must be a non-empty string, or an array that ends with one, not ${describe(name)}`,
       );
     }
     this.#name = parts ?? last.replace(/\/$/, "");
@@ -52,7 +52,7 @@ class Layout<T, Input> {
     if (schema !== undefined && typeof validate !== "function") {
       throw new AyesError(
         "invalid",
-        `the schema must follow Standard Schema, as those of zod do, not ${describe(schema)}`,
+        `the schema must implement Standard Schema (as Zod, Valibot and ArkType do), not ${describe(schema)}`,
       );
     }
     this.#schema = schema as Schema<Input, T> | undefined;
@@ -60,7 +60,7 @@ class Layout<T, Input> {
 
   key(id: CollectionId): Key {
     if (!Number.isFinite(id) && (typeof id !== "string" || id === "")) {
-      throw new AyesError("invalid", `an id must be a number or a text that is not empty, not ${describe(id)}`);
+      throw new AyesError("invalid", `an id must be a number or a non-empty string, not ${describe(id)}`);
     }
     return typeof this.#name === "string" ? `${this.#name}/${id}` : [...this.#name, id];
   }
@@ -111,7 +111,10 @@ class Layout<T, Input> {
     const answer = this.#schema?.["~standard"].validate(value);
     if (answer instanceof Promise) {
       answer.catch(() => {});
-      throw new AyesError("invalid", "this schema answers later, and a transaction cannot wait in `put`: use `update`");
+      throw new AyesError(
+        "invalid",
+        "the schema validates asynchronously, but `put` is synchronous inside a transaction. Use `update` instead",
+      );
     }
     return this.#accept(answer, value, key);
   }
@@ -120,7 +123,7 @@ class Layout<T, Input> {
     if (answer === undefined) return value as T;
     if (answer.issues === undefined) return answer.value;
     const says = answer.issues.slice(0, 3).map(issueText).join("; ");
-    throw new AyesError("invalid", `the value of ${JSON.stringify(key)} does not fit the schema: ${says}`);
+    throw new AyesError("invalid", `the value of ${JSON.stringify(key)} does not match the schema: ${says}`);
   }
 
   async read({ value, ...result }: ReadResult): Promise<ReadResult<T>> {

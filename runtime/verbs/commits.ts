@@ -6,7 +6,7 @@
 import type { Cluster, Result, Value } from "../api/api.js";
 import { withSignals } from "../api/cancelling.js";
 import type { Collection, CollectionName, Schema } from "../api/collection-api.js";
-import { AyesError, explain } from "../api/errors.js";
+import { AyesError, causeOf, sentences } from "../api/errors.js";
 import type { Files } from "../api/files-api.js";
 import type { Folders } from "../api/folders-api.js";
 import type { FunctionResult } from "../api/function-api.js";
@@ -54,7 +54,7 @@ const OF_FILES: Record<CommitsOf<Files>, true> = { write: true, delete: true, co
 const OF_FOLDERS: Record<CommitsOf<Folders>, true> = { undo: true };
 
 const ADVICE =
-  'The program has not looked: read `outcome` of each result, or open the cluster with { aborts: "throw" }';
+  'The application did not check this result. Check the `outcome` of every result, or pass { aborts: "throw" } to open, connect or join';
 
 /** Parts of a cluster without commits. */
 const PARTS = ["traffic", "tracing", "doubt", "decisions", "turns", "keeping", "nodes"] as const;
@@ -125,15 +125,16 @@ class Commits {
   #hand(call: string, said: unknown, ending: Promise<Ended>): Promise<unknown> {
     const about = () => `${call}${subjectIn(said)}`;
     const read = (result: Ended) => this.#answerOf(result, about);
-    const says = (error: unknown): string => `${about()} has failed, and nothing awaits it: ${messageOf(error)}`;
+    const says = (error: unknown): string =>
+      `${about()} failed, and its promise was never awaited: ${messageOf(error)}`;
     return this.#overlooked.promise(ending, read, says);
   }
 
   #answerOf(result: Ended, about: () => string): unknown {
     if (result.outcome !== "committed") {
       if (this.#aborts === "throw") throw AyesError.ofResult(result);
-      const says = result.outcome === "aborted" ? "did not happen" : "may not have happened";
-      return this.#overlooked.result(result, () => `${about()} ${says}: ${explain(result.why)}. ${ADVICE}`);
+      const says = result.outcome === "aborted" ? "was aborted" : "has an unknown outcome";
+      return this.#overlooked.result(result, () => sentences(`${about()} ${says}: ${causeOf(result.why)}`, ADVICE));
     }
     if (this.#aborts === "return") return result;
     if ("attempts" in result) return result.value;

@@ -34,13 +34,16 @@ import { Verbs } from "./verbs.js";
 
 /** What reads name as their replica. */
 const REPLICA = "etcd";
-const NO_FILES = "etcd keeps no files";
+const NO_FILES = "files are not available with etcd";
 
 export async function connectEtcd(url: string, options: Omit<ConnectOptions, "aborts">): Promise<EtcdStore> {
   const { ca, cert, key, stores, log, ...others } = options;
   const [unknown] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
   if (unknown !== undefined) {
-    throw new AyesError("invalid", `${unknown} is for clusters; the address of etcd has the user and the password`);
+    throw new AyesError(
+      "invalid",
+      `the option ${unknown} is not supported with etcd. To authenticate, put the user and password in the etcd URL`,
+    );
   }
   requireStores(stores ?? {});
   const etcd = new EtcdClient(url, { ca, cert, key });
@@ -106,7 +109,8 @@ export class EtcdStore extends Verbs {
   async transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
     this.#requireOpen();
     const checked = checkTransaction(operations, options);
-    if (checked.protocol !== undefined) throw new AyesError("invalid", "a protocol is for clusters: etcd has its own");
+    if (checked.protocol !== undefined)
+      throw new AyesError("invalid", "the protocol option applies only to clusters, not to etcd");
     return this.#commits.run(checked);
   }
 

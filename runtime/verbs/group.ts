@@ -40,8 +40,8 @@ export async function joinStores(
 }
 
 export class Group extends Verbs {
-  readonly traffic: FileTraffic = refusing("a group of databases keeps no files");
-  readonly folders: Folders = refusing("a group of databases has no folders");
+  readonly traffic: FileTraffic = refusing("files are not available with join()");
+  readonly folders: Folders = refusing("attached folders are not available with join()");
   readonly keysBesideOthers = LOCKS_MOST;
   readonly stores: StoreService;
   readonly doubt: Doubts;
@@ -78,7 +78,8 @@ export class Group extends Verbs {
   async transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
     this.#requireOpen();
     const checked = checkTransaction(operations, options);
-    if (checked.protocol !== undefined) throw new AyesError("invalid", "a protocol is for clusters");
+    if (checked.protocol !== undefined)
+      throw new AyesError("invalid", "the protocol option applies only to clusters, not to join()");
     return this.#keys.transact(checked);
   }
 
@@ -129,7 +130,7 @@ export function doubtsOf(
       if (resolved) return resolved;
       throw new AyesError(
         "not-found",
-        `nothing is promised under ${order[0]} to a group that is lost: the rest ends by itself`,
+        `there is no prepared transaction ${order[0]} whose deciding database is lost. Ayes resolves all other in-doubt transactions automatically`,
       );
     },
   };
@@ -138,7 +139,7 @@ export function doubtsOf(
 /** Parts that are there for programs without types alone: each call says why it does nothing. */
 export function refusing<Part extends object>(says: string): Part {
   const refuse = () => {
-    throw new AyesError("invalid", `${says}: they need a cluster, as \`open\` or \`ayes up\` makes one`);
+    throw new AyesError("invalid", `${says}. They require a cluster, which \`open\` or \`ayes up\` creates`);
   };
   return new Proxy({} as Part, {
     get: (_, name) => (typeof name === "string" && name !== "then" ? refuse : undefined),

@@ -23,5 +23,8 @@ export class Scope {
 export function requireOutside(): void {
   const scope = inside.getStore();
   if (!scope || !running.has(scope)) return;
-  throw new AyesError("invalid", "a transaction function must not begin another one: what it does belongs to `t`");
+  throw new AyesError(
+    "invalid",
+    "transactions cannot be nested. Inside a transaction function, use the methods of its argument `t`",
+  );
 }

@@ -78,7 +78,10 @@ export class AttemptParties {
 
   join(name: string, options?: JoinOptions): Promise<unknown> {
     if (this.#branches) return this.#branches.join(name, options);
-    throw new AyesError("invalid", "this program has named no stores: open({ stores }) or connect(url, { stores })");
+    throw new AyesError(
+      "invalid",
+      "t.join() requires a database, but none is configured. Pass databases with open({ stores }) or connect(url, { stores })",
+    );
   }
 
   /** Whether the function has used any of them. */

@@ -44,7 +44,8 @@ export async function requireKept({ stores }: PlainStore): Promise<void> {
   if (!stores?.home || stores.keys.found) return;
   // Opening does not wait for a slow database.
   if (await stores.keys.findExisting()) return;
-  const detail = "this database keeps no keys or jobs: name the one that has the table ayes_keys, or put a first key";
+  const detail =
+    "this database holds no Ayes keys or jobs. Use the URL of the database that has the table ayes_keys, or write a key first";
   throw new AyesError("invalid", detail);
 }
 
@@ -64,7 +65,7 @@ export async function openAsCluster(url: string, certificates: Certificates): Pr
   };
   const refuse = async (): Promise<never> => {
     const where = isEtcd(url) ? "etcd" : "a database";
-    throw new AyesError("invalid", `${where} keeps keys only: name the URL of a cluster for this`);
+    throw new AyesError("invalid", `this operation is not available with ${where}. Use the URL of a cluster`);
   };
   const parts = partsFrom((method, asked) => handled(Reflect.apply(own[method] ?? refuse, undefined, asked)));
   const never = () => () => undefined;
@@ -91,7 +92,7 @@ async function databaseAt(url: string): Promise<Opened> {
 async function driver<Driver>(name: string): Promise<Driver> {
   const found = await loaded(name);
   const [pack = name] = name.split("/", 1);
-  if (!found) throw new AyesError("invalid", `this needs ${pack}, which is not installed here: npm install ${pack}`);
+  if (!found) throw new AyesError("invalid", `the database driver ${pack} is not installed. Run: npm install ${pack}`);
   return (found.default ?? found) as Driver;
 }
 

@@ -27,7 +27,7 @@ export function rangeOf(asked: unknown, size: number): { start: number; end: num
   if (!isCount(start)) throw new AyesError("invalid", `range.start must be a number of bytes, not ${describe(start)}`);
   if (!isCount(end)) throw new AyesError("invalid", `range.end must be a number of bytes, not ${describe(end)}`);
   if (start > end) throw new AyesError("invalid", `the range ends at ${end}, before it starts at ${start}`);
-  if (start > size) throw new AyesError("invalid", `the range starts at ${start}; the file has ${size} bytes`);
+  if (start > size) throw new AyesError("invalid", `the range starts at ${start}, but the file has only ${size} bytes`);
   return { start, end: Math.min(end, size) };
 }
 
@@ -66,7 +66,11 @@ class OpenReading implements FileReading {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
-    if (this.#begun) throw new AyesError("invalid", "this file was read already: read it again for its bytes");
+    if (this.#begun)
+      throw new AyesError(
+        "invalid",
+        "the content of this file was already consumed. Call read() again to get a new stream",
+      );
     this.#begun = true;
     const { start, end } = this.range;
     const pieces: Piece[] = [];

@@ -41,7 +41,7 @@ export async function forgetRemovedStores(
   }
   throw new AyesError(
     "contradicted",
-    `transaction ${id} does not wait for a removed database, so nothing was forgotten`,
+    `transaction ${id} is not waiting for a removed database, so nothing was forgotten`,
   );
 }
 
@@ -50,6 +50,6 @@ function requireNamed(txn: string, missing: readonly string[], named: readonly s
   if (others.length === 0) return;
   const risk = `transaction ${txn} has committed, and its part in ${others.join(" and ")} may still be prepared. Without the decision that part would be rolled back`;
   const next =
-    "If the database still exists, start the application. If it was removed for good, name it with --removed, or with the option `removed`";
+    "If the database still exists, start the application. If it was removed for good, name it with --removed or the option `removed`";
   throw new AyesError("contradicted", `${risk}, so nothing was forgotten. ${next}`);
 }

@@ -56,7 +56,8 @@ export async function runFunction<T>(
   options?: FunctionOptions,
   key?: Key,
 ): Promise<FunctionResult<T>> {
-  if (typeof work !== "function") throw new AyesError("invalid", `a function is needed, not ${describe(work)}`);
+  if (typeof work !== "function")
+    throw new AyesError("invalid", `transaction() expects a function, not ${describe(work)}`);
   requireOutside();
   const settings = checkFunctionOptions(options);
   const { signal } = settings;
@@ -248,7 +249,11 @@ const LEAST_MS = 100;
 
 function lateAfter({ deadlineMs: ms, signal }: Settings): Why {
   if (signal?.aborted) return CANCELLED;
-  return { code: "abandoned", detail: `the function did not end within ${ms} ms, its deadlineMs` };
+  return {
+    code: "abandoned",
+    detail: `the transaction function did not finish within ${ms} ms (deadlineMs)`,
+    next: "make the function faster, or raise deadlineMs",
+  };
 }
 
 function checkFunctionOptions(options: unknown = {}): Settings {

@@ -47,7 +47,7 @@ export function scanOfOneMoment(snapshot: (query: SnapshotQuery) => Promise<Snap
     held.push({ range: page.range, is: "rangeUnchanged", version: page.version });
     seen += page.entries.length;
     if (seen > ONE_MOMENT_MOST) {
-      throw new AyesError("too-large", `a scan of one moment may have ${grouped(ONE_MOMENT_MOST)} entries`);
+      throw new AyesError("too-large", `a scan with oneMoment can return at most ${grouped(ONE_MOMENT_MOST)} entries`);
     }
     if (page.next === undefined && held.length > 1) await snapshot({ keys: [], held });
     return page;

@@ -60,7 +60,8 @@ export class Stagings {
 
   async #send(traffic: FileTraffic, source: FileSource, options: WriteFileOptions): Promise<Sent> {
     const upload: FileTraffic["upload"] = async (id, bytes) => {
-      if (this.#isOver) throw new AyesError("invalid", "the function has ended before all of a file was written");
+      if (this.#isOver)
+        throw new AyesError("invalid", "the transaction function ended before the upload of a file had finished");
       await traffic.upload(id, bytes);
     };
     const sent = await send({ ...traffic, upload }, source, options);
@@ -113,9 +114,13 @@ export class AttemptFiles implements TransactionFiles {
     warnOfOptions("t.files.read", options, { range: "checked" });
     const { path: checked, key } = rowKey(path);
     if (this.#rows.written(checked)) {
-      throw new AyesError("invalid", "what a transaction writes to a file can be read when it has committed", {
-        file: checked,
-      });
+      throw new AyesError(
+        "invalid",
+        "a file that this transaction has written cannot be read until the transaction has committed",
+        {
+          file: checked,
+        },
+      );
     }
     const { version } = statIn(checked, await this.#rows.row(key));
     const traffic = await this.#stagings.traffic();

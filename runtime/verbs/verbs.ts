@@ -225,7 +225,7 @@ export function clusterOf(parts: Parts, { close, observe, record, backup }: Rest
   const tracing = { ...parts.tracing, observe, record };
   const keeping = { ...parts.keeping, backup };
   const share = () => {
-    throw new AyesError("invalid", "only a cluster that this program has opened can be shared with its threads");
+    throw new AyesError("invalid", "share() works only on a cluster that this process has opened with open()");
   };
   return Object.assign(new AddedVerbs(), cluster, {
     listKeys,

@@ -73,7 +73,7 @@ export class Watcher implements Watch {
     if (since !== undefined) return since;
     const page = await this.#patiently(options);
     if (page) return page.position;
-    throw new AyesError("closed", "the watch was over before it began");
+    throw new AyesError("closed", "the watch was closed before it started");
   }
 
   #take(): WatchEvent | undefined {

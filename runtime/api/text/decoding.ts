@@ -27,7 +27,7 @@ const LINE_MOST = 1024 * 1024;
 const LONGEST = 64 * 1024 * 1024;
 
 /** The text in these bytes, without its byte-order mark. `name` is what a message calls it. Throws `Unreadable`. */
-export function decode(bytes: Uint8Array, name = "it"): string {
+export function decode(bytes: Uint8Array, name = "the input"): string {
   const found = markOf(bytes);
   const body = viewOf(bytes).subarray(found?.mark.length ?? 0);
   if (found && found.encoding !== "utf-8") return decoderFor(found, name)(body, false);
@@ -106,7 +106,7 @@ class Cutter {
     this.#begun.push(left);
     this.#size += left.length;
     if (this.#size <= this.#longest) return;
-    throw new Unreadable(`it is too long: over ${inUnits(this.#longest)} without a line end`);
+    throw new Unreadable(`the line is longer than ${inUnits(this.#longest)}`);
   }
 
   #endIn(bytes: Buffer): number | undefined {
@@ -163,22 +163,22 @@ function mayBecomeMark(bytes: Uint8Array): boolean {
 }
 
 /** Decodes UTF-16 piece by piece. */
-function decoderFor({ encoding }: Mark, name = "it"): Decoder {
-  if (encoding === "utf-32") throw new Unreadable(`${name} is UTF-32; save it as UTF-8`);
+function decoderFor({ encoding }: Mark, name = "the input"): Decoder {
+  if (encoding === "utf-32") throw new Unreadable(`${name} is UTF-32. Save it as UTF-8`);
   const decoder = new TextDecoder(encoding, { fatal: true, ignoreBOM: true });
   return (bytes, more) => {
     try {
       return decoder.decode(bytes, { stream: more });
     } catch {
-      throw new Unreadable(`${name} begins as UTF-16 and goes on as something else; save it as UTF-8`);
+      throw new Unreadable(`${name} has a UTF-16 byte-order mark, but is not valid UTF-16. Save it as UTF-8`);
     }
   };
 }
 
-function flawOf(bytes: Buffer, name = "it"): string {
+function flawOf(bytes: Buffer, name = "the input"): string {
   const cause = causeIn(bytes.toString("latin1", 0, 1024), name);
-  const example = "from the encoding that it has: iconv -f WINDOWS-1252 -t UTF-8 FILE";
-  return cause ?? `${name} is not UTF-8; save it as UTF-8, or convert it ${example}`;
+  const example = "with a command such as: iconv -f WINDOWS-1252 -t UTF-8 FILE";
+  return cause ?? `${name} is not UTF-8. Save it as UTF-8, or convert it ${example}`;
 }
 
 /** The first line that is not UTF-8. No character of UTF-8 has a line end within it. */

@@ -24,7 +24,7 @@ export function parseJson(text: string, name = "it", isRight = isKept): unknown 
   const lost = lostNumber(body, isRight);
   if (!lost) return value;
   throw new Unreadable(
-    `${brief(lost.digits)} cannot be held exactly; quote it to keep it as text`,
+    `${brief(lost.digits)} cannot be represented exactly as a number. Put it in quotes to store it as a string`,
     placeIn(body, lost.at),
   );
 }
@@ -110,13 +110,13 @@ function significant(written: string): { digits: string; exponent: number } {
 const MISTAKES: Readonly<Record<string, string>> = {
   ColonExpected: "a colon is missing",
   CommaExpected: "a comma is missing",
-  CloseBraceExpected: "it ends before all brackets are closed",
-  CloseBracketExpected: "it ends before all brackets are closed",
-  EndOfFileExpected: "something follows behind the value",
-  InvalidCommentToken: "JSON has no comments; take them out",
-  UnexpectedEndOfString: "a text has no closing quote",
-  InvalidCharacter: "a tab or line end in a text is written \\t or \\n",
-  InvalidEscapeCharacter: "a backslash in a text is written \\\\",
+  CloseBraceExpected: "a closing bracket is missing",
+  CloseBracketExpected: "a closing bracket is missing",
+  EndOfFileExpected: "there is unexpected text after the value",
+  InvalidCommentToken: "comments are not allowed",
+  UnexpectedEndOfString: "a string has no closing quote",
+  InvalidCharacter: "a tab or line break in a string must be written as \\t or \\n",
+  InvalidEscapeCharacter: "a backslash in a string must be written as \\\\",
   InvalidUnicode: "four hexadecimal digits must follow \\u",
 };
 
@@ -130,14 +130,14 @@ const SEARCHED_MOST = 1024 * 1024;
 
 /** Finds out what keeps a text from being JSON. The parser of Node often does not say where it is. */
 function mistakeIn(text: string, name: string, { message }: Error): NotJson {
-  if (text.trim() === "") return new NotJson(`${name} is empty; it must be JSON`);
+  if (text.trim() === "") return new NotJson(`${name} is empty, but must be JSON`);
   const first = text.length > SEARCHED_MOST ? undefined : firstMistake(text);
-  if (!first) return new NotJson(`${name} is not JSON: ${brief(message)}`);
+  if (!first) return new NotJson(`${name} is not valid JSON: ${brief(message)}`);
   const { kind, offset, length } = first;
   const cause = offset < 2 ? causeIn(text.slice(0, 1024), name) : undefined;
   if (cause !== undefined) return new NotJson(cause);
   const says = MISTAKES[kind] ?? wordsFor(text, offset, text.slice(offset, offset + length));
-  return new NotJson(`${name} is not JSON: ${says}`, placeIn(text, offset));
+  return new NotJson(`${name} is not valid JSON: ${says}`, placeIn(text, offset));
 }
 
 function firstMistake(text: string): Mistake | undefined {
@@ -156,11 +156,11 @@ function firstMistake(text: string): Mistake | undefined {
 }
 
 function wordsFor(text: string, at: number, found: string): string {
-  if (/^[“”„]/.test(found)) return "curly quotes stand where JSON has double quotes; replace them";
-  if (found === "#") return "JSON has no comments; take them out";
+  if (/^[“”„]/.test(found)) return "curly quotes are not allowed. Use straight double quotes";
+  if (found === "#") return "comments are not allowed";
   const isClosing = found === "}" || found === "]";
-  if (isClosing && /,\s*$/.test(text.slice(0, at))) return `a comma stands before ${found}; take it out`;
-  return `${JSON.stringify(brief(found))} is unknown here; names and texts stand in double quotes, as in {"x":"y"}`;
+  if (isClosing && /,\s*$/.test(text.slice(0, at))) return `a trailing comma before ${found} is not allowed`;
+  return `unexpected ${JSON.stringify(brief(found))}. Names and strings need double quotes, as in {"x":"y"}`;
 }
 
 function brief(text: string): string {

@@ -16,7 +16,7 @@ export function nearest(word: string, candidates: Iterable<string>): string | un
 /** A hint to append to an error; empty when nothing is near. */
 export function didYouMean(word: string, candidates: Iterable<string>): string {
   const found = nearest(word, candidates);
-  return found === undefined ? "" : `; did you mean ${found}?`;
+  return found === undefined ? "" : `. Did you mean ${found}?`;
 }
 
 /** Insertions, deletions, replacements and swaps of neighbours (optimal string alignment). */

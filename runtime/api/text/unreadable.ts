@@ -31,11 +31,11 @@ export const LINE_END = /\r\n|\n|\r/;
 
 /** How files begin that hold text in a packed form. */
 const PACKED: Readonly<Record<string, string>> = {
-  "\u001f\u008b": "is compressed with gzip; unpack it first: gunzip -c FILE",
-  "PK\u0003\u0004": "is a zip archive, or a document that is one, such as .xlsx; unpack it, or save it as text",
-  "\u00fd7zXZ\u0000": "is compressed with xz; unpack it first: xz -dc FILE",
-  "(\u00b5/\u00fd": "is compressed with zstd; unpack it first: zstd -dc FILE",
-  BZh: "is compressed with bzip2; unpack it first: bzip2 -dc FILE",
+  "\u001f\u008b": "is compressed with gzip. Decompress it first: gunzip -c FILE",
+  "PK\u0003\u0004": "is a zip archive or a zipped document such as .xlsx. Extract it, or save it as text",
+  "\u00fd7zXZ\u0000": "is compressed with xz. Decompress it first: xz -dc FILE",
+  "(\u00b5/\u00fd": "is compressed with zstd. Decompress it first: zstd -dc FILE",
+  BZh: "is compressed with bzip2. Decompress it first: bzip2 -dc FILE",
 };
 
 /**
@@ -47,8 +47,6 @@ export function causeIn(start: string, name: string): string | undefined {
   if (packed !== undefined) return `${name} ${PACKED[packed]}`;
   // A NUL further on may be a part of the text.
   if (start.slice(0, 2).includes("\0"))
-    return `${name} is UTF-16 without a byte-order mark, or no text at all; save it as UTF-8`;
-  return /^\s*```/.test(start)
-    ? `${name} begins with a Markdown code fence; take out the lines with \`\`\``
-    : undefined;
+    return `${name} is UTF-16 without a byte-order mark, or is not text at all. Save it as UTF-8`;
+  return /^\s*```/.test(start) ? `${name} begins with a Markdown code fence. Remove the lines with \`\`\`` : undefined;
 }
