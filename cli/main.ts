@@ -25,7 +25,7 @@ process.stderr.on("error", () => undefined);
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   // A reader that has seen enough (`ayes keys | head`) is no error.
   if (error.code === "EPIPE") process.exit(EXIT.done);
-  process.stderr.write(`error: the output cannot be written: ${error.message}\n`);
+  process.stderr.write(`error: cannot write to standard output: ${error.message}\n`);
   // Another command may have done its work: its outcome did not reach the reader.
   process.exit(READING.test(command ?? "help") ? EXIT.usage : EXIT.unknown);
 });

@@ -21,6 +21,7 @@ import { addExplore } from "./commands/explore.js";
 import { addExport } from "./commands/export/export.js";
 import { addFolder } from "./commands/folder.js";
 import { addGrade } from "./commands/grade/grade.js";
+import { addHelp } from "./commands/help.js";
 import { addImport } from "./commands/import/import.js";
 import { addJobs } from "./commands/jobs.js";
 import { addLab } from "./commands/lab.js";
@@ -45,6 +46,7 @@ import { addCompat } from "./compat/compat.js";
 import { Printer } from "./statements/printer.js";
 import { Command, type Finish } from "./terminal/command.js";
 import { EXIT, exitCodeOf, failureOf } from "./terminal/exit.js";
+import { pathOf } from "./terminal/suggestions.js";
 import { viewOf } from "./terminal/view.js";
 
 /** `up` comes first: other commands take its options. */
@@ -68,20 +70,22 @@ const COMMANDS: readonly ((program: Command) => void)[] = [
     addCompat,
   ],
   addCompletion,
+  addHelp,
 ];
 
 /** Help lists the commands in these groups, in this order. */
 const GROUPS: Readonly<Record<string, string>> = {
-  "A cluster and its prompt": "up repl exec run",
-  "Machines of their own": "coordinator participant",
+  "Run a cluster": "up repl exec run coordinator participant",
   Keys: "put get scan keys del add tx start outcome watch constraint",
   Files: "write read ls stat mv rm cp folder",
-  "See what happens": "status jobs top locks log trace record replay debug",
-  Operate: "doctor config token cert backup restore export import compact node verify repair",
-  "Decide by hand": "validator ballots vote doubt",
-  "Do harm (with --chaos)": "crash restart pause resume cut mend delay step",
-  "Learn, prove, measure": "room demo lab simulate explore torture check compare-protocols bench grade compat",
-  "This program": "completion help",
+  Monitor: "status jobs top locks log trace record replay debug",
+  Administer: "doctor config token cert node verify repair compact",
+  "Back up and load": "backup restore export import",
+  "Vote and resolve": "validator ballots vote doubt",
+  "Inject faults": "crash restart pause resume cut mend delay step",
+  "Learn and teach": "lab demo room grade compat",
+  "Test and measure": "simulate explore torture check compare-protocols bench",
+  Shell: "completion help",
 };
 
 const HEADINGS = new Map(
@@ -92,22 +96,23 @@ const ORDER = [...HEADINGS.keys()];
 /** The program. `finish` gets the exit code of the command that ran. */
 export function createProgram(finish: Finish): Command {
   const program = new Command("ayes", finish)
-    .description("Transactions that commit when every vote is an aye: a cluster, its prompt, and its commands.")
+    .description("Ayes commits changes to keys, files and databases together, or not at all.")
     .version(version(), "-V, --version", "show the version")
     .usage("[command] [options]")
     .helpOption("-h, --help", "show help")
-    .commandsGroup("This program:")
-    .helpCommand("help [command]", "show help for a command")
     .enablePositionalOptions()
-    .showHelpAfterError("(ayes --help shows all commands and options)")
-    .configureHelp({ subcommandTerm: (command) => command.name(), visibleArguments: () => [] })
+    .configureHelp({ subcommandTerm: (command) => command.name() })
     .exitOverride();
   for (const add of COMMANDS) add(program);
   groupCommands(program);
-  for (const command of program.commands) {
-    command.showHelpAfterError(`(usage: ayes ${command.name()} ${command.usage()}; --help shows its options)`);
-  }
-  return program.showHelpAfterError("(options of a command come after its name; ayes --help shows all)");
+  for (const command of program.commands) showUsageAfterErrors(command);
+  return program.showHelpAfterError("Run `ayes --help` to see the commands.");
+}
+
+function showUsageAfterErrors(command: Command): void {
+  const path = pathOf(command);
+  command.showHelpAfterError(`Usage: ${path} ${command.usage()}\nRun \`${path} --help\` to see its options.`);
+  for (const part of command.commands) showUsageAfterErrors(part);
 }
 
 function groupCommands(program: Command): void {

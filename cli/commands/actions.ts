@@ -29,7 +29,7 @@ export async function act<On>(
   if (!action) throw new Problem(`unknown action ${JSON.stringify(name)}${didYouMean(name, Object.keys(actions))}`);
   const needed = action.words.filter((word) => !word.startsWith("[")).length;
   if (words.length < needed || words.length > action.words.length) {
-    throw new Problem(`write: ayes ${[command, name, ...action.words].join(" ")}`);
+    throw new Problem(`wrong number of arguments (usage: ayes ${[command, name, ...action.words].join(" ")})`);
   }
   return open(async (on) => {
     const printer = new Printer(viewOf(process.stdout, flags, "ayes "));

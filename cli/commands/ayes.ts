@@ -2,8 +2,6 @@
 
 import type { Cluster } from "../../runtime/api/api.js";
 import { AyesError } from "../../runtime/api/errors.js";
-import { didYouMean } from "../../runtime/api/text/nearest.js";
-import { hintFor } from "../statements/grammar.js";
 import { embedded } from "../statements/link.js";
 import { whyAway } from "../statements/status.js";
 import type { Command } from "../terminal/command.js";
@@ -11,11 +9,13 @@ import { type OpenOptions, open, urlOf } from "../terminal/engine.js";
 import { configurable, upIn } from "../terminal/option-sources.js";
 import { clusterOptions, collect, port, script } from "../terminal/options.js";
 import { DEFAULT_PORT } from "../terminal/place.js";
+import { misplacedOption, pathOf } from "../terminal/suggestions.js";
 import { runTexts } from "./exec.js";
 import { type LogFlags, logTo, withLog } from "./log.js";
 import { nodesIn } from "./repl.js";
 import type { ScriptFlags } from "./scripts.js";
 import { type Serving, serve } from "./serving.js";
+import { refuseUnknown } from "./unknown-command.js";
 
 type AyesFlags = ScriptFlags & Omit<OpenOptions, "log"> & LogFlags & { port?: number };
 
@@ -25,33 +25,31 @@ const CALL = /^[a-z]+\s*\(/i;
 /** Comes after `up`: variables and files set the same options for both. */
 export function addAyes(program: Command): void {
   withLog(clusterOptions(program), "error")
-    .argument("[command...]", "a command; without one, the cluster in ./ayes-data and a prompt on it")
+    .argument("[command...]")
     .allowUnknownOption()
-    .option("--port <port>", "HTTP port (default: 7411, or a free one)", port)
-    .option("-e, --execute <statements>", "run statements instead of a prompt (repeatable)", collect)
-    .option("-f, --file <file>", "run a file of statements instead of a prompt (repeatable)", collect)
-    .examples("ayes", "ayes up --hosts processes --chaos", "ayes put a 1", "echo 'put a 1; get a' | ayes")
+    .option("--port <port>", "HTTP port (default: 7411, or a free port if that is in use)", port)
+    .option("-e, --execute <statements>", "run these statements instead of opening a prompt (repeatable)", collect)
+    .option("-f, --file <file>", "run the statements in this file instead of opening a prompt (repeatable)", collect)
+    .hook("preAction", (_, acting) => warnOfIgnored(program, acting as Command))
     .runs((words: string[], flags: AyesFlags) => {
       const [first] = words;
       if (first === undefined) return openAndPrompt(flags);
-      if (!CALL.test(first)) refuse(program, first);
+      if (!CALL.test(first)) refuseUnknown(program, words);
       return runTexts(words, flags);
     });
   script(program);
   configurable(program, upIn(program));
 }
 
-/** Refuses a word that is neither a command nor an option, and names the nearest one. */
-function refuse(program: Command, word: string): never {
-  const isOption = word.startsWith("-");
-  const known = isOption
-    ? program.options.flatMap(({ long }) => (long ? [long] : []))
-    : [...program.commands.map((command) => command.name()), "help"];
-  const hint = (!isOption && hintFor(word)) || didYouMean(word, known);
-  program.error(`error: unknown ${isOption ? "option" : "command"} ${JSON.stringify(word)}${hint}`, {
-    code: "ayes.unknown",
-    exitCode: 2,
-  });
+/** In `ayes --port 7500 put a 1` the option has no effect, so the command may reach another cluster than was meant. */
+function warnOfIgnored(program: Command, acting: Command): void {
+  if (acting === program || !acting.options.some(({ long }) => long === "--url")) return;
+  for (const name of ["port", "data"]) {
+    if (program.getOptionValueSource(name) !== "cli") continue;
+    const flag = `--${name}`;
+    const advice = misplacedOption(acting, flag, [flag, String(program.getOptionValue(name))]);
+    if (advice) process.stderr.write(`warning: ${flag} has no effect on \`${pathOf(acting)}\`. ${advice}\n`);
+  }
 }
 
 async function openAndPrompt(flags: AyesFlags): Promise<number> {
@@ -74,7 +72,9 @@ async function openAndPrompt(flags: AyesFlags): Promise<number> {
 async function refuseSecond(error: unknown, folder = "ayes-data"): Promise<never> {
   const url = error instanceof AyesError && error.code === "in-use" ? await urlOf(folder) : undefined;
   if (url === undefined) throw error;
-  throw new AyesError("in-use", `it is at ${url}`, { next: `open a prompt on it: ayes repl ${url}` });
+  throw new AyesError("in-use", `the data folder ${folder} is in use by the cluster at ${url}`, {
+    next: `open a prompt on that cluster with \`ayes repl ${url}\``,
+  });
 }
 
 /** Takes the usual port if it is free, else another one. A port that was asked for must be free. */
@@ -89,12 +89,12 @@ async function serveSomewhere(cluster: Cluster, port: number | undefined, chaos:
 
 async function banner(cluster: Cluster, { served, taken }: { served: Serving; taken: boolean }): Promise<string[]> {
   const status = await cluster.status();
-  const port = taken ? ` (${DEFAULT_PORT} is taken)` : "";
+  const port = taken ? ` (${DEFAULT_PORT} is in use)` : "";
   return [
     `${nodesIn(status)}; data in ${status.data}; dashboard at ${served.url}/${port}`,
     ...status.nodes
       .filter(({ state }) => state !== "up")
       .map((node) => `warning: ${node.id} ${node.state}: ${whyAway(node)}`),
-    `type help for the commands, Ctrl-D to leave`,
+    "Type help to list the commands. Press Ctrl-D to exit.",
   ];
 }

@@ -20,20 +20,25 @@ import { harmless } from "../terminal/view.js";
 
 export function addBackup(program: Command): void {
   const command = withRegister(remote(program.command("backup")))
-    .summary("copy all of a cluster, as it is at one moment, to a file")
+    .summary("write a consistent backup of a cluster to a file")
     .description(
-      "Whatever was acknowledged before it began is in it, each transaction whole or not at all; the cluster serves on " +
-        "meanwhile. The file appears when it is whole and on disk. - is the standard output.",
+      "The backup contains every transaction that was acknowledged before it started, and never part of a " +
+        "transaction. The cluster keeps serving requests. The file appears only when it is complete and flushed to " +
+        "disk.",
     )
     .usage("[FOLDER or URL] FILE [options]")
-    .argument("<words...>", "a data folder that is not in use, or where a cluster runs; and a new file")
+    .argument(
+      "<words...>",
+      "the URL of a running cluster or the data folder of a stopped one, then the new file (- for standard output)",
+    )
     .examples(
       "ayes backup http://127.0.0.1:7411 monday.ayes",
       "ayes backup ./ayes-data monday.ayes",
       "ayes backup - | ssh elsewhere 'cat > monday.ayes'",
     )
     .runs((words: string[], flags: RemoteFlags & RegisterFlags) => {
-      if (words.length > 2) command.error("error: a backup has one source and one file", { exitCode: 2 });
+      if (words.length > 2)
+        command.error("error: too many arguments. Pass at most one source and one file", { exitCode: 2 });
       return backup(words, flags);
     });
   configurable(command, upIn(program));
@@ -42,7 +47,8 @@ export function addBackup(program: Command): void {
 /** `words`: the source, unless settings name it, and the file, or `-` for the standard output. */
 async function backup(words: readonly string[], flags: RemoteFlags & RegisterFlags): Promise<number> {
   const [file = "", place = flags.url] = [...words].reverse();
-  if (isUrl(file)) throw new Problem(`name the file for the backup too; for example: ayes backup ${file} monday.ayes`);
+  if (isUrl(file))
+    throw new Problem(`the name of the backup file is missing. For example: ayes backup ${file} monday.ayes`);
   const { writeBackup, requireNew } = await import("../../runtime/upkeep/backup-file.js");
   if (file !== "-") requireNew(file);
   const save = async (cluster: Cluster) => {
@@ -65,7 +71,8 @@ async function backup(words: readonly string[], flags: RemoteFlags & RegisterFla
       return EXIT.done;
     } catch (error) {
       const isLost = error instanceof AyesError && error.code === "gateway-lost";
-      if (isLost) throw new AyesError("unavailable", "the cluster went away, and no backup was made");
+      if (isLost)
+        throw new AyesError("unavailable", "the connection to the cluster was lost, so the backup was not completed");
       throw localProblem(file, error);
     } finally {
       forget();

@@ -15,23 +15,24 @@ type BenchFlags = RemoteFlags & Omit<BenchOptions, "functions"> & { functions?: 
 
 export function addBench(program: Command): void {
   remote(program.command("bench"))
-    .summary("measure a cluster under load")
+    .summary("measure throughput and latency under load")
     .description(
-      "Without URL it opens a cluster of its own in a temporary folder and removes it. With URL it writes keys bench/N.",
+      "Without a URL, the benchmark runs on a temporary cluster, which is removed afterwards. " +
+        "With a URL, it writes keys named bench/N to that cluster.",
     )
-    .argument("[url]", "where the cluster is")
-    .option("--clients <n>", "concurrent clients", count, 64)
-    .option("--seconds <s>", "how long", positive, 10)
-    .option("--warmup <s>", "load before it counts", notNegative, 1)
-    .option("--keys <n>", "how many keys to draw from", count, 100_000)
-    .option("--reads <fraction>", "share of reads, 0 to 1", fraction, 0)
-    .option("--operations <n>", "operations in each transaction", count, 1)
-    .option("--functions", "each transaction is a function that reads its keys before it writes them")
-    .option("--value-bytes <n>", "size of each value", count, 100)
+    .argument("[url]", "URL of the cluster to measure")
+    .option("--clients <n>", "number of concurrent clients", count, 64)
+    .option("--seconds <s>", "how long to measure", positive, 10)
+    .option("--warmup <s>", "seconds of load before measuring starts", notNegative, 1)
+    .option("--keys <n>", "number of distinct keys", count, 100_000)
+    .option("--reads <fraction>", "fraction of requests that are reads, from 0 to 1", fraction, 0)
+    .option("--operations <n>", "operations per transaction", count, 1)
+    .option("--functions", "use transaction functions that read their keys before writing them")
+    .option("--value-bytes <n>", "size of each value in bytes", count, 100)
     .option("--preload", "write all keys before measuring")
-    .option("--history <file>", "record what the clients do, for `ayes check`; the keys are then new ones")
-    .choice("--hosts <kind>", "of its own cluster", ["threads", "processes"])
-    .option("--replicas <n>", "of its own cluster (default: 3)", count)
+    .option("--history <file>", "record the clients' operations for `ayes check`, using new keys")
+    .choice("--hosts <kind>", "run the temporary cluster's nodes in threads or processes", ["threads", "processes"])
+    .option("--replicas <n>", "number of replicas in the temporary cluster (default: 3)", count)
     .addOption(protocol("commit protocol"))
     .examples("ayes bench", "ayes bench --clients 256 --reads 0.9", "ayes bench --json")
     .runs(bench);
@@ -55,13 +56,13 @@ async function bench(url: string | undefined, flags: BenchFlags): Promise<number
 
 function requireSense(flags: BenchFlags, place: string | undefined): void {
   if (place !== undefined && (flags.hosts ?? flags.replicas) !== undefined) {
-    throw new Problem("--hosts and --replicas are for a cluster of its own; leave them out, or leave out the URL");
+    throw new Problem("--hosts and --replicas apply only to a temporary cluster. Remove them, or remove the URL");
   }
   if (flags.preload && flags.history !== undefined) {
-    throw new Problem("a history must show all writes: leave out --preload, or --history");
+    throw new Problem("--preload cannot be used with --history, because a history must contain every write");
   }
   if (flags.operations > LIMITS.operations) {
-    throw new Problem(`a transaction takes at most ${LIMITS.operations} operations`);
+    throw new Problem(`--operations must be at most ${LIMITS.operations}, the limit for one transaction`);
   }
-  if (flags.operations > flags.keys) throw new Problem("a transaction cannot have more operations than there are keys");
+  if (flags.operations > flags.keys) throw new Problem("--operations must not be greater than --keys");
 }

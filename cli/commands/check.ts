@@ -8,24 +8,29 @@ import { type OutputFlags, type RemoteFlags, remote } from "../terminal/options.
 import { table } from "../terminal/table.js";
 import { harmless, paint, type View, viewOf } from "../terminal/view.js";
 
-const ABOUT = `With one word: decides whether a recorded history of clients is strictly serializable, names what is wrong and shows the smallest part of it.
-
-A line is {"process":0,"type":"invoke|ok|fail|info","f":"get|put|delete|txn","key":"x","value":1,"time":12}; the value of a txn is a list of steps ["r",KEY,VALUE], ["w",KEY,VALUE], ["append",KEY,VALUE] and ["scan",PREFIX,[[KEY,VALUE],...]]. Real time is the order of the lines. "fail" certainly did not happen; "info" may take effect at any later time, or never.
-
-With several words: the statement of the prompt, on a running cluster.`;
+const ABOUT = [
+  "With one argument, checks whether a recorded history of client operations is strictly serializable. " +
+    "If it is not, names each anomaly and shows the smallest part of the history that has it.",
+  "Each line of a history has this form:\n" +
+    '  {"process":0,"type":"invoke|ok|fail|info","f":"get|put|delete|txn",\n   "key":"x","value":1,"time":12}',
+  'The value of a txn is a list of the steps ["r",KEY,VALUE], ["w",KEY,VALUE], ["append",KEY,VALUE] and ' +
+    '["scan",PREFIX,[[KEY,VALUE],...]]. The order of the lines is the real-time order. "fail" means that the ' +
+    'operation did not happen. "info" means that it may take effect at any later time, or never.',
+  "With several arguments, checks a condition on a key in a running cluster, like `check` at the prompt.",
+].join("\n\n");
 
 export function addCheck(program: Command): void {
-  remote(program.command("check"))
-    .summary("check a recorded history, or a key")
+  const command: Command = remote(program.command("check"))
+    .summary("check a recorded history, or a condition on a key")
     .usage("FILE | KEY exists|absent|equals VALUE|version ID [options]")
     .description(ABOUT)
-    .argument("<words...>", "a history as JSON lines, - is the standard input; or a condition on a key")
+    .argument("<words...>", "a history file in JSON Lines (- for standard input), or a condition on a key")
     .examples("ayes bench --history run.jsonl", "ayes check run.jsonl", "ayes check a exists")
-    .exitCodes("0 no anomaly   1 not strictly serializable   2 bad usage, or no history")
+    .exitCodes("0 no anomaly found   1 not strictly serializable   2 invalid usage, or the file is not a history")
     .runs(async ([word = "", ...rest]: string[], flags: RemoteFlags) => {
       if (rest.length === 0) return check(word, flags);
       const { runWords } = await import("./run-statement.js");
-      return runWords(["check", word, ...rest], flags);
+      return runWords(["check", word, ...rest], flags, command);
     });
 }
 
@@ -50,7 +55,7 @@ function verdictText(view: View, verdict: Verdict): string {
     return [`${title}: ${size}`, ...anomalies.map((anomaly) => anomalyText(view, anomaly))].join("\n\n");
   }
   if (exact) return `${paint(view, "green", "strictly serializable")}: ${size}`;
-  const unsure = "The search for a serial order of some keys was given up; their dependencies have no cycle.";
+  const unsure = "The search for a serial order was abandoned for some keys. Their dependencies contain no cycle.";
   return `${paint(view, "yellow", "no anomaly found")}: ${size}\n${unsure}`;
 }
 

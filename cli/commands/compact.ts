@@ -14,13 +14,14 @@ type CompactFlags = RemoteFlags & { node?: string };
 
 export function addCompact(program: Command): void {
   remote(program.command("compact"))
-    .summary("give back disk space that stores do not need any more")
+    .summary("reclaim unused disk space")
     .description(
-      "Stores grow and never shrink by themselves. One node after the other is away while its store is written anew: with " +
-        "membership `all` writes abort meanwhile, and reads go on.",
+      "A node's storage never shrinks by itself. This command rewrites the storage of one node at a time, and " +
+        "that node is unavailable until its rewrite ends. With `--membership all`, writes abort during that time " +
+        "and reads continue.",
     )
-    .argument("[place]", "where the cluster is, or a data folder that is not in use")
-    .option("--node <node>", "only this one")
+    .argument("[folder or url]", "the URL of a running cluster, or the data folder of a stopped one")
+    .option("--node <node>", "compact only this node")
     .examples("ayes compact", "ayes compact --node n2", "ayes compact ./ayes-data")
     .runs(compact);
 }
@@ -28,7 +29,7 @@ export function addCompact(program: Command): void {
 async function compact(place: string | undefined, { node, url, json }: CompactFlags): Promise<number> {
   const isFolder = place !== undefined && !isUrl(place);
   if (isFolder && node !== undefined)
-    throw new Problem("--node goes with a running cluster; of a folder all are compacted");
+    throw new Problem("--node works only with a running cluster. Remove it to compact all nodes in the data folder");
   const found = isFolder
     ? await inFolder(place)
     : await withCluster(placeOf(place ?? url), (cluster) => cluster.compact(node));
@@ -41,7 +42,7 @@ async function inFolder(folder: string): Promise<Compacted[]> {
 }
 
 function textOf({ node, before, after, awayMs }: Compacted): string {
-  if (before === after) return `${node}: ${bytesText(after)}, and a new store would be no smaller`;
-  const away = awayMs > 0 ? `, away for ${awayMs} ms` : "";
-  return `${node}: ${bytesText(before - after)} given back, ${bytesText(after)} left${away}`;
+  if (before === after) return `${node}: ${bytesText(after)}, nothing to reclaim`;
+  const away = awayMs > 0 ? `, unavailable for ${awayMs} ms` : "";
+  return `${node}: ${bytesText(before - after)} reclaimed, ${bytesText(after)} left${away}`;
 }

@@ -30,16 +30,17 @@ const PROTOCOLS: readonly Protocol[] = ["2pc", "3pc"];
 
 export function addCompareProtocols(program: Command): void {
   output(program.command("compare-protocols"))
-    .summary("what each commit protocol costs, and what it does when its coordinator dies")
+    .summary("compare the cost and crash behaviour of 2PC and 3PC")
     .description(
-      "Opens clusters of its own in temporary folders. Counts messages, forced writes and rounds of a commit beside the " +
-        "theory, measures how long one takes, and kills the coordinator when all have voted and nobody was told anything.",
+      "Runs on temporary clusters. For each protocol, it counts the messages, forced writes (log writes flushed " +
+        "to disk) and rounds of one commit, compares them with the theory, and measures commit latency. " +
+        "It then kills the coordinator after all participants have voted and before any of them learns the decision.",
     )
-    .option("--replicas <n>", "participants", count, 3)
-    .option("--transactions <n>", "how many are timed, one after the other", count, 200)
-    .choice("--hosts <kind>", "what is timed, and dies", ["threads", "processes"], "processes")
+    .option("--replicas <n>", "number of participants", count, 3)
+    .option("--transactions <n>", "number of transactions to time, one at a time", count, 200)
+    .choice("--hosts <kind>", "run each node in a thread or in its own process", ["threads", "processes"], "processes")
     .examples("ayes compare-protocols", "ayes compare-protocols --replicas 5 --hosts threads --json")
-    .exitCodes("0 the counts are what the theory says   1 they are not   2 bad usage")
+    .exitCodes("0 the counts match the theory   1 the counts differ from the theory   2 invalid usage")
     .runs(compareProtocols);
 }
 
@@ -121,6 +122,6 @@ function beside(measured: number, theory: number | string): string {
 }
 
 function fate({ blocked, waitingFor, decidedAfterMs }: Death): string {
-  if (decidedAfterMs !== undefined) return `the others decide, within ${decidedAfterMs} ms`;
-  return `${blocked.join(", ")} are blocked, and wait for ${waitingFor.join(", ")}`;
+  if (decidedAfterMs !== undefined) return `the participants decide within ${decidedAfterMs} ms`;
+  return `${blocked.join(", ")} are blocked, waiting for ${waitingFor.join(", ")}`;
 }

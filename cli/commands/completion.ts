@@ -16,7 +16,7 @@ const SHELLS: Readonly<Record<string, (places: readonly CompletionPoint[]) => st
 export function addCompletion(program: Command): void {
   program
     .command("completion")
-    .summary("print a completion script for a shell")
+    .summary("print a tab-completion script for a shell")
     .argument("<shell>", "bash, zsh or fish")
     .examples("source <(ayes completion bash)", "ayes completion fish | source")
     .runs((shell: string) => {
@@ -30,7 +30,8 @@ export function completionScript(program: Command, shell: string): string {
   const write = Object.hasOwn(SHELLS, shell) ? SHELLS[shell] : undefined;
   if (!write) {
     throw new Problem(
-      `no completion for ${JSON.stringify(shell)}${didYouMean(shell, Object.keys(SHELLS))}; there are bash, zsh and fish`,
+      `unsupported shell ${JSON.stringify(shell)}: completion is available for bash, zsh and ` +
+        `fish${didYouMean(shell, Object.keys(SHELLS))}`,
     );
   }
   return write(placesOf(program, ""));

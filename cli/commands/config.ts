@@ -15,18 +15,20 @@ const SECRET = /^(?!.*-file$).*(token|secret|password)/;
 const HIDDEN = "(hidden)";
 
 const ABOUT =
-  "Each option of `ayes up` may be given as a flag (--tls-cert FILE), as a variable (AYES_TLS_CERT=FILE) or as a line of a " +
-  "file (tls-cert = FILE). The first of these counts: flag, variable, the file of --config, else .ayesrc in this folder, " +
-  "else .ayesrc at home, the default. Takes the flags of `ayes up`; opens nothing. Secrets are not shown.";
+  "You can set each option of `ayes up` as a flag (--tls-cert FILE), as an environment variable " +
+  "(AYES_TLS_CERT=FILE) or as a line in a configuration file (tls-cert = FILE). A flag overrides a variable, and " +
+  "a variable overrides a file. The file is the one given with --config. " +
+  "Without --config, ./.ayesrc overrides ~/.ayesrc.\n\n" +
+  "This command accepts the flags of `ayes up`. It does not open a cluster, and it hides secrets.";
 
 /** Comes after `up`, whose options it takes. */
 export function addConfig(program: Command): void {
   const up = upIn(program);
   const config = program.command("config");
   config
-    .summary("the options that `ayes up` would run with, and where each comes from")
+    .summary("show the options of `ayes up` and where each is set")
     .description(ABOUT)
-    .option("--json", "one JSON object a line")
+    .option("--json", "print one JSON object per line")
     .examples("ayes config", "AYES_PORT=7500 ayes config --config /etc/ayes.conf")
     .runs(() => showConfig(config, up));
   takeOptions(config, up);

@@ -16,27 +16,28 @@ import { Stopper } from "../terminal/signals.js";
 import { harmless, viewOf } from "../terminal/view.js";
 
 const ABOUT = [
-  "Copies a file, or with -r what is in a folder. What changes in the cluster changes in one transaction: whoever reads " +
-    "sees the whole old folder or the whole new one, also when the copy is killed. Files that are the same already are " +
-    "not sent.",
-  "Onto this computer, all files are fetched and compared with their digests before the first one is put in its place; " +
-    "they are those of one moment.",
-  "Permissions and times of files are kept, and a file that is replaced on this computer keeps its own permissions. Empty " +
-    "folders and the permissions of folders are not kept. What an attached folder has in .ayes is never copied or deleted.",
-  "Symbolic links are not followed, and pipes, sockets and devices not opened: they are skipped, and named.",
+  "Copies one file, or the contents of a folder with -r. Files that are already identical are not transferred.",
+  "A copy into the cluster is one transaction: readers see either the whole old folder or the whole new one, even " +
+    "if the copy is killed.",
+  "A copy to this computer reads a consistent snapshot. All files are downloaded and verified against their " +
+    "digests before the first one is moved into place.",
+  "File permissions and modification times are preserved, except that a local file keeps its own permissions when " +
+    "it is replaced. Empty folders and folder permissions are not preserved. " +
+    "The .ayes folder inside an attached folder is never copied or deleted.",
+  "Symbolic links, pipes, sockets and devices are skipped and reported.",
 ].join("\n\n");
 
 export function addCp(program: Command): void {
   remote(program.command("cp"))
-    .summary("copy files to and from a cluster, or within it")
+    .summary("copy files to, from or within a cluster")
     .description(ABOUT)
     .usage("SOURCE TARGET [options]")
-    .argument("<source>", "a file, or a folder with -r; ayes:PATH is in the cluster")
-    .argument("<target>", "where to; behind a slash the name stays")
-    .option("-r, --recursive", "all that is in a folder, as one transaction")
-    .option("--delete", "with -r: delete what is in the target and not in the source")
-    .option("--in-parts", "with -r: in several transactions, for more files than one takes")
-    .option("--type <type>", "the content type (default: as the end of each name tells)")
+    .argument("<source>", "a file, or a folder with -r. Write ayes:PATH for a path in the cluster")
+    .argument("<target>", "the destination. If it ends with a slash, the file keeps its name")
+    .option("-r, --recursive", "copy the contents of a folder, in one transaction")
+    .option("--delete", "with -r: delete files in the target that are not in the source")
+    .option("--in-parts", "with -r: use several transactions if there are too many files for one")
+    .option("--type <type>", "content type (default: derived from each file's extension)")
     .examples(
       "ayes cp -r --delete site/ ayes:site/",
       "ayes cp -r ayes:site/ backup/",
@@ -65,7 +66,7 @@ async function cp(source: string, target: string, flags: RemoteFlags & CopyOptio
     if (!(error instanceof Error) || error.name !== "AbortError") throw error;
     const { changed } = transfer;
     const state =
-      changed === 0 ? "nothing was changed" : `${counted(changed, "file")} copied, the others are as they were`;
+      changed === 0 ? "nothing was changed" : `${counted(changed, "file")} copied, the others are unchanged`;
     process.stderr.write(`stopped: ${state}\n`);
     return stop.code;
   } finally {
@@ -97,7 +98,7 @@ function copiedText({ ending, written, same, deleted, bytes }: Copied, tookMs: n
   const size = bytes > 0 ? ` (${bytesText(bytes)})` : "";
   const parts = [
     `${counted(written, "file")}${size} ${isDone ? "copied" : "not copied"}`,
-    same > 0 && `${same} the same already`,
+    same > 0 && `${same} already identical`,
     deleted > 0 && `${deleted} ${isDone ? "deleted" : "not deleted"}`,
   ].filter(Boolean);
   return `${parts.join(", ")}; ${seconds.toFixed(seconds < 10 ? 2 : 1)} s${rate}`;

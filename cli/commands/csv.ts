@@ -18,7 +18,7 @@ export function fieldsIn(row: string, separators: string[]): string[] {
     return fields.map(unguarded);
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
-    throw new Unreadable('a quote stands within a field; double it, and quote the field: "5"" pipe"');
+    throw new Unreadable('a field contains a stray quote. Double the quote and put the field in quotes: "5"" pipe"');
   }
 }
 

@@ -43,21 +43,22 @@ type DebugFlags = OutputFlags & {
 
 export function addDebug(program: Command): void {
   output(program.command("debug"))
-    .summary("what the logs of a stopped or crashed cluster prove, and how it was before")
+    .summary("inspect a stopped or crashed cluster, or a recording")
     .description(
-      "How each node ended, what is in doubt and what every log proves of it, and each key after each commit. Of a " +
-        "recording: after each turn. Changes nothing; a folder must not be in use.",
+      "Shows the last state of each node, the in-doubt transactions, and what each node's log records about them. " +
+        "It can also show the keys as they were after any commit or, in a recording, after any turn (one processing " +
+        "step of a node). This command changes nothing. The data folder must not be in use.",
     )
-    .argument("<folder or file>", "a data folder, or what `ayes record` wrote")
-    .option("--at <position>", "keys as they were after the change at this position", none)
-    .option("--step <n>", "the same, after so many commits or turns", none)
-    .option("--key <prefix>", "only keys that begin so")
-    .option("--replica <node>", "of a recording: whose keys")
-    .option("--transactions", "list them, newest first")
-    .choice("--outcome <name>", "list those", ["committed", "aborted", "undecided"])
-    .option("--trace <id>", "how one transaction came about, as it was traced or as the logs prove it")
-    .option("--port <port>", "serve the dashboard on it, with a slider; 0 takes a free one", port)
-    .option("--limit <n>", "how many keys or transactions", count, 100)
+    .argument("<folder or file>", "a data folder, or a recording from `ayes record`")
+    .option("--at <position>", "show the keys as they were after the commit at this position", none)
+    .option("--step <n>", "show the keys as they were after this many commits, or turns of a recording", none)
+    .option("--key <prefix>", "show only keys with this prefix")
+    .option("--replica <node>", "for a recording: the replica whose keys to show")
+    .option("--transactions", "list the transactions, newest first")
+    .choice("--outcome <name>", "list only transactions with this outcome", ["committed", "aborted", "undecided"])
+    .option("--trace <id>", "draw one transaction, from its trace or from the logs")
+    .option("--port <port>", "serve the dashboard with a time slider on this port, or 0 for any free port", port)
+    .option("--limit <n>", "maximum number of keys or transactions to show", count, 100)
     .examples(
       "ayes debug ./ayes-data",
       "ayes debug ./ayes-data --transactions --outcome undecided",
@@ -66,7 +67,8 @@ export function addDebug(program: Command): void {
       "ayes debug ./ayes-data --port 0",
     )
     .exitCodes(
-      "0 all could be read   1 a store is damaged: the rest is shown   2 bad usage, or the folder is in use   3 nothing there",
+      "0 everything was readable   1 a node's storage is damaged (the rest is still shown)   2 invalid usage, or " +
+        "the data folder is in use   3 no cluster found",
     )
     .runs(debug);
 }
@@ -147,8 +149,8 @@ function replicaIn({ replica }: DebugFlags): { replica?: string } {
 /** Names the URL of the cluster that has the folder open, if it is the one that this command would talk to. */
 async function withUrl(error: unknown, folder: string): Promise<never> {
   if (!(error instanceof AyesError) || error.code !== "in-use") throw error;
-  const where = (await urlOf(folder)) ?? "the URL that it has printed";
-  throw new Problem(`${withoutAdvice(error)}; it runs, so look at it there: ${where}`);
+  const where = (await urlOf(folder)) ?? "the URL that it printed at startup";
+  throw new Problem(`${withoutAdvice(error)}. Inspect the running cluster at ${where}`);
 }
 
 const NODE_HEADER = ["node", "role", "store", "epoch", "log", "locks", "position", "lacks"];
@@ -157,7 +159,7 @@ const COLOURS: Readonly<Record<string, "green" | "yellow">> = { whole: "green", 
 
 function pastText(view: View, past: Past): string {
   const { place, cluster, protocol, membership, nodes, inDoubt, locks } = past;
-  const voters = membership === "all" ? "all replicas vote" : "the up-set votes";
+  const voters = membership === "all" ? "all replicas vote" : "the in-sync replicas (up-set) vote";
   const [span, drawn, doubts] = [spanText(past), nodesText(view, past, nodes), doubtsText(view, inDoubt)];
   const parts = [
     `${paint(view, "bold", cluster)}  ${protocol}  ${voters}  ${place}`,
@@ -180,18 +182,18 @@ function momentText(view: View, { step, event, nodes, values, next, locks, inDou
     ...(locks && locks.length > 0 ? ["", locksText(view, locks)] : []),
     "",
     rows.length > 0 ? table(view, ["key", "value", "version"], rows) : "no keys",
-    ...(next === undefined ? [] : [`more keys, from ${named(next)} on: --limit, --key`]),
+    ...(next === undefined ? [] : [`more keys follow, starting at ${named(next)}. Use --limit or --key to see them`]),
   ];
   return harmlessly(view, parts.join("\n"));
 }
 
 function spanText({ source, steps, first, last, complete }: Past): string {
   if (source === "recording") return `recorded ${counted(steps, "turn")}`;
-  if (steps === 0) return complete ? "nothing was ever committed" : "no commit is known any more";
+  if (steps === 0) return complete ? "nothing was ever committed" : "the logs no longer contain any commit";
   const span = `${counted(steps, "commit")}, at positions ${first} to ${last}`;
   return complete
-    ? `${span}: all there ever were`
-    : `${span}; what was before them is known only where it never changed`;
+    ? `${span} (the complete history)`
+    : `${span}. Earlier values are known only for keys that these commits did not change`;
 }
 
 function nodesText(view: View, { source }: Past, nodes: readonly PastNode[]): string {
@@ -232,7 +234,7 @@ function contentOf(found: PastValue): [string, string] {
     case "absent":
       return ["-", "-"];
     case "unknown":
-      return ["not known any more", "-"];
+      return ["no longer known", "-"];
   }
 }
 

@@ -7,11 +7,11 @@ import type { ScriptFlags } from "./scripts.js";
 
 export function addExec(program: Command): void {
   script(remote(program.command("exec")))
-    .summary("run statements")
-    .description("Runs statements in the language of the prompt (see: ayes exec help).")
+    .summary("run statements on a running cluster")
+    .description("The statements are the same as at the prompt. `ayes exec help` lists them.")
     .usage("[URL] STATEMENTS... [options]")
-    .argument("[words...]", "statements, several separated by ;")
-    .option("-e, --execute <statements>", "statements (repeatable)", collect)
+    .argument("[words...]", "the statements, separated by semicolons")
+    .option("-e, --execute <statements>", "statements to run (repeatable)", collect)
     .examples("ayes exec 'put a 1; get a'", "ayes exec -e 'put a 1' -e 'get a' --json")
     .exitCodes(EXIT_CODES)
     .runs(runTexts);
@@ -22,6 +22,6 @@ export async function runTexts(words: readonly string[], flags: ScriptFlags): Pr
   const { cutUrl, runSources, withLink } = await import("./scripts.js");
   const [url, given] = cutUrl(words, flags);
   const texts = [...given, ...(flags.execute ?? [])];
-  if (texts.length === 0) throw new Problem("nothing to run; for example: ayes exec 'put a 1; get a'");
+  if (texts.length === 0) throw new Problem("no statements to run. For example: ayes exec 'put a 1; get a'");
   return withLink(url, (link) => runSources(link, { texts, files: [] }, flags));
 }

@@ -36,24 +36,28 @@ const MOST = { participants: 5, processes: 5, crashes: 9, rounds: 9, transaction
 
 export function addExplore(program: Command): void {
   output(program.command("explore"))
-    .summary("visit every state that a small cluster can reach")
+    .summary("model-check every reachable state of a small cluster")
     .description(
-      "Every order, loss and copy of messages, every crash and restart of the shipped core, the shortest way first. " +
-        "Says which states block and why. In three-phase commit, what the exact failure detector says is explored too. " +
-        "With --spec, a specification of Gray and Lamport instead.",
+      "Runs the real protocol code through every ordering, loss and duplication of messages, and through every " +
+        "crash and restart, shortest path first. It reports violations, and which states block and why. For " +
+        "three-phase commit, it also explores the reports of a perfect failure detector. " +
+        "With --spec, it explores one of Gray and Lamport's specifications instead.",
     )
-    .option("--participants <n>", "2pc: how many replicas vote (default: 3)", count)
-    .option("--processes <n>", "3pc: how many take part, the coordinator too (default: 3)", count)
-    .option("--crashes <n>", "crashes at most, all together (default: 2)", none)
-    .option("--rounds <n>", "3pc: how often a total failure may be ended (default: 2)", none)
-    .option("--transactions <n>", "2pc: transactions on the same key (default: 1)", count)
+    .option("--participants <n>", "2pc: number of participants (default: 3)", count)
+    .option("--processes <n>", "3pc: number of processes, including the coordinator (default: 3)", count)
+    .option("--crashes <n>", "maximum total number of crashes (default: 2)", none)
+    .option("--rounds <n>", "3pc: maximum number of recoveries from a total failure (default: 2)", none)
+    .option("--transactions <n>", "2pc: number of transactions on the same key (default: 1)", count)
     .choice("--protocol <name>", "commit protocol (default: 2pc)", ["2pc", "3pc"])
-    .choice("--spec <name>", "a published specification", ["tcommit", "two-phase"])
-    .option("--partition", "3pc: the failure detector may be wrong, as under a partition")
-    .option("--register", "2pc: with a register of decisions, which keeps it from blocking")
-    .option("--blocking", "show why states block, with the shortest conversation")
-    .option("--keep <file>", "write the conversation of the violation, or else of what blocks")
-    .option("--html <file>", "save the same as a page that plays it")
+    .choice("--spec <name>", "explore this published specification", ["tcommit", "two-phase"])
+    .option("--partition", "3pc: let the failure detector be wrong, as in a network partition")
+    .option("--register", "2pc: use an external decision log (register), which prevents blocking")
+    .option("--blocking", "show why states block, with the shortest message sequence")
+    .option(
+      "--keep <file>",
+      "save the message sequence that leads to the violation or, without one, to a blocking state",
+    )
+    .option("--html <file>", "save that sequence as an HTML page that plays it")
     .examples(
       "ayes explore --protocol 2pc --participants 3 --crashes 2",
       "ayes explore --protocol 3pc --processes 3 --crashes 3",
@@ -86,7 +90,9 @@ async function exploreThreePhase(flags: ExploreFlags, view: View): Promise<numbe
   return print([...lines, ...violationLines(view, report)], report.violation);
 }
 
-const THREE_PHASE = `In every state all that decided agree, and while one process has never failed, all that are up come to a decision.`;
+const THREE_PHASE =
+  "In every state, all processes that have decided agree. As long as one process has never failed, all running " +
+  "processes reach a decision.";
 
 async function exploreCore(flags: ExploreFlags, view: View): Promise<number> {
   const { exploreCluster } = await import("../prove/exploration/report.js");
@@ -101,7 +107,7 @@ async function exploreCore(flags: ExploreFlags, view: View): Promise<number> {
     some(participants, "participant"),
     some(crashes, "crash", "crashes"),
     some(transactions, "transaction"),
-    ...(register ? ["a register"] : []),
+    ...(register ? ["an external decision log (register)"] : []),
   ];
   const lines = [summary(view, `2pc, ${bounds.join(", ")}`, report, [["blocking states", String(blocking.states)]])];
   if (!view.quiet) lines.push(...blockingLines(view, report, flags.blocking === true));
@@ -145,30 +151,37 @@ function check(flags: ExploreFlags): void {
         partition ??
         register) !== undefined
     ) {
-      throw new Problem(`--spec ${spec} takes only --participants: the specification knows no crashes`);
+      throw new Problem(
+        `--spec ${spec} can be combined only with --participants, because the specification does not model crashes`,
+      );
     }
     return within("--participants", participants, MOST.specified);
   }
   within("--crashes", crashes ?? 0, MOST.crashes);
   if (protocol === "3pc") return checkThreePhase(flags);
   if ((processes ?? rounds ?? partition) !== undefined) {
-    throw new Problem("--processes, --rounds and --partition go with --protocol 3pc");
+    throw new Problem("--processes, --rounds and --partition require --protocol 3pc");
   }
   within("--participants", participants, MOST.participants);
   within("--transactions", transactions ?? 1, MOST.transactions);
 }
 
 function checkThreePhase({ participants, transactions, blocking, processes, rounds, register }: ExploreFlags): void {
-  if (participants !== undefined) throw new Problem("--protocol 3pc has --processes: its coordinator is one of them");
-  if (transactions !== undefined) throw new Problem("--protocol 3pc explores one transaction");
-  if (blocking) throw new Problem("--blocking goes with --protocol 2pc: three-phase commit does not block");
-  if (register) throw new Problem("--register goes with --protocol 2pc: three-phase commit asks no register");
+  if (participants !== undefined)
+    throw new Problem(
+      "--participants does not apply to --protocol 3pc. Use --processes, which includes the coordinator",
+    );
+  if (transactions !== undefined)
+    throw new Problem("--transactions requires --protocol 2pc: three-phase commit is explored with one transaction");
+  if (blocking) throw new Problem("--blocking requires --protocol 2pc: three-phase commit does not block");
+  if (register)
+    throw new Problem("--register requires --protocol 2pc: three-phase commit does not use an external decision log");
   within("--processes", processes ?? 0, MOST.processes);
   within("--rounds", rounds ?? 0, MOST.rounds);
 }
 
 function within(name: string, value: number, most: number): void {
-  if (value > most) throw new Problem(`${name} is at most ${most}: there would be too many states`);
+  if (value > most) throw new Problem(`${name} must be at most ${most}, or there would be too many states to explore`);
 }
 
 /** Shows how far it is. The search leaves no room for a timer, so this goes out at once. */
@@ -220,9 +233,9 @@ function blockingLines(view: View, { blocking, violation }: ClusterReport, full:
   if (states === 0 || !example) return [];
   const says = "A state blocks when a participant stays in doubt after it has asked all nodes that are up.";
   const exactly =
-    "So it is exactly where the coordinator is down and no node that is up knows more than its own promise.";
+    "This happens exactly when the coordinator is down and no running node knows more than its own yes vote.";
   const lines = [violation ? says : `${says}\n${exactly}`];
-  if (!full) return [...lines, "ayes explore --blocking shows why, with the shortest conversation."];
+  if (!full) return [...lines, "Add --blocking to see why, with the shortest message sequence."];
   const rows = reasons.map((reason) => [
     reason.coordinatorLog,
     ...[reason.prepared, reason.concluded, reason.down, reason.states].map(String),
@@ -249,9 +262,9 @@ function play(file: string | undefined, { violation, traces }: ExplorationReport
   if (file === undefined) return;
   const found = traces?.() ?? [];
   if (found.length === 0)
-    return void process.stderr.write(`nothing is violated or blocks, so ${file} was not written\n`);
-  const says = violation ? `Violated: ${violation.invariant}.` : "Nobody who is up can end this.";
-  savePage(file, { title: "The shortest way there", says, traces: found });
+    return void process.stderr.write(`no violation or blocking state was found, so ${file} was not written\n`);
+  const says = violation ? `Violated: ${violation.invariant}.` : "No running node can resolve this transaction.";
+  savePage(file, { title: "The shortest path to this state", says, traces: found });
 }
 
 function print(lines: readonly string[], violation: ExplorationReport["violation"]): number {

@@ -25,24 +25,26 @@ const ACTIONS: Actions<Cluster> = {
     words: ["NAME"],
     run: async ({ folders }, [name = ""]) => {
       await folders.detach(name);
-      return { kind: "done", text: `${name} is detached; its files are as they were`, facts: { detached: name } };
+      return { kind: "done", text: `${name} is detached, and its files are unchanged`, facts: { detached: name } };
     },
   },
 };
 
 const ABOUT = [
-  "Ordinary folders of the computer that the cluster runs on. In transactions of the program that has the cluster open " +
-    "their files change together with keys, all or none, whatever crashes; to everybody else they are files as before. " +
-    "What is ours is in FOLDER/.ayes. A file that another program changed since it was read aborts the transaction.",
-  "attach NAME DIR   makes a folder take part\n" +
-    "list              shows all of them, and what there is to undo\n" +
-    "undo NAME         puts back what the last transaction changed in it, once, unless a file has changed since\n" +
-    "detach NAME       leaves its files as they are, and forgets it",
+  "An attached folder is an ordinary folder on the computer that runs the cluster. The application that opened " +
+    "the cluster can change its files and keys in one transaction, which stays atomic after a crash. Other " +
+    "processes still see ordinary files. If another process changes a file that a transaction has read, the " +
+    "transaction aborts. Ayes keeps its own data in FOLDER/.ayes.",
+  "attach NAME DIR   let the folder DIR take part in transactions\n" +
+    "list              list the attached folders and what can be undone\n" +
+    "undo NAME         revert the folder's last transaction (only once, and only if its files have not changed " +
+    "since)\n" +
+    "detach NAME       detach the folder and leave its files unchanged",
 ].join("\n\n");
 
 export function addFolder(program: Command): void {
   remote(program.command("folder"))
-    .summary("ordinary folders whose files change together with keys")
+    .summary("let local folders take part in transactions")
     .description(ABOUT)
     .usage("attach NAME DIR | list | undo NAME | detach NAME [options]")
     .argument("<action>")
@@ -56,8 +58,7 @@ export function addFolder(program: Command): void {
     .exitCodes(EXIT_CODES)
     .runs((action: string, words: string[], flags: RemoteFlags) =>
       act(["folder", action, ...words], ACTIONS, flags, (use) => withCluster(placeOf(flags.url), use)),
-    )
-    .configureHelp({ visibleArguments: () => [] });
+    );
 }
 
 /** Lists one folder a line. */

@@ -33,29 +33,31 @@ const ACTIONS: Actions<Jobs> = {
     words: ["QUEUE", "[ID]"],
     run: async (store, [queue, id]) => {
       const count = await (await inspection()).retry(store, queue, id);
-      return { kind: "done", text: `${counted(count, "job")} will be tried again`, facts: { retried: count } };
+      return { kind: "done", text: `${counted(count, "job")} will be retried`, facts: { retried: count } };
     },
   },
   remove: {
     words: ["QUEUE", "ID"],
     run: async (store, [queue, id]) => {
       await (await inspection()).remove(store, queue, id);
-      return { kind: "done", text: `${id === "-" ? "the schedule" : `job ${id}`} is removed`, facts: { removed: id } };
+      return { kind: "done", text: `${id === "-" ? "the schedule" : `job ${id}`} was removed`, facts: { removed: id } };
     },
   },
 };
 
 const ABOUT = [
-  "Jobs are work that follows from a transaction: `t.send` sends them, and workers of any program do them.",
-  "list              shows the queues: how many jobs wait, run and have failed, and how long the oldest has been ready\n" +
-    `list QUEUE        shows its jobs, failed ones first, ${SHOWN_MOST} of each kind at most\n` +
-    "retry QUEUE [ID]  has a failed job tried again, or all of them\n" +
-    "remove QUEUE ID   removes a job, in whatever state it is; with - as ID, the schedule",
+  "A transaction sends jobs with `t.send`, and workers in any process run them. " +
+    "A job that has used all its attempts is dead-lettered: its state is `failed`.",
+  "list              list the queues with their numbers of waiting, running and failed jobs, and how long the " +
+    "oldest job has been ready\n" +
+    `list QUEUE        list the queue's jobs, failed jobs first, up to ${SHOWN_MOST} per state\n` +
+    "retry QUEUE [ID]  retry one failed job, or all failed jobs in the queue\n" +
+    "remove QUEUE ID   remove a job in any state. Use - as the ID to remove the queue's schedule",
 ].join("\n\n");
 
 export function addJobs(program: Command): void {
   remote(program.command("jobs"))
-    .summary("jobs that wait, run or have failed")
+    .summary("list, retry or remove jobs")
     .description(ABOUT)
     .usage("[list [QUEUE] | retry QUEUE [ID] | remove QUEUE ID] [options]")
     .argument("[action]")
@@ -67,8 +69,7 @@ export function addJobs(program: Command): void {
       return act(["jobs", action, ...words], ACTIONS, flags, (use) =>
         isStoreUrl(url) ? withKeptStore(url, use) : withCluster(url, use),
       );
-    })
-    .configureHelp({ visibleArguments: () => [] });
+    });
 }
 
 function queuesShown(view: View, queues: readonly QueueStatus[]): Reply {

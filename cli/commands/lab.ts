@@ -20,15 +20,17 @@ const COLUMNS = 120;
 
 export function addLab(program: Command): void {
   output(program.command("lab"))
-    .summary("guided tours: what blocks, what does not, and why, on a cluster that dies before your eyes")
+    .alias("tour")
+    .summary("take a guided tour of the commit protocols (also: tour)")
     .description(
-      "Each runs on a cluster of its own in a temporary folder, says what it does, shows what nodes said to each other, and " +
-        "checks what it claims. The dashboard runs the same ones step by step.",
+      "The tours show which failures block a transaction, which do not, and why. Each tour runs on a temporary " +
+        "cluster, explains each step, shows the messages between the nodes, and checks its own claims. " +
+        "The dashboard runs the same tours step by step.",
     )
-    .argument("[lab]", "which; without it, a list")
-    .choice("--hosts <kind>", "a thread or a process for each node", ["threads", "processes"])
+    .argument("[name]", "the tour to run. Omit it to list the tours")
+    .choice("--hosts <kind>", "run each node in a thread or in its own process", ["threads", "processes"])
     .examples("ayes lab", "ayes lab blocking", "ayes lab total-failure --hosts processes")
-    .exitCodes("0 all that it claims holds   1 something does not   2 there is no such lab")
+    .exitCodes("0 all checks passed   1 a check failed   2 no such tour")
     .runs(lab);
 }
 
@@ -41,7 +43,7 @@ async function lab(name: string | undefined, flags: LabFlags): Promise<number> {
   if (!found) {
     const names = LABS.map((one) => one.name);
     throw new Problem(
-      `there is no lab ${JSON.stringify(name)}${didYouMean(name, names)}; there are ${names.join(", ")}`,
+      `unknown tour ${JSON.stringify(name)}: the tours are ${names.join(", ")}${didYouMean(name, names)}`,
     );
   }
   return run(found, flags, view);
@@ -87,9 +89,7 @@ export function stepText(view: View, { say, found, lines, trace }: StepResult, n
     ...(trace && !view.quiet ? ["", textOf(diagramOf(trace), columns)] : []),
     "",
     ...found.map(({ that, holds }) => {
-      return holds
-        ? `   ${paint(view, "green", "✓")} ${that}`
-        : `   ${paint(view, "red", "✗ this does not hold:")} ${that}`;
+      return holds ? `   ${paint(view, "green", "✓")} ${that}` : `   ${paint(view, "red", "✗ check failed:")} ${that}`;
     }),
   ];
   return wrapped(colouredOnly(parts.join("\n")), view.columns);

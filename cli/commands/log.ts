@@ -14,8 +14,8 @@ export type LogFlags = { logLevel?: (typeof LOG_LEVELS)[number]; logFormat?: (ty
 /** Adds the options of the log. `usual` names the level without one. */
 export function withLog(command: Command, usual: string): Command {
   return command
-    .choice("--log-level <level>", `what the log on stderr tells (default: ${usual})`, LOG_LEVELS)
-    .choice("--log-format <format>", "how (default: text on a terminal, else json)", LOG_FORMATS);
+    .choice("--log-level <level>", `minimum level of the log on stderr (default: ${usual})`, LOG_LEVELS)
+    .choice("--log-format <format>", "format of the log (default: text on a terminal, else json)", LOG_FORMATS);
 }
 
 /** A log that is not read is kept up to this size. Then lines are left out, so that memory does not fill. */
@@ -79,11 +79,11 @@ export class ServiceLog implements LogStream {
     try {
       this.#file = openSync(path, "a", fstatSync(STDERR).mode);
     } catch (error) {
-      const says = `the log goes on in the old file: ${(error as Error).message}`;
+      const says = `cannot reopen the log file, so logging continues in the old file: ${(error as Error).message}`;
       return log({ level: "warn", event: "log-not-reopened", says });
     }
     if (before !== undefined) closeSync(before);
-    log({ level: "info", event: "log-reopened", says: "has opened its log anew" });
+    log({ level: "info", event: "log-reopened", says: "reopened the log file" });
   }
 }
 

@@ -10,16 +10,16 @@ type ParticipantFlags = LogFlags &
 
 export function addParticipant(program: Command): void {
   withLog(program.command("participant"), "info")
-    .summary("run one replica on a machine of its own")
+    .summary("run one replica on its own machine")
     .description(
-      "Keeps one replica in a folder until Ctrl-C. `ayes coordinator` on another machine greets it the first time; from " +
-        "then on it starts again by itself.",
+      "Runs one replica until you press Ctrl-C. On its first start, the participant waits for `ayes coordinator` " +
+        "to contact it. After that, it can restart without the coordinator.",
     )
-    .requiredOption("--id <name>", "its name in the cluster")
-    .requiredOption("--listen <host:port>", "where the other machines reach it")
-    .requiredOption("--data <folder>", "where it keeps its data")
-    .option("--cert <folder>", "its certificate, as `ayes cert` makes it; needed beyond this computer")
-    .option("--chaos", "allow to force outcomes here (`ayes doubt`), for when the coordinator is lost for good")
+    .requiredOption("--id <name>", "the participant's name in the cluster")
+    .requiredOption("--listen <host:port>", "address at which the other machines reach this participant")
+    .requiredOption("--data <folder>", "the participant's data folder")
+    .option("--cert <folder>", "certificate folder from `ayes cert`, required if other nodes are on other computers")
+    .option("--chaos", "allow heuristic decisions with `ayes doubt`, in case the coordinator is permanently lost")
     .option("--json", "print the ready line as JSON")
     .examples(
       "ayes participant --id B --listen 127.0.0.1:8001 --data b",
@@ -38,6 +38,6 @@ async function participate({ id, listen, data, cert, chaos, json, ...flags }: Pa
   process.stdout.write(json ? `${JSON.stringify({ ready: url })}\n` : `ready ${url}\n`);
   await stopping;
   await close();
-  log({ level: "info", event: "stopped", says: "has stopped in order" });
+  log({ level: "info", event: "stopped", says: "stopped cleanly" });
   return 0;
 }

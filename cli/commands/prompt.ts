@@ -36,7 +36,7 @@ export async function prompt(link: Link, flags: ScriptFlags, greeting: readonly 
     names: namesOf(link, session),
   });
   if (link instanceof Connection) {
-    link.watch((connected) => repl.notify(connected ? "connected again" : "the connection is lost; trying again"));
+    link.watch((connected) => repl.notify(connected ? "reconnected" : "connection lost, reconnecting"));
   }
   const forget = onStopSignal(() => repl.close());
   const code = await repl.run();

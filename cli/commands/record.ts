@@ -21,14 +21,15 @@ type Refused = { error?: { code?: ErrorCode; message?: string } };
 
 export function addRecord(program: Command): void {
   remote(program.command("record"))
-    .summary("all that a running cluster does from now on, in a file")
+    .summary("record a running cluster's activity to a file")
     .description(
-      "Every turn of every node, and from what each went on, until Ctrl-C. The file holds all keys and values; it is for " +
-        "`ayes replay` and `ayes debug`. What is recorded from the start: `ayes up --record FILE`.",
+      "Records the starting state and every turn (processing step) of every node until you press Ctrl-C. Use the " +
+        "file with `ayes replay` and `ayes debug`. It contains all keys and values. " +
+        "To record from startup, use `ayes up --record FILE`.",
     )
-    .argument("<file>", "a file that does not exist yet")
-    .argument("[url]", "where the cluster is")
-    .option("--seconds <s>", "end after so long", positive)
+    .argument("<file>", "the file to create, which must not exist")
+    .argument("[url]", "URL of the cluster")
+    .option("--seconds <s>", "stop after this many seconds", positive)
     .examples("ayes record run.ayes", "ayes record run.ayes --seconds 10 && ayes replay run.ayes")
     .runs(record);
 }
@@ -42,14 +43,14 @@ async function record(path: string, url: string | undefined, flags: RecordFlags)
     const lines = await recordingOf(place, ending.signal);
     const file = new RecordingFile(path);
     const timer = flags.seconds && setTimeout(() => ending.abort(), flags.seconds * 1000);
-    if (!flags.quiet && !flags.json) process.stderr.write(`recording ${place}; Ctrl-C ends it\n`);
+    if (!flags.quiet && !flags.json) process.stderr.write(`recording ${place}. Press Ctrl-C to stop\n`);
     const givenUp = await pour(lines, file);
     clearTimeout(timer || undefined);
     file.close();
     const facts = { file: path, turns: file.turns, bytes: file.bytes, ...(givenUp !== undefined && { givenUp }) };
     const said = `recorded ${counted(file.turns, "turn")} in ${path} (${bytesText(file.bytes)})`;
     process.stdout.write(`${flags.json ? jsonLine(facts) : said}\n`);
-    if (givenUp !== undefined && !flags.json) process.stderr.write(`it was given up: ${givenUp}\n`);
+    if (givenUp !== undefined && !flags.json) process.stderr.write(`the cluster stopped the recording: ${givenUp}\n`);
     return givenUp === undefined ? EXIT.done : EXIT.refused;
   } finally {
     forget();
@@ -79,11 +80,14 @@ async function pour(pieces: AsyncIterable<Uint8Array>, file: RecordingFile): Pro
 
 async function recordingOf(place: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
   const response = await ask(place, signal).catch((error: Error) => {
-    throw new AyesError("no-cluster", `nothing answers at ${place}: ${error.message}`);
+    throw new AyesError("no-cluster", `cannot connect to ${place}: ${error.message}`);
   });
   if (response.statusCode === 200) return response;
   const { error } = (await json(response).catch(() => ({}))) as Refused;
-  throw new AyesError(error?.code ?? "no-cluster", error?.message ?? `${place} answers ${response.statusCode}`);
+  throw new AyesError(
+    error?.code ?? "no-cluster",
+    error?.message ?? `${place} responded with HTTP ${response.statusCode}`,
+  );
 }
 
 async function ask(place: string, signal: AbortSignal): Promise<IncomingMessage> {

@@ -56,7 +56,7 @@ export async function* entriesOf(path: string): AsyncIterable<RecordingEntry> {
     try {
       yield entryIn(line);
     } catch {
-      throw new Problem(`line ${number} of ${path} is damaged: it is no entry of a recording`);
+      throw new Problem(`line ${number} of ${path} is damaged: it is not a valid recording entry`);
     }
   }
 }

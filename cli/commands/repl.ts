@@ -1,7 +1,7 @@
 /** `ayes repl`: a prompt on a running cluster. */
 
 import type { Status } from "../../runtime/api/api.js";
-import { asAyesError } from "../../runtime/api/errors.js";
+import { asAyesError, explain, sentences } from "../../runtime/api/errors.js";
 import { Connection } from "../statements/link.js";
 import type { Command } from "../terminal/command.js";
 import { connect } from "../terminal/engine.js";
@@ -11,9 +11,12 @@ import type { ScriptFlags } from "./scripts.js";
 
 export function addRepl(program: Command): void {
   remote(program.command("repl"))
-    .summary("a prompt on a running cluster")
-    .description("Many may be connected at once. When the cluster goes away, the prompt waits for it to come back.")
-    .argument("[url]", "where the cluster is")
+    .summary("open a prompt on a running cluster")
+    .description(
+      "Several prompts can be connected at the same time. If the cluster becomes unreachable, the prompt keeps " +
+        "trying to reconnect.",
+    )
+    .argument("[url]", "URL of the cluster")
     .examples("ayes repl", "ayes repl http://127.0.0.1:7412")
     .runs(repl);
 }
@@ -42,7 +45,7 @@ async function greet(link: Connection, place: string): Promise<string> {
   } catch (error) {
     const failure = asAyesError(error);
     link.failed(failure);
-    return `${failure.message} (${place}); ${failure.next}. Trying again until then.`;
+    return sentences(explain(failure.why), `The prompt keeps trying to connect to ${place}.`);
   }
 }
 

@@ -16,13 +16,17 @@ const HEADER = ["node", "lives", "turns", "unheard", "log", "keys", "in doubt", 
 
 export function addReplay(program: Command): void {
   output(program.command("replay"))
-    .summary("run a recording again, and see whether all comes to the same")
+    .summary("replay a recording and check that the results match")
     .description(
-      "Feeds each node what it was fed then, turn by turn, and compares what it records, writes and sends. Needs no cluster.",
+      "Gives each node its recorded inputs, one turn (processing step) at a time, and compares its log records, " +
+        "writes and messages with the recording. No running cluster is needed.",
     )
-    .argument("<file>", "what `ayes record` or `ayes up --record` wrote")
+    .argument("<file>", "a recording from `ayes record` or `ayes up --record`")
     .examples("ayes replay run.ayes", "ayes replay run.ayes --json | tail -1")
-    .exitCodes("0 all as recorded   1 something differs: the first of it   2 bad usage, or no recording")
+    .exitCodes(
+      "0 the replay matches the recording   1 the replay differs (the first difference is shown)   2 invalid " +
+        "usage, or the file is not a recording",
+    )
     .runs(replay);
 }
 
@@ -56,12 +60,12 @@ function begun(make: () => Rerun, path: string): Rerun {
   try {
     return make();
   } catch (error) {
-    throw new Problem(`${path} is no recording: ${messageOf(error)}`);
+    throw new Problem(`${path} is not a recording: ${messageOf(error)}`);
   }
 }
 
 function differenceText({ node, epoch, turn, what }: Difference): string {
-  return `not the same: ${node}, incarnation ${epoch}, turn ${turn}: ${what}`;
+  return `the replay differs at ${node}, incarnation ${epoch}, turn ${turn}: ${what}`;
 }
 
 function jsonOf(reports: readonly NodeReport[]): string {
@@ -77,9 +81,15 @@ function reportText(view: View, reports: readonly NodeReport[]): string {
   const unheard = reports.reduce((sum, report) => sum + report.unheard, 0);
   if (view.terminal) {
     const turns = counted(turnsIn(reports), "turn");
-    lines.push("", `${turns} of ${counted(reports.length, "node")}: every record, write and message as recorded`);
+    lines.push(
+      "",
+      `${turns} of ${counted(reports.length, "node")}: every log record, write and message matches the recording`,
+    );
     if (unheard > 0)
-      lines.push(`${unheard} crashes struck before the last turn could be told; replay went on after it`);
+      lines.push(
+        `${unheard} ${unheard === 1 ? "crash" : "crashes"} kept a node's last turns from being recorded ` +
+          '("unheard"). The replay continued from the restart',
+      );
   }
   return lines.join("\n");
 }

@@ -6,7 +6,7 @@ import { jsonLine } from "../statements/json.js";
 import { counted } from "../terminal/amounts.js";
 import type { Command } from "../terminal/command.js";
 import { EXIT } from "../terminal/exit.js";
-import { count, output, type RemoteFlags } from "../terminal/options.js";
+import { count, MEMBERSHIP, output, type RemoteFlags } from "../terminal/options.js";
 import { isFile } from "../terminal/place.js";
 import { Problem } from "../terminal/problem.js";
 import { showTask } from "../terminal/progress.js";
@@ -16,16 +16,16 @@ type RestoreFlags = RemoteFlags & RestoreOptions & { check?: boolean };
 
 export function addRestore(program: Command): void {
   output(program.command("restore"))
-    .summary("make a cluster of a backup")
+    .summary("create a new cluster from a backup")
     .description(
-      "All of the backup is verified first. The folder must be new or empty. What is made is another cluster, with an id of " +
-        "its own; open it with `ayes up --data FOLDER`.",
+      "The whole backup is verified first. The folder must be new or empty. " +
+        "The restored cluster gets a new cluster id. Start it with `ayes up --data FOLDER`.",
     )
-    .argument("<file>", "a backup")
-    .argument("[folder]", "where the cluster shall be")
-    .option("--replicas <n>", "how many replicas (default: as many as there were)", count)
-    .choice("--membership <who>", "who votes from now on (default: as before)", ["all", "up-set"])
-    .option("--check", "only verify the backup and say what it holds")
+    .argument("<file>", "the backup file")
+    .argument("[folder]", "the data folder for the new cluster")
+    .option("--replicas <n>", "number of replicas (default: as in the backup)", count)
+    .choice("--membership <who>", `${MEMBERSHIP} (default: as in the backup)`, ["all", "up-set"])
+    .option("--check", "only verify the backup and show what it contains")
     .examples(
       "ayes restore monday.ayes ./restored",
       "ayes restore monday.ayes ./restored --membership up-set",
@@ -35,10 +35,11 @@ export function addRestore(program: Command): void {
 }
 
 async function restore(file: string, folder: string | undefined, flags: RestoreFlags): Promise<number> {
-  if (!isFile(file)) throw new Problem(`there is no file ${file}`);
+  if (!isFile(file)) throw new Problem(`no such file: ${file}`);
   if ((folder === undefined) !== (flags.check === true)) {
     throw new Problem(
-      "name the folder for the cluster, or --check to look only; for example: ayes restore FILE ./ayes-data",
+      "pass either a data folder to restore into, or --check to only verify the backup. " +
+        "For example: ayes restore FILE ./ayes-data",
     );
   }
   const task: Task = { what: "restore", done: 0, of: 0 };
@@ -58,8 +59,8 @@ async function made(file: string, folder: string, flags: RestoreFlags, task: Tas
   const { replicas, membership } = flags;
   const restored = await make(file, folder, { replicas, membership }, task);
   const { cluster, replicas: nodes, keys, files, takenAt } = restored;
-  const holds = `${counted(keys, "key")} and ${counted(files, "file")} of ${new Date(takenAt).toISOString()}`;
-  return [restored, `${folder} is cluster ${cluster} with ${counted(nodes.length, "replica")}: ${holds}`];
+  const holds = `${counted(keys, "key")} and ${counted(files, "file")} as of ${new Date(takenAt).toISOString()}`;
+  return [restored, `restored to ${folder} as cluster ${cluster} with ${counted(nodes.length, "replica")}: ${holds}`];
 }
 
 async function checked(file: string, task: Task): Promise<[object, string]> {
@@ -68,5 +69,5 @@ async function checked(file: string, task: Task): Promise<[object, string]> {
   const { shape, takenAt, version } = beginning;
   const facts = { whole: true, source: shape.cluster, takenAt, version, replicas: shape.replicas, keys, files, bytes };
   const holds = `${counted(keys, "key")} and ${counted(files, "file")} of cluster ${shape.cluster}`;
-  return [facts, `${file} is whole: ${holds}, ${new Date(takenAt).toISOString()}`];
+  return [facts, `${file} is intact: ${holds}, taken at ${new Date(takenAt).toISOString()}`];
 }

@@ -1,14 +1,19 @@
 /** Runs one statement, or several in a session, on a running cluster. */
 
+import { type CommandName, describe, STEP_OPTIONS } from "../statements/grammar.js";
 import { parseWords } from "../statements/parse.js";
 import { Printer } from "../statements/printer.js";
 import { Runner } from "../statements/runner.js";
 import { Session } from "../statements/session.js";
 import type { Statement } from "../statements/statement.js";
 import { Bodies } from "../statements/steps.js";
+import { takesOperations } from "../statements/tokens.js";
+import type { Command } from "../terminal/command.js";
 import { confirm } from "../terminal/confirm.js";
 import type { RemoteFlags } from "../terminal/options.js";
+import { Problem } from "../terminal/problem.js";
 import { onStopSignal } from "../terminal/signals.js";
+import { misplacedOption, typosOf } from "../terminal/suggestions.js";
 import { fileReader } from "../terminal/values.js";
 import { viewOf } from "../terminal/view.js";
 import { withLink } from "./scripts.js";
@@ -38,6 +43,31 @@ export function runStatement(statement: Statement, flags: RemoteFlags): Promise<
 }
 
 /** Runs one statement that a shell has cut into words: `ayes put a 1`. */
-export function runWords(words: readonly string[], flags: RemoteFlags): Promise<number> {
-  return runStatement(parseWords(words, SHELL_OPTIONS), flags);
+export function runWords(words: readonly string[], flags: RemoteFlags, command: Command): Promise<number> {
+  return runStatement(statementIn(words, command), flags);
+}
+
+/** Parses the words. If the parser trips over an option of another command, says what to use instead. */
+function statementIn(words: readonly string[], command: Command): Statement {
+  const given = words.includes("--") ? words.slice(0, words.indexOf("--")) : words;
+  const options = given.flatMap((word) => /^--[a-z][a-z0-9-]*/.exec(word)?.[0] ?? []);
+  try {
+    return parseWords(
+      words,
+      options.flatMap((option) => typosOf(option, SHELL_OPTIONS)),
+    );
+  } catch (error) {
+    if (!(error instanceof Problem)) throw error;
+    const { options: own = {}, readsOptions } = describe(command.name() as CommandName);
+    const named: readonly string[] = error.message.match(/--[a-z][a-z0-9-]*/g) ?? [];
+    const within = takesOperations(command.name()) ? STEP_OPTIONS : [];
+    const isForeign = (option: string) => !Object.hasOwn(own, option) && !within.includes(option);
+    // A statement that reads its own options may take `--port` for an argument, and then complain about another word.
+    const flag = options.find(
+      (option) =>
+        isForeign(option) && (named.includes(option) || (readsOptions && /^--(port|host|data)$/.test(option))),
+    );
+    const advice = flag && misplacedOption(command, flag, given);
+    throw advice ? new Problem(`unknown option ${flag}. ${advice}`) : error;
+  }
 }

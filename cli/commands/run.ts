@@ -9,13 +9,13 @@ import type { ScriptFlags } from "./scripts.js";
 type RunFlags = ScriptFlags & { clients?: number; summary?: boolean };
 
 const ABOUT = [
-  "Runs files of statements, one after the other; - is the standard input. A line may also be write(FILE, some text), " +
-    "read(FILE) or delete(FILE), also as writeFile, readFile and deleteFile. Lines that begin with #, -- or // are comments.",
-  "With --clients there are several clients, each of which has a connection and issues its statements strictly one after " +
-    "the other. Files are dealt to them in turn: as many clients as files, one file each; fewer, and a client runs its " +
-    "files one after the other; more, and they begin again with the first file. All files are understood before any of " +
-    "it runs. Each statement is answered with client, FILE:LINE, outcome and transaction id, and a summary ends it, also " +
-    "after Ctrl-C.",
+  "Runs the files in order. A line can also be write(FILE, some text), read(FILE) or delete(FILE), or the same " +
+    "with the names writeFile, readFile and deleteFile. Lines that start with #, -- or // are comments.",
+  "With --clients, several clients run concurrently. Each client has its own connection and runs one statement at " +
+    "a time. Files are assigned round-robin: with fewer clients than files, a client runs several files in order, " +
+    "and with more clients than files, the files are reused. All files are parsed before anything runs. Each result " +
+    "shows the client, FILE:LINE, the outcome and the transaction id. A summary follows at the end, even after " +
+    "Ctrl-C.",
 ].join("\n\n");
 
 export function addRun(program: Command): void {
@@ -23,10 +23,10 @@ export function addRun(program: Command): void {
     .summary("run statements from files")
     .description(ABOUT)
     .usage("[URL] FILE... [options]")
-    .argument("[words...]", "files")
-    .option("-f, --file <file>", "a file (repeatable)", collect)
-    .option("--clients <n>", "several clients at once, which go on after a failure", clients)
-    .option("--summary", "with --clients: only the summary")
+    .argument("[words...]", "the files to run (- for standard input)")
+    .option("-f, --file <file>", "a file to run (repeatable)", collect)
+    .option("--clients <n>", "run this many concurrent clients, which keep going after a failure", clients)
+    .option("--summary", "with --clients: print only the summary")
     .examples(
       "ayes run orders.txt",
       "generate | ayes run - --continue",
@@ -41,12 +41,13 @@ async function runFiles(words: readonly string[], flags: RunFlags): Promise<numb
   const { cutUrl, runSources, withLink } = await import("./scripts.js");
   const [url, named] = cutUrl(words, flags);
   const files = [...named, ...(flags.file ?? [])];
-  if (files.length === 0) throw new Problem("no file to run; for example: ayes run orders.txt, or - for stdin");
+  if (files.length === 0)
+    throw new Problem("no file to run. Pass a file, as in `ayes run orders.txt`, or - for standard input");
   const { clients } = flags;
   if (clients !== undefined) {
     const { runClients } = await import("./clients.js");
     return runClients(placeOf(url), files, { ...flags, clients });
   }
-  if (flags.summary) throw new Problem("--summary goes with --clients");
+  if (flags.summary) throw new Problem("--summary requires --clients");
   return withLink(url, (link) => runSources(link, { texts: [], files }, flags));
 }

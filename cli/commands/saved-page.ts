@@ -16,5 +16,5 @@ export function savePage(file: string, saved: Saved): void {
   } catch (error) {
     throw new Problem(`cannot write ${file}: ${messageOf(error)}`);
   }
-  if (process.stderr.isTTY) process.stderr.write(`saved ${file}: open it in a browser\n`);
+  if (process.stderr.isTTY) process.stderr.write(`saved ${file}. Open it in a browser\n`);
 }

@@ -9,7 +9,7 @@ import type { Run } from "../prove/simulation/run.js";
 import type { Seen } from "../prove/traces.js";
 import { counted } from "../terminal/amounts.js";
 import type { Command } from "../terminal/command.js";
-import { count, type OutputFlags, output, protocolMix, seed } from "../terminal/options.js";
+import { count, MEMBERSHIP, type OutputFlags, output, protocolMix, seed } from "../terminal/options.js";
 import { Problem } from "../terminal/problem.js";
 import { Stopper } from "../terminal/signals.js";
 import { table } from "../terminal/table.js";
@@ -43,20 +43,26 @@ const HIGHEST_SEED = 2 ** 32 - 1;
 
 export function addSimulate(program: Command): void {
   output(program.command("simulate"))
-    .summary("run many simulated clusters with faults, and judge them")
+    .summary("check simulated clusters under random faults")
     .description(
-      "Runs the shipped engine on simulated time, network and disks, with faults drawn from a seed: first faulty, then healed.",
+      "Runs the real engine on simulated clocks, networks and disks. Each run injects faults that its seed " +
+        "determines, then stops the faults (the healing) and checks the guarantees. " +
+        "The same seed always gives the same run.",
     )
-    .option("--seeds <n>", "how many runs (default: 1000)", count)
+    .option("--seeds <n>", "number of runs (default: 1000)", count)
     .option("--from <seed>", "the first seed (default: 1)", seed)
-    .option("--seed <seed>", "this run only", seed)
-    .option("--trace", "with --seed: show the conversation")
-    .option("--minimize", "with --seed: leave out what the violation does not need")
-    .option("--html <file>", "save the first run that failed, or that of --seed, as a page that plays it")
-    .addOption(protocolMix("mixed: both on the same keys (default: each of them)"))
-    .choice("--membership <who>", "who votes (default: all)", ["all", "up-set"])
-    .option("--partition", "nothing but partitions that each side takes for deaths: three-phase commit splits")
-    .option("--register", "2pc: with a register of decisions, which may be out of reach as well")
+    .option("--seed <seed>", "run only this seed", seed)
+    .option("--trace", "with --seed: show the messages between the nodes")
+    .option("--minimize", "with --seed: remove everything that is not needed to reproduce the violation")
+    .option("--html <file>", "save the first failed run, or the run of --seed, as an HTML page that plays it")
+    .addOption(protocolMix("commit protocol. `mixed` uses both on the same keys (default: each in turn)"))
+    .choice("--membership <who>", `${MEMBERSHIP} (default: all)`, ["all", "up-set"])
+    .option(
+      "--partition",
+      "inject only network partitions that each side mistakes for crashes, which makes three-phase commit reach " +
+        "conflicting decisions",
+    )
+    .option("--register", "2pc: use an external decision log (register), which can also become unreachable")
     .examples("ayes simulate --seeds 10000", "ayes simulate --seed 42 --trace", "ayes simulate --json --from 5000")
     .runs(simulate);
 }
@@ -68,12 +74,11 @@ async function simulate(flags: SimulateFlags): Promise<number> {
   const kinds = kindsOf(flags);
   const view = viewOf(process.stdout, flags, "ayes ");
   if (seed !== undefined) {
-    if ((flags.seeds ?? flags.from) !== undefined)
-      throw new Problem("--seed is one seed; leave out --seeds and --from");
+    if ((flags.seeds ?? flags.from) !== undefined) throw new Problem("--seed cannot be used with --seeds or --from");
     const { protocol, membership } = kinds[0] ?? { protocol: "2pc", membership: "all" };
     return one(seed, { protocol, membership, ...variant }, flags, view);
   }
-  if (flags.trace || flags.minimize) throw new Problem("--trace and --minimize show one run; name it by --seed");
+  if (flags.trace || flags.minimize) throw new Problem("--trace and --minimize require --seed");
   announce(flags, kinds);
   let worst = 0;
   for (const kind of kinds) {
@@ -82,7 +87,7 @@ async function simulate(flags: SimulateFlags): Promise<number> {
     worst = Math.max(worst, code);
   }
   if (worst === 0 && flags.html !== undefined) {
-    process.stderr.write(`no run failed, so ${flags.html} was not written; --seed 1 saves one that did not fail\n`);
+    process.stderr.write(`no run failed, so ${flags.html} was not written. To save a run that passed, add --seed 1\n`);
   }
   return worst;
 }
@@ -91,7 +96,7 @@ async function simulate(flags: SimulateFlags): Promise<number> {
 function announce(flags: SimulateFlags, kinds: typeof ALL): void {
   if (process.stderr.isTTY && !flags.json && !flags.quiet) {
     const names = kinds.map(({ protocol, membership }) =>
-      membership === "up-set" ? `${protocol} in an up-set` : protocol,
+      membership === "up-set" ? `${protocol} with in-sync replicas (up-set)` : protocol,
     );
     process.stderr.write(`${counted(flags.seeds ?? SEEDS, "run")} for each of: ${names.join(", ")}\n`);
   }
@@ -100,11 +105,14 @@ function announce(flags: SimulateFlags, kinds: typeof ALL): void {
 /** The kinds of runs that the flags name, or all. */
 function kindsOf({ protocol, membership, register }: SimulateFlags): typeof ALL {
   if (register && (protocol ?? "2pc") + (membership ?? "all") !== "2pcall") {
-    throw new Problem("--register goes with --protocol 2pc: three-phase commit asks no register");
+    throw new Problem(
+      "--register requires --protocol 2pc and --membership all: three-phase commit does not use an external " +
+        "decision log",
+    );
   }
   if (register) return [{ protocol: "2pc", membership: "all" }];
   if (membership === "up-set" && (protocol ?? "3pc") !== "3pc") {
-    throw new Problem("an up-set runs three-phase commit only");
+    throw new Problem("--membership up-set requires --protocol 3pc");
   }
   if (membership === "up-set") return [{ protocol: "3pc", membership }];
   return protocol ? [{ protocol, membership: "all" }] : ALL;
@@ -124,7 +132,7 @@ async function loadSimulator() {
     const result = run(plan, trace, html === undefined ? undefined : seen);
     if (html === undefined) return result;
     const [violation] = result.violations;
-    const says = violation ? `Broken: ${violation.promise}: ${violation.says}` : "Every promise was kept.";
+    const says = violation ? `Violated: ${violation.promise}: ${violation.says}` : "All guarantees held.";
     const traces = tracesIn(seen, [...new Set([...plan.coordinators, ...plan.replicas])]);
     const isNamed = ({ txn }: Trace) => says.includes(txn);
     const sorted = [...traces.filter(isNamed), ...traces.filter((one) => !isNamed(one))];
@@ -150,18 +158,23 @@ async function one(seed: number, { protocol, ...variant }: RunKind, flags: Simul
 
 function verdict({ seed, coordinators, replicas, faults }: Plan, result: Run, view: View): string {
   const { violations, turns, transactions, committed, settledMs } = result;
-  const about = `seed ${seed}: ${[...coordinators, ...replicas].join(" ")}, ${faults.length} faults, ${transactions} transactions, ${committed} committed, ${turns} turns`;
+  const about =
+    `seed ${seed}: ${[...coordinators, ...replicas].join(" ")}, ${faults.length} faults, ${transactions} ` +
+    `transactions, ${committed} committed, ${turns} turns`;
   if (violations.length > 0) return [about, ...violations.map((violation) => broken(violation, view))].join("\n");
-  return `${about}; settled ${Math.round(settledMs)} ms after the healing; ${paint(view, "green", "every promise was kept")}`;
+  return (
+    `${about}; settled ${Math.round(settledMs)} ms after the faults stopped; ` +
+    `${paint(view, "green", "all guarantees held")}`
+  );
 }
 
 function broken({ promise, says }: Violation, view: View): string {
-  return `${paint(view, "red", `broken: ${promise}`)}: ${says}`;
+  return `${paint(view, "red", `violated: ${promise}`)}: ${says}`;
 }
 
 async function many(flags: SimulateFlags, kind: RunKind, view: View): Promise<number> {
   const { seeds = SEEDS, from = 1 } = flags;
-  if (from + seeds > HIGHEST_SEED) throw new Problem(`a seed is at most ${HIGHEST_SEED}`);
+  if (from + seeds > HIGHEST_SEED) throw new Problem(`--from plus --seeds must be at most ${HIGHEST_SEED}`);
   const stop = new Stopper();
   const { runSwarm } = await import("../prove/simulation/many-fleet.js");
   const start = performance.now();
@@ -216,7 +229,7 @@ async function explain(
     process.stdout.write(`\nseed ${seed}: ${broken(violation, view)}\n  replay it: ${replay} ${seed} --trace\n`);
   }
   if (violations.length > SHOWN_MOST) process.stdout.write(`and ${violations.length - SHOWN_MOST} more seeds\n`);
-  process.stdout.write(`\nseed ${first.seed} with only what it takes (${replay} ${first.seed} --minimize --trace):\n`);
+  process.stdout.write(`\nseed ${first.seed}, minimized (${replay} ${first.seed} --minimize --trace):\n`);
   const { planOf, minimize, play } = await loadSimulator();
   const plan = minimize(planOf(first.seed, protocol, variant));
   play(plan, html, (line) => process.stdout.write(`${line}\n`));

@@ -1,7 +1,7 @@
 /** The statements of the prompt as commands: `ayes put a 1`. */
 
 import { aliasesOf, COMMAND_NAMES, type CommandName, describe } from "../statements/grammar.js";
-import { type Command, examplesText } from "../terminal/command.js";
+import type { Command } from "../terminal/command.js";
 import { type RemoteFlags, remote } from "../terminal/options.js";
 
 /** Adds a command for each statement that can stand alone. */
@@ -14,21 +14,18 @@ function addStatement(program: Command, name: CommandName): void {
   const { usage, says, details = [], examples: lines } = describe(name);
   const words = usage.slice(name.length + 1);
   const shorts: Readonly<Record<string, string>> = name === "read" ? { "-o": "--output" } : {};
-  remote(keepingDashes(program.command(name)))
+  const command: Command = remote(keepingDashes(program.command(name)))
     .aliases(aliasesOf(name))
     .summary(says)
+    .description(details.join("\n"))
     .usage(`${words} [--url URL] [--json] [--quiet]`)
     .argument("[words...]")
     .allowUnknownOption()
-    .addHelpText(
-      "after",
-      details.map((line) => `\n${line}`).join("") + examplesText(lines.map((line) => `ayes ${shellForm(line)}`)),
-    )
+    .examples(...lines.map((line) => `ayes ${shellForm(line)}`))
     .runs(async (given: string[], flags: RemoteFlags) => {
       const { runWords } = await import("./run-statement.js");
-      return runWords([name, ...given.map((word) => shorts[word] ?? word)], flags);
-    })
-    .configureHelp({ visibleArguments: () => [] });
+      return runWords([name, ...given.map((word) => shorts[word] ?? word)], flags, command);
+    });
 }
 
 /** Commander drops the `--` that ends the options; the language needs it to know which words behind it are no options. */

@@ -17,44 +17,47 @@ type TokenFlags = OutputFlags & { data?: string };
 type AddFlags = TokenFlags & { role: Role; prefix?: readonly string[]; expires?: number };
 
 const ABOUT = [
-  "Where there is a token, everybody needs one, on this computer too. Changes hold at once: nothing has to be restarted, " +
-    "and what was begun with a removed token ends. Only digests of tokens are kept, in tokens.json of the data folder.",
-  "reader   sees keys, files, changes and how the cluster is\n" +
-    "client   also writes keys and files\n" +
-    "admin    also rules the cluster: constraints, validators, folders, repair, faults",
+  "Once a token exists, every client needs one, even on this computer. Changes take effect immediately, without a " +
+    "restart. Removing a token also ends the requests that use it. Ayes stores only hashes of the tokens, in " +
+    "tokens.json in the data folder.",
+  "Roles:\n" +
+    "  reader   reads keys, files, changes and the cluster's status\n" +
+    "  client   also writes keys and files\n" +
+    "  admin    also manages constraints, validators, folders, repairs and faults",
 ].join("\n\n");
 
 export function addToken(program: Command): void {
-  const token = program.command("token").summary("who may do what with a cluster").description(ABOUT);
+  const token = program.command("token").summary("add, list or remove access tokens").description(ABOUT);
   token.examples("ayes token add ann --role admin", "ayes token list", "ayes token remove ann");
   const up = upIn(program);
   const part = (name: string, summary: string) => {
-    const command = token.command(name).summary(summary).description(`${summary}.`);
-    command.option("--data <folder>", "the data folder of the cluster (default: ./ayes-data)");
+    const command = token.command(name).summary(summary);
+    command.option("--data <folder>", "the cluster's data folder (default: ./ayes-data)");
     configurable(
-      command.option("--json", "one JSON object a line").option("-q, --quiet", "only what was asked for"),
+      command.option("--json", "print one JSON object per line").option("-q, --quiet", "print only results and errors"),
       up,
     );
     return command;
   };
-  part("add", "Makes a token and prints it, once")
-    .argument("<name>", "which one it is, for people")
+  part("add", "create a token and print it once")
+    .argument("<name>", "a name that identifies the token")
     .addOption(
-      new Option("--role <role>", "what it allows").choices(["reader", "client", "admin"]).makeOptionMandatory(),
+      new Option("--role <role>", "what the token allows").choices(["reader", "client", "admin"]).makeOptionMandatory(),
     )
     .option(
       "--prefix <prefix>",
-      "only keys and files that begin with this: a text, or parts as JSON (repeatable)",
+      "restrict the token to keys and files with this prefix: a string, or a JSON array for composite keys " +
+        "(repeatable)",
       collect,
     )
-    .option("--expires <time>", "after how long it ends: 30d, 12h or 90m", span)
+    .option("--expires <time>", "how long the token is valid, such as 30d, 12h or 90m", span)
     .examples(
       "ayes token add ann --role admin",
       "ayes token add shop --role client --prefix orders/ --prefix carts/ --expires 30d > shop.token",
     )
     .runs(makeToken);
-  part("list", "Shows which tokens there are, not their secrets").runs(listTokens);
-  part("remove", "Lets nobody in with this token any more").argument("<name>").runs(removeToken);
+  part("list", "list the tokens, without their secrets").runs(listTokens);
+  part("remove", "revoke a token").argument("<name>", "the token's name").runs(removeToken);
 }
 
 /** The secret goes to the standard output alone, so that a shell can keep it. It is not shown again. */
@@ -63,7 +66,9 @@ async function makeToken(name: string, { role, prefix, expires, ...flags }: AddF
   const prefixes = prefix?.map((text) => keyIn(text, "the prefix"));
   const expiresAt = expires === undefined ? undefined : Date.now() + expires;
   const { token, secret } = await desk.addToken(folderOf(flags), { name, role, prefixes, expiresAt });
-  const says = `${name} has the role ${role} ${untilText(token)}. This is the token; it is not shown again:\n`;
+  const says =
+    `token ${name} has the role ${role} and is valid ${untilText(token)}. ` +
+    "Save it now, because it is not shown again:\n";
   if (!flags.json && !flags.quiet) process.stderr.write(says);
   process.stdout.write(`${flags.json ? jsonLine({ ...factsOf(token), token: secret }) : secret}\n`);
   return EXIT.done;
@@ -78,14 +83,14 @@ async function listTokens(flags: TokenFlags): Promise<number> {
   const view = viewOf(process.stdout, flags, "ayes ");
   if (view.json) for (const token of tokens) process.stdout.write(`${jsonLine(factsOf(token))}\n`);
   else if (tokens.length > 0) process.stdout.write(`${tableOf(view, tokens)}\n`);
-  else if (!view.quiet) process.stderr.write("there is no token: whoever is on this computer may do everything\n");
+  else if (!view.quiet) process.stderr.write("no tokens exist, so every user of this computer has full access\n");
   return EXIT.done;
 }
 
 async function removeToken(name: string, flags: TokenFlags): Promise<number> {
   const desk = await import("../../runtime/server/access/token-desk.js");
   await desk.removeToken(folderOf(flags), name);
-  const said = flags.json ? jsonLine({ removed: name }) : `${name} is removed; nobody is let in with it any more`;
+  const said = flags.json ? jsonLine({ removed: name }) : `token ${name} was removed and no longer grants access`;
   if (flags.json || !flags.quiet) process.stdout.write(`${said}\n`);
   return EXIT.done;
 }

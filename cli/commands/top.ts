@@ -24,14 +24,15 @@ const [HOME, CLEAR_LINE, CLEAR_BELOW] = ["\u001b[H", "\u001b[K", "\u001b[J"];
 
 export function addTop(program: Command): void {
   remote(program.command("top"))
-    .summary("what a cluster does, second by second")
+    .summary("show live throughput, latency and node statistics")
     .description(
-      "Nodes, transactions a second, how long they take, why they abort, what they cost, and who is in doubt, until " +
-        "Ctrl-C. On a terminal in place; otherwise a header and a line of tab-separated fields each time.",
+      "Shows the nodes, transactions per second, latency, abort reasons, flushes and messages per transaction, " +
+        "and in-doubt transactions, until you press Ctrl-C. On a terminal, the display updates in place. " +
+        "In a pipe, it prints a header and then one tab-separated line per update.",
     )
-    .argument("[url]", "where the cluster is")
-    .option("--interval <s>", "seconds between two looks", positive, 1)
-    .option("--count <n>", "end after so many (default: never)", count)
+    .argument("[url]", "URL of the cluster")
+    .option("--interval <s>", "seconds between updates", positive, 1)
+    .option("--count <n>", "stop after this many updates (default: never)", count)
     .examples("ayes top", "ayes top --interval 5", "ayes top --json --count 1 | jq .p99")
     .runs(top);
 }
@@ -173,7 +174,7 @@ function loadLines(view: View, second: Second): string[] {
     `${paint(view, unknown > 0 ? "yellow" : "dim", unknown.toFixed(0))} unknown/s`,
   ];
   const times = [`p50 ${amountText(p50)}`, `p95 ${amountText(p95)}`, `p99 ${amountText(p99)} ms`];
-  const costs = [`${amountText(flushesEach)} flushes`, `${amountText(messagesEach)} messages a transaction`];
+  const costs = [`${amountText(flushesEach)} flushes`, `${amountText(messagesEach)} messages per transaction`];
   const aborts = reasonsOf(second);
   return [
     rates.join("   "),

@@ -24,19 +24,20 @@ const SEEDS = 1_000_000_000;
 
 export function addTorture(program: Command): void {
   output(program.command("torture"))
-    .summary("hurt a cluster in every way, and check it")
+    .summary("stress-test a real cluster with injected faults")
     .description(
-      "Opens a cluster of its own in a temporary folder, loads it, and meanwhile kills, stops and restarts its processes, " +
-        "damages their links and fills a disk. Then everything is checked. Ctrl-C ends it early, with all checks.",
+      "Runs a temporary cluster under load while killing, pausing and restarting its processes, disrupting their " +
+        "connections and filling a disk. It then checks the guarantees. Ctrl-C ends the load early and still runs " +
+        "all checks.",
     )
-    .option("--minutes <m>", "how long", minutes, 10)
-    .option("--seed <n>", "draws the faults; they are the same for the same seed", count)
-    .choice("--hosts <kind>", "where nodes live; only processes can be killed", ["processes"])
-    .option("--replicas <n>", "how many replicas", count, 3)
-    .option("--coordinators <n>", "how many coordinators", count, 1)
-    .addOption(protocolMix("mixed: both on the same keys").default("2pc"))
+    .option("--minutes <m>", "how long to run", minutes, 10)
+    .option("--seed <n>", "random seed. The same seed gives the same faults", count)
+    .choice("--hosts <kind>", "how nodes run. Only processes can be killed", ["processes"])
+    .option("--replicas <n>", "number of replicas", count, 3)
+    .option("--coordinators <n>", "number of coordinators", count, 1)
+    .addOption(protocolMix("commit protocol. `mixed` uses both on the same keys").default("2pc"))
     .examples("ayes torture", "ayes torture --minutes 60 --coordinators 2", "ayes torture --seed 42 --json")
-    .exitCodes("0 nothing was broken   1 a promise was broken: history, data and logs are kept")
+    .exitCodes("0 all guarantees held   1 a guarantee was violated (the history, data and logs are kept)")
     .runs(torture);
 }
 

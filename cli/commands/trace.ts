@@ -18,22 +18,24 @@ export type TraceFlags = RemoteFlags &
 
 export function addTrace(program: Command): void {
   remote(program.command("trace"))
-    .summary("draw how a transaction came about, or list the latest ones")
+    .summary("draw one transaction, or list recent transactions")
     .description(
-      "A column for each node, a line for each message, record and crash, and the cost beside the theory's. The latest " +
-        "5,000 transactions are kept with all their messages, as long as there are few at a time, and most of them over a " +
-        "restart; of older ones the logs tell what they prove. A participant on a machine of its own shows what it has seen.",
+      "The sequence diagram has one column per node and one row per message, log record and crash. " +
+        "It also compares the transaction's cost with the theory.\n\n" +
+        "Under light load, the latest 5,000 transactions are kept with all their messages, and most of them " +
+        "survive a restart. Older transactions are reconstructed from the logs. " +
+        "A participant on its own machine shows only what it has seen.",
     )
-    .argument("[id]", "the transaction; without it, the latest ones")
-    .option("--svg <file>", "draw it in a file")
-    .option("--html <file>", "save it as a page that plays it")
-    .option("--limit <n>", "of a list: how many (default: 100)", count)
-    .option("--id <part>", "of a list: those with this in their id")
-    .option("--key <part>", "of a list: those with this in the name of a key or file")
-    .option("--node <node>", "of a list: those in which this node took part")
-    .choice("--outcome <outcome>", "of a list", ["committed", "aborted", "undecided"])
-    .option("--reason <part>", "of a list: those that were aborted for this")
-    .option("--older-than <seconds>", "of a list: those that began so long ago", notNegative)
+    .argument("[id]", "the transaction id. Omit it to list recent transactions")
+    .option("--svg <file>", "save the diagram as an SVG file")
+    .option("--html <file>", "save the transaction as an HTML page that plays it")
+    .option("--limit <n>", "list at most this many transactions (default: 100)", count)
+    .option("--id <part>", "list transactions whose id contains this text")
+    .option("--key <part>", "list transactions with a key or file whose name contains this text")
+    .option("--node <node>", "list transactions in which this node took part")
+    .choice("--outcome <outcome>", "list transactions with this outcome", ["committed", "aborted", "undecided"])
+    .option("--reason <part>", "list transactions whose abort reason contains this text")
+    .option("--older-than <seconds>", "list transactions that started at least this long ago", notNegative)
     .examples(
       "ayes trace",
       "ayes trace --outcome aborted --reason conflict",
@@ -58,9 +60,13 @@ async function replyTo(txn: string | undefined, flags: TraceFlags, session: Sess
   const { svg, html, limit, id, key, node, outcome, reason, olderThan } = flags;
   const olderThanMs = olderThan === undefined ? undefined : olderThan * 1000;
   const query = compact({ limit, id, key, node, outcome, reason, olderThanMs });
-  if (txn !== undefined && Object.keys(query).length > 0) throw new Problem("a filter is for a list: leave the id out");
+  if (txn !== undefined && Object.keys(query).length > 0)
+    throw new Problem("filters apply only to the list of transactions. Remove the filter or the transaction id");
   if (txn === undefined && (svg ?? html) !== undefined) {
-    throw new Problem(`--${svg === undefined ? "html" : "svg"} draws one transaction: name its id`);
+    throw new Problem(
+      `--${svg === undefined ? "html" : "svg"} requires a transaction id. ` +
+        "Run `ayes trace` to list recent transactions",
+    );
   }
   const reply = await session.run({ kind: "trace", txn, query });
   if (reply.kind !== "trace") return reply;
@@ -68,7 +74,7 @@ async function replyTo(txn: string | undefined, flags: TraceFlags, session: Sess
   if (svg !== undefined) await write(svg, svgOf(diagramOf(reply.trace)));
   if ((svg ?? html) === undefined) return reply;
   const files = compact({ svg, html });
-  return { kind: "done", text: `drawn in ${Object.values(files).join(" and ")}`, facts: { txn, ...files } };
+  return { kind: "done", text: `saved to ${Object.values(files).join(" and ")}`, facts: { txn, ...files } };
 }
 
 async function write(file: string, text: string): Promise<void> {

@@ -37,19 +37,37 @@ export type UpFlags = Omit<OpenOptions, "record" | "log"> &
 export function addUp(program: Command): void {
   const command = withLog(clusterOptions(program.command("up")), "info")
     .summary("run a cluster as a server")
-    .description("Opens the cluster in a folder and serves it until Ctrl-C. Prints one line when it accepts requests.")
-    .option("--max-connections <n>", "connections at once (default: 20000, if so many files may be open)", count)
-    .option("--max-connections-per-source <n>", "connections of one address at once (default: 1000)", count)
-    .option("--max-streams <n>", "watches, live views and recordings at once (default: 1000)", count)
-    .option("--port <port>", "HTTP port; 0 takes a free one (default: 7411)", port)
-    .option("--host <address>", "where to listen (default: 127.0.0.1); another one needs a certificate and a token")
-    .option("--tls-cert <file>", "serve https:// with this certificate, as PEM")
-    .option("--tls-key <file>", "its key, as PEM")
+    .description(
+      "Opens the cluster in the data folder, or creates it, and serves it over HTTP until you press Ctrl-C. " +
+        "Prints `ready URL` as soon as it accepts requests.",
+    )
+    .option(
+      "--max-connections <n>",
+      "maximum number of open connections (default: 20000, or fewer if the open-file limit is lower)",
+      count,
+    )
+    .option(
+      "--max-connections-per-source <n>",
+      "maximum number of open connections per client address (default: 1000)",
+      count,
+    )
+    .option(
+      "--max-streams <n>",
+      "maximum number of concurrent watches, live views and recordings (default: 1000)",
+      count,
+    )
+    .option("--port <port>", "HTTP port, or 0 for any free port (default: 7411)", port)
+    .option(
+      "--host <address>",
+      "address to listen on (default: 127.0.0.1). Serving other computers requires a TLS certificate and a token",
+    )
+    .option("--tls-cert <file>", "serve HTTPS with this certificate (PEM)")
+    .option("--tls-key <file>", "private key (PEM) for --tls-cert")
     .option("--json", "print the ready line as JSON")
-    .option("-q, --quiet", "print nothing but the ready line")
-    .option("--retain <n>", "outcomes that each node remembers (default: 50000)", count)
-    .option("--record <file>", "write all that happens to a new file, for `ayes replay`")
-    .option("--show-requests", "print each message of the room as the HTTP request that it is")
+    .option("-q, --quiet", "print only the ready line")
+    .option("--retain <n>", "number of transaction outcomes that each node retains (default: 50000)", count)
+    .option("--record <file>", "record all activity to a new file, for `ayes replay`")
+    .option("--show-requests", "print each message of `ayes room` as an HTTP request")
     .addOption(new Option("--detour <folder>", "dial links between nodes at FOLDER/SOURCE-TARGET").hideHelp())
     .examples("ayes up", "ayes up --data /var/lib/ayes --hosts processes", "ayes up --port 0 --chaos")
     .runs(up);
@@ -81,7 +99,7 @@ export async function up(flags: UpFlags): Promise<number> {
     const recording = record === undefined ? undefined : await recordingIn(record);
     const settings = retain === undefined ? {} : { settings: { retainedOutcomes: retain } };
     const more = { ...settings, record: recording?.take, log: starting.hear };
-    log({ level: "info", event: "opening", says: `opens the cluster in ${folder}`, url: entrance.url });
+    log({ level: "info", event: "opening", says: `opening the cluster in ${folder}`, url: entrance.url });
     try {
       const opening = open({ trace: true, ...options, ...more });
       // Participants on other machines may be waited for without end.
@@ -91,7 +109,7 @@ export async function up(flags: UpFlags): Promise<number> {
     } finally {
       recording?.close();
     }
-    log({ level: "info", event: "stopped", says: "has stopped in order" });
+    log({ level: "info", event: "stopped", says: "stopped cleanly" });
   } finally {
     await entrance.close();
   }
@@ -113,10 +131,10 @@ async function serveUntil(
     log({ level: "warn", event: "node-missing", says: `${node.id} ${node.state}: ${whyAway(node)}`, node: node.id });
   }
   await entrance.open(cluster);
-  log({ level: "info", event: "serving", says: `serves at ${url}`, url });
+  log({ level: "info", event: "serving", says: `serving at ${url}`, url });
   process.stdout.write(json ? `${JSON.stringify({ ready: url })}\n` : `ready ${url}\n`);
   await stopping;
-  log({ level: "info", event: "draining", says: "was asked to stop: answers what is under way" });
+  log({ level: "info", event: "draining", says: "shutting down: finishing the requests in progress" });
   await entrance.close();
 }
 
@@ -148,7 +166,7 @@ export function showRequest(text: string, { json }: { json?: boolean }): void {
 
 /** Finds where to serve. A certificate is of no use without its key. */
 function placeIn({ port = DEFAULT_PORT, host, tlsCert: cert, tlsKey: key }: UpFlags): Place {
-  if ((cert === undefined) !== (key === undefined)) throw new Problem("--tls-cert and --tls-key go together");
+  if ((cert === undefined) !== (key === undefined)) throw new Problem("--tls-cert and --tls-key must be used together");
   return { port, host, ...(cert !== undefined && key !== undefined && { tls: { cert, key } }) };
 }
 
@@ -179,6 +197,6 @@ class Starting {
 
   get reason(): string {
     const nodes = [...this.#nodes].join(", ");
-    return `the cluster is being opened${nodes === "" ? "" : `; not yet through with their logs: ${nodes}`}`;
+    return `the cluster is starting${nodes === "" ? "" : `. These nodes are still reading their logs: ${nodes}`}`;
   }
 }

@@ -17,14 +17,16 @@ import { harmless, paint, type View, viewOf } from "../terminal/view.js";
 
 export function addVerify(program: Command): void {
   remote(program.command("verify"))
-    .summary("check every row of every node, and compare the replicas")
+    .summary("check each node's storage and compare the replicas")
     .description(
-      "A folder must not be in use; a running cluster serves on meanwhile. Changes nothing; what to do is in the answer.",
+      "Reads every row of every node and changes nothing. If it finds a problem, it says how to fix it. " +
+        "A running cluster keeps serving requests during the check.",
     )
-    .argument("[folder or url]", "a data folder, or where a cluster runs")
+    .argument("[folder or url]", "the data folder of a stopped cluster, or the URL of a running one")
     .examples("ayes verify ./ayes-data", "ayes verify http://127.0.0.1:7411", "ayes verify --json")
     .exitCodes(
-      "0 nothing is wrong; a replica that is behind is named   1 damage or a difference found   2 bad usage, or the folder is in use   3 nothing there",
+      "0 no problems found (a replica that is behind is only reported)   1 storage is damaged, or the replicas " +
+        "differ   2 invalid usage, or the data folder is in use   3 no cluster found",
     )
     .runs(verify);
 }
@@ -45,7 +47,7 @@ async function verify(place: string | undefined, flags: RemoteFlags): Promise<nu
     if (!(error instanceof AyesError)) throw error;
     if (error.code === "in-use") {
       throw new Problem(
-        `${withoutAdvice(error)}; name its URL instead, for example: ayes verify http://127.0.0.1:7411`,
+        `${withoutAdvice(error)}. Pass the cluster's URL instead, for example: ayes verify http://127.0.0.1:7411`,
       );
     }
     // The description of the cluster beside the nodes is damaged.
@@ -79,9 +81,11 @@ function verificationText(view: View, { nodes, differences }: Verification): str
     damages.map(({ code, message }) => `${node}: ${code}: ${message}`),
   );
   const differing = differences.map(({ key, nodes }) => `${nodes.join(", ")}: key ${JSON.stringify(key)} differs`);
-  const behind = nodes.flatMap(({ node, behind }) => (behind === undefined ? [] : [`${node} is behind; ${behind}`]));
+  const behind = nodes.flatMap(({ node, behind }) => (behind === undefined ? [] : [`${node} is behind: ${behind}`]));
   const next = nodes.flatMap(({ node, next }) => (next === undefined ? [] : [`${node}: ${next}`]));
-  const orphans = nodes.flatMap(({ node, orphans = [] }) => orphans.map((name) => `${node}: no file needs ${name}`));
+  const orphans = nodes.flatMap(({ node, orphans = [] }) =>
+    orphans.map((name) => `${node}: ${name} is not used by any file`),
+  );
   return [table(view, HEADER, rows), ...[...damages, ...differing, ...orphans, ...behind, ...next].map(harmless)].join(
     "\n",
   );

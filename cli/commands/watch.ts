@@ -8,13 +8,14 @@ type WatchFlags = RemoteFlags & { since?: string };
 
 export function addWatch(program: Command): void {
   remote(program.command("watch"))
-    .summary("show committed changes as they come")
+    .summary("stream committed changes")
     .description(
-      "Each transaction is one line, in the order of the commits, until Ctrl-C. A line begins with its position: --since " +
-        "goes on after it, also when the cluster was restarted meanwhile.",
+      "Prints one line per transaction, in commit order, until you press Ctrl-C. Each line starts with the " +
+        "transaction's position. Pass that position to --since to resume after it, even if the cluster has " +
+        "restarted.",
     )
-    .argument("[prefix]", "only keys that start with this: a text, or parts as JSON")
-    .option("--since <position>", "what was committed behind this position; begin: everything that is kept")
+    .argument("[prefix]", "watch only keys with this prefix: a string, or a JSON array for composite keys")
+    .option("--since <position>", "start after this position, or use `begin` for all retained changes")
     .examples("ayes watch", "ayes watch accounts/", "ayes watch --since begin --json")
     .runs(async (word: string | undefined, flags: WatchFlags) => {
       const prefix = word === undefined ? undefined : keyIn(word, "the prefix");

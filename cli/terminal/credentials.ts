@@ -13,15 +13,19 @@ import { reason } from "./values.js";
 /** Adds the flags. Their values go into the environment, where threads of this program find them too. */
 export function withCredentials(command: Command): Command {
   return command
-    .option("--token-file <file>", "a file with your token (or AYES_TOKEN, or .ayesrc)")
-    .option("--ca <file>", "who vouches for an https:// cluster, as PEM (or AYES_CA, or .ayesrc)")
+    .option("--token-file <file>", "file that contains your access token (or set AYES_TOKEN, or `token` in .ayesrc)")
+    .option(
+      "--ca <file>",
+      "CA certificate (PEM) for verifying an https:// cluster (or set AYES_CA, or `ca` in .ayesrc)",
+    )
     .option(
       "--cert <folder>",
-      "this machine's folder of `ayes cert`, for a machine that wants one (or AYES_CERT, or .ayesrc)",
+      "client certificate folder from `ayes cert`, if the server requires one (or set AYES_CERT, or `cert` in .ayesrc)",
     )
     .hook("preAction", (_, acting) => {
       const { tokenFile, ca, cert } = acting.opts<{ tokenFile?: string; ca?: string; cert?: string }>();
-      if (tokenFile !== undefined) process.env.AYES_TOKEN = tokenIn(readTextFile("the token in", tokenFile), tokenFile);
+      if (tokenFile !== undefined)
+        process.env.AYES_TOKEN = tokenIn(readTextFile("the token file", tokenFile), tokenFile);
       if (ca !== undefined) process.env.AYES_CA = ca;
       if (cert !== undefined) process.env.AYES_CERT = cert;
     });
@@ -64,19 +68,21 @@ function folderOf({ place }: Setting): string {
 
 /** Mistakes in a token that was copied into a file or variable. */
 const AROUND: readonly [RegExp, string][] = [
-  [/^$/, "there is nothing in it"],
-  [/^\{/, "it is JSON, as `ayes token add --json` prints it"],
-  [/^(#|\/\/|;)/m, "there is a comment"],
-  [/["'`]/, "there are quotes"],
-  [/^\S+\s*[=:]?\s*ayes_/, "there is a word before the token"],
-  [/\s/, "there is more than one word"],
+  [/^$/, "it is empty"],
+  [/^\{/, "it contains JSON, like the output of `ayes token add --json`"],
+  [/^(#|\/\/|;)/m, "it contains a comment"],
+  [/["'`]/, "it contains quotes"],
+  [/^\S+\s*[=:]?\s*ayes_/, "it has a word before the token"],
+  [/\s/, "it contains more than one word"],
 ];
 
 function tokenIn(text: string, place: string): string {
   const token = text.trim();
   const found = AROUND.find(([form]) => form.test(token));
   if (!found) return token;
-  throw new Problem(`${place} is no token: ${found[1]}. Leave nothing but the token, which begins with ayes_`);
+  throw new Problem(
+    `${place} is not a valid token: ${found[1]}. It must contain only the token, which starts with ayes_`,
+  );
 }
 
 /** Reads a certificate as PEM, whose comments may be in any encoding. */
@@ -84,7 +90,7 @@ export function certificateIn(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch (error) {
-    throw new Problem(`cannot read the certificate in ${JSON.stringify(path)}: ${reason(error)}`);
+    throw new Problem(`cannot read the certificate file ${JSON.stringify(path)}: ${reason(error)}`);
   }
 }
 

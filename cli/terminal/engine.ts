@@ -89,6 +89,6 @@ async function openFolder(folder: string, { register, registerCa }: RegisterFlag
   requireCluster(folder);
   return open({ data: folder, register, registerCa }).catch((error: unknown) => {
     if (!(error instanceof AyesError) || error.code !== "in-use") throw error;
-    throw new Problem(`${withoutAdvice(error)}; name its URL instead, for example http://127.0.0.1:7411`);
+    throw new Problem(`${withoutAdvice(error)}. Pass the cluster's URL instead, for example http://127.0.0.1:7411`);
   });
 }

@@ -1,22 +1,22 @@
 /** Errors of this computer's disk, as problems that a person can solve. */
 
-import { AyesError } from "../../runtime/api/errors.js";
+import { AyesError, sentences } from "../../runtime/api/errors.js";
 import { Problem } from "./problem.js";
 
 const SAYS: Readonly<Record<string, string>> = {
-  ENOENT: "it does not exist",
-  EEXIST: "it exists already",
-  EACCES: "there is no permission",
-  EPERM: "there is no permission",
-  EISDIR: "it is a folder",
-  ENOTDIR: "a part of its path is no folder",
-  ELOOP: "it is a symbolic link",
-  ENXIO: "it is no ordinary file",
+  ENOENT: "no such file or folder",
+  EEXIST: "the file already exists",
+  EACCES: "permission denied",
+  EPERM: "permission denied",
+  EISDIR: "the path is a folder, not a file",
+  ENOTDIR: "a part of the path is not a folder",
+  ELOOP: "the path is a symbolic link",
+  ENXIO: "not a regular file",
   ENOSPC: "the disk is full",
-  EDQUOT: "the disk is full",
-  EROFS: "the disk is read-only",
+  EDQUOT: "the disk quota is exceeded",
+  EROFS: "the file system is read-only",
   ENAMETOOLONG: "the name is too long",
-  EMFILE: "too many files are open",
+  EMFILE: "too many open files",
 };
 
 /** Turns an error of the disk into a problem that names the path. Returns any other error as it is. */
@@ -29,8 +29,8 @@ export function localProblem(path: string, error: unknown): unknown {
 /** Adds to an error how many files have changed before it. */
 export function partly(error: unknown, done: number, of: number): unknown {
   if (done === 0 || !(error instanceof Error)) return error;
-  const state = `${done} of ${of} files have changed, the others are as they were`;
-  const message = `${error.message}; ${state}: copy again once that is mended`;
+  const state = `${done} of ${of} files were changed, and the others are unchanged`;
+  const message = sentences(error.message, state, "Fix the problem and run the copy again");
   return error instanceof AyesError ? new AyesError(error.code, message, error.why) : new Problem(message);
 }
 

@@ -27,7 +27,10 @@ export function takeOptions(command: Command, up: Command): void {
 /** Lets variables and files set those options of a command that `up` has too. */
 export function configurable(command: Command, up: Command): void {
   command
-    .option("--config <file>", "a file of options, one `name = value` a line (default: .ayesrc here, else at home)")
+    .option(
+      "--config <file>",
+      "read options from this file, one `name = value` per line (default: ./.ayesrc, then ~/.ayesrc)",
+    )
     .hook("preAction", (hooked, acting) => {
       if (hooked !== acting) return;
       for (const [name, { value, source }] of besides(acting, up)) acting.setOptionValueWithSource(name, value, source);
@@ -83,10 +86,10 @@ function settled(option: Option, settings: readonly Setting[]): Found {
 }
 
 function parse(option: Option, { name, value, place }: Setting, earlier: unknown): unknown {
-  const refuse = (says: string) => new Problem(`${place}: ${name} cannot be ${JSON.stringify(value)}. ${says}`);
+  const refuse = (says: string) => new Problem(`${place}: invalid value ${JSON.stringify(value)} for ${name}. ${says}`);
   if (option.isBoolean() || option.negate) {
     if (YES.test(value) || NO.test(value)) return YES.test(value);
-    throw refuse("It is true or false.");
+    throw refuse("Expected true or false.");
   }
   try {
     return option.parseArg ? option.parseArg(value, earlier) : value;
@@ -100,5 +103,5 @@ function refuseUnknown(files: readonly Setting[][], options: readonly Option[]):
   const stranger = files.flat().find(({ name }) => !known.includes(name));
   if (!stranger) return;
   const { place, name } = stranger;
-  throw new Problem(`${place}: there is no option ${JSON.stringify(name)}${didYouMean(name, known)}`);
+  throw new Problem(`${place}: unknown option ${JSON.stringify(name)}${didYouMean(name, known)}`);
 }

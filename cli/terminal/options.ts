@@ -4,28 +4,47 @@ import { InvalidArgumentError, Option } from "commander";
 import type { Command } from "./command.js";
 import { withCredentials } from "./credentials.js";
 
+/** The help of `--membership`, which also says what an up-set is. */
+export const MEMBERSHIP =
+  "which replicas vote: all of them, or only the in-sync replicas (up-set), so that writes continue while a " +
+  "replica is down";
+
+/** The help of `--chaos`. */
+export const CHAOS = "allow fault injection (crash, pause, cut and similar commands) and heuristic decisions";
+
 /** Adds the options of a command that opens a cluster. */
 export function clusterOptions(command: Command): Command {
   const sized = command
-    .option("--data <folder>", "where the cluster keeps its data (default: ./ayes-data)")
-    .option("--must-exist", "only open the cluster that is there, and never begin one: its disk may not be mounted")
-    .option("--replicas <n>", "how many replicas (default: 3)", count)
-    .option("--coordinators <n>", "how many coordinators (default: 1)", count)
-    .choice("--hosts <kind>", "a thread or a process for each node (default: threads)", ["threads", "processes"])
-    .addOption(protocol("commit protocol of transactions that name none (default: 2pc; 3pc in an up-set)"))
-    .choice("--membership <who>", "who votes: all replicas, or those that are up to date (default: all)", [
-      "all",
-      "up-set",
+    .option("--data <folder>", "the cluster's data folder (default: ./ayes-data)")
+    .option(
+      "--must-exist",
+      "fail instead of creating a cluster if the data folder has none, for example when its disk is not mounted",
+    )
+    .option("--replicas <n>", "number of replicas (default: 3)", count)
+    .option("--coordinators <n>", "number of coordinators (default: 1)", count)
+    .choice("--hosts <kind>", "run each node in a thread or in its own process (default: threads)", [
+      "threads",
+      "processes",
     ])
-    .option("--chaos", "allow crash and restart");
+    .addOption(
+      protocol(
+        "commit protocol for transactions that do not specify one (default: 2pc, or 3pc with --membership up-set)",
+      ),
+    )
+    .choice("--membership <who>", `${MEMBERSHIP} (default: all)`, ["all", "up-set"])
+    .option("--chaos", CHAOS);
   return withRegister(sized);
 }
 
 /** Adds the options of a register of decisions. */
 export function withRegister(command: Command): Command {
   return command
-    .option("--register <url>", "etcd that keeps decisions, so that no dead coordinator is waited for")
-    .option("--register-ca <file>", "who vouches for a register at etcds://, as PEM");
+    .option(
+      "--register <url>",
+      "URL of an etcd to use as the external decision log (register), so that participants need not wait for a " +
+        "crashed coordinator",
+    )
+    .option("--register-ca <file>", "CA certificate (PEM) for verifying an etcds:// register");
 }
 
 export function protocol(says: string): Option {
@@ -42,7 +61,9 @@ export function protocolMix(says: string): Option {
 
 /** Adds the options of output. */
 export function output(command: Command): Command {
-  return command.option("--json", "one JSON object a line").option("-q, --quiet", "only results and errors");
+  return command
+    .option("--json", "print one JSON object per line")
+    .option("-q, --quiet", "print only results and errors");
 }
 
 /** Adds the options of a command that talks to a running cluster. */
@@ -50,7 +71,7 @@ export function remote(command: Command): Command {
   return withCredentials(
     output(command).option(
       "-u, --url <url>",
-      "where the cluster is (or AYES_URL, or .ayesrc; default: http://127.0.0.1:7411)",
+      "URL of the cluster (or set AYES_URL, or `url` in .ayesrc; default: http://127.0.0.1:7411)",
     ),
   );
 }
@@ -58,11 +79,11 @@ export function remote(command: Command): Command {
 /** Adds the options of a command that runs statements. */
 export function script(command: Command): Command {
   if (command.name() === "ayes") output(command);
-  return command.option("--continue", "go on after a failure");
+  return command.option("--continue", "keep going after a statement fails");
 }
 
 export const EXIT_CODES =
-  "0 all committed or read   1 aborted or not found   2 bad usage or input   3 no cluster   4 unknown outcome";
+  "0 success   1 aborted or not found   2 invalid usage or input   3 cluster unreachable   4 outcome unknown";
 
 /** Collects the values of an option that may be given several times. */
 export function collect(value: string, earlier: string[] | undefined): string[] {
@@ -73,25 +94,25 @@ export function collect(value: string, earlier: string[] | undefined): string[] 
 export const count = within(/^\d{1,9}$/, 1, 1e9, "a whole number of at least 1");
 
 /** How many clients one process may have. */
-export const clients = within(/^\d{1,4}$/, 1, 1000, "a whole number of clients, 1 to 1000");
+export const clients = within(/^\d{1,4}$/, 1, 1000, "a whole number from 1 to 1000");
 
 /** The seed of a random run. */
-export const seed = within(/^\d{1,10}$/, 0, 2 ** 32 - 1, "a seed, 0 to 4294967295");
+export const seed = within(/^\d{1,10}$/, 0, 2 ** 32 - 1, "a seed from 0 to 4294967295");
 
 /** A whole number, or none. */
 export const none = within(/^\d{1,9}$/, 0, 1e9, "a whole number");
 
 /** A TCP port. */
-export const port = within(/^\d{1,5}$/, 0, 65_535, "a port, 0 to 65535");
+export const port = within(/^\d{1,5}$/, 0, 65_535, "a port from 0 to 65535");
 
 /** A span of seconds. */
-export const positive = within(/^\d+(\.\d+)?$/, 0.1, 86_400, "a number of seconds, 0.1 to 86400");
+export const positive = within(/^\d+(\.\d+)?$/, 0.1, 86_400, "a number of seconds from 0.1 to 86400");
 
 /** A span of minutes. */
-export const minutes = within(/^\d+(\.\d+)?$/, 0.1, 10_080, "a number of minutes, 0.1 to 10080");
+export const minutes = within(/^\d+(\.\d+)?$/, 0.1, 10_080, "a number of minutes from 0.1 to 10080");
 
 /** A span of seconds, or none. */
-export const notNegative = within(/^\d+(\.\d+)?$/, 0, 86_400, "a number of seconds, 0 to 86400");
+export const notNegative = within(/^\d+(\.\d+)?$/, 0, 86_400, "a number of seconds from 0 to 86400");
 
 /** A share of the whole. */
 export const fraction = within(/^\d+(\.\d+)?$/, 0, 1, "a number from 0 to 1");
@@ -104,13 +125,13 @@ export function span(text: string): number {
   const [, count = "", unit = ""] = /^(\d{1,6})([mhd])$/.exec(text) ?? [];
   const ms = Number(count) * (UNITS_MS[unit] ?? 0);
   if (ms > 0 && ms <= LONGEST_MS) return ms;
-  throw new InvalidArgumentError("It is a number of minutes, hours or days up to ten years: 90m, 12h or 30d.");
+  throw new InvalidArgumentError("Expected a duration of at most ten years, such as 90m, 12h or 30d.");
 }
 
 function within(form: RegExp, least: number, most: number, what: string): (text: string) => number {
   return (text) => {
     const value = form.test(text) ? Number(text) : Number.NaN;
-    if (!(value >= least && value <= most)) throw new InvalidArgumentError(`It is ${what}.`);
+    if (!(value >= least && value <= most)) throw new InvalidArgumentError(`Expected ${what}.`);
     return value;
   };
 }

@@ -25,7 +25,7 @@ export function placeOf(named: string | undefined): string {
   if (isStoreUrl(url)) return url;
   if (!isUrl(url) || !URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol)) {
     const source = place === undefined ? "" : `${place}: `;
-    throw new Problem(`${source}not a URL of a cluster: ${JSON.stringify(url)}; it looks like ${DEFAULT_URL}`);
+    throw new Problem(`${source}invalid cluster URL ${JSON.stringify(url)}. Use a URL such as ${DEFAULT_URL}`);
   }
   return url;
 }

@@ -17,7 +17,7 @@ const COMMENTED = /^(?:(.*?)\s+)?#.*$/;
 
 /** Reads a file or, without a name, `.ayesrc` in this folder and the one at home. */
 export function readSettings(named?: string): Setting[][] {
-  if (named !== undefined) return [settingsIn(named, readTextFile("the configuration", named))];
+  if (named !== undefined) return [settingsIn(named, readTextFile("the configuration file", named))];
   return [process.cwd(), homedir()].map((folder) => {
     const path = join(folder, FILE);
     let bytes: Uint8Array;
@@ -56,7 +56,7 @@ function settingsIn(path: string, text: string): Setting[] {
     const place = `${path}:${index + 1}`;
     const [, name, value = ""] = LINE.exec(words) ?? [];
     // The line is not shown: it may hold a token.
-    if (!name) throw new Problem(`${place}: a line has the form: name = value, for example port = 7411`);
+    if (!name) throw new Problem(`${place}: expected a line of the form \`name = value\`, for example \`port = 7411\``);
     return [{ name, value: valueIn(value, { name, path, place }), place }];
   });
 }
@@ -67,13 +67,13 @@ function valueIn(text: string, { name, path, place }: { name: string; path: stri
   if (quoted !== undefined) return quoted;
   const commented = COMMENTED.exec(text);
   const value = commented ? (commented[1] ?? "") : text;
-  if (value === "") throw new Problem(`${place}: ${name} has no value; one that begins with # stands in quotes`);
+  if (value === "") throw new Problem(`${place}: ${name} has no value. If the value starts with #, put it in quotes`);
   if (!commented) return text;
   // Older versions took all of it for the name of a folder, and may have made that folder.
   if (![resolve(text), resolve(dirname(path), text)].some((file) => existsSync(file))) return value;
   const [short, long] = [value, text].map((reading) => JSON.stringify(reading));
   throw new Problem(
-    `${place}: ${name} can be ${short} with a comment behind it, or ${long}, which exists. Put the comment on a line of its ` +
-      `own, or write ${name} = ${long}`,
+    `${place}: ${name} is ambiguous: it could be ${short} followed by a comment, or the existing path ${long}. ` +
+      `Move the comment to its own line, or write ${name} = ${long}`,
   );
 }

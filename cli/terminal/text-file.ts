@@ -6,7 +6,7 @@ import { causeIn, Unreadable } from "../../runtime/api/text/unreadable.js";
 import { Problem } from "./problem.js";
 import { reason } from "./values.js";
 
-/** `what` stands before the name of the file in an error: "the token in". */
+/** `what` stands before the name of the file in an error: "the token file". */
 export function readTextFile(what: string, path: string): string {
   let bytes: Uint8Array;
   try {
@@ -21,7 +21,7 @@ export function readTextFile(what: string, path: string): string {
 export function textOf(bytes: Uint8Array, path: string): string {
   try {
     const text = decode(bytes);
-    const cause = causeIn(text.slice(0, 1024), "it");
+    const cause = causeIn(text.slice(0, 1024), "the file");
     if (cause === undefined) return text;
     throw new Unreadable(cause);
   } catch (error) {

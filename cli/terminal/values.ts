@@ -20,6 +20,8 @@ export type FileReader = (name: string) => Promise<Uint8Array>;
 /** Far above the limit of a value, which the cluster checks, and far below the size of the memory. */
 const LIMIT_BYTES = 16 * 1024 * 1024;
 
+const TOO_LARGE = { next: "store it as a file with `ayes write` or `ayes cp`" };
+
 /** Loads a value. */
 export async function load(source: ValueSource, read: FileReader): Promise<Value> {
   return "literal" in source ? source.literal : meaning(await read(source.file), source.file);
@@ -49,14 +51,15 @@ export function meaning(bytes: Uint8Array, file = "-"): Value {
     return parseJson(text) as Value;
   } catch (error) {
     if (!(error instanceof NotJson)) throw problemIn(file, error);
-    if (beginsAsJson(text)) throw problemIn(file, error, "; to store it as text: jq -Rs . FILE | ayes put KEY @-");
+    if (beginsAsJson(text))
+      throw problemIn(file, error, ". To store the file as text, run `jq -Rs . FILE | ayes put KEY @-`");
     return isUtf16(bytes) ? copyOf(bytes) : Buffer.from(bytes).toString();
   }
 }
 
 function problemIn(file: string, error: unknown, help = ""): unknown {
   if (!(error instanceof Unreadable)) return error;
-  const name = file === "-" ? "the standard input" : JSON.stringify(file);
+  const name = file === "-" ? "standard input" : JSON.stringify(file);
   return new Problem(`${name}, ${error.place}: ${error.message}${help}`);
 }
 
@@ -71,7 +74,12 @@ export function fileReader(stdin: NodeJS.ReadableStream | undefined): FileReader
     if (name === "-") return readStream(stdin);
     try {
       const { size } = await stat(name);
-      if (size > LIMIT_BYTES) throw new AyesError("too-large", `${name} has ${size} bytes`);
+      if (size > LIMIT_BYTES)
+        throw new AyesError(
+          "too-large",
+          `the file ${JSON.stringify(name)} is too large for a value (${size} bytes)`,
+          TOO_LARGE,
+        );
       return await readFile(name);
     } catch (error) {
       if (error instanceof AyesError) throw error;
@@ -81,21 +89,29 @@ export function fileReader(stdin: NodeJS.ReadableStream | undefined): FileReader
 }
 
 async function readStream(stdin: NodeJS.ReadableStream | undefined): Promise<Uint8Array> {
-  if (!stdin) throw new Problem("@- is not possible here: the standard input holds the statements");
+  if (!stdin)
+    throw new Problem(
+      "cannot read a value from standard input (@-), because the statements come from there. Use @FILE",
+    );
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of stdin) {
     const bytes = Buffer.from(chunk);
     size += bytes.length;
-    if (size > LIMIT_BYTES) throw new AyesError("too-large", `the standard input has over ${LIMIT_BYTES} bytes`);
+    if (size > LIMIT_BYTES)
+      throw new AyesError(
+        "too-large",
+        `standard input is too large for a value (over ${LIMIT_BYTES} bytes)`,
+        TOO_LARGE,
+      );
     chunks.push(bytes);
   }
   return Buffer.concat(chunks);
 }
 
 const REASONS: Record<string, string> = {
-  ENOENT: "there is no such file",
-  EACCES: "it may not be read",
+  ENOENT: "no such file",
+  EACCES: "permission denied",
   EISDIR: "it is a folder",
 };
 

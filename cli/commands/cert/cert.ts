@@ -10,17 +10,18 @@ import { machinesIn } from "./machine.js";
 type CertFlags = OutputFlags & { out: string; expires?: number };
 
 const ABOUT =
-  "Makes an authority in FOLDER/authority, and a folder for each machine: ca.pem, cert.pem and key.pem. Copy each to its " +
-  "machine, and name it there with --cert. Keep the authority's folder secret: with its key anybody can make machines. " +
-  "Run again, it adds machines and overwrites nothing.";
+  "Creates a certificate authority (CA) in FOLDER/authority, and for each machine a folder with ca.pem, cert.pem " +
+  "and key.pem. Copy each folder to its machine and pass it there with --cert.\n\n" +
+  "Keep the CA's folder secret: anyone who has its key can issue certificates that the cluster trusts. " +
+  "Run the command again to add machines. It never overwrites existing files.";
 
 export function addCert(program: Command): void {
   output(program.command("cert"))
-    .summary("make certificates for the machines of a cluster")
+    .summary("create TLS certificates for a cluster's machines")
     .description(ABOUT)
-    .argument("<machine...>", "the id of each node and its address: B=10.0.0.2, or B=10.0.0.2,b.example")
-    .option("--out <folder>", "where to put them", "certs")
-    .option("--expires <time>", "after how long they end: 30d, 12h or 90m (default: 730d)", span)
+    .argument("<machine...>", "a node's id and its addresses, such as B=10.0.0.2 or B=10.0.0.2,b.example")
+    .option("--out <folder>", "folder for the certificates", "certs")
+    .option("--expires <time>", "how long the certificates are valid, such as 30d, 12h or 90m (default: 730d)", span)
     .examples("ayes cert --out certs A=10.0.0.1 B=10.0.0.2 C=10.0.0.3", "ayes cert D=d.example")
     .runs(makeAll);
 }

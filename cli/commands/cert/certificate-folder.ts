@@ -20,7 +20,10 @@ const AUTHORITY = "authority";
 /** Makes what is missing. Throws a `Problem`, before anything is made, for a machine that has another certificate. */
 export function certifyAll(out: string, machines: readonly Machine[], holdsMs = HOLDS_MS): CertifiedMachine[] {
   const reserved = machines.find(({ name }) => name.toLowerCase() === AUTHORITY);
-  if (reserved) throw new Problem(`no machine can be called ${reserved.name}: that folder is the authority's`);
+  if (reserved)
+    throw new Problem(
+      `a machine cannot be named ${reserved.name}: that folder is reserved for the certificate authority`,
+    );
   const kept = machines.map((machine) => keptIn(out, machine));
   const until = new Date(Date.now() + holdsMs);
   let authority: Signed | undefined;
@@ -44,8 +47,8 @@ function keptIn(out: string, machine: Machine): CertifiedMachine | undefined {
   );
   if (missing.length === 0) return { ...machine, folder, expiresAt: new Date(shown.validTo), isNew: false };
   throw new Problem(
-    `${folder} has a certificate that is not for ${missing.join(", ")}. Nothing was made. Remove that folder to get a new ` +
-      "one, and copy it to its machine",
+    `the existing certificate in ${folder} does not cover ${missing.join(", ")}. No certificates were created. ` +
+      "Remove that folder, run the command again, and copy the new folder to its machine",
   );
 }
 
@@ -61,8 +64,8 @@ function authorityIn(folder: string, until: Date): Signed {
   if (until <= endsAt) return { cert, key };
   const day = endsAt.toISOString().slice(0, 10);
   throw new Problem(
-    `the authority in ${folder} ends on ${day}, before the new certificates would: say a shorter --expires, or begin ` +
-      "anew in another folder, for all machines",
+    `the certificate authority in ${folder} expires on ${day}, before the new certificates would. ` +
+      "Use a shorter --expires, or create new certificates for all machines in another folder",
   );
 }
 
@@ -70,7 +73,7 @@ function endOf(cert: string, path: string): string {
   try {
     return new X509Certificate(cert).validTo;
   } catch {
-    throw new Problem(`${path} is no certificate in PEM. Nothing was made`);
+    throw new Problem(`${path} is not a PEM certificate. No certificates were created`);
   }
 }
 
@@ -78,7 +81,9 @@ function readText(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch (error) {
-    throw new Problem(`the authority cannot sign: ${reason(error)}. Nothing was made`);
+    throw new Problem(
+      `cannot read the certificate authority's file ${path}: ${reason(error)}. No certificates were created`,
+    );
   }
 }
 

@@ -14,14 +14,14 @@ export function machinesIn(words: readonly string[]): Machine[] {
   const names = machines.map(({ name }) => name.toLowerCase());
   const twice = machines.find((_, index) => names.indexOf(names[index] ?? "") !== index);
   // Some systems do not tell `certs/a` from `certs/A`.
-  if (twice) throw new Problem(`two machines are called ${twice.name}: give each an id of its own`);
+  if (twice) throw new Problem(`two machines are named ${twice.name}. Give each machine a different id`);
   return machines;
 }
 
 function machineIn(word: string): Machine {
   const [, name = "", list = ""] = /^([^=]*)=(.*)$/.exec(word) ?? [];
   if (name === "" || list === "") {
-    throw new Problem(`${JSON.stringify(word)} is no machine: write its id and its address, as in B=10.0.0.2`);
+    throw new Problem(`invalid machine ${JSON.stringify(word)}. Use ID=ADDRESS, for example B=10.0.0.2`);
   }
   return { name: checkNodeId(name), addresses: list.split(",").map((address) => checkAddress(address, word)) };
 }
@@ -30,10 +30,10 @@ function checkAddress(text: string, word: string): string {
   const address = text.toLowerCase();
   const wrong = (why: string) => new Problem(`${word}: ${JSON.stringify(text)} ${why}`);
   if (/^(0\.0\.0\.0|::)$/.test(address))
-    throw wrong("means all addresses: name the one at which others find the machine");
+    throw wrong("is a wildcard address. Use the address at which other machines reach this one");
   if (isIP(address)) return address;
   if (WITH_PORT.test(address) || address.includes("/"))
-    throw wrong("is more than an address: leave out the port and the rest");
+    throw wrong("is not a plain address. Remove the scheme, port and path");
   // Names do not end in a number, so this was meant as an address.
   if (/(^|\.)\d+$/.test(address) || !DNS_NAME.test(address)) throw wrong("is neither an IP address nor a DNS name");
   return address;

@@ -29,17 +29,18 @@ const LOOKS_MOST = 100;
 
 export function addDemo(program: Command): void {
   output(program.command("demo"))
-    .summary("a database, keys and files that commit together, and a program that is killed in between")
+    .summary("watch a database, keys and files survive a crash")
     .description(
-      "`checkout`: an order in PGlite, its stock as a key, its invoice as a file. The program kills itself between promise " +
-        "and decision, starts again, and shows that all agree. It needs no server, and leaves nothing behind.",
+      "The `checkout` demo stores an order in PGlite, the stock in a key and the invoice in a file, all in one " +
+        "transaction. The application is killed once before the commit decision and once after it. After each " +
+        "restart, the demo shows that all three agree. It needs no server and removes its files afterwards.",
     )
-    .addArgument(program.createArgument("<demo>", "which").choices(["checkout"]))
+    .addArgument(program.createArgument("<demo>", "the demo to run").choices(["checkout"]))
     .addOption(new Option("--folder <folder>").hideHelp())
     .addOption(new Option("--order <id>").argParser(count).hideHelp())
     .addOption(new Option("--die <moment>").hideHelp())
     .examples("ayes demo checkout")
-    .exitCodes("0 all agree   1 they do not")
+    .exitCodes("0 the database, the key and the files agree   1 they disagree")
     .runs((_name: string, flags: DemoFlags) => demo(flags));
 }
 
@@ -55,17 +56,17 @@ async function demo({ folder, order, die, ...flags }: DemoFlags): Promise<number
 type Act = { says: string; die?: Moment; after?: string; orders: number };
 
 const ACTS: readonly Act[] = [
-  { says: "Order 1. Three places, one commit.", orders: 1 },
+  { says: "Order 1 writes a row, a key and a file in one transaction.", orders: 1 },
   {
-    says: "Order 2, and kill -9 when PGlite has promised and the cluster has not decided yet.",
+    says: "Order 2 is killed (kill -9) after PGlite has prepared, before the commit decision.",
     die: "promised",
-    after: "Started again. Nobody had decided, so order 2 is nowhere.",
+    after: "Restarted. No decision was logged, so order 2 is rolled back everywhere.",
     orders: 1,
   },
   {
-    says: "Order 3, and kill -9 when the cluster has decided and PGlite has not been told yet.",
+    says: "Order 3 is killed (kill -9) after the commit decision, before PGlite is notified.",
     die: "decided",
-    after: "Started again. It was decided, so order 3 is everywhere.",
+    after: "Restarted. The decision was logged, so order 3 is committed everywhere.",
     orders: 2,
   },
 ];

@@ -28,11 +28,14 @@ export async function openPglite(folder: string, place: string): Promise<Pglite>
 /** Fetches the package into `place`, unless the program finds it. Returns whether it did. */
 export async function fetchIfMissing(place: string, say: (text: string) => void): Promise<void> {
   if (await load(place).catch(() => undefined)) return;
-  say(`fetching ${PACKAGE}, a PostgreSQL in one package, by npm\n`);
+  say(`downloading ${PACKAGE} (an embedded PostgreSQL) with npm\n`);
   const npm = process.platform === "win32" ? "npm.cmd" : "npm";
   const words = ["install", "--prefix", place, "--no-audit", "--no-fund", "--silent", PACKAGE];
   await promisify(execFile)(npm, words, { shell: process.platform === "win32" }).catch((error: Error) => {
-    throw new Problem(`${PACKAGE} could not be fetched: ${error.message}; install it beside ayes, and try again`);
+    throw new Problem(
+      `cannot download ${PACKAGE}: ${error.message.trim()}. Run \`npm install ${PACKAGE}\` where ayes is ` +
+        "installed, and try again",
+    );
   });
 }
 

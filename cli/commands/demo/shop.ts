@@ -43,7 +43,7 @@ export class Shop {
       t.put(["stock", ITEM], stock - count);
       await t.files.write(`invoices/${id}.txt`, `Invoice ${id}: ${count} x ${ITEM}\n`);
     });
-    if (outcome !== "committed") throw new Error(`order ${id} is ${outcome}`);
+    if (outcome !== "committed") throw new Error(`order ${id} did not commit: its outcome is ${outcome}`);
     return txn;
   }
 

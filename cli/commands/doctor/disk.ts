@@ -33,18 +33,22 @@ export const flushes: Check = {
     if (memory || ms < IMPOSSIBLE_MS) return [lie(ground, ms, memory)];
     const flaw = networkFlaw(ground);
     if (flaw) return [{ says: flaw.says, fix: `${flaw.next}: ayes up --data FOLDER` }];
-    const says = `a flush takes ${ms.toFixed(2)} ms at least; a commit waits for two, one after the other`;
-    return [ms > SLOW_MS ? { says, fix: "keep the data on a faster disk, or accept slow commits" } : { says }];
+    const says = `a flush to disk takes at least ${ms.toFixed(2)} ms, and each commit waits for two flushes in a row`;
+    return [ms > SLOW_MS ? { says, fix: "move the data folder to a faster disk, or accept slow commits" } : { says }];
   },
 };
 
 /** A crash of the computer would then take back what was acknowledged. */
 function lie(ground: string, ms: number, memory: string | undefined): CheckResult {
-  const why = memory ? `it is a memory file system (${memory})` : "something between here and the disk ignores flushes";
+  const why = memory
+    ? `the file system is in memory (${memory})`
+    : "something between Ayes and the disk ignores flushes";
   return {
-    says: `a flush in ${ground} takes ${(ms * 1000).toFixed(1)} µs, and no disk is that fast: ${why}. After a power cut commits that were acknowledged may be gone`,
+    says:
+      `a flush in ${ground} takes ${(ms * 1000).toFixed(1)} µs, which is too fast for a real disk: ${why}. ` +
+      "Acknowledged commits may be lost in a power failure",
     fix: memory
-      ? "keep the data on a disk: ayes up --data FOLDER"
+      ? "put the data folder on a disk: ayes up --data FOLDER"
       : "look for libeatmydata, a mount option like nobarrier, or a virtual disk with cache=unsafe",
   };
 }
@@ -56,10 +60,12 @@ export const links: Check = {
     try {
       writeFileSync(join(folder, "one"), "");
       linkSync(join(folder, "one"), join(folder, "two"));
-      return [{ says: "a file can have two names, so nothing is written twice" }];
+      return [{ says: "hard links are supported, so large files are written only once" }];
     } catch {
-      const says = `a file in ${ground} can have one name only, as on FAT and exFAT: large files are written twice`;
-      return [{ says, fix: "keep the data on another file system, or accept that large files take twice as long" }];
+      const says = `the file system of ${ground} has no hard links (like FAT and exFAT), so large files are written twice`;
+      return [
+        { says, fix: "move the data folder to another file system, or accept that large files take twice as long" },
+      ];
     } finally {
       rmSync(folder, { recursive: true, force: true });
     }
@@ -92,13 +98,21 @@ export const space: Check = {
   look: ({ ground }: Deployment) => {
     const { bavail, bsize, files, ffree } = statfsSync(ground);
     const free = bavail * bsize;
-    const says = `${bytesText(free)} are free in ${ground}`;
+    const says = `${bytesText(free)} of disk space is free in ${ground}`;
     if (free < FREE_LEAST) {
-      const fix = "free some, or name a folder on another disk; a cluster whose disk is full only reads and deletes";
+      const fix =
+        "free some space, or use a data folder on another disk. With a full disk, a cluster accepts only reads " +
+        "and deletes";
       return [{ says: `${says}, less than ${bytesText(FREE_LEAST)}`, fix }];
     }
     // `files` is 0 on file systems without a table of files that could be full.
-    if (files > 0 && ffree < 1000) return [{ says: `only ${ffree} more files fit in ${ground}`, fix: "delete some" }];
+    if (files > 0 && ffree < 1000)
+      return [
+        {
+          says: `only ${ffree} more files (inodes) can be created in ${ground}`,
+          fix: "delete files that you do not need",
+        },
+      ];
     return [{ says }];
   },
 };

@@ -14,22 +14,24 @@ import type { Check, CheckResult, Deployment, DeploymentFlags } from "./check.js
 type DoctorFlags = OutputFlags & DeploymentFlags;
 
 const ABOUT =
-  "Looks at what a cluster in a folder rests on: Node, memory, limits, the clock, whether the disk really flushes and has " +
-  "room, rights, a lock that was left, stores that cannot be opened, the port, certificates. Says of each finding what to " +
-  "do. Takes the options of `ayes up`, as flags, variables or lines of a file. Leaves nothing behind.";
+  "Checks the Node version, memory, process limits, the clock, whether the disk really flushes, free space, " +
+  "permissions, stale locks, each node's storage, the port, certificates and tokens. " +
+  "For each problem, it says how to fix it.\n\n" +
+  "This command accepts the options of `ayes up` from flags, environment variables and configuration files. " +
+  "It leaves no files behind.";
 
 /** Comes after `up`, whose options it takes. */
 export function addDoctor(program: Command): void {
   const up = upIn(program);
   const command = program
     .command("doctor")
-    .summary("look for what would trouble a cluster, and say what to do")
+    .summary("check this machine and a data folder for problems")
     .description(ABOUT)
     .argument("[dir]", "the data folder (default: ./ayes-data)")
-    .option("--json", "one JSON object a line")
-    .option("-q, --quiet", "only findings")
+    .option("--json", "print one JSON object per line")
+    .option("-q, --quiet", "print only problems")
     .examples("ayes doctor", "ayes doctor /var/lib/ayes --port 7500", "ayes doctor --config /etc/ayes.conf --quiet")
-    .exitCodes("0 nothing to be done   1 a finding   2 bad usage")
+    .exitCodes("0 no problems found   1 at least one problem found   2 invalid usage")
     .runs(doctor);
   configurable(command, up);
   takeOptions(command, up);
@@ -71,17 +73,17 @@ function lineOf(view: View, name: string, { says, fix }: CheckResult): string {
   if (!view.terminal) return [state, ...parts].join("\t");
   const mark = fix === undefined ? paint(view, "green", "ok     ") : paint(view, "red", "finding");
   const line = `${mark}  ${name.padEnd(11)}  ${harmless(says)}`;
-  return fix === undefined ? line : `${line}\n${" ".repeat(22)}${paint(view, "yellow", `do: ${harmless(fix)}`)}`;
+  return fix === undefined ? line : `${line}\n${" ".repeat(22)}${paint(view, "yellow", `fix: ${harmless(fix)}`)}`;
 }
 
 function summary(findings: number): string {
-  if (findings === 0) return "nothing to be done";
+  if (findings === 0) return "no problems found";
   return `${findings} finding${findings === 1 ? "" : "s"}`;
 }
 
 /** Names the check that is under way until the returned function is called: some take as long as the disk does. */
 function announce(name: string): () => void {
   if (!process.stderr.isTTY) return () => undefined;
-  process.stderr.write(`looking at ${name} ...`);
+  process.stderr.write(`checking ${name} ...`);
   return () => process.stderr.write("\r\u001b[K");
 }

@@ -14,23 +14,28 @@ export const rights: Check = {
   look: ({ folder, ground }) => {
     if (!allows(ground, constants.W_OK | constants.X_OK)) {
       return [
-        { says: `you may not write in ${ground}`, fix: `chown it to the user that runs ayes, or name another folder` },
+        {
+          says: `you do not have write permission for ${ground}`,
+          fix: "chown the folder to the user that runs ayes, or use another folder",
+        },
       ];
     }
-    if (!existsSync(folder)) return [{ says: `${folder} does not exist yet and can be made` }];
+    if (!existsSync(folder)) return [{ says: `${folder} does not exist yet and can be created` }];
     const { mode, uid } = statSync(folder);
     const found: CheckResult[] = [];
     if (mode & 0o077) {
-      const says = `others may look into ${folder} (mode ${(mode & 0o777).toString(8)})`;
+      const says = `other users have access to ${folder} (mode ${(mode & 0o777).toString(8)})`;
       found.push({ says, fix: `chmod -R go-rwx ${folder}` });
     }
     const paths = pathsIn(folder);
     const strange = paths.filter((path) => (statSync(path, MAYBE)?.uid ?? uid) !== uid);
     if (strange[0] !== undefined) {
-      const says = `${strange.length} files belong to another user than the folder does: ${strange[0]}`;
+      const says = `${strange.length} files have a different owner than the data folder, for example ${strange[0]}`;
       found.push({ says, fix: `chown -R --reference=${folder} ${folder}` });
     }
-    return found.length > 0 ? found : [{ says: `${folder} and its ${paths.length} files are its owner's alone` }];
+    return found.length > 0
+      ? found
+      : [{ says: `${folder} and its ${paths.length} files are accessible only to their owner` }];
   },
 };
 
@@ -48,7 +53,7 @@ function isHidden(folder: string): boolean {
   return existsSync(folder) && !allows(folder, constants.R_OK | constants.X_OK);
 }
 
-const HIDDEN: CheckResult = { says: "cannot be told: you may not look into the folder" };
+const HIDDEN: CheckResult = { says: "not checked: you do not have permission to read the data folder" };
 
 function pathsIn(folder: string): string[] {
   return readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name));
@@ -68,11 +73,11 @@ export const lock: Check = {
   look: ({ folder, owner, refused }) => {
     if (isHidden(folder)) return [HIDDEN];
     if (refused !== undefined) throw refused;
-    if (owner) return [{ says: `${holderText(owner)} runs the cluster` }];
-    if (!existsSync(join(folder, "lock"))) return [{ says: "nobody has the folder open" }];
+    if (owner) return [{ says: `${holderText(owner)} is running the cluster` }];
+    if (!existsSync(join(folder, "lock"))) return [{ says: "the data folder is not in use" }];
     const says =
-      "the last program that had the folder open was killed, or the computer went down: its lock is still there";
-    return [{ says, fix: "start the cluster: it takes the lock over and finishes what was under way" }];
+      "the data folder has a stale lock: the last process that used it was killed, or the computer went down";
+    return [{ says, fix: "start the cluster. It takes over the lock and recovers unfinished transactions" }];
   },
 };
 
@@ -83,13 +88,13 @@ export const stores: Check = {
     const { checkShapeOptions, readShape } = await import("../../../runtime/api/config.js");
     checkShapeOptions(shape);
     if (existsSync(join(folder, "cluster.json"))) readShape(folder, shape);
-    else return [{ says: "there is no cluster yet; ayes up makes one" }];
-    if (owner) return [{ says: "in use; ayes verify looks at them while the cluster runs" }];
+    else return [{ says: "the data folder has no cluster yet. `ayes up` creates one" }];
+    if (owner) return [{ says: "not checked while the cluster is running. Use `ayes verify` instead" }];
     const { storesThatOpen } = await import("../../../runtime/node/examiner/examiner.js");
     const found = await storesThatOpen(folder);
     const broken = found.flatMap(({ node, problem }) =>
       problem ? [{ says: `${node}: ${problem.message}`, fix: ERRORS[problem.code].next }] : [],
     );
-    return broken.length > 0 ? broken : [{ says: `all ${found.length} can be opened` }];
+    return broken.length > 0 ? broken : [{ says: `the storage of all ${found.length} nodes can be opened` }];
   },
 };

@@ -21,25 +21,25 @@ export const node: Check = {
 export async function nodeVerdict(version: string): Promise<CheckResult> {
   const says = `Node ${version}`;
   const fix = nodeAdvice(version);
-  if (fix !== undefined) return { says: `${says} is not one of those that ayes is made for`, fix };
+  if (fix !== undefined) return { says: `${says} is not supported`, fix };
   try {
     await import("../../../storage/environment.js");
     return { says };
   } catch (error) {
     const [reason] = messageOf(error).split("\n");
-    const fix = "install again on this computer, with optional dependencies: npm ci";
-    return { says: `the store cannot be loaded: ${reason}`, fix };
+    const fix = "reinstall on this computer, including optional dependencies: npm ci";
+    return { says: `the storage engine (LMDB) cannot be loaded: ${reason}`, fix };
   }
 }
 
 export const memory: Check = { name: "memory", look: () => [memoryVerdict(process.availableMemory())] };
 
 export function memoryVerdict(available: number): CheckResult {
-  const says = `${bytesText(available)} of memory are available`;
+  const says = `${bytesText(available)} of memory is available`;
   if (available >= MEMORY_LEAST) return { says };
   return {
     says: `${says}, less than ${bytesText(MEMORY_LEAST)}`,
-    fix: "end something else, raise the limit of the container, or use fewer replicas",
+    fix: "stop other processes, raise the container's memory limit, or use fewer replicas",
   };
 }
 
@@ -51,23 +51,25 @@ export const limits: Check = {
     const found: CheckResult[] = [];
     if (files < FILES_LEAST) {
       found.push({
-        says: `a process may have ${files} files open, and each connection is one`,
-        fix: `ulimit -n ${FILES_LEAST * 4}, or LimitNOFILE= in its systemd unit`,
+        says: `a process is limited to ${files} open files, and each connection counts as one`,
+        fix: `ulimit -n ${FILES_LEAST * 4}, or LimitNOFILE= in the systemd unit`,
       });
     }
     if (threads < THREADS_LEAST) {
       found.push({
-        says: `a user may have ${threads} threads, and each node takes some fifteen`,
-        fix: `ulimit -u ${THREADS_LEAST * 16}, or TasksMax= in its systemd unit`,
+        says: `this user is limited to ${threads} threads, and each node needs about 15`,
+        fix: `ulimit -u ${THREADS_LEAST * 16}, or TasksMax= in the systemd unit`,
       });
     }
     if (space !== Number.POSITIVE_INFINITY) {
       found.push({
-        says: `a process may map ${bytesText(space)} at most, and stores are mapped as a whole`,
-        fix: "ulimit -v unlimited, or LimitAS=infinity in its systemd unit",
+        says:
+          `a process is limited to ${bytesText(space)} of address space, and each node maps its whole storage into ` +
+          "memory",
+        fix: "ulimit -v unlimited, or LimitAS=infinity in the systemd unit",
       });
     }
-    const shown = Number.isFinite(files) ? `${files} open files` : "no limit on files";
+    const shown = Number.isFinite(files) ? `up to ${files} open files` : "no limit on open files";
     return found.length > 0 ? found : [{ says: `${shown}, enough threads and address space` }];
   },
 };
@@ -90,7 +92,9 @@ function limitsOfProcess(): (name: string) => number {
 const FIRST_YEAR = 2026;
 const JUMP_MS = 500;
 const AHEAD_MS = 5000;
-const FIX = "set it, and keep it right with NTP (timedatectl set-ntp true): tokens, certificates and keys expire by it";
+const FIX =
+  "set the clock and keep it synchronized with NTP (timedatectl set-ntp true). " +
+  "The expiry of tokens, certificates and keys depends on it";
 
 /** The time on the clock, beside one that only counts. */
 export type Instant = { wall: number; counted: number };
@@ -109,12 +113,18 @@ function readClocks(): Instant {
 /** `writtenAt`: when the data was written last, by the same clock. */
 export function clockVerdict(began: Instant, now: Instant, writtenAt: number): CheckResult {
   const date = new Date(now.wall);
-  if (date.getUTCFullYear() < FIRST_YEAR) return { says: `the clock says ${date.toISOString()}`, fix: FIX };
+  if (date.getUTCFullYear() < FIRST_YEAR)
+    return { says: `the clock is set to ${date.toISOString()}, which is in the past`, fix: FIX };
   const jump = now.wall - began.wall - (now.counted - began.counted);
   if (Math.abs(jump) > JUMP_MS) return { says: `the clock has just jumped by ${Math.round(jump)} ms`, fix: FIX };
   const ahead = writtenAt - now.wall;
   if (ahead > AHEAD_MS) {
-    return { says: `the data was written ${Math.round(ahead / 1000)} s from now: the clock has gone back`, fix: FIX };
+    return {
+      says:
+        `the data folder was last written ${Math.round(ahead / 1000)} s in the future, so the clock has moved ` +
+        "backwards",
+      fix: FIX,
+    };
   }
-  return { says: `it is ${date.toISOString().slice(0, 19)}Z` };
+  return { says: `the time is ${date.toISOString().slice(0, 19)}Z` };
 }

@@ -21,7 +21,7 @@ export const port: Check = {
     server.listen(port, host);
     try {
       await listening;
-      return [{ says: port === 0 ? "any free port will do" : `${host}:${port} is free` }];
+      return [{ says: port === 0 ? "any free port will be used" : `${host}:${port} is free` }];
     } catch (error) {
       return [portVerdict(`${host}:${port}`, error as NodeJS.ErrnoException, owner !== undefined)];
     } finally {
@@ -32,15 +32,21 @@ export const port: Check = {
 
 function portVerdict(place: string, { code, message }: NodeJS.ErrnoException, isOpen: boolean): CheckResult {
   if (code === "EADDRINUSE") {
-    if (isOpen) return { says: `${place} is in use, and the cluster runs` };
-    return { says: `another program listens on ${place}`, fix: "end it, or choose another port: ayes up --port N" };
+    if (isOpen) return { says: `${place} is in use, and the cluster is running` };
+    return {
+      says: `another process is listening on ${place}`,
+      fix: "stop that process, or choose another port: ayes up --port N",
+    };
   }
   if (code === "EACCES") {
-    return { says: `you may not listen on ${place}`, fix: "choose a port of 1024 or more: ayes up --port N" };
+    return {
+      says: `you do not have permission to listen on ${place}`,
+      fix: "choose a port of 1024 or more: ayes up --port N",
+    };
   }
   return {
-    says: `nobody can listen on ${place}: ${message}`,
-    fix: "name an address of this computer: ayes up --host ADDRESS",
+    says: `cannot listen on ${place}: ${message}`,
+    fix: "use an address of this computer: ayes up --host ADDRESS",
   };
 }
 
@@ -48,34 +54,46 @@ export const certificate: Check = {
   name: "certificate",
   look: ({ host, tlsCert, tlsKey }) => {
     if (tlsCert === undefined) {
-      if (isLoopback(host)) return [{ says: "none, so only this computer is served" }];
-      return [{ says: `others reach ${host}, and there is none`, fix: "ayes up --tls-cert FILE --tls-key FILE" }];
+      if (isLoopback(host)) return [{ says: "no TLS certificate is set, so only this computer can connect" }];
+      return [
+        {
+          says: `other computers can reach ${host}, but no TLS certificate is set`,
+          fix: "ayes up --tls-cert FILE --tls-key FILE",
+        },
+      ];
     }
-    const fix = "ask its issuer for a new one, and name its files with --tls-cert and --tls-key";
+    const fix = "get a new certificate from its issuer, and pass the files with --tls-cert and --tls-key";
     const { next } = ERRORS["not-writable"];
     try {
       const shown = new X509Certificate(readFileSync(tlsCert));
       if (tlsKey !== undefined && !shown.checkPrivateKey(createPrivateKey(readFileSync(tlsKey)))) {
-        return [{ says: `${tlsKey} is not the key of ${tlsCert}`, fix: "name the two files that belong together" }];
+        return [
+          {
+            says: `${tlsKey} is not the private key of ${tlsCert}`,
+            fix: "pass a certificate and a key that belong together",
+          },
+        ];
       }
       return [expiryOf(tlsCert, Date.parse(shown.validTo), Date.parse(shown.validFrom), fix)];
     } catch (error) {
       const { code, message } = asAyesError(error);
-      return [{ says: `it cannot be read: ${message}`, fix: code === "storage-failed" ? next : fix }];
+      return [
+        { says: `cannot read the certificate or its key: ${message}`, fix: code === "storage-failed" ? next : fix },
+      ];
     }
   },
 };
 
 function expiryOf(what: string, endsAt: number, beginsAt: number, fix: string): CheckResult {
   if (Date.now() < beginsAt)
-    return { says: `${what} is not valid before ${dayOf(beginsAt)}`, fix: `${fix}, or set the clock` };
+    return { says: `${what} is not valid before ${dayOf(beginsAt)}`, fix: `${fix}, or correct the clock` };
   return expiryVerdict(what, endsAt, fix);
 }
 
 /** Warns before a certificate or token ends. */
 function expiryVerdict(what: string, endsAt: number, fix: string): CheckResult {
   const days = Math.floor((endsAt - Date.now()) / DAY_MS);
-  if (days < 0) return { says: `${what} has expired on ${dayOf(endsAt)}`, fix };
+  if (days < 0) return { says: `${what} expired on ${dayOf(endsAt)}`, fix };
   const says = `${what} is valid until ${dayOf(endsAt)}`;
   return days < SOON_DAYS ? { says: `${says}, ${days} days from now`, fix } : { says };
 }
@@ -90,10 +108,10 @@ export const tokens: Check = {
     const { readTokens } = await import("../../../runtime/server/access/token-file.js");
     const made = readTokens(folder);
     if (made.length === 0) {
-      if (isLoopback(host)) return [{ says: "there are none: whoever is on this computer may do everything" }];
+      if (isLoopback(host)) return [{ says: "no tokens exist, so every user of this computer has full access" }];
       return [
         {
-          says: `others reach ${host}, and there is no token`,
+          says: `other computers can reach ${host}, but no token exists`,
           fix: `ayes token add NAME --role admin --data ${folder}`,
         },
       ];
@@ -104,6 +122,6 @@ export const tokens: Check = {
       const verdict = expiryVerdict(`the token ${name}`, expiresAt, fix);
       return verdict.fix === undefined ? [] : [verdict];
     });
-    return findings.length > 0 ? findings : [{ says: `all ${made.length} hold, and none ends soon` }];
+    return findings.length > 0 ? findings : [{ says: `all tokens (${made.length}) are valid, and none expires soon` }];
   },
 };

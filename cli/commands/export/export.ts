@@ -18,17 +18,19 @@ type ExportFlags = RemoteFlags & RegisterFlags & { csv?: string; semicolon?: boo
 
 export function addExport(program: Command): void {
   const command = withRegister(remote(program.command("export")))
-    .summary("write all data of one moment as lines of JSON, or values as a table")
+    .summary("export a consistent snapshot as JSON Lines or CSV")
     .description(
-      "Keys, files and constraints of a running cluster, a data folder that is not in use, or a backup; keys and jobs of etcd or a database.\n\n" +
-        "With --csv, the values of the keys with a prefix become a table for spreadsheets, with a column for each field. A first " +
-        "column has the keys, unless a field has what follows the prefix. Lists and objects within a value are written as JSON. " +
-        "A value that is no object stands in the column `value`. An apostrophe is put before a text that a spreadsheet would run, " +
-        "such as =A1, and `ayes import --key` takes it away.",
+      "Exports the keys, files and constraints of a running cluster, a stopped cluster's data folder, or a " +
+        "backup. From etcd or a database, it exports keys and jobs.\n\n" +
+        "With --csv, it writes the keys with a prefix as a CSV table, with one column per field. The first column " +
+        "contains the keys, unless a field already contains the part of the key after the prefix. Nested arrays " +
+        "and objects are written as JSON. A value that is not an object goes in the column `value`. Text that a " +
+        "spreadsheet would run as a formula, such as =A1, gets a leading apostrophe, which `ayes import --key` " +
+        "removes.",
     )
-    .argument("[place]", "a URL, a data folder or a backup")
-    .option("--csv <prefix>", "write a table of the keys that begin so")
-    .option("--semicolon", "a table with semicolons and 1,5, as spreadsheets in much of Europe need it")
+    .argument("[folder, url or backup]", "what to export (default: the running cluster)")
+    .option("--csv <prefix>", "write the keys with this prefix as a CSV table")
+    .option("--semicolon", "with --csv: use semicolons and decimal commas, as spreadsheets in much of Europe expect")
     .examples(
       "ayes export > data.jsonl",
       "ayes export | jq -c 'select(.key)'",
@@ -42,7 +44,7 @@ export function addExport(program: Command): void {
 
 async function exportLines(place: string | undefined, flags: ExportFlags): Promise<number> {
   const { csv, semicolon = false, quiet = false } = flags;
-  if (semicolon && csv === undefined) throw new Problem("--semicolon needs --csv");
+  if (semicolon && csv === undefined) throw new Problem("--semicolon requires --csv");
   const { readBackup } = await import("../../../runtime/upkeep/backup-format.js");
   const pour = (pieces: AsyncIterable<Uint8Array>) => {
     const entries = readBackup(pieces);
@@ -50,7 +52,11 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
   };
   const source = place ?? placeOf(flags.url);
   if (isStoreUrl(source)) {
-    if (csv !== undefined) throw new Problem("--csv is for clusters: import the lines into one first");
+    if (csv !== undefined)
+      throw new Problem(
+        "--csv does not work with etcd or a database. Export without --csv, import the result into a cluster, and " +
+          "export from there",
+      );
     return withKeptStore(source, (store) => writeAll(exportedFrom(store)));
   }
   if (isFile(place)) return pour(createReadStream(place));
@@ -75,7 +81,7 @@ async function writeTable(
   const { tableOf } = await import("./table.js");
   const table = await tableOf(entries, keyIn(prefix, "--csv"), isLocal);
   if (table.size === 0) {
-    process.stderr.write(`no key begins with ${prefix}\n`);
+    process.stderr.write(`no key starts with ${prefix}\n`);
     return EXIT.refused;
   }
   await pipeline(table.rows(), process.stdout, { end: false });

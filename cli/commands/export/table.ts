@@ -66,7 +66,9 @@ class Table {
     const names = [...this.#columns.keys()];
     const hasKeys = this.#idField === undefined;
     if (hasKeys && names.includes(KEY)) {
-      throw new Problem(`the values have a field "key", as the column of keys is called; export them without --csv`);
+      throw new Problem(
+        `the values have a field named "key", which conflicts with the CSV column for keys. Export them without --csv`,
+      );
     }
     yield BYTE_ORDER_MARK + rowOf([...(hasKeys ? [KEY] : []), ...names.map(guarded)], separator);
     for (const { key, value } of this.#entries) {
@@ -77,7 +79,9 @@ class Table {
 
   /** Hints for the user on how to import the table, and what an import changes. */
   get notes(): string[] {
-    const plain = `the column ${VALUE} has ${counted(this.#plain, "value")} without fields; an import makes an object of each`;
+    const plain =
+      `the column "${VALUE}" contains ${counted(this.#plain, "value")} without fields. ` +
+      "Importing the table turns each into an object";
     return [...(this.#plain > 0 ? [plain] : []), `to import the table: ayes import FILE ${this.importOptions}`];
   }
 
@@ -137,7 +141,9 @@ function kindOf(field: unknown): FieldKind {
 function keyText(key: Key): string {
   if (typeof key !== "string") return JSON.stringify(key);
   if (!key.startsWith("[")) return key;
-  throw new Problem(`the key ${JSON.stringify(key)} looks like a list of parts in a table; export it without --csv`);
+  throw new Problem(
+    `the key ${JSON.stringify(key)} would be mistaken for a composite key in CSV. Export it without --csv`,
+  );
 }
 
 /** A word for a shell. */

@@ -30,27 +30,34 @@ const OWN = fileURLToPath(new URL("../../../../cli/commands/grade/", import.meta
 
 export function addGrade(program: Command): void {
   output(program.command("grade"))
-    .summary("judge programs of a class by scripts")
+    .summary("grade students' programs with test scripts")
     .description(
-      "Each folder has a program: `process` for the playlist of CS 5414, or `participant` for two-phase commit over HTTP. " +
-        "Scripts start, ask and kill it, and the report names the line that is wrong. It runs what others wrote, with your " +
-        "rights: take a container or a user of its own for that.",
+      "Each folder must contain an executable: `participant` for two-phase commit over HTTP, or `process` for the " +
+        "playlist project of CS 5414. The scripts start the program, send it requests and kill it. " +
+        "The report names the script line that failed.\n\n" +
+        "The programs run with your permissions, so use a container or a separate user account.",
     )
-    .argument("<folders...>", "one for each program")
-    .option("--scripts <folder>", "your own scripts (default: those that come with Ayes)")
-    .option("--only <name>", "this script (repeatable)", collect)
-    .choice("--framing <kind>", "of a playlist: how answers end", ["line", "length"], "line")
-    .option("--pause <ms>", "of a playlist: wait after each line", none, 1000)
-    .option("--start <ms>", "how long a program may take until it listens", none, 3000)
-    .option("--patience <ms>", "how long an answer may take", none, 10_000)
-    .option("--at-once <n>", "scripts at once; of a playlist only if its ports follow from the master's", count, 1)
+    .argument("<folders...>", "one folder per submission")
+    .option("--scripts <folder>", "folder with your own scripts (default: the built-in scripts)")
+    .option("--only <name>", "run only this script (repeatable)", collect)
+    .choice("--framing <kind>", "playlist project: how responses are delimited", ["line", "length"], "line")
+    .option("--pause <ms>", "playlist project: time to wait after each script line", none, 1000)
+    .option("--start <ms>", "time that a program has to start listening", none, 3000)
+    .option("--patience <ms>", "time that a program has to respond", none, 10_000)
+    .option(
+      "--at-once <n>",
+      "number of scripts to run concurrently. For the playlist project, a program must derive its ports from the " +
+        "master's port",
+      count,
+      1,
+    )
     .examples(
       "ayes grade ./ann",
       "ayes grade class/*",
       "ayes grade class/* --json > results",
       "ayes grade ./ann --scripts exam --only total-failure",
     )
-    .exitCodes("0 all passed   1 a script failed   2 bad usage, or the only folder has no program")
+    .exitCodes("0 all scripts passed   1 a script failed   2 invalid usage, or the only folder contains no program")
     .runs(judge);
 }
 
@@ -64,7 +71,7 @@ async function judge(named: readonly string[], flags: GradeFlags): Promise<numbe
   );
   const missing = submissions.find(({ cases }) => cases.length === 0);
   if (missing)
-    throw new Problem(`there is no script for ${missing.name}${flags.only ? ` named ${flags.only.join(", ")}` : ""}`);
+    throw new Problem(`no script${flags.only ? ` named ${flags.only.join(", ")}` : ""} was found for ${missing.name}`);
   const view = viewOf(process.stdout, flags, "ayes ");
   const judged = (verdict: Verdict) => {
     if (!flags.json && !flags.quiet) process.stdout.write(`${wrapped(lineOf(verdict, isClass), view.columns)}\n`);
@@ -84,9 +91,9 @@ function casesIn(folder: string, cases: Readonly<Record<Kind, readonly Case[]>>)
 }
 
 function kindOf(folder: string): Kind {
-  if (!statSync(folder, { throwIfNoEntry: false })?.isDirectory()) throw new Problem(`${folder} is no folder`);
+  if (!statSync(folder, { throwIfNoEntry: false })?.isDirectory()) throw new Problem(`${folder} is not a folder`);
   for (const kind of ["participant", "process"] as const) if (existsSync(join(folder, kind))) return kind;
-  throw new Problem(`${folder} has neither a program \`participant\` nor \`process\``);
+  throw new Problem(`${folder} contains no program named \`participant\` or \`process\``);
 }
 
 async function playlistCases({ scripts, only, framing, ...times }: GradeFlags): Promise<Case[]> {

@@ -29,8 +29,8 @@ export function typesIn(text: string): Types {
     const { lastIndex } = one;
     const [, column, type] = one.exec(text) ?? [];
     if (column === undefined || type === undefined) {
-      const says = `--types has no type in ${quoted(text.slice(lastIndex))}; write it like price:number,added:date`;
-      throw new Problem(`${says}; types are ${TYPES.join(", ")}`);
+      const says = `--types has no valid type in ${quoted(text.slice(lastIndex))}. Use the form price:number,added:date`;
+      throw new Problem(`${says}. The types are ${TYPES.join(", ")}`);
     }
     types.set(column, type);
   }
@@ -44,7 +44,7 @@ export function typed(field: string, column: string, type: string): unknown {
   try {
     return READERS[type]?.(text, column);
   } catch (error) {
-    throw error instanceof Unreadable ? new Unreadable(`in the column ${quoted(column)}, ${error.message}`) : error;
+    throw error instanceof Unreadable ? new Unreadable(`in column ${quoted(column)}, ${error.message}`) : error;
   }
 }
 
@@ -58,7 +58,9 @@ function plainNumber(text: string, column: string): number {
   const isEither = /^[+-]?[1-9]\d{0,2}\.\d{3}$/.test(text);
   if (!isEither && !text.includes(",")) return numberIn(text, text, "1234.5");
   const types = `${column}:point for 1,234.56, or ${column}:comma for 1.234,56`;
-  throw new Unreadable(`${quoted(text)} may be a fraction or thousands; say with --types ${types}`);
+  throw new Unreadable(
+    `${quoted(text)} is ambiguous: the separator could mark decimals or thousands. Use --types ${types}`,
+  );
 }
 
 /** Exchanges points and commas. */
@@ -71,9 +73,13 @@ function numberIn(text: string, pointed: string, example: string): number {
   const written = pointed.replace(MINUS, "-");
   const digits = GROUPED.test(written) ? written.replaceAll(/[,' \u00a0\u202f]/g, "") : written;
   if (!NUMBER.test(digits))
-    throw new Unreadable(`${quoted(text)} is not a number such as ${example}; correct it, or give its column no type`);
+    throw new Unreadable(
+      `${quoted(text)} is not a number such as ${example}. Correct the value, or remove the column from --types`,
+    );
   if (isExact(digits)) return Number(digits);
-  throw new Unreadable(`${quoted(text)} cannot be held exactly as a number; give its column no type`);
+  throw new Unreadable(
+    `${quoted(text)} cannot be represented exactly as a number. Remove the column from --types to import it as text`,
+  );
 }
 
 const YEAR_FIRST = /^(?<year>\d{4})([-/.])(?<month>\d{1,2})\2(?<day>\d{1,2})/;
@@ -97,13 +103,17 @@ function dateIn(text: string, column: string, form?: RegExp): string {
   const found = YEAR_FIRST.exec(text) ?? form?.exec(text) ?? NAMED_MONTH.map((named) => named.exec(text)).find(Boolean);
   if (!found && !form && /^\d{1,2}([-/.])\d{1,2}\1\d{4}/.test(text)) {
     const types = `${column}:dmy for day/month/year, or ${column}:mdy for month/day/year`;
-    throw new Unreadable(`${quoted(text)} may begin with the day or the month; say with --types ${types}`);
+    throw new Unreadable(
+      `${quoted(text)} is ambiguous: it could start with the day or the month. Use --types ${types}`,
+    );
   }
   const { year = "", month = "", day = "" } = found?.groups ?? {};
   const date = `${year}-${monthIn(month)}-${day.padStart(2, "0")}`;
   const time = TIME.exec(text.slice(found?.[0].length));
   if (!time || !isDate(date)) {
-    throw new Unreadable(`${quoted(text)} is not a date such as 2024-12-31; correct it, or give its column no type`);
+    throw new Unreadable(
+      `${quoted(text)} is not a date such as 2024-12-31. Correct the value, or remove the column from --types`,
+    );
   }
   const [, hour, minutes = "", zone = ""] = time;
   return hour === undefined ? date : `${date}T${hour.padStart(2, "0")}${minutes}${zone}`;
@@ -117,7 +127,9 @@ function isDate(date: string): boolean {
 function booleanIn(text: string): boolean {
   const word = text.toLowerCase();
   if (word === "true" || word === "false") return word === "true";
-  throw new Unreadable(`${quoted(text)} is neither true nor false; correct it, or give its column no type`);
+  throw new Unreadable(
+    `${quoted(text)} is neither true nor false. Correct the value, or remove the column from --types`,
+  );
 }
 
 function quoted(text: string): string {

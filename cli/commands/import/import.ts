@@ -15,31 +15,36 @@ import type { Target } from "./importer.js";
 
 const TYPES_HELP = `
 Types
-  number        1234.5; refuses 1.234 and 1,234, which may be fractions or thousands
-  point, comma  numbers whose fraction begins with a point (1,234.56) or a comma (1.234,56)
-  date          2024-12-31 or 31 Dec 2024, also with a time; refuses 01/02/2024
-  dmy, mdy      dates that begin with the day (31/12/2024) or the month (12/31/2024)
+  number        1234.5. Rejects 1.234 and 1,234, which are ambiguous
+  point, comma  numbers with a decimal point (1,234.56) or comma (1.234,56)
+  date          2024-12-31 or 31 Dec 2024, with an optional time.
+                Rejects 01/02/2024, which is ambiguous
+  dmy, mdy      dates with the day (31/12/2024) or month (12/31/2024) first
   boolean       true or false
-  json          a list, an object or another value in JSON
-  A field without a type stays the text that was typed. An empty field with a type is left out.`;
+  json          an array, an object or any other JSON value
+
+A column without a type is imported as text. In a column with a type, empty
+fields are omitted.
+`;
 
 type ImportFlags = RemoteFlags & { skip?: number; key?: string; types?: string };
 
 export function addImport(program: Command): void {
   remote(program.command("import"))
-    .summary("put a table or lines of JSON into a running cluster")
+    .summary("import JSON Lines or CSV into a running cluster")
     .description(
-      'A line is {"key":"a","value":1}, or another one that `ayes export` writes. They are committed in their order, up to ' +
-        "1,000 at a time; the first mistake ends it and names its line. To import the same again changes nothing. An array of " +
-        "such objects is taken too, and what `ayes scan --json` prints.\n\n" +
-        "With --key, the input is a table (CSV) or records in JSON, and each row becomes one value: an object with a field for " +
-        "each column, as text unless --types says otherwise.",
+      'Each line is an object such as {"key":"a","value":1}, or any other line that `ayes export` writes. A JSON ' +
+        "array of such objects and the output of `ayes scan --json` also work. Lines are committed in order, up to " +
+        "1,000 per transaction. The import stops at the first error and reports its line. " +
+        "It is safe to import the same input again.\n\n" +
+        "With --key, the input is a CSV table or JSON records. Each row becomes one value: an object with one " +
+        "field per column. CSV fields are imported as text unless --types says otherwise.",
     )
     .usage("[URL] [FILE] [options]")
-    .argument("[words...]", "where the cluster, etcd or the database is; a file, or - for the standard input")
-    .option("--skip <n>", "go on after this line of the input", none)
-    .option("--key <key>", "make a value of each row or record; the key is made of its fields: stock/{sku}")
-    .option("--types <types>", "what columns of a table become: price:number,added:date")
+    .argument("[words...]", "the URL of a cluster, etcd or database, and the input file (- for standard input)")
+    .option("--skip <n>", "skip this many input lines, to resume an import", none)
+    .option("--key <key>", "import each row or record under a key built from its fields, such as stock/{sku}")
+    .option("--types <types>", "types of CSV columns, such as price:number,added:date")
     .addHelpText(
       "after",
       TYPES_HELP +
@@ -58,9 +63,9 @@ export function addImport(program: Command): void {
 async function importLines(words: readonly string[], flags: ImportFlags): Promise<number> {
   const url = placeOf(words.find(isUrl) ?? flags.url);
   const [file = "-", ...others] = words.filter((word) => !isUrl(word));
-  if (others.length > 0) throw new Problem("import takes one file at a time, or - for the standard input");
-  if (file !== "-" && !isFile(file)) throw new Problem(`there is no file ${file}`);
-  if (flags.types !== undefined && flags.key === undefined) throw new Problem("--types needs --key");
+  if (others.length > 0) throw new Problem("too many files. Import one file at a time, or pass - for standard input");
+  if (file !== "-" && !isFile(file)) throw new Problem(`no such file: ${file}`);
+  if (flags.types !== undefined && flags.key === undefined) throw new Problem("--types requires --key");
   if (!isStoreUrl(url)) return withCluster(url, (cluster) => imported(cluster, file, flags));
   return withStore(url, async (store) => {
     // Makes the tables, also for an empty input.
@@ -83,10 +88,11 @@ async function imported(cluster: Target, file: string, flags: ImportFlags): Prom
     const found = await importer.run(objects);
     hide();
     const { keys, files, constraints, expired } = found;
-    const late = expired > 0 ? `; ${counted(expired, "key")} had expired` : "";
+    const late = expired > 0 ? `, and skipped ${counted(expired, "expired key")}` : "";
     const said = `imported ${counted(keys, "key")}, ${counted(files, "file")} and ${counted(constraints, "constraint")}`;
     process.stdout.write(`${json ? jsonLine(found) : said + late}\n`);
-    if (importer.isCut && !quiet) process.stderr.write("the scan was cut off at its limit; `ayes export` writes all\n");
+    if (importer.isCut && !quiet)
+      process.stderr.write("the input is from a scan that stopped at its limit. Use `ayes export` to get all keys\n");
     return EXIT.done;
   } finally {
     hide();

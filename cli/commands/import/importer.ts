@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster, Operation, Result } from "../../../runtime/api/api.js";
-import { AyesError, explain } from "../../../runtime/api/errors.js";
+import { AyesError, explain, sentences } from "../../../runtime/api/errors.js";
 import { newId } from "../../../runtime/api/ids.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
 import { pauseMs } from "../../../runtime/contention/retries.js";
@@ -40,6 +40,8 @@ export class Importer {
   #done: number;
   #number = 0;
   #isWhole = true;
+  /** Whether the last transaction may have committed without an answer. */
+  #isUnknown = false;
 
   /** Lines up to `skipped` are there already. */
   constructor(cluster: Target, skipped: number) {
@@ -61,12 +63,12 @@ export class Importer {
         await this.#take(found, objects);
       }
       await this.#flush();
-      if (!this.#isWhole) throw new Problem("the export ended too early: the rest of it is missing");
+      if (!this.#isWhole) throw new Problem("the export is truncated: its final line is missing");
     } catch (error) {
-      if (error instanceof Problem) throw new Problem(`${error.message}; ${this.#progress()}`);
+      if (error instanceof Problem) throw new Problem(sentences(error.message, this.#progress()));
       if (!(error instanceof AyesError)) throw error;
       const { code, detail = error.message, ...about } = error.why;
-      throw new AyesError(code, `${detail}; ${this.#progress()}`, about);
+      throw new AyesError(code, sentences(detail, this.#progress()), about);
     }
     return { ...this.imported, lines: this.#number };
   }
@@ -75,9 +77,10 @@ export class Importer {
   #progress(): string {
     const { keys, files, constraints } = this.imported;
     const isNew = keys + files + constraints > 0;
-    const all = isNew ? `${counted(keys, "key")} and ${counted(files, "file")} were imported; ` : "";
-    if (this.#done > 0) return `${all}all up to line ${this.#done} is in the cluster: go on with --skip ${this.#done}`;
-    return isNew ? `${all}import all of it again, which changes nothing that is there` : "nothing was imported";
+    const all = isNew ? `Imported ${counted(keys, "key")} and ${counted(files, "file")}. ` : "";
+    if (this.#done > 0)
+      return `${all}Everything up to line ${this.#done} is imported. Resume with --skip ${this.#done}`;
+    return isNew || this.#isUnknown ? `${all}It is safe to run the whole import again` : "Nothing was imported";
   }
 
   async #take(found: FoundObject, objects: AsyncIterator<FoundObject>): Promise<void> {
@@ -92,13 +95,16 @@ export class Importer {
       return;
     }
     await this.#flush();
-    if (asked.kind === "more") throw new Problem(`line ${this.#number}: it goes on with a file that did not begin`);
+    if (asked.kind === "more")
+      throw new Problem(`line ${this.#number}: this line continues a file, but no file starts before it`);
     if (asked.kind === "file") await this.#writeFile(asked.file, objects);
     else {
       const { prefix, rules } = asked.constraint;
       const { constrain } = this.#cluster;
       if (!constrain)
-        throw new Problem(`line ${this.#number}: etcd and databases hold no constraints; take the line out`);
+        throw new Problem(
+          `line ${this.#number}: constraints cannot be imported into etcd or a database. Remove this line`,
+        );
       await this.#commit(() => constrain.call(this.#cluster, prefix, rules));
       this.imported.constraints += 1;
     }
@@ -136,11 +142,11 @@ export class Importer {
     const begun = this.#number;
     const take = async () => {
       const next = await objects.next();
-      if (next.done) throw new Problem(`line ${begun}: the bytes of the file end too early`);
+      if (next.done) throw new Problem(`line ${begun}: the input ends before the content of this file is complete`);
       this.#number = next.value.number;
       const asked = askedBy(next.value);
       if (asked.kind === "more") return asked.bytes;
-      throw new Problem(`line ${this.#number}: the file that began in line ${begun} should go on here`);
+      throw new Problem(`line ${this.#number}: expected more content of the file that starts on line ${begun}`);
     };
     async function* pieces() {
       for (let left = size; left > 0; ) {
@@ -162,6 +168,7 @@ export class Importer {
     let id = newId();
     for (const [end, tries] = [performance.now() + PATIENCE_MS, { count: 0 }]; ; tries.count += 1) {
       const result = await run(id);
+      this.#isUnknown = result.outcome === "unknown";
       if (result.outcome === "committed") return;
       const { why, outcome } = result;
       if (performance.now() > end || (outcome === "aborted" && !PASSING.includes(why.code))) {

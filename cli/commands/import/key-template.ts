@@ -29,7 +29,9 @@ export class KeyTemplate {
     const parts = [this.#parts].flat().map(String);
     this.names = parts.flatMap((part) => [...part.matchAll(FIELD)].map(([, name = ""]) => name.trim()));
     if (this.names.length > 0) return;
-    throw new Problem(`--key names no field, so all keys would be the same; put one in braces: --key 'stock/{sku}'`);
+    throw new Problem(
+      `--key contains no field, so all keys would be the same. Put a field name in braces: --key 'stock/{sku}'`,
+    );
   }
 
   /** The key and the value of a record. Throws `Unreadable` when a field is missing. */
@@ -56,7 +58,7 @@ function partsIn(list: string): Key {
     return keyIn(list, "--key");
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
-    throw new Problem(`--key is no list of texts, numbers and fields; write it like '["stock", {sku}]'`);
+    throw new Problem(`--key is not a valid list of strings, numbers and fields. Use the form '["stock", {sku}]'`);
   }
 }
 
@@ -75,8 +77,8 @@ function partIn(record: Fields, name: string): KeyPart {
   const field = Object.hasOwn(record, name) ? name : fieldNamed(name, Object.keys(record));
   const part = field === undefined ? undefined : record[field];
   if (part === undefined || part === null || (typeof part === "string" && part.trim() === "")) {
-    throw new Unreadable(`${JSON.stringify(name)} is empty, and the key is made of it; fill it in`);
+    throw new Unreadable(`the field ${JSON.stringify(name)} is empty, but --key needs it. Give it a value`);
   }
   if (typeof part === "string" || typeof part === "number" || typeof part === "boolean") return part;
-  throw new Unreadable(`${JSON.stringify(name)} is a list or an object; a key is made of texts and numbers`);
+  throw new Unreadable(`the field ${JSON.stringify(name)} is an array or an object, so it cannot be part of a key`);
 }

@@ -32,7 +32,8 @@ type Flaw = { number: number; flaw: string };
 
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 const KNOWN =
-  "a line has a key, a file or a constraint, as `ayes export` writes it; records of your own need --key 'users/{id}'";
+  "expected a key, a file or a constraint in the format of `ayes export`. " +
+  "To import your own records, add an option such as --key 'users/{id}'";
 /** Fields that a read prints beside the value. An imported key gets the version of its own transaction. */
 const READ_FIELDS = ["version", "replica", "read", "waited", "found"];
 
@@ -59,9 +60,10 @@ export function flawIn({ number, begun = number }: Pick<FoundObject, "number" | 
 /** Guesses the cause when a line is not JSON. */
 function causeOf(text: string, number: number): string | undefined {
   const line = text.trim();
-  if (/^\{.*\},$/.test(line)) return "a comma stands behind the object; take it out: sed 's/,$//' FILE | ayes import";
+  if (/^\{.*\},$/.test(line))
+    return "the object is followed by a comma. Remove the commas: sed 's/,$//' FILE | ayes import";
   const isTable = number === 1 && /^[^{[<\0]*[,;\t]/.test(line);
-  if (isTable) return "it looks like a table; say what its keys are made of, for example --key 'stock/{sku}'";
+  if (isTable) return "the input looks like CSV. Say which columns form the key, for example --key 'stock/{sku}'";
   return undefined;
 }
 
@@ -75,17 +77,22 @@ function understood(line: Fields): Asked {
   if (!("export" in line)) throw new AyesError("invalid", KNOWN);
   const { format } = requireObject(line.export, "export");
   if (typeof format === "number" && format <= EXPORT_FORMAT) return { kind: "begin" };
-  throw new AyesError("other-version", `the export has format ${format}; use the version of ayes that wrote it`);
+  throw new AyesError(
+    "other-version",
+    `export format ${format} is not supported. Use the version of Ayes that wrote the export`,
+  );
 }
 
 function put(line: Fields): Asked {
   for (const field of READ_FIELDS) if (field in line) delete line[field];
   requireFields(line, ["key", "value", "bytes", "expiresAt"], "the line");
-  if ("value" in line === "bytes" in line) throw new AyesError("invalid", "a key has a value or bytes");
+  if ("value" in line === "bytes" in line)
+    throw new AyesError("invalid", 'a line with "key" must have exactly one of "value" and "bytes"');
   const value = ("bytes" in line ? bytesOf(line.bytes) : line.value) as Value;
   const operation: Operation = { op: "put", key: line.key as Key, value };
   if (line.expiresAt === undefined) return checked(operation);
-  if (typeof line.expiresAt !== "number") throw new AyesError("invalid", "expiresAt is in milliseconds since 1970");
+  if (typeof line.expiresAt !== "number")
+    throw new AyesError("invalid", '"expiresAt" must be a number of milliseconds since 1970');
   if (line.expiresAt <= Date.now()) return { kind: "operation", operation, expired: true };
   return checked({ ...operation, expiresAt: Math.ceil(line.expiresAt) });
 }
@@ -100,7 +107,7 @@ function file(line: Fields): Asked {
   const small = checked({ op: "writeFile", content, ...about });
   if (!isLarge) return small;
   if (typeof size === "number" && typeof digest === "string") return { kind: "file", file: { ...about, size, digest } };
-  throw new AyesError("invalid", "a file has bytes, or a size and a digest");
+  throw new AyesError("invalid", 'a line with "file" must have either "bytes", or "size" and "digest"');
 }
 
 /** Checks an operation as the cluster will, so that the mistake names a line. */
@@ -111,5 +118,5 @@ function checked(operation: Operation): Asked {
 
 function bytesOf(text: unknown): Uint8Array {
   if (typeof text === "string" && BASE64.test(text) && text.length % 4 === 0) return Buffer.from(text, "base64");
-  throw new AyesError("invalid", "bytes are a text in base64");
+  throw new AyesError("invalid", "binary content must be a base64 string");
 }

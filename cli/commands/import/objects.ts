@@ -94,11 +94,11 @@ class Cutter {
   }
 
   end(): void {
-    if (this.#scan.depth > 0) throw this.#mistake("the object that begins here does not end", this.#begun);
+    if (this.#scan.depth > 0) throw this.#mistake("the object that starts here is never closed", this.#begun);
     const rest = this.#taken(Buffer.alloc(0)).trim();
     const right = this.#isArray ? (this.#count > 0 ? /^\]$/ : /^\[\s*\]$/) : /^$/;
     if (right.test(rest)) return;
-    const says = rest === "" ? "the array has no end; the rest of it may be missing" : strange(rest);
+    const says = rest === "" ? "the array is never closed. The input may be truncated" : strange(rest);
     throw this.#mistake(says, this.#scan.line);
   }
 
@@ -119,7 +119,7 @@ class Cutter {
   #keep(bytes: Buffer): void {
     this.#parts.push(bytes);
     this.#size += bytes.length;
-    if (this.#size > OBJECT_MOST) throw this.#mistake("the object that begins here does not end", this.#begun);
+    if (this.#size > OBJECT_MOST) throw this.#mistake("the object that starts here is never closed", this.#begun);
   }
 
   #taken(bytes: Buffer): string {
@@ -136,7 +136,7 @@ class Cutter {
 }
 
 function strange(found: string): string {
-  return `${JSON.stringify(found.slice(0, 40))} stands outside of the objects; take it out`;
+  return `unexpected ${JSON.stringify(found.slice(0, 40))} outside an object. Remove it`;
 }
 
 const [LF, CR, QUOTE, BACKSLASH, OPEN, CLOSE] = [...Buffer.from('\n\r"\\{}')];

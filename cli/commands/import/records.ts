@@ -29,7 +29,9 @@ export async function* recordsIn(
       const key = JSON.stringify(entry.key);
       const first = lineOf.get(key);
       if (first !== undefined)
-        throw new Unreadable(`the key ${key} is that of line ${first} too; delete one, or add a field to --key`);
+        throw new Unreadable(
+          `duplicate key ${key}, first used on line ${first}. Delete one of the rows, or add a field to --key`,
+        );
       lineOf.set(key, begun);
       yield { begun, number, text: JSON.stringify(entry), end: "" };
     } catch (error) {
@@ -51,7 +53,7 @@ async function* rowsIn(
   // A comment is refused where JSON is read, which says so.
   const isJson = /^\s*(?:[[{]|\/[/*])/.test(head.toString("latin1"));
   if (!isJson) return yield* recordsOfTable(all, names, typesIn(types ?? ""));
-  if (types !== undefined) throw new Problem("--types is for tables; JSON has types of its own");
+  if (types !== undefined) throw new Problem("--types applies only to CSV, but the input is JSON");
   yield* recordsOfJson(all);
 }
 

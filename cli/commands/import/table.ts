@@ -64,7 +64,7 @@ async function headerOf(rows: AsyncGenerator<RowText>, names: readonly string[],
 }
 
 function requireReadable(row: RowText, isFirst: boolean): asserts row is WholeRow {
-  const flaw = row.flaw ?? (isFirst ? causeIn(row.text.slice(0, 1024), "it") : undefined);
+  const flaw = row.flaw ?? (isFirst ? causeIn(row.text.slice(0, 1024), "the input") : undefined);
   if (flaw !== undefined) throw new Problem(`line ${row.number}: ${flaw}`);
 }
 
@@ -97,7 +97,9 @@ async function* rowsIn(source: AsyncIterable<Uint8Array>): AsyncGenerator<RowTex
     else if (open.text.length > ROW_MOST) break;
   }
   if (!open) return;
-  throw new Problem(`line ${open.begun}: a quoted field begins in this row and does not end; add or double a quote`);
+  throw new Problem(
+    `line ${open.begun}: a quoted field in this row is never closed. Add the closing quote, or double the stray quote`,
+  );
 }
 
 /** Excel for the Mac may end rows with `\r` although `\n` stands within fields. */
@@ -153,11 +155,12 @@ class Header {
     // Spreadsheets may end all rows with separators.
     while (columns.at(-1) === "") columns.pop();
     const unnamed = columns.indexOf("");
-    if (unnamed >= 0) throw this.#problem(`column ${unnamed + 1} has no name; name it in the header, or delete it`);
+    if (unnamed >= 0)
+      throw this.#problem(`column ${unnamed + 1} has no name. Name the column in the header, or delete it`);
     const twice = columns.find((name, index) => columns.indexOf(name) < index);
-    if (twice !== undefined) throw this.#problem(`two columns are called ${JSON.stringify(twice)}; rename one of them`);
+    if (twice !== undefined) throw this.#problem(`two columns are named ${JSON.stringify(twice)}. Rename one of them`);
     const unknown = [...types.keys()].find((name) => fieldNamed(name, columns) === undefined);
-    if (unknown !== undefined) throw this.#problem(`${missing([unknown], columns)} (--types)`);
+    if (unknown !== undefined) throw this.#problem(missing("--types", [unknown], columns));
     this.#types = new Map([...types].map(([name, type]) => [fieldNamed(name, columns) ?? name, type]));
   }
 
@@ -172,7 +175,7 @@ class Header {
     );
     if (!data) return;
     throw new Problem(
-      `line ${data.begun}: it stands above the header in line ${this.#line} and is no title; take it out`,
+      `line ${data.begun}: this row has data but comes before the header on line ${this.#line}. Remove the row`,
     );
   }
 
@@ -191,8 +194,11 @@ class Header {
   #recordOf(fields: readonly string[]): Fields {
     const columns = this.#columns;
     if (fields.length !== columns.length) {
-      const todo = fields.length > columns.length ? "quote a field that has a separator in it" : "add the missing ones";
-      throw new Unreadable(`the row has ${fields.length} fields, and the header ${columns.length}; ${todo}`);
+      const todo =
+        fields.length > columns.length
+          ? "Put quotes around fields that contain the separator"
+          : "Add the missing fields";
+      throw new Unreadable(`the row has ${fields.length} fields, but the header has ${columns.length}. ${todo}`);
     }
     const entries = columns.map((name, index) => [name, this.#valueOf(name, fields[index] ?? "")] as const);
     return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
@@ -207,7 +213,7 @@ class Header {
 /** Shows the row that looks most like a header. */
 function withoutHeader(rows: readonly WholeRow[], names: readonly string[]): string {
   const [first] = rows;
-  if (!first) return "the table is empty; its first row must name the columns";
+  if (!first) return "the table is empty. Its first row must name the columns";
   let best = { line: first.begun, columns: [first.text.trim()] };
   for (const { begun, text } of rows) {
     for (const separator of SEPARATORS) {
@@ -215,11 +221,11 @@ function withoutHeader(rows: readonly WholeRow[], names: readonly string[]): str
       if (columns.length > best.columns.length) best = { line: begun, columns };
     }
   }
-  return `line ${best.line}: ${missing(names, best.columns)} (--key)`;
+  return `line ${best.line}: ${missing("--key", names, best.columns)}`;
 }
 
-function missing(names: readonly string[], columns: readonly string[]): string {
+function missing(option: string, names: readonly string[], columns: readonly string[]): string {
   const name = names.find((one) => fieldNamed(one, columns) === undefined) ?? "";
   const shown = columns.slice(0, 20).join(", ").slice(0, 300);
-  return `there is no column ${JSON.stringify(name)} among ${shown}${didYouMean(name, columns)}`;
+  return `${option} names the column ${JSON.stringify(name)}, but the columns are ${shown}${didYouMean(name, columns)}`;
 }

@@ -30,15 +30,19 @@ const SHARED_PORT = 7412;
 
 export function addRoom(program: Command): void {
   remote(program.command("room"))
-    .summary("people log in, talk, and decide together what is committed")
+    .summary("open a web page where people vote on transactions")
     .description(
-      "Opens the page /room of the cluster that runs, or of a new one with --chaos. Each person sits at a node, which " +
-        "votes yes when all of its people do.",
+      "Opens the /room page of the running cluster. If no cluster is running, it starts one with --chaos. " +
+        "Each person joins a node, and the node votes yes when all of its people vote yes.",
     )
-    .option("--share [address]", "print a link for phones and computers in this network, valid until Ctrl-C", address)
-    .option("--data <folder>", "start a cluster in this folder (default: ./ayes-data, if none runs)")
-    .option("--port <port>", "HTTP port of the cluster that is started; 0 takes a free one", port)
-    .option("--show-requests", "of a cluster that is started: print each message as the HTTP request that it is")
+    .option(
+      "--share [address]",
+      "print a link for phones and computers on this network, valid until you press Ctrl-C",
+      address,
+    )
+    .option("--data <folder>", "start a cluster in this folder (default: ./ayes-data, if no cluster is running)")
+    .option("--port <port>", "start a cluster on this HTTP port, or 0 for any free port", port)
+    .option("--show-requests", "print each message as an HTTP request (only if this command starts the cluster)")
     .examples("ayes room", "ayes room --share", "ayes room --share 192.168.1.5:8080")
     .runs(room);
 }
@@ -47,7 +51,7 @@ function address(text: string): Address {
   const [, bracketed, plain, given] = /^(?:\[([\da-f:.]+)\]|([^:[\]]+))(?::(\d{1,5}))?$/i.exec(text) ?? [];
   const host = bracketed ?? plain;
   if (host === undefined || !isPrivate(host)) {
-    throw new InvalidArgumentError("It is an address of this computer in a private network, such as 192.168.1.5.");
+    throw new InvalidArgumentError("Expected this computer's address on a private network, such as 192.168.1.5.");
   }
   return { host, port: given === undefined ? undefined : port(given) };
 }
@@ -75,7 +79,11 @@ async function serverFor(flags: RoomFlags): Promise<Server> {
   const url = placeOf(named);
   try {
     await (await connect(url)).close();
-    if (flags.showRequests) throw new Problem(`${url} runs already: start that with ayes up --show-requests`);
+    if (flags.showRequests)
+      throw new Problem(
+        `--show-requests does not apply to the cluster that is already running at ${url}. ` +
+          "Restart it with `ayes up --show-requests`",
+      );
     return { url };
   } catch (error) {
     const isNamed = (named ?? clientSetting("url")) !== undefined;
@@ -104,7 +112,9 @@ async function start({ data, port = DEFAULT_PORT, quiet, json, showRequests }: R
 async function doorTo(url: string, share: Address | true): Promise<Door> {
   const host = share === true ? ownAddress() : share.host;
   if (host === undefined) {
-    throw new Problem("this computer seems to be in no private network; name its address: --share 192.168.1.5");
+    throw new Problem(
+      "cannot find a private network address for this computer. Pass the address, for example --share 192.168.1.5",
+    );
   }
   const { openDoor } = await import("../../../runtime/server/http/room-door.js");
   const asked = share === true ? undefined : share.port;
@@ -121,7 +131,10 @@ async function tell(url: string, link: string | undefined, { json, quiet }: Room
   if (quiet || !process.stdout.isTTY) return;
   if (link !== undefined) {
     const { renderUnicodeCompact } = await import("uqr");
-    process.stderr.write(`\n${renderUnicodeCompact(link)}\n\nPhones in this network can scan it. Ctrl-C ends it.\n`);
+    process.stderr.write(
+      `\n${renderUnicodeCompact(link)}\n\nScan this code with a phone on the same network. ` +
+        "Press Ctrl-C to stop sharing.\n",
+    );
   }
   // The page shows the link, too: a class sees it on the wall.
   show(link === undefined ? url : `${url}#${link}`);

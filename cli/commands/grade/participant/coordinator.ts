@@ -55,7 +55,7 @@ class Coordinator {
       const txn = /^\/outcome\/(\w+)$/.exec(url)?.[1];
       if (txn !== undefined) this.#asked.add(txn);
       const body =
-        txn === undefined ? { error: `ask for /outcome/TXN, not ${url}` } : { outcome: this.#outcomeOf(txn) };
+        txn === undefined ? { error: `unknown path ${url}. Use /outcome/TXN` } : { outcome: this.#outcomeOf(txn) };
       response.writeHead(txn === undefined ? 404 : 200, { "content-type": "application/json" });
       response.end(JSON.stringify(body));
     });
@@ -78,7 +78,7 @@ class Coordinator {
     const why = await this.#do(step).catch((error: unknown) => messageOf(error));
     if (why === undefined) return;
     const said = this.#said.trim().slice(-LAST_WORDS);
-    throw new WrongLine(step.number, step.text, said === "" ? why : `${why}; it wrote: ${said}`);
+    throw new WrongLine(step.number, step.text, said === "" ? why : `${why}. Its last output was: ${said}`);
   }
 
   #outcomeOf(txn: string): Outcome | "undecided" {
@@ -93,7 +93,7 @@ class Coordinator {
     if (step.does === "asked") return this.#untilAsked(step.txn);
     if (step.does === "prepare") {
       const { vote } = await this.#send("prepare", { txn: step.txn, puts: step.puts });
-      return vote === step.expected ? undefined : `it votes ${JSON.stringify(vote)}`;
+      return vote === step.expected ? undefined : `the participant voted ${JSON.stringify(vote)}`;
     }
     this.#outcomes.set(step.txn, step.outcome);
     if (step.does === "tell") await this.#send(step.outcome, { txn: step.txn });
@@ -115,10 +115,11 @@ class Coordinator {
     this.#child = child;
     let problem: string | undefined;
     child.on("error", (error) => {
-      problem = `${error.message}; it has to be a program: chmod +x participant`;
+      problem = `cannot start the participant: ${error.message}. Make sure that it is executable: chmod +x participant`;
     });
-    child.on("exit", (code) => {
-      if (child === this.#child) problem ??= `it ended with ${code}`;
+    child.on("exit", (code, killedBy) => {
+      if (child === this.#child)
+        problem ??= `the participant exited with ${code === null ? `signal ${killedBy}` : `code ${code}`}`;
     });
     for (const stream of [child.stdout, child.stderr]) {
       stream?.on("data", (chunk) => {
@@ -136,7 +137,7 @@ class Coordinator {
       if (await listens()) return undefined;
       await sleep(AGAIN_MS);
     }
-    return problem ?? `it does not answer on port ${this.#port} within ${startMs / 1000} s`;
+    return problem ?? `the participant did not respond on port ${this.#port} within ${startMs / 1000} s`;
   }
 
   async #kill(): Promise<undefined> {
@@ -156,12 +157,16 @@ class Coordinator {
       return expected === "nothing" ? value === null : value === expected;
     };
     const { patienceMs } = this.#options;
-    const why = await until("it is so", isRight, patienceMs).then(
+    const why = await until("the participant returns the expected value", isRight, patienceMs).then(
       () => undefined,
       (error: Error) => error.message,
     );
     if (why === undefined) return undefined;
-    return value === undefined ? why : value === null ? "it has no value" : `it says ${JSON.stringify(value)}`;
+    return value === undefined
+      ? why
+      : value === null
+        ? "the participant returned no value"
+        : `the participant returned ${JSON.stringify(value)}`;
   }
 
   async #untilAsked(txn: string): Promise<string | undefined> {
@@ -169,7 +174,7 @@ class Coordinator {
     const isAsked = until("it asks", () => this.#asked.has(txn), patienceMs);
     return isAsked.then(
       () => undefined,
-      () => `it does not ask for the outcome within ${patienceMs / 1000} s`,
+      () => `the participant did not ask for the outcome within ${patienceMs / 1000} s`,
     );
   }
 
@@ -189,14 +194,17 @@ class Coordinator {
     const response = await fetch(`http://127.0.0.1:${this.#port}/${path}`, sent).catch((error: Error) => {
       const isLate = error.name === "TimeoutError";
       throw new Error(
-        isLate ? `there is no answer within ${patienceMs / 1000} s` : "the connection was refused or broke",
+        isLate
+          ? `the participant did not respond within ${patienceMs / 1000} s`
+          : "the connection to the participant was refused or lost",
       );
     });
     const text = await response.text();
-    if (!response.ok) throw new Error(`it answers ${response.status} ${text.slice(0, LAST_WORDS)}`);
+    if (!response.ok)
+      throw new Error(`the participant responded with HTTP ${response.status} ${text.slice(0, LAST_WORDS)}`);
     const answer = jsonIn(text);
     if (typeof answer !== "object" || answer === null)
-      throw new Error(`its answer is no JSON object: ${text.slice(0, LAST_WORDS)}`);
+      throw new Error(`the participant's response is not a JSON object: ${text.slice(0, LAST_WORDS)}`);
     return answer as Record<string, unknown>;
   }
 }

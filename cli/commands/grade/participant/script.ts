@@ -33,7 +33,7 @@ export function parseScript(text: string, path: string): Step[] {
     const line = raw.trim();
     if (line === "" || line.startsWith("#")) return [];
     const step = stepIn(line);
-    if (!step) throw new Error(`${path}:${index + 1}: ${JSON.stringify(line)} is no line of a script`);
+    if (!step) throw new Error(`${path}:${index + 1}: ${JSON.stringify(line)} is not a valid script line`);
     return [{ number: index + 1, text: line, ...step }];
   });
 }

@@ -30,7 +30,7 @@ export class AnswerReader {
       this.#buffer = this.#buffer.subarray(end + 1);
       return head;
     }
-    if (!/^\d+$/.test(head)) throw new Error(`${JSON.stringify(head)} is no length`);
+    if (!/^\d+$/.test(head)) throw new Error(`${JSON.stringify(head)} is not a valid length prefix`);
     const whole = end + 1 + Number(head);
     if (this.#buffer.length < whole) return undefined;
     const answer = this.#buffer.subarray(end + 1, whole).toString();

@@ -52,6 +52,6 @@ function compare(steps: readonly Step[], expected: string, printed: Master["prin
   if (at < 0) return;
   const gets = steps.flatMap((step, index) => (step.kind === "send" && step.word === "get" ? [index] : []));
   const index = printed[at]?.step ?? gets[at] ?? steps.length - 1;
-  const why = `expected ${wanted[at] ?? "nothing"}, printed ${printed[at]?.text ?? "nothing"}`;
+  const why = `expected ${wanted[at] ?? "nothing"}, but got ${printed[at]?.text ?? "nothing"}`;
   throw new WrongLine(index + 1, steps[index]?.text ?? "", why);
 }

@@ -77,18 +77,18 @@ export class Master {
     const child = this.#spawn("./process", [String(id), String(n), String(port)]);
     this.#children.push(child);
     const ended = once(child, "spawn").catch((error: Error) => error.message);
-    const broken = (why: string) => this.#print(`the connection to ${id} broke: ${why}`);
+    const broken = (why: string) => this.#print(`the connection to process ${id} failed: ${why}`);
     const hear = (answer: string) => this.#hear(answer);
     const { framing, startMs } = this.#options;
     const line = await converse(port, framing, startMs, hear, broken).catch(async () => {
       const problem = await ended;
       const end =
         typeof problem === "string"
-          ? `; ${problem}`
+          ? `: ${problem}`
           : child.exitCode === null
             ? ""
-            : `; it ended with ${child.exitCode}`;
-      return this.#fail(this.#step, `nothing listens on port ${port} within ${startMs / 1000} s${end}`);
+            : `. The process exited with code ${child.exitCode}`;
+      return this.#fail(this.#step, `process ${id} did not listen on port ${port} within ${startMs / 1000} s${end}`);
     });
     this.#lines.set(id, line);
   }
@@ -119,12 +119,12 @@ export class Master {
 
   async #liveLeader(): Promise<number> {
     const isLive = () => this.#live.get(this.#leader) === true;
-    await this.#until(isLive, this.#step, "nobody who is alive says that it is the coordinator");
+    await this.#until(isLive, this.#step, "no running process announced itself as the coordinator");
     return this.#leader;
   }
 
   #answered(): Promise<void> {
-    return this.#until(() => !this.#isWaiting, this.#asked, "there is no answer");
+    return this.#until(() => !this.#isWaiting, this.#asked, "no response arrived");
   }
 
   async #until(isSo: () => boolean, step: number, why: string): Promise<void> {

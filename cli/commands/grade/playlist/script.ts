@@ -21,7 +21,7 @@ export function readScripts(folder: string): Script[] {
     .map((name) => {
       const path = join(folder, name);
       const output = join(folder, `${basename(name, INPUT)}.output`);
-      if (!existsSync(output)) throw new Error(`${path} has no expected output beside it`);
+      if (!existsSync(output)) throw new Error(`${path} has no matching .output file`);
       const expected = readFileSync(output, "utf8");
       return { name: basename(name, INPUT), steps: parseScript(readFileSync(path, "utf8"), path), expected };
     });
@@ -35,7 +35,7 @@ export function parseScript(text: string, path: string): Step[] {
     if (line === "exit") break;
     if (line === "" && index === text.split("\n").length - 1) break;
     const step = parseStep(line);
-    if (!step) throw new Error(`${path}:${index + 1}: ${JSON.stringify(line)} is nothing for the master`);
+    if (!step) throw new Error(`${path}:${index + 1}: ${JSON.stringify(line)} is not a valid command for the master`);
     steps.push(step);
   }
   return steps;

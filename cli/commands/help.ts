@@ -1,0 +1,88 @@
+/** `ayes help` and `ayes --help`: an overview on one screen, the full list with `--all`, or the help of one command. */
+
+import { Help } from "commander";
+import { helpText } from "../statements/grammar.js";
+import { type Command, helpColumns } from "../terminal/command.js";
+import { EXIT } from "../terminal/exit.js";
+import { wrapped } from "../terminal/width.js";
+import { promptOnlyText, promptStatement, refuseUnknown } from "./unknown-command.js";
+
+const EXAMPLES = [
+  ["$ ayes", "open ./ayes-data with a prompt and the dashboard"],
+  ["$ ayes up", "run the cluster as a server"],
+  ["$ ayes put tea 5", "write a key to the running cluster"],
+  ["$ ayes tour", "list the guided tours of the commit protocols"],
+] as const;
+
+const MORE = [
+  ["ayes help COMMAND", "options and examples of one command"],
+  ["ayes help --all", "what each command does, and the options of plain `ayes`"],
+] as const;
+
+const WITHOUT_COMMAND =
+  "Without a command, `ayes` opens the cluster in ./ayes-data, or creates it, and starts a prompt and the dashboard. " +
+  "It runs piped input as statements instead: echo 'put a 1; get a' | ayes";
+
+/** Comes last: the other commands must not inherit the layout of the overview. */
+export function addHelp(program: Command): void {
+  program
+    .command("help")
+    .summary("show the help of a command, or of all commands")
+    .argument("[command...]", "the command to explain")
+    .option("-a, --all", "list every command with its summary, and the options of plain `ayes`")
+    .examples("ayes help put", "ayes help token add", "ayes help --all")
+    .runs((words: string[], { all }: { all?: boolean }) => {
+      if (words.length > 0 && words[0] !== "all") showCommand(program, words);
+      else process.stdout.write(all || words.length > 0 ? fullHelp(program) : overview(program));
+      return EXIT.done;
+    });
+  program.configureHelp({ formatHelp: () => (program.args.includes("--all") ? fullHelp(program) : overview(program)) });
+}
+
+function showCommand(program: Command, words: readonly string[]): void {
+  let command = program;
+  for (const word of words) {
+    const found = command.commands.find((one) => one.name() === word || one.aliases().includes(word));
+    if (!found) break;
+    command = found;
+  }
+  if (command !== program) return command.outputHelp();
+  const statement = promptStatement(program, words[0] ?? "") ?? refuseUnknown(program, words);
+  process.stdout.write(page([helpText(statement), `${promptOnlyText(statement)}.`]));
+}
+
+function overview(program: Command): string {
+  const groups = groupsOf(program).map(
+    ([heading, commands]) => [heading.replace(/:$/, ""), commands.map((one) => one.name()).join(" ")] as const,
+  );
+  return page([head(program), `Examples\n${rows(EXAMPLES)}`, `Commands\n${rows(groups)}`, rows(MORE, "")]);
+}
+
+function fullHelp(program: Command): string {
+  const help = new Help();
+  const width = Math.max(...program.commands.map((command) => command.name().length));
+  const groups = groupsOf(program).map(([heading, commands]) => {
+    return `${heading}\n${rows(commands.map((command) => [command.name().padEnd(width), command.summary()]))}`;
+  });
+  const options = help.visibleOptions(program).map((one) => [one.flags, help.optionDescription(one)] as const);
+  const more = "Run `ayes help COMMAND` for the options and examples of one command.";
+  return page([head(program), ...groups, WITHOUT_COMMAND, `Options of plain \`ayes\`:\n${rows(options)}`, more]);
+}
+
+function head(program: Command): string {
+  return `${program.description()}\nUsage: ayes ${program.usage()}`;
+}
+
+function groupsOf({ commands }: Command): [heading: string, commands: Command[]][] {
+  const headings = new Set(commands.map((command) => command.helpGroup()));
+  return [...headings].map((heading) => [heading, commands.filter((command) => command.helpGroup() === heading)]);
+}
+
+function rows(pairs: readonly (readonly [string, string])[], indent = "  "): string {
+  const width = Math.max(...pairs.map(([term]) => term.length));
+  return pairs.map(([term, says]) => `${indent}${term.padEnd(width)}  ${says}`).join("\n");
+}
+
+function page(paragraphs: readonly string[]): string {
+  return `${wrapped(paragraphs.join("\n\n"), helpColumns())}\n`;
+}

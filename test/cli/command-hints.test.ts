@@ -1,0 +1,87 @@
+/** A wrong command or option gets advice that helps, and never the suggestion of an unrelated word. */
+
+import t from "tap";
+import { createProgram } from "../../cli/program.js";
+import { optionHint, typoHint } from "../../cli/terminal/suggestions.js";
+import { runAyes } from "./ayes.js";
+
+const folder = t.testdir();
+const program = createProgram(() => undefined);
+
+async function errorOf(line: string): Promise<string> {
+  const { code, out, err } = await runAyes(folder, line.split(" "));
+  return code === 2 && out === "" ? (err.split("\n")[0] ?? "") : `exit code ${code}: ${out}${err}`;
+}
+
+function hintOf(line: string): string {
+  const [name, ...words] = line.split(" ");
+  const command = program.commands.find((one) => one.name() === name) ?? program;
+  return optionHint(command, words[0]?.split("=")[0] ?? "", words);
+}
+
+t.test("--port leads to --url, in every kind of command that connects", async (t) => {
+  const lines = ["put a 1", "tx put a 1, put b 2", "constraint add a/ min 0", "status"];
+  for (const line of lines) {
+    const advice = /^error: unknown option '?--port'?\. To connect .*, use --url http:\/\/127\.0\.0\.1:7500$/;
+    t.match(await errorOf(`${line} --port 7500`), advice, line);
+  }
+});
+
+t.test("the URL is made of the host and the port that were typed", async (t) => {
+  const urls = {
+    "--port=7500": "http://127.0.0.1:7500",
+    "--port": "http://127.0.0.1:7411",
+    "--host localhost --port 7500": "http://localhost:7500",
+    "--host db.example:7500": "https://db.example:7500",
+    "--host ::1": "http://[::1]:7411",
+    "--host http://localhost:7500": "http://localhost:7500",
+  };
+  for (const [words, url] of Object.entries(urls)) {
+    t.equal(hintOf(`get ${words}`), `. To connect to that cluster, use --url ${url}`, words);
+  }
+});
+
+t.test("other options say where they belong", async (t) => {
+  t.match(hintOf("put --data shop"), /Start the cluster with `ayes up --data shop` first$/);
+  t.equal(hintOf("backup --data shop"), ". Pass the data folder as an argument instead");
+  t.equal(hintOf("crash --chaos"), ". Pass --chaos to `ayes up` when you start the cluster");
+  t.equal(hintOf("up --url x"), ". To say where `ayes up` listens, use --host and --port");
+  t.equal(hintOf("get --csv"), ". --csv is an option of `ayes export`");
+  t.equal(hintOf("status --token x"), ". Did you mean --token-file?");
+  t.equal(hintOf("up --prot 1"), ". Did you mean --port?");
+  t.match(await errorOf("--url x status"), /Put it after the name of the command: `ayes status --url \.\.\.`$/);
+});
+
+t.test("a mistake in a statement's own option is still reported as that", async (t) => {
+  t.match(await errorOf("tx put a 1 --ttl"), /^error: --ttl needs a value/);
+  t.match(await errorOf("put a 1 --josn"), /Did you mean --json\?/);
+});
+
+t.test("--port before the command has no effect, and a warning says so", async (t) => {
+  const { code, err } = await runAyes(folder, ["--port", "7500", "get", "a"]);
+  t.equal(code, 3);
+  t.match(err, /^warning: --port has no effect on `ayes get`\. .* --url http:\/\/127\.0\.0\.1:7500\n/);
+});
+
+t.test("statements of the prompt say what to use in a shell", async (t) => {
+  for (const word of ["begin", "commit", "rollback"]) {
+    t.match(await errorOf(word), new RegExp(`^error: \`${word}\` works only at the prompt .*\`ayes tx .*\`ayes exec `));
+  }
+  t.match(await errorOf("comit"), /^error: unknown command "comit"\. `commit` works only at the prompt/);
+  t.match(await errorOf("exit"), /`quit` works only at the prompt/);
+});
+
+t.test("unrelated words are not suggested", async (t) => {
+  const names = program.commands.map((command) => command.name());
+  for (const word of ["commit", "cd", "ps", "net", "reset", "deploy"]) t.equal(typoHint(word, names), "", word);
+  t.equal(typoHint("stauts", names), ". Did you mean status?");
+  t.equal(typoHint("compare", names), ". Did you mean compare-protocols?");
+  t.notMatch(await errorOf("put a 1 --sort"), /--cert/);
+  t.match(await errorOf("stop"), /^error: unknown command "stop"\. To stop a running cluster, press Ctrl-C/);
+});
+
+t.test("`ayes tour` is `ayes lab`", async (t) => {
+  const tour = await runAyes(folder, ["tour"]);
+  t.match(tour, { code: 0, out: /^blocking\t/m });
+  t.same(tour, await runAyes(folder, ["lab"]));
+});

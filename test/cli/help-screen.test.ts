@@ -1,0 +1,87 @@
+/** `ayes --help` fits one screen, `ayes help --all` leaves nothing out, and the help of each command fits 80 columns. */
+
+import t from "tap";
+import { createProgram } from "../../cli/program.js";
+import type { Command } from "../../cli/terminal/command.js";
+import { pathOf } from "../../cli/terminal/suggestions.js";
+import { runAyes } from "./ayes.js";
+
+const folder = t.testdir();
+const program = createProgram(() => undefined);
+const names = program.commands.map((command) => command.name());
+
+function tooWide(text: string): string[] {
+  return text.split("\n").filter((line) => line.length > 80);
+}
+
+function helpOf(command: Command): string {
+  let text = "";
+  const writeOut = (part: string) => {
+    text += part;
+  };
+  command.configureOutput({ writeOut, getOutHelpWidth: () => 80 }).outputHelp();
+  return text;
+}
+
+function commandsBelow({ commands }: Command): Command[] {
+  return commands.flatMap((command) => [command, ...commandsBelow(command)]);
+}
+
+t.test("the overview fits a terminal of 80 by 24, with examples before the commands", async (t) => {
+  const { code, out } = await runAyes(folder, ["--help"]);
+  t.equal(code, 0);
+  t.ok(out.trimEnd().split("\n").length <= 24);
+  t.same(tooWide(out), []);
+  t.match(out, /^Ayes commits .*\nExamples\n.*\nCommands\n.*\nayes help --all /s);
+  const rows = /\nCommands\n(.*?)\n\n/s.exec(out)?.[1]?.split("\n") ?? [];
+  t.same(
+    rows.flatMap((row) => row.trim().split(/ {2,}/)[1]?.split(" ")),
+    names,
+  );
+  t.notMatch(out, /Others|up-set|register/);
+  t.equal((await runAyes(folder, ["help"])).out, out);
+});
+
+t.test("--all has every summary and every option of the prompt", async (t) => {
+  const { code, out } = await runAyes(folder, ["help", "--all"]);
+  t.equal(code, 0);
+  t.same(tooWide(out), []);
+  const text = out.replace(/\s+/g, " ");
+  const expected = [
+    ...program.commands.map((command) => ` ${command.name()} ${command.summary()}`),
+    ...program.options.map(({ flags, description }) => `${flags} ${description}`),
+  ];
+  t.same(
+    expected.filter((line) => !text.includes(line)),
+    [],
+  );
+  t.equal((await runAyes(folder, ["--help", "--all"])).out, out);
+  t.equal((await runAyes(folder, ["help", "all"])).out, out, "as at the prompt");
+});
+
+t.test("help finds subcommands, aliases and statements of the prompt", async (t) => {
+  t.match(await runAyes(folder, ["help", "token", "add"]), { code: 0, out: /^Usage: ayes token add / });
+  t.match(await runAyes(folder, ["help", "tour"]), { code: 0, out: /^Usage: ayes lab\|tour / });
+  t.match(await runAyes(folder, ["help", "commit"]), { code: 0, out: /`commit` works only at the prompt/ });
+  t.match(await runAyes(folder, ["help", "bakup"]), {
+    code: 2,
+    err: /unknown command "bakup"\. Did you mean backup\?/,
+  });
+});
+
+t.test("the help of each command fits 80 columns and explains up-set and register", async (t) => {
+  const helps = commandsBelow(program).map((command) => [pathOf(command), helpOf(command)] as const);
+  t.same(
+    helps.flatMap(([, text]) => tooWide(text)),
+    [],
+  );
+  const unexplained = (term: RegExp, meaning: string) =>
+    helps.filter(([, text]) => term.test(text) && !text.replace(/\s+/g, " ").includes(meaning)).map(([path]) => path);
+  t.same(unexplained(/up-set/, "in-sync replicas"), []);
+  t.same(unexplained(/\bregister\b/, "external decision log"), []);
+});
+
+t.test("the help of a command says what it does, and what its arguments are", async (t) => {
+  const cp = program.commands.find((command) => command.name() === "cp");
+  t.match(cp && helpOf(cp), /\n\nCopy files to, from or within a cluster\.\n.*\nArguments:\n {2}source .*ayes:PATH/s);
+});
