@@ -1,4 +1,4 @@
-/** Stores outside of a cluster that take part in its transactions: databases, or whatever can keep a promise. */
+/** The interfaces of participants: databases and other resources outside a cluster that take part in its transactions. */
 
 import type { Outcome } from "../../actors/transaction.js";
 import type { Why } from "./errors.js";
@@ -7,196 +7,253 @@ import type { OptionRules } from "./option-rules.js";
 /** Options of `postgres`, `mysql`, `pglite` and `sqlite`. */
 export const STORE_RULES: OptionRules<{ decides: boolean }> = { decides: "flag" };
 
-/** How a transaction ended, for its branches. */
+/** The outcome of a transaction: `"committed"` or `"aborted"`. */
 export type Ending = Outcome;
 
-/** The branch of a transaction: its part in one store. */
+/** Identifies a branch, which is the part of a transaction that runs in one participant. */
 export type BranchId = {
   /**
-   * Id of the cluster or database that decides. Branches of other scopes belong to others and are never touched. Read it as
-   * late as you can: until then, the function may still join the store that decides.
+   * The id of the cluster or database that decides the transaction. Never touch the branches of another scope. Read this
+   * property as late as possible, because it can change when the transaction function joins a deciding database.
    */
   readonly scope: string;
-  /** Id of the transaction, a ULID. */
+  /** The id of the transaction, a ULID. */
   txn: string;
-  /** The name of the store in `stores`: 1 to 64 letters, digits, `.`, `_` and `-`. */
+  /** The participant's name in `stores`: 1 to 64 letters, digits, `.`, `_` and `-`. */
   store: string;
 };
 
+/** An SQL isolation level. */
 export type Isolation = "read uncommitted" | "read committed" | "repeatable read" | "serializable";
 
 /** Options of `t.join`. */
 export type JoinOptions = {
-  /** How the store keeps transactions apart (default: as it is configured). */
+  /** The isolation level of the transaction in this database. Default: the database's own setting. */
   isolation?: Isolation;
 };
 
+/** Options that Ayes passes to a participant's `begin`. */
 export type BranchOptions = {
+  /** The isolation level that was passed to `t.join`, if any. */
   isolation?: Isolation;
-  /** Milliseconds that the transaction has left. No lock may be waited for, and no statement run, for longer. */
+  /** The milliseconds left until the transaction's deadline. No statement or lock wait may take longer. */
   deadlineMs: number;
 };
 
-/** A branch that has promised and not ended. */
-export type PromisedBranch = BranchId & {
-  /** When it promised, in milliseconds since 1970 by the clock of the store. */
+/** A branch that is prepared and has not been committed or rolled back yet. */
+export type PreparedBranch = BranchId & {
+  /** When the branch was prepared, in milliseconds since 1970 by the participant's clock. */
   since: number;
   /**
-   * Whether the connection that promised is still there: then its program may be about to end the branch. Without it
-   * only `since` tells.
+   * Whether the connection that prepared the branch is still open. If it is `false`, recovery resolves the branch at once.
+   * Otherwise recovery may wait, because the process that owns the branch could be about to commit it.
    */
   isHeld?: boolean;
-  /** Who promised, for people: a process, a host, a user. */
+  /** The process, host or user that prepared the branch. It is shown to operators. */
   owner?: string;
-  /** What it locks, for people. */
+  /** What the branch has locked, such as the names of tables. It is shown to operators. */
   locks?: readonly string[];
 };
 
-/** Anything about a store that its user should know before the first transaction. */
+/** @deprecated Use `PreparedBranch`. */
+export type PromisedBranch = PreparedBranch;
+
+/** A problem with a participant's configuration, as `check` reports it. */
 export type Finding = {
-  /** Whether it keeps the store from taking part. Otherwise it weakens a promise. */
+  /** `true`: the participant cannot be used, and Ayes throws an `invalid` error. `false`: Ayes logs a warning. */
   prevents: boolean;
-  /** Whether it only keeps the store from promising: then it decides in the transactions that use it, if it can. */
+  /** `true`: the problem only rules out prepared transactions. Ayes then uses the participant's `decider`, if it has one. */
   mayDecide?: boolean;
+  /** What is wrong. Start in lower case, and omit the final full stop. */
   says: string;
-  /** What to change. */
+  /** What to change, in the same format. */
   next: string;
 };
 
-/**
- * A store that can promise: after that it can commit, whatever crashes. `promised` and `end` work from every program that
- * has the store, at any time, also for what a dead one has begun. `participantContract` proves one.
- */
-export interface Participant<Handle> {
-  /** Begins a branch. Rejects when the store cannot be reached. */
-  begin(id: BranchId, options: BranchOptions): Promise<Branch<Handle>>;
-  /** All branches of this scope, or of all scopes, that have promised and not ended. */
-  promised(scope?: string): Promise<PromisedBranch[]>;
+/** The methods of a participant, apart from the one that has two names. */
+interface ParticipantMethods<Handle, Begun> {
+  /** Begins a branch, on the first `t.join` of a transaction. Rejects if the participant is unavailable. */
+  begin(id: BranchId, options: BranchOptions): Promise<Begun>;
   /**
-   * Ends a promise, and resolves once it is promised no more. Quiet for a branch that has ended, or never was. Rejects
-   * when it cannot be ended now: it is tried again.
+   * Commits or rolls back a prepared branch, and resolves once the branch is no longer prepared. Does nothing if the branch has
+   * already ended or never existed. If it rejects, Ayes calls it again later.
    */
   end(id: BranchId, ending: Ending): Promise<void>;
   /**
-   * Does the same as `end`, and resolves with whether the store has acknowledged this very commit or rollback. Implement it if a
-   * replica can answer in place of the primary: after `false`, the decision is kept in case the transaction appears again.
+   * Does the same as `end`, and resolves with whether the participant has acknowledged this very commit or rollback. Implement it
+   * if a replica can answer in place of the primary: after `false`, Ayes keeps the decision in case the branch reappears.
    */
   endAcknowledged?(id: BranchId, ending: Ending): Promise<boolean>;
-  /** Whether it can take part. Rejects when the store cannot be reached. */
+  /** Checks the configuration before the first transaction, and resolves with any problems. Rejects if the participant is unavailable. */
   check(): Promise<Finding[]>;
   /**
-   * Explains an error of the handle that is due to others, such as a deadlock or a lock that was not free in time: then the
-   * function runs again. Undefined for all other errors, which are the caller's.
+   * Classifies an error that the handle has thrown. Return `{ code: "conflict", detail }` for a deadlock or a lock timeout, and Ayes
+   * retries the transaction function. Return `undefined` for an application error, and Ayes rethrows it.
    */
   explain?(error: unknown): Why | undefined;
-  /** Whether somebody waits for a connection of its pool, while none is free. */
+  /** Whether the connection pool has no free connection and a request is waiting for one. */
   isExhausted?(): boolean;
-  /** The same store as one that decides, for when it cannot promise. */
+  /** The same participant in the role of the deciding database. Ayes uses it if the participant cannot prepare transactions. */
   readonly decider?: Decider<Handle>;
 }
 
-export interface Branch<Handle> {
-  /** Handed to the function: a client, a transaction of an ORM, the files of a folder. */
+/**
+ * Implement this interface to make a resource of your own take part in two-phase commit. Once a branch is prepared, it must
+ * survive any crash, and every process that uses the resource must be able to list it with `prepared` and resolve it with `end`.
+ * `participantContract` tests these rules.
+ */
+export interface CustomParticipant<Handle> extends ParticipantMethods<Handle, CustomBranch<Handle>> {
+  /** Lists the prepared branches of this scope, or of all scopes. Recovery calls it about once a second. */
+  prepared(scope?: string): Promise<PreparedBranch[]>;
+}
+
+/** A participant with the deprecated method names `promised` and `promise`. In new code, use `CustomParticipant`. */
+export interface Participant<Handle> extends ParticipantMethods<Handle, Branch<Handle>> {
+  /** @deprecated Use `prepared`, which `CustomParticipant` declares. If a participant has both methods, Ayes calls this one. */
+  promised(scope?: string): Promise<PreparedBranch[]>;
+}
+
+/** What `postgres`, `mysql` and `pglite` return. It is both a `CustomParticipant` and a `Participant`. */
+export interface DatabaseParticipant<Handle> extends ParticipantMethods<Handle, DatabaseBranch<Handle>> {
+  /** Lists the transactions that Ayes has prepared in this database, for this scope or for all scopes. */
+  prepared(scope?: string): Promise<PreparedBranch[]>;
+  /** @deprecated Use `prepared`. */
+  promised(scope?: string): Promise<PreparedBranch[]>;
+}
+
+/** A participant with the current method names, the deprecated ones, or a mix of both. */
+export type AnyParticipant<Handle> = ParticipantMethods<Handle, CustomBranch<Handle> | Branch<Handle>> &
+  (Pick<CustomParticipant<Handle>, "prepared"> | Pick<Participant<Handle>, "promised">);
+
+/** The members of a branch, apart from the method that has two names. */
+interface BranchMethods<Handle> {
+  /** What `t.join` resolves with, such as a database client or the transaction object of an ORM. */
   readonly handle: Handle;
-  /** Whether its vote is certain not to be `unchanged`: then the cluster votes at the same time, which saves a flush. */
+  /** `true` if the branch will certainly not vote `"unchanged"`. The cluster then prepares in parallel, which saves a flush. */
   readonly hasWritten?: boolean;
-  /** Whether the function has used the handle after its vote, which was refused. Then nothing is committed. */
+  /** `true` if the handle has refused a call because voting had already begun. Ayes then aborts the transaction. */
   readonly wasCalledLate?: boolean;
   /**
-   * Whether `end` has resolved only because the prepared transaction was not found. A replica that lags can have it later, so the
-   * decision is kept.
+   * `true` if `end` has resolved only because the prepared transaction was not found. A lagging replica can show it later, so Ayes
+   * keeps the decision.
    */
   readonly isUnacknowledged?: boolean;
-  /** Whether a statement of the function has failed with this error: then no other store is asked to explain it. */
+  /** Whether this error came from a call on the handle. If so, Ayes asks only this participant to `explain` it. */
   hasFailedWith?(error: unknown): boolean;
   /**
-   * Votes. `promised`: all of it survives any crash and can certainly be committed. `unchanged`: it only read, so it has
-   * ended, and costs no promise. Rejects to vote no, and leaves nothing behind. `end` is called only after `promised`, or
-   * when there was no vote.
-   */
-  promise(): Promise<"promised" | "unchanged">;
-  /**
-   * Ends the branch, promised or not, and frees its connection. With `unknown` it lets go of a promise, so that others can
-   * end it. Rejects when the promise could not be ended: it is left to recovery. After this the handle is of no use.
+   * Commits or rolls back the branch, and releases its connection. The handle must not work afterwards. With `"unknown"`, a
+   * prepared branch stays prepared so that recovery can resolve it, and any other branch is rolled back. If this method rejects,
+   * recovery takes over.
    */
   end(ending: Ending | "unknown"): Promise<void>;
 }
 
-/** The outcome of a transaction as the decider keeps it for its branches. */
+/** The part of a transaction that runs in a `CustomParticipant`. */
+export interface CustomBranch<Handle> extends BranchMethods<Handle> {
+  /**
+   * Votes in the first phase of the commit.
+   *
+   * - Resolve with `"prepared"` to vote yes. The changes must then survive any crash, and committing them must not fail.
+   * - Resolve with `"unchanged"` if the branch has only read. Release its resources first, because Ayes does not call `end`.
+   * - Reject to vote no. Roll back first, because Ayes does not call `end`.
+   */
+  prepare(): Promise<"prepared" | "unchanged">;
+}
+
+/** A branch with the deprecated method name `promise`. In new code, use `CustomBranch`. */
+export interface Branch<Handle> extends BranchMethods<Handle> {
+  /** @deprecated Use `prepare`, which `CustomBranch` declares. If a branch has both methods, Ayes calls this one. */
+  promise(): Promise<"promised" | "unchanged">;
+}
+
+/** The part of a transaction that runs in a `DatabaseParticipant`. */
+export interface DatabaseBranch<Handle> extends CustomBranch<Handle>, Branch<Handle> {}
+
+/** An entry in a decision log. */
 export type Decision = {
+  /** The id of the transaction. */
   txn: string;
   outcome: Ending;
-  /** The stores that have promised. Nobody may forget it until their branches have ended. */
+  /** The names of the participants that prepared the transaction. The entry is kept until all of their branches have ended. */
   stores: readonly string[];
 };
 
-/** Keeps the outcomes of transactions for the stores that have promised. */
+/** A decision log: it records the outcomes that recovery needs to resolve prepared transactions. */
 export interface Judge {
   /**
-   * The outcome of a transaction, for ever the same. One that is not decided yet is ruled out by the question. Rejects
-   * when that cannot be known now.
+   * Resolves with the outcome of a transaction, which never changes afterwards. If the transaction is undecided, this call aborts
+   * it (presumed abort). Rejects if the outcome cannot be determined now.
    */
   verdict(txn: string): Promise<Ending>;
-  /** The commits that are kept. */
+  /** Lists the committed transactions in the log. */
   decisions(): Promise<Decision[]>;
-  /** Forgets commits whose branches have all ended. */
+  /** Deletes the entries of committed transactions whose branches have all ended. */
   forget(txns: readonly string[]): Promise<void>;
-  /** Those among these transactions whose programs are gone for certain, if it knows of programs. */
+  /** Resolves with those of the given transactions whose processes have certainly exited or disconnected. */
   orphans?(txns: readonly string[]): Promise<ReadonlySet<string>>;
 }
 
 /**
- * A database that decides in the transactions that use it: it commits its own work together with the outcome. It promises
- * nothing, and needs no setting for that.
+ * A deciding database (last-resource commit). Ayes prepares the other participants first, and then commits this database together
+ * with a row that records the decision. The database needs no support for prepared transactions, but a transaction can include
+ * only one deciding database.
  */
 export interface Decider<Handle> extends Judge {
   readonly decides: true;
-  /** Makes the table of decisions if it is missing, and resolves with its scope, which is made once. */
+  /** Creates the decision log if it is missing, and resolves with its scope: an id that is generated once and stored in the log. */
   scope(): Promise<string>;
-  /** The scope, if the table is there: others may have promised to it. */
+  /** Resolves with the scope if the decision log already exists. Creates nothing. */
   formerScope?(): Promise<string | undefined>;
-  /** Begins its own part, before any other store promises. */
+  /** Begins this database's part of a transaction. Ayes calls it before any other participant prepares. */
   begin(txn: string, options: BranchOptions): Promise<DecidingBranch<Handle>>;
+  /** Checks the configuration before the first transaction, and resolves with any problems. */
   check(): Promise<Finding[]>;
+  /** Classifies an error that the handle has thrown, like `explain` of a `CustomParticipant`. */
   explain?(error: unknown): Why | undefined;
-  /** See `Participant`. */
+  /** Whether the connection pool has no free connection and a request is waiting for one. */
   isExhausted?(): boolean;
-  /** Closes what it has opened itself. It may be used again. */
+  /** Closes the connections that this object has opened itself. The object can be used again afterwards. */
   close?(): Promise<void>;
 }
 
+/** The part of a transaction that runs in the deciding database. */
 export interface DecidingBranch<Handle> {
+  /** What `t.join` resolves with. */
   readonly handle: Handle;
-  /** See `Branch`. */
+  /** `true` if the handle has refused a call because the commit had already begun. Ayes then aborts the transaction. */
   readonly wasCalledLate?: boolean;
+  /** Whether this error came from a call on the handle. */
   hasFailedWith?(error: unknown): boolean;
-  /** If statements of the function are under way: refuses further ones, and resolves when these are answered. */
+  /** If statements are still running, refuses further ones and resolves when they have finished. Otherwise returns `undefined`. */
   lastAnswers?(): Promise<void> | undefined;
-  /** Whether its commit has freed its connection: `end` has nothing to do then, and need not be called. */
+  /** `true` once `commit` has released the connection. Ayes then does not call `end`. */
   readonly isOver?: boolean;
-  /** For one that begins with its first statement: resolves once it certainly has, before others promise. Undefined if that is known. */
+  /**
+   * For a branch that delays its BEGIN until the first statement: resolves once the transaction has begun in the database. Returns
+   * `undefined` if it has already begun. Ayes calls it before any other participant prepares.
+   */
   start?(): Promise<unknown> | undefined;
   /**
-   * Writes the decision while the stores vote, naming all that may promise, so that the commit has less to do. It takes
-   * effect with the commit alone. Does nothing when it may turn out that there is nothing to decide.
+   * An optimization: writes the decision row while the named participants are still voting. The row takes effect only with
+   * `commit`. Does nothing if the transaction may turn out to be read-only.
    */
   foresee?(stores: readonly string[]): void;
   /**
-   * Commits its work and the decision, naming the stores that have promised. Resolves with `unknown` when the answer was
-   * lost. Rejects when it certainly did not commit and never will.
+   * Commits the branch together with the decision, which names the prepared participants. Resolves with `"unknown"` if the response
+   * was lost. Rejects only if the transaction has certainly not committed and never will.
    */
   commit(stores: readonly string[]): Promise<"committed" | "unknown">;
-  /** Rolls back, if it has not committed, and frees its connection. Called again, it waits for no answer any more. */
+  /** Rolls back unless the branch has committed, and releases its connection. A second call stops waiting for the database. */
   end(): Promise<void>;
 }
 
-/** Stores by name, as `open`, `connect` and `join` take them. */
-export type Stores = { readonly [name: string]: Participant<unknown> | Decider<unknown> };
+/** Databases and custom participants by name, as `open`, `connect` and `join` take them. `t.join(name)` uses these names. */
+export type Stores = { readonly [name: string]: AnyParticipant<unknown> | Decider<unknown> };
 
-/** A program without stores: `t.join` has nothing to give. */
+/** The type of `stores` when the application has passed none. `t.join` then accepts no name. */
 export type NoStores = Record<never, never>;
 
-/** What `t.join` gives for a store. */
+/** The type that `t.join` resolves with for this database or participant. */
 export type HandleOf<Store> = Store extends { begin(...asked: never[]): Promise<{ readonly handle: infer Handle }> }
   ? Handle
   : never;

@@ -5,15 +5,7 @@ import { compact } from "../api/compact.js";
 import type { StoreStep } from "../api/decisions-api.js";
 import { AyesError, asAyesError, type Why } from "../api/errors.js";
 import { describe } from "../api/json-shape.js";
-import type {
-  Branch,
-  BranchId,
-  BranchOptions,
-  DecidingBranch,
-  Isolation,
-  JoinOptions,
-  Judge,
-} from "../api/participant-api.js";
+import type { BranchId, BranchOptions, DecidingBranch, Isolation, JoinOptions, Judge } from "../api/participant-api.js";
 import {
   commitTogether,
   type DecidingCluster,
@@ -30,6 +22,7 @@ import {
 import { type KeyBranch, tablesOf } from "./keys/tables.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./members.js";
+import type { AnyBranch } from "./method-names.js";
 import { votingOf } from "./participant-vote.js";
 import type { StoreService } from "./store-service.js";
 import { traced } from "./traced-branch.js";
@@ -39,7 +32,7 @@ const SLOW = "the locks of its keys were not free in time";
 const LATEST = "read committed";
 const ISOLATIONS: readonly unknown[] = ["read uncommitted", "read committed", "repeatable read", "serializable"];
 
-type Begun = Branch<unknown> | DecidingBranch<unknown>;
+type Begun = AnyBranch<unknown> | DecidingBranch<unknown>;
 /** The store that decides, and its branch. */
 type Deciding = { member: Member; branch: DecidingBranch<unknown> };
 type Joined = { isolation: Isolation | undefined; begun: Promise<Begun> };
@@ -306,7 +299,7 @@ export class Branches {
     return [...this.#begun.values()].some((branch) => "hasWritten" in branch && branch.hasWritten);
   }
 
-  #voterOf(store: string, branch: Branch<unknown>): Voter {
+  #voterOf(store: string, branch: AnyBranch<unknown>): Voter {
     const voting = votingOf(branch, () => (this.#keys?.store === store ? this.#keys : undefined));
     const seen = traced(voting, store, (step) => void this.#steps.push(step));
     return {

@@ -5,11 +5,12 @@
 
 import type { Operation, Result, TransactOptions } from "../api/api.js";
 import { AyesError, asAyesError, type Why } from "../api/errors.js";
-import type { Branch, DecidingBranch, Ending } from "../api/participant-api.js";
+import type { CustomBranch, DecidingBranch, Ending } from "../api/participant-api.js";
 import type { KeyBranch } from "./keys/tables.js";
+import type { Vote } from "./method-names.js";
 
 /** A branch as far as it votes and ends. */
-export type Voting = Pick<Branch<unknown>, "promise" | "end">;
+export type Voting = Pick<CustomBranch<unknown>, "prepare" | "end">;
 
 /** A branch with the name of its store, and what the store says about its errors. */
 export type Voter = { store: string; branch: Voting; explain?(error: unknown): Why | undefined };
@@ -62,7 +63,7 @@ export async function commitTogether<End extends Ended>(
 ): Promise<Committed<End>> {
   // Most transactions are of one store, which decides: then nobody votes.
   const votes = voters.length > 0 ? await Promise.all(voters.map(voteOf)) : [];
-  const promised = voters.filter((_, index) => votes[index] === "promised");
+  const promised = voters.filter((_, index) => votes[index] === "prepared");
   const refusal = votes.find((vote) => typeof vote === "object");
   if (refusal) {
     const isOver = await endAll(promised, "aborted");
@@ -80,9 +81,9 @@ export async function commitTogether<End extends Ended>(
 }
 
 /** The vote of a store, or why it says no. */
-async function voteOf({ store, branch, explain }: Voter): Promise<"promised" | "unchanged" | Why> {
+async function voteOf({ store, branch, explain }: Voter): Promise<Vote | Why> {
   try {
-    return await branch.promise();
+    return await branch.prepare();
   } catch (error) {
     return refusalOf(error, store, explain?.(error));
   }
@@ -118,13 +119,13 @@ export function impatient(branch: Voting, store: string, leftMs: () => number): 
   };
   return {
     end,
-    async promise() {
+    async prepare() {
       // A deadline that is over still leaves a millisecond, for those who have to wait for something.
       if (leftMs() <= 1) {
         await end("aborted").catch(() => undefined);
         throw new AyesError("abandoned", BUSY);
       }
-      const vote = await within(Math.max(1, leftMs()), branch.promise());
+      const vote = await within(Math.max(1, leftMs()), branch.prepare());
       if (vote !== LATE) return vote;
       // Nobody knows whether it has promised. It never commits, since the decider is not asked.
       await letGo();

@@ -1,9 +1,10 @@
 /** What each rule of the contract demands of a participant. */
 
-import { match, notStrictEqual, ok, strictEqual } from "node:assert";
-import type { Branch, Participant } from "../api/participant-api.js";
-import type { ParticipantSetup, Rule } from "./contract.js";
-import { newName, type Part, Scene } from "./contract-scene.js";
+import { notStrictEqual, ok, strictEqual } from "node:assert";
+import type { AnyParticipant } from "../api/participant-api.js";
+import type { Rule } from "./contract.js";
+import { newName, type Part, Scene, type Setup } from "./contract-scene.js";
+import { type AnyBranch, listPrepared, prepareBranch } from "./method-names.js";
 
 type Keeping = <Handle>(scene: Scene<Handle>) => Promise<void>;
 
@@ -13,7 +14,7 @@ const DAY_MS = 86_400_000;
 const MANY = 12;
 
 /** Resolves when the participant keeps the rule. */
-export async function keep<Handle>(rule: Rule, setup: ParticipantSetup<Handle>): Promise<void> {
+export async function keep<Handle>(rule: Rule, setup: Setup<Handle>): Promise<void> {
   const store = rule === "takesLongNames" ? LONGEST_STORE : undefined;
   await new Scene(setup, store).play((scene) => KEEPING[rule](scene));
 }
@@ -25,13 +26,13 @@ const KEEPING: Record<Rule, Keeping> = {
     await scene.writeOutside(replaced, "old");
     const part = await scene.write(participant);
     await scene.setup.write(part.branch.handle, replaced, "new");
-    strictEqual(await scene.during("promise", part.branch.promise()), "promised");
+    strictEqual(await scene.during("prepare", prepareBranch(part.branch)), "prepared");
     const { since } = await scene.requireListed(participant, part.id);
-    ok(Math.abs(since - Date.now()) < DAY_MS, `since is ${since}: it must be in milliseconds since 1970`);
-    await scene.requireEntry(part.name, undefined, "others see an entry that is only promised");
-    await scene.requireEntry(replaced, "old", "others see a change that is only promised");
+    ok(Math.abs(since - Date.now()) < DAY_MS, `\`since\` must be in milliseconds since 1970, not ${since}`);
+    await scene.requireEntry(part.name, undefined, "a new entry is visible before its prepared branch has committed");
+    await scene.requireEntry(replaced, "old", "an update is visible before its prepared branch has committed");
     await scene.endOwn(part, "committed");
-    await scene.requireEntry(replaced, "new", "a change is lost");
+    await scene.requireEntry(replaced, "new", "a committed update was lost");
   },
 
   async ownerEnds(scene) {
@@ -53,7 +54,7 @@ const KEEPING: Record<Rule, Keeping> = {
     await scene.end(other, part.id, "committed");
     await scene.end(owner, part.id, "committed");
     await scene.endOwn(part, "committed");
-    await scene.requireEntry(part.name, "later", "a branch was committed twice");
+    await scene.requireEntry(part.name, "later", "a repeated commit applied the changes of a branch again");
     const next = await scene.promise(owner);
     await scene.endOwn(next, "committed");
     await requireOutcome(scene, other, next, "committed");
@@ -66,7 +67,7 @@ const KEEPING: Record<Rule, Keeping> = {
       await scene.endOwn(part, "unknown");
       participant = await scene.openElsewhere();
       await scene.requireFree(participant, part.id);
-      await scene.requireEntry(part.name, undefined, "others see an entry whose outcome is not known");
+      await scene.requireEntry(part.name, undefined, "a new entry is visible while its branch is in doubt");
       await scene.end(participant, part.id, ending);
       await requireOutcome(scene, participant, part, ending);
     }
@@ -79,7 +80,7 @@ const KEEPING: Record<Rule, Keeping> = {
       await scene.endOwn(part, ending);
       await requireOutcome(scene, participant, part, "aborted");
       await scene.writeOutside(part.name, "free");
-      await scene.requireEntry(part.name, "free", "a later change is lost");
+      await scene.requireEntry(part.name, "free", "a write after the rollback was lost");
     }
   },
 
@@ -88,22 +89,20 @@ const KEEPING: Record<Rule, Keeping> = {
     for (let round = 0; round < MANY; round += 1) {
       const part = await scene.write(participant);
       const { branch } = part;
-      await scene.requireRefusal("`fail`", Promise.resolve(scene.setup.fail?.(branch.handle)));
+      await scene.requireRefusal("fail", Promise.resolve(scene.setup.fail?.(branch.handle)));
       const more = newName();
-      const hasMore = await isDone(
-        scene.during("write after a failure", scene.setup.write(branch.handle, more, "new")),
-      );
-      const vote = await scene.during("promise", branch.promise()).catch(() => "refused");
-      notStrictEqual(vote, "unchanged", "it says that nothing was changed, and has lost an entry");
-      const ending = vote === "promised" ? "committed" : "aborted";
+      const hasMore = await isDone(scene.during("write", scene.setup.write(branch.handle, more, "new")));
+      const vote = await scene.during("prepare", prepareBranch(branch)).catch(() => "refused");
+      notStrictEqual(vote, "unchanged", 'the branch voted "unchanged" although it had written an entry');
+      const ending = vote === "prepared" ? "committed" : "aborted";
       // After a no there is nothing to end.
-      if (vote === "promised") await scene.endOwn(part, ending);
+      if (vote === "prepared") await scene.endOwn(part, ending);
       await requireOutcome(scene, participant, part, ending);
       const text = ending === "committed" && hasMore ? "new" : undefined;
       await scene.requireEntry(
         more,
         text,
-        "of two entries, one before and one after a failed statement, half is there",
+        "only part of a branch was committed: it wrote one entry before a failed statement and one after it",
       );
     }
   },
@@ -114,16 +113,15 @@ const KEEPING: Record<Rule, Keeping> = {
     await scene.writeOutside(name, "old");
     for (let round = 0; round < MANY; round += 1) {
       const part = await scene.begin(participant);
-      strictEqual(await scene.setup.read(part.branch.handle, name), "old", "the entry that it reads");
-      const vote = await scene.during("promise", part.branch.promise());
-      match(vote, /^(promised|unchanged)$/);
+      strictEqual(await scene.setup.read(part.branch.handle, name), "old", "a branch cannot read a committed entry");
+      const vote = await scene.during("prepare", prepareBranch(part.branch));
       // One that has changed nothing has ended.
-      if (vote === "promised") await scene.endOwn(part, "unknown");
+      if (vote === "prepared") await scene.endOwn(part, "unknown");
       if (round === 0) participant = await scene.openElsewhere();
       await scene.end(participant, part.id, "committed");
       await scene.requireEnded(participant, part.id);
     }
-    await scene.requireEntry(name, "old", "a branch that only read has changed an entry");
+    await scene.requireEntry(name, "old", "a read-only branch changed an entry");
   },
 
   async endsQuietly(scene) {
@@ -144,9 +142,9 @@ const KEEPING: Record<Rule, Keeping> = {
     (await scene.start(id, name)).kill("SIGKILL");
     const { participant } = await scene.open();
     await scene.requireFree(participant, id);
-    await scene.requireEntry(name, undefined, "others see an entry that is only promised");
+    await scene.requireEntry(name, undefined, "a new entry is visible before its prepared branch has committed");
     await scene.end(participant, id, "committed");
-    await scene.requireEntry(name, "new", "what a killed program had promised is lost");
+    await scene.requireEntry(name, "new", "a prepared branch was lost when its process was killed");
     await scene.requireEnded(participant, id);
   },
 
@@ -164,7 +162,7 @@ const KEEPING: Record<Rule, Keeping> = {
     await scene.end(participant, part.id, "committed");
     await requireOutcome(scene, participant, part, "committed");
     if (scene.setup.isExclusive) return;
-    await scene.until("a program that was there before the restart uses the store again", async () => {
+    await scene.until("a participant that was opened before the restart to work again", async () => {
       return (await scene.listed(owner, part.id)) === undefined;
     });
   },
@@ -182,7 +180,7 @@ const KEEPING: Record<Rule, Keeping> = {
       const tried = stopped.commit();
       stopped.kill("SIGCONT");
       await tried;
-      await scene.requireEntry(name, "free", "a program woke and committed what had been rolled back");
+      await scene.requireEntry(name, "free", "a paused process committed a branch that had already been rolled back");
       await scene.requireEnded(participant, id);
     } finally {
       stopped.kill("SIGKILL");
@@ -216,11 +214,11 @@ const KEEPING: Record<Rule, Keeping> = {
     const { id } = part;
     await scene.endOwn(part, "unknown");
     const scope = [...scene.scope].reverse().join("");
-    const listed = await participant.promised(scope);
-    ok(!listed.some(({ txn }) => txn === id.txn), "`promised` lists a branch of another scope");
+    const listed = await listPrepared(participant, scope);
+    ok(!listed.some(({ txn }) => txn === id.txn), "`prepared` lists a branch of another scope");
     for (const other of [{ scope }, { txn: scene.newBranch().txn }, { store: "other" }]) {
       await scene.end(participant, { ...id, ...other }, "aborted");
-      ok(await scene.listed(participant, id), `\`end\` has ended a branch with another ${Object.keys(other)}`);
+      ok(await scene.listed(participant, id), `\`end\` ended a branch with a different \`${Object.keys(other)}\``);
     }
     await scene.end(participant, id, "committed");
     await requireOutcome(scene, participant, part, "committed");
@@ -229,8 +227,8 @@ const KEEPING: Record<Rule, Keeping> = {
   async passesCheck(scene) {
     const { participant } = await scene.open();
     for (const { prevents, says, next } of await participant.check()) {
-      ok(!prevents, `it cannot take part: ${says}; ${next}`);
-      ok(says !== "" && next !== "", "a finding says what is wrong, and what to change");
+      ok(!prevents, `\`check\` rejects the configuration: ${says} (${next})`);
+      ok(says !== "" && next !== "", "`says` and `next` of a finding must not be empty");
     }
   },
 
@@ -239,7 +237,7 @@ const KEEPING: Record<Rule, Keeping> = {
     const told = findings.filter(({ prevents }) => prevents).map(({ next }) => next);
     ok(
       told.some((next) => next.includes(setting)),
-      `none of the findings that prevent it says to change ${setting}: ${JSON.stringify(told)}`,
+      `no finding with \`prevents: true\` mentions ${setting} in its \`next\`: ${JSON.stringify(told)}`,
     );
   },
 
@@ -250,7 +248,12 @@ const KEEPING: Record<Rule, Keeping> = {
     const usePool = async () => {
       const names = Array.from({ length: write ? MANY : 0 }, newName);
       await Promise.all(names.map((name) => write?.(name, "plain")));
-      for (const name of names) await scene.requireEntry(name, "plain", "a connection of the pool belongs to a branch");
+      for (const name of names)
+        await scene.requireEntry(
+          name,
+          "plain",
+          "a write outside any transaction was lost, because the pool handed out the connection of a branch",
+        );
     };
     await usePool();
     await scene.endOwn(part, "unknown");
@@ -274,40 +277,44 @@ const KEEPING: Record<Rule, Keeping> = {
     await scene.endOwn(first, "committed");
     if (hasChanged) await scene.endOwn(second, "committed");
     const text = hasChanged ? "second" : "new";
-    await scene.requireEntry(first.name, text, "of two changes of one entry the first to commit is the last one seen");
+    await scene.requireEntry(
+      first.name,
+      text,
+      "after two branches changed the same entry, it does not have the value of the last commit",
+    );
   },
 };
 
 async function requireOutcome<Handle>(
   scene: Scene<Handle>,
-  participant: Participant<Handle>,
+  participant: AnyParticipant<Handle>,
   { id, name }: Pick<Part<unknown>, "id" | "name">,
   ending: "committed" | "aborted",
 ): Promise<void> {
   await scene.requireEnded(participant, id);
   const isCommitted = ending === "committed";
-  const why = isCommitted ? "what was committed is not there" : "something is left of a branch that did not commit";
+  const why = isCommitted ? "a committed entry is missing" : "an entry of a rolled-back branch is visible";
   await scene.requireEntry(name, isCommitted ? "new" : undefined, why);
 }
 
 /** Writes an entry that another branch has promised. Resolves with whether it has promised that too, and not ended. */
 async function changesToo<Handle>(
   scene: Scene<Handle>,
-  participant: Participant<Handle>,
-  branch: Branch<Handle>,
+  participant: AnyParticipant<Handle>,
+  branch: AnyBranch<Handle>,
   name: string,
 ): Promise<boolean> {
-  const writing = scene.during("write of a locked entry", scene.setup.write(branch.handle, name, "second"));
+  const writing = scene.during("write", scene.setup.write(branch.handle, name, "second"));
   const error = await writing.then(
     () => undefined,
     (error: unknown) => error,
   );
   if (error !== undefined && participant.explain) {
-    ok(participant.explain(error), `\`explain\` says nothing about a lock that was not free in time: ${error}`);
+    ok(participant.explain(error), `\`explain\` does not recognize a lock timeout: ${error}`);
   }
-  const vote = await scene.during("promise after a locked entry", branch.promise()).catch(() => "refused");
-  if (vote !== "promised") return false;
-  if (error !== undefined) await scene.during("end of a branch that changed nothing", branch.end("aborted"));
+  const vote = await scene.during("prepare", prepareBranch(branch)).catch(() => "refused");
+  if (vote !== "prepared") return false;
+  if (error !== undefined) await scene.during('branch.end("aborted")', branch.end("aborted"));
   return error === undefined;
 }
 

@@ -3,27 +3,31 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert";
 import { setTimeout as sleep } from "node:timers/promises";
 import { newId } from "../api/ids.js";
-import type { Branch, BranchId, Ending, Participant, PromisedBranch } from "../api/participant-api.js";
-import type { OpenedParticipant, ParticipantSetup, PromisingProgram } from "./contract.js";
+import type { AnyParticipant, BranchId, Ending, PreparedBranch } from "../api/participant-api.js";
+import type { OpenedParticipant, ParticipantSetup, PreparedProcess } from "./contract.js";
+import { type AnyBranch, listPrepared, prepareBranch } from "./method-names.js";
 
 const PATIENCE_MS = 60_000;
 const DEADLINE_MS = 10_000;
 const AGAIN_MS = 20;
 
+export type Setup<Handle> = ParticipantSetup<Handle, AnyParticipant<Handle>>;
+type Opened<Handle> = OpenedParticipant<Handle, AnyParticipant<Handle>>;
+
 /** A branch under way, with an entry that it may write. */
-export type Part<Handle> = { id: BranchId; branch: Branch<Handle>; name: string };
+export type Part<Handle> = { id: BranchId; branch: AnyBranch<Handle>; name: string };
 
 export class Scene<Handle> {
-  readonly setup: ParticipantSetup<Handle>;
+  readonly setup: Setup<Handle>;
   readonly scope: string;
   readonly store: string;
   readonly patienceMs: number;
-  readonly #opened: OpenedParticipant<Handle>[] = [];
+  readonly #opened: Opened<Handle>[] = [];
   readonly #begun: BranchId[] = [];
   /** What is under way, to be told when it does not end. */
   #step = "";
 
-  constructor(setup: ParticipantSetup<Handle>, store = "contract") {
+  constructor(setup: Setup<Handle>, store = "contract") {
     this.setup = setup;
     this.scope = newId().slice(-16);
     this.store = store;
@@ -33,20 +37,20 @@ export class Scene<Handle> {
   /** Runs a test in it. Rejects when it does not end. */
   async play(test: (scene: this) => Promise<void>): Promise<void> {
     try {
-      await within(this.patienceMs, test(this), () => `this has not ended: ${this.#step}`);
+      await within(this.patienceMs, test(this), () => `waiting for ${this.#step}`);
     } finally {
       await within(this.patienceMs / 10, this.#clear(), () => "").catch(() => undefined);
     }
   }
 
-  async open(): Promise<OpenedParticipant<Handle>> {
+  async open(): Promise<Opened<Handle>> {
     const opened = await this.during("open", this.setup.open({ scope: this.scope, store: this.store }));
     this.#opened.push(opened);
     return opened;
   }
 
   /** The store as another program has it. One that only one program can have is closed first. */
-  async openElsewhere(): Promise<Participant<Handle>> {
+  async openElsewhere(): Promise<AnyParticipant<Handle>> {
     if (this.setup.isExclusive) await this.close();
     return (await this.open()).participant;
   }
@@ -61,74 +65,75 @@ export class Scene<Handle> {
     return id;
   }
 
-  async begin(participant: Participant<Handle>, deadlineMs = DEADLINE_MS): Promise<Part<Handle>> {
+  async begin(participant: AnyParticipant<Handle>, deadlineMs = DEADLINE_MS): Promise<Part<Handle>> {
     const id = this.newBranch();
     const branch = await this.during("begin", participant.begin(id, { deadlineMs }));
     return { id, branch, name: newName() };
   }
 
   /** Another program that has promised an entry. */
-  async start(id: BranchId, name: string): Promise<PromisingProgram> {
+  async start(id: BranchId, name: string): Promise<PreparedProcess> {
     const program = await this.during("start", Promise.resolve(this.setup.start?.(id, name, "new")));
-    ok(program, "`start` gives no program");
+    ok(program, "`start` must resolve with a process");
     return program;
   }
 
   /** A branch that has written its entry. */
-  async write(participant: Participant<Handle>, text = "new"): Promise<Part<Handle>> {
+  async write(participant: AnyParticipant<Handle>, text = "new"): Promise<Part<Handle>> {
     const part = await this.begin(participant);
     await this.during("write", this.setup.write(part.branch.handle, part.name, text));
     return part;
   }
 
   /** A branch that has written its entry and promised it. */
-  async promise(participant: Participant<Handle>, text = "new"): Promise<Part<Handle>> {
+  async promise(participant: AnyParticipant<Handle>, text = "new"): Promise<Part<Handle>> {
     const part = await this.write(participant, text);
     strictEqual(
-      await this.during("promise", part.branch.promise()),
-      "promised",
-      "the vote of a branch that has written",
+      await this.during("prepare", prepareBranch(part.branch)),
+      "prepared",
+      'a branch that has written must vote "prepared"',
     );
     return part;
   }
 
-  end(participant: Participant<Handle>, id: BranchId, ending: Ending): Promise<void> {
-    return this.during(`end as ${ending}`, participant.end(id, ending));
+  end(participant: AnyParticipant<Handle>, id: BranchId, ending: Ending): Promise<void> {
+    return this.during(`participant.end(id, "${ending}")`, participant.end(id, ending));
   }
 
   /** Ends the owner's branch. */
   endOwn({ branch }: Part<Handle>, ending: Ending | "unknown"): Promise<void> {
-    return this.during(`end of its own branch as ${ending}`, branch.end(ending));
+    return this.during(`branch.end("${ending}")`, branch.end(ending));
   }
 
   /** This branch in the list of promises. */
-  async listed(participant: Participant<Handle>, { txn }: BranchId): Promise<PromisedBranch | undefined> {
-    const all = await this.during("promised", participant.promised(this.scope));
+  async listed(participant: AnyParticipant<Handle>, { txn }: BranchId): Promise<PreparedBranch | undefined> {
+    const all = await this.during("prepared", listPrepared(participant, this.scope));
     const found = all.filter((branch) => branch.txn === txn);
-    ok(found.length < 2, "a branch is listed once");
+    ok(found.length < 2, "`prepared` lists the same branch more than once");
     return found[0];
   }
 
-  async requireListed(participant: Participant<Handle>, id: BranchId): Promise<PromisedBranch> {
+  async requireListed(participant: AnyParticipant<Handle>, id: BranchId): Promise<PreparedBranch> {
     const found = await this.listed(participant, id);
-    ok(found, "`promised` does not list a branch that has promised and not ended");
+    ok(found, "`prepared` does not list a branch that is still prepared");
     const { scope, txn, store } = found;
     deepStrictEqual({ scope, txn, store }, id);
     return found;
   }
 
   /** Requires that it is listed, and held by no connection: a server needs a moment to see that one was closed. */
-  async requireFree(participant: Participant<Handle>, id: BranchId): Promise<void> {
+  async requireFree(participant: AnyParticipant<Handle>, id: BranchId): Promise<void> {
     while ((await this.requireListed(participant, id)).isHeld) {
-      await this.during("`isHeld` becomes false once the connection is gone", sleep(AGAIN_MS));
+      this.#step = "`isHeld` to become false after the connection was closed";
+      await sleep(AGAIN_MS);
     }
   }
 
-  async requireEnded(participant: Participant<Handle>, id: BranchId): Promise<void> {
+  async requireEnded(participant: AnyParticipant<Handle>, id: BranchId): Promise<void> {
     strictEqual(
       await this.listed(participant, id),
       undefined,
-      "`promised` lists a branch that has ended or never promised",
+      "`prepared` lists a branch that has ended or was never prepared",
     );
   }
 
@@ -151,7 +156,7 @@ export class Scene<Handle> {
   }
 
   async requireRefusal(what: string, work: Promise<unknown>): Promise<void> {
-    await rejects(this.during(what, work), `${what} must reject`);
+    await rejects(this.during(what, work), `\`${what}\` must reject`);
   }
 
   /** Notes what is under way, to be told if it does not end. */
@@ -179,7 +184,7 @@ export function newName(): string {
 async function within(ms: number, work: Promise<void>, says: () => string): Promise<void> {
   const over = new AbortController();
   const late = sleep(ms, undefined, { signal: over.signal }).then(
-    () => Promise.reject(new Error(`after ${ms} ms ${says()}`)),
+    () => Promise.reject(new Error(`timed out after ${ms} ms ${says()}`)),
     () => undefined,
   );
   await Promise.race([work, late]).finally(() => over.abort());

@@ -3,88 +3,103 @@
  * loaded only when a test runs.
  */
 
-import type { BranchId, Finding, Participant } from "../api/participant-api.js";
+import type { AnyParticipant, BranchId, Finding, Participant } from "../api/participant-api.js";
 
-/** `test` of `node:test` or tap, `test` or `it` of vitest, jest or mocha. */
+/** The function that defines a test: `test` of `node:test` or tap, or `test` or `it` of Vitest, Jest or Mocha. */
 export type TestFunction = (name: string, work: () => Promise<void>) => unknown;
 
 /**
- * A store to be proven, by entries that have a name and a text. Names are letters, digits and `-`, 40 at most. What is
- * optional allows more tests; those that lack something are skipped, and say what.
+ * Tells `participantContract` how to use your participant. The tests read and write entries, each of which has a name and a text.
+ * A name consists of at most 40 letters, digits and `-`. If you omit an optional function, the tests that need it are skipped.
+ *
+ * To annotate a setup, pass the type of your participant as the second argument: `ParticipantSetup<Handle, MyParticipant>`.
  */
-export type ParticipantSetup<Handle> = {
-  /** Opens the store with connections of its own, as another program does. `store` is its name in the branches to come. */
-  open(about: Omit<BranchId, "txn">): Promise<OpenedParticipant<Handle>>;
-  /** Whether only one program at a time can have the store open. */
+export type ParticipantSetup<Handle, Tested = Participant<Handle>> = {
+  /** Opens the participant with new connections, as another process would. `about` has the scope and name that branches will use. */
+  open(about: Omit<BranchId, "txn">): Promise<OpenedParticipant<Handle, Tested>>;
+  /** Set it to `true` if only one process at a time can open the participant. */
   isExclusive?: boolean;
-  /** Writes an entry in a transaction, new or not. */
+  /** Creates or replaces an entry inside a transaction. */
   write(handle: Handle, name: string, text: string): Promise<unknown>;
+  /** Reads an entry inside a transaction. Resolves with `undefined` if the entry does not exist. */
   read(handle: Handle, name: string): Promise<string | undefined>;
-  /** The entries as a program finds them that has no part in any transaction. An exclusive store is open then. */
+  /** Reads and writes entries outside any transaction. An exclusive participant is open during these calls. */
   outside: {
     write(name: string, text: string): Promise<unknown>;
     read(name: string): Promise<string | undefined>;
   };
-  /** Does something in a transaction that the store refuses, such as a statement with a mistake. Rejects. */
+  /** Runs an operation that fails inside a transaction, such as an invalid statement. It must reject. */
   fail?(handle: Handle): Promise<unknown>;
-  /** Kills the store with SIGKILL and starts it again. An exclusive store is closed then. */
+  /** Kills the participant's server with SIGKILL and starts it again. An exclusive participant is closed during this call. */
   restart?(): Promise<unknown>;
   /**
-   * Starts a program that opens the store, begins this branch, writes the entry and promises. Resolves when it has. An
-   * exclusive store is closed then.
+   * Starts a process that opens the participant, begins this branch, writes the entry and prepares the branch. Resolves once the
+   * branch is prepared. An exclusive participant is closed during this call.
    */
-  start?(branch: BranchId, name: string, text: string): Promise<PromisingProgram>;
-  /** What `check` finds in a store that cannot take part, and the setting that must be changed. */
+  start?(branch: BranchId, name: string, text: string): Promise<PreparedProcess>;
+  /** Calls `check` on a misconfigured participant. Resolves with the findings, and the name of the setting that they must mention. */
   unfit?(): Promise<{ findings: readonly Finding[]; setting: string }>;
-  /** How long a test waits for what must happen: 60,000 unless given. Give the runner a greater limit. */
+  /** The timeout of each test in milliseconds. Default: 60,000. Set your test runner's timeout higher than this. */
   patienceMs?: number;
 };
 
-export type OpenedParticipant<Handle> = {
-  participant: Participant<Handle>;
-  /** Writes an entry outside of any transaction, over a connection from the pool that the participant was given. */
+/** What `open` of a `ParticipantSetup` resolves with. */
+export type OpenedParticipant<Handle, Tested = Participant<Handle>> = {
+  participant: Tested;
+  /** Writes an entry outside any transaction, using the same connection pool as the participant. */
   write?(name: string, text: string): Promise<unknown>;
+  /** Closes the participant's connections. */
   close(): Promise<unknown>;
 };
 
-export type PromisingProgram = {
-  /** Sends it SIGKILL, SIGSTOP or SIGCONT. */
+/** A process that has prepared a branch and is waiting. `start` of a `ParticipantSetup` resolves with it. */
+export type PreparedProcess = {
+  /** Sends a signal to the process. */
   kill(signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): unknown;
-  /** Has it end its branch as committed. Resolves when it has tried; it may be stopped when it is told. */
+  /** Tells the process to call `end("committed")` on its branch, and resolves once it has tried. The process may be paused by SIGSTOP. */
   commit(): Promise<unknown>;
 };
+
+/** @deprecated Use `PreparedProcess`. */
+export type PromisingProgram = PreparedProcess;
 
 type Need = "isShared" | "fail" | "restart" | "start" | "unfit";
 
 /** Each rule by its function, with what it says and what it needs. */
 const RULES = {
-  listsPromises: ["what is promised is listed, and nobody sees its data"],
-  ownerEnds: ["its owner commits it, or rolls it back"],
-  anybodyEnds: ["anybody commits it while its owner is alive, and twice is once", "isShared"],
-  letsGo: ["after `unknown` it stays, and can be finished"],
-  leavesNothing: ["what was not promised leaves nothing"],
-  neverHalf: ["after a failed statement it refuses, or promises the rest", "fail"],
-  readsOnly: ["a branch that only read can be finished by anybody"],
-  endsQuietly: ["ending what has ended, or never was, is quiet"],
-  outlivesProgram: ["a promise outlives SIGKILL of its program", "start"],
-  outlivesStore: ["a promise outlives SIGKILL of the store", "restart"],
-  ignoresStopped: ["an owner that is stopped does not stop others, and obeys when it wakes", "isShared", "start"],
-  agrees: ["two recoveries at once agree"],
-  takesLongNames: ["names of the greatest length work"],
-  leavesOthers: ["promises of others are neither listed nor touched"],
-  passesCheck: ["`check` lets it take part"],
+  listsPromises: ["a prepared branch is listed, and its changes are not visible"],
+  ownerEnds: ["the owner can commit or roll back a prepared branch"],
+  anybodyEnds: ["another process can commit a branch while its owner is alive, and commits are idempotent", "isShared"],
+  letsGo: ['a branch stays prepared after `end("unknown")`, and can be resolved later'],
+  leavesNothing: ["a branch that was never prepared leaves no changes or locks"],
+  neverHalf: ["after a failed statement, a branch votes no or prepares all other changes", "fail"],
+  readsOnly: ["any process can resolve a read-only branch"],
+  endsQuietly: ["ending a finished or unknown branch does nothing"],
+  outlivesProgram: ["a prepared branch survives SIGKILL of its process", "start"],
+  outlivesStore: ["a prepared branch survives SIGKILL of the participant's server", "restart"],
+  ignoresStopped: ["a paused owner does not block a rollback, and cannot commit afterwards", "isShared", "start"],
+  agrees: ["concurrent recoveries reach the same outcome"],
+  takesLongNames: ["a participant name of 64 characters works"],
+  leavesOthers: ["branches of other scopes are not listed, and `end` affects only the given branch"],
+  passesCheck: ["`check` accepts a correct configuration"],
   namesSetting: ["`check` names the setting to change", "unfit"],
-  keepsConnection: ["a connection with a promise never goes back to its pool"],
-  waitsNoLonger: ["no lock is waited for beyond the deadline"],
+  keepsConnection: ["a connection with a prepared branch never returns to the pool"],
+  waitsNoLonger: ["a lock wait ends by the deadline"],
 } as const satisfies Record<string, readonly [string, ...Need[]]>;
 
 export type Rule = keyof typeof RULES;
 
 /**
- * Proves a store of your own: a test for each rule that a participant must keep. Each uses branches and entries of its own, so
- * they may run side by side, and the store may have other data.
+ * Defines one test for each rule that a custom participant must follow. Each test uses its own branches and entries, so the tests
+ * can run concurrently and the participant may hold other data.
+ *
+ * @param test Your test runner's `test` or `it` function.
+ * @param setup How to open the participant, and how to read and write an entry in it.
  */
-export function participantContract<Handle>(test: TestFunction, setup: ParticipantSetup<Handle>): void {
+export function participantContract<Handle>(
+  test: TestFunction,
+  setup: ParticipantSetup<Handle, AnyParticipant<Handle>>,
+): void {
   for (const [rule, [name, ...needs]] of Object.entries(RULES) as [Rule, readonly [string, ...Need[]]][]) {
     const lacking = needs.find((need) => (need === "isShared" ? setup.isExclusive : setup[need] === undefined));
     if (lacking !== undefined) skip(test, name, lacking);
@@ -94,7 +109,8 @@ export function participantContract<Handle>(test: TestFunction, setup: Participa
 
 /** TestFunctions without a `skip` report it as passed, and the name tells. */
 function skip(test: TestFunction & { skip?: unknown }, name: string, lacking: Need): void {
-  const reason = lacking === "isShared" ? "one program at a time has the store" : `the setup has no \`${lacking}\``;
+  const reason =
+    lacking === "isShared" ? "only one process at a time can open the participant" : `the setup has no \`${lacking}\``;
   const run = typeof test.skip === "function" ? (test.skip as TestFunction) : test;
   run(`${name} (skipped: ${reason})`, async () => undefined);
 }

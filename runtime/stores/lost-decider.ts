@@ -3,12 +3,13 @@
 import type { Doubt, Doubts } from "../api/doubt-api.js";
 import { AyesError } from "../api/errors.js";
 import type { Log } from "../api/log.js";
-import type { Participant, PromisedBranch } from "../api/participant-api.js";
+import type { AnyParticipant, PreparedBranch } from "../api/participant-api.js";
 import { checkId } from "../api/validation.js";
 import { checkOrder } from "../cluster/doubts.js";
 import { withStoreDoubts } from "../cluster/store-doubts.js";
 import { laneOf } from "../cluster/store-reports.js";
 import type { Member } from "./members.js";
+import { listPrepared } from "./method-names.js";
 
 export type LostOptions = {
   members: readonly Member[];
@@ -17,7 +18,7 @@ export type LostOptions = {
   log: Log | undefined;
 };
 
-type Lost = { store: string; participant: Participant<unknown>; branch: PromisedBranch };
+type Lost = { store: string; participant: AnyParticipant<unknown>; branch: PreparedBranch };
 
 /** Ends all promises of this transaction to other deciders. Undefined when there are none. */
 export async function endLost(
@@ -48,6 +49,6 @@ export async function endLost(
 
 async function promisedIn({ name: store, participant }: Member, txn: string): Promise<Lost[]> {
   if (!participant) return [];
-  const promised = await participant.promised();
+  const promised = await listPrepared(participant);
   return promised.filter((branch) => branch.txn === txn).map((branch) => ({ store, participant, branch }));
 }

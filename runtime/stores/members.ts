@@ -3,9 +3,10 @@
 import { AyesError, asAyesError } from "../api/errors.js";
 import type { Log } from "../api/log.js";
 import { checkName } from "../api/names.js";
-import type { Decider, Finding, Participant, Stores } from "../api/participant-api.js";
+import type { AnyParticipant, Decider, Finding, Stores } from "../api/participant-api.js";
 import { reasonIn } from "./causes.js";
 import { MissingTable } from "./decision-rows.js";
+import { canListPrepared } from "./method-names.js";
 
 export type MemberOptions = {
   log: Log | undefined;
@@ -19,7 +20,7 @@ export class Member {
   readonly name: string;
   readonly store: Stores[string];
   /** The store as one that promises, unless it was made to decide. */
-  readonly participant: Participant<unknown> | undefined;
+  readonly participant: AnyParticipant<unknown> | undefined;
   /** The store as one that decides, if it can. */
   readonly decider: Decider<unknown> | undefined;
   readonly #options: MemberOptions;
@@ -66,7 +67,7 @@ export class Member {
     this.#tell(findings);
   }
 
-  get asParticipant(): Participant<unknown> {
+  get asParticipant(): AnyParticipant<unknown> {
     if (this.participant) return this.participant;
     throw new AyesError("invalid", `store ${JSON.stringify(this.name)} cannot promise`);
   }
@@ -131,8 +132,12 @@ export class Member {
 export function requireStores(stores: Stores): void {
   for (const [name, store] of Object.entries(stores)) {
     const { begin, check } = Object(store) as Partial<Record<string, unknown>>;
-    if (typeof begin === "function" && typeof check === "function") continue;
-    const detail = `store ${JSON.stringify(name)} is not one yet: make it of your pool or file, by postgres(pool), mysql(pool), pglite(db) or sqlite(path)`;
+    if (typeof begin !== "function" || typeof check !== "function") {
+      const detail = `${JSON.stringify(name)} in stores is not a participant. Wrap your pool or file with postgres(pool), mysql(pool), pglite(db) or sqlite(path)`;
+      throw new AyesError("invalid", detail);
+    }
+    if ("decides" in store || canListPrepared(store)) continue;
+    const detail = `participant ${JSON.stringify(name)} has no prepared() method. Add one that lists its prepared transactions, so that Ayes can resolve them after a crash`;
     throw new AyesError("invalid", detail);
   }
 }

@@ -1,7 +1,7 @@
 /** MariaDB and MySQL as stores that take part in transactions, by XA, or decide for others. */
 
 import { warnOfOptions } from "../api/option-rules.js";
-import { type Decider, type Participant, STORE_RULES } from "../api/participant-api.js";
+import { type DatabaseParticipant, type Decider, STORE_RULES } from "../api/participant-api.js";
 import { MysqlDecider } from "./mysql/decider.js";
 import { type ConnectionOf, driverPoolOf, type MysqlPool } from "./mysql/drivers.js";
 import { MysqlParticipant } from "./mysql/participant.js";
@@ -10,14 +10,21 @@ import { Server } from "./mysql/server.js";
 export type { MysqlPool } from "./mysql/drivers.js";
 
 /**
- * Makes a store of a pool of `mysql2` or `mariadb`. `t.join` gives a connection of this pool, with its own types. One that cannot
- * promise decides in the transactions that use it, and so does one with `decides`. Tried with MariaDB 10.11 and MySQL 9.5.
+ * Makes a MariaDB or MySQL database the deciding database of every transaction that uses it, even if it could prepare
+ * transactions. Ayes prepares the other participants first, and then commits this database together with a row in `ayes_decisions`.
  */
 export function mysql<Pool extends MysqlPool>(pool: Pool, options: { decides: true }): Decider<ConnectionOf<Pool>>;
+/**
+ * Wraps a MariaDB or MySQL database so that it can take part in transactions, using XA. `pool` is a `mysql2` or `mariadb` pool,
+ * and `t.join` resolves with one of its connections. Tested with MariaDB 10.11 and MySQL 9.5.
+ *
+ * If the server cannot prepare transactions, as in a Galera cluster, it becomes the deciding database of each transaction that
+ * uses it. A transaction can include only one such database.
+ */
 export function mysql<Pool extends MysqlPool>(
   pool: Pool,
   options?: { decides?: false },
-): Participant<ConnectionOf<Pool>>;
+): DatabaseParticipant<ConnectionOf<Pool>>;
 export function mysql(pool: MysqlPool, options: { decides?: boolean } = {}): unknown {
   warnOfOptions("mysql", options, STORE_RULES);
   const server = new Server(driverPoolOf(pool));

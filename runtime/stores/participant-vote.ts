@@ -1,14 +1,14 @@
 /** The vote of a participant that may hold the keys of the transaction, and the end of its branch. */
 
 import { AyesError } from "../api/errors.js";
-import type { Branch } from "../api/participant-api.js";
 import type { KeyCommit, Voting } from "./commit.js";
 import type { KeyBranch } from "./keys/tables.js";
+import { type AnyBranch, prepareBranch } from "./method-names.js";
 
 /** `keys` returns the keys that this participant has to write, which are known only when the function has ended. */
-export function votingOf(branch: Branch<unknown>, keys: () => KeyCommit | undefined): Voting {
+export function votingOf(branch: AnyBranch<unknown>, keys: () => KeyCommit | undefined): Voting {
   return {
-    async promise() {
+    async prepare() {
       try {
         const entering = keys()?.enter(branch as unknown as KeyBranch);
         if (entering) await entering;
@@ -17,7 +17,7 @@ export function votingOf(branch: Branch<unknown>, keys: () => KeyCommit | undefi
         await branch.end("aborted").catch(() => undefined);
         throw error;
       }
-      return branch.promise();
+      return prepareBranch(branch);
     },
     async end(ending) {
       await branch.end(ending);

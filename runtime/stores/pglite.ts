@@ -1,7 +1,7 @@
 /** PGlite, a PostgreSQL inside of this program, as a store that takes part in transactions. */
 
 import { warnOfOptions } from "../api/option-rules.js";
-import { type Decider, type Participant, STORE_RULES } from "../api/participant-api.js";
+import { type DatabaseParticipant, type Decider, STORE_RULES } from "../api/participant-api.js";
 import { CallbackDatabase } from "./postgres/callback.js";
 import { PostgresDecider } from "./postgres/decider.js";
 import { guardPglite } from "./postgres/guards.js";
@@ -14,15 +14,22 @@ type Runs = { exec(text: string): Promise<readonly object[]> };
 type Pglite<Tx> = Runs & { transaction(work: (tx: Tx) => Promise<void>): Promise<unknown> };
 
 /**
- * Lets a PGlite take part in transactions. All share its one connection: a transaction has it until it has ended. One that cannot
- * promise decides in those that use it, and so does one with `decides`.
+ * Makes a PGlite database the deciding database of every transaction that uses it, even if it could prepare
+ * transactions. Ayes prepares the other participants first, and then commits this database together with a row in `ayes_decisions`.
  */
 export function pglite<Tx extends Runs>(db: Pglite<Tx>, options: { decides: true }): Decider<Tx>;
-export function pglite<Tx extends Runs>(db: Pglite<Tx>, options?: { decides?: false }): Participant<Tx>;
+/**
+ * Wraps a PGlite database so that it can take part in transactions. `t.join` resolves with a PGlite transaction. PGlite has a
+ * single connection, so its transactions run one at a time.
+ *
+ * Unless PGlite was started with `max_prepared_transactions` above 0, it becomes the deciding database of each transaction that
+ * uses it. A transaction can include only one such database.
+ */
+export function pglite<Tx extends Runs>(db: Pglite<Tx>, options?: { decides?: false }): DatabaseParticipant<Tx>;
 export function pglite<Tx extends Runs>(
   db: Pglite<Tx>,
   options: { decides?: boolean } = {},
-): Participant<Tx> | Decider<Tx> {
+): DatabaseParticipant<Tx> | Decider<Tx> {
   warnOfOptions("pglite", options, STORE_RULES);
   const database = new CallbackDatabase<Tx>({
     transaction: (work) => db.transaction(work),

@@ -2,7 +2,7 @@
 
 import { AyesError } from "../api/errors.js";
 import { warnOfOptions } from "../api/option-rules.js";
-import { type Decider, type Participant, STORE_RULES } from "../api/participant-api.js";
+import { type DatabaseParticipant, type Decider, STORE_RULES } from "../api/participant-api.js";
 import { CallbackDatabase } from "./postgres/callback.js";
 import { PostgresDecider } from "./postgres/decider.js";
 import { hasAll, libraryOf } from "./postgres/libraries.js";
@@ -12,23 +12,37 @@ import type { Database } from "./postgres/session.js";
 import type { TransactionOf } from "./postgres/transaction-of.js";
 
 const WANTED =
-  "postgres() takes a pool of pg, or an object of postgres.js, Drizzle, Kysely, Knex, TypeORM or Prisma for PostgreSQL";
+  "postgres() takes a pg Pool, or a postgres.js, Drizzle, Kysely, Knex, TypeORM or Prisma instance for PostgreSQL";
 
 /** Refuses all else when it is compiled. */
 type Fitting<Given> = [TransactionOf<Given>] extends [never] ? typeof WANTED : unknown;
 
 /**
- * Lets a PostgreSQL take part in transactions: `t.join` gives a client of the pool, or the library's own transaction. One that
- * cannot promise decides in those that use it, and so does one with `decides`.
+ * Makes a PostgreSQL database the deciding database of every transaction that uses it, even if it could prepare
+ * transactions. Ayes prepares the other participants first, and then commits this database together with a row in `ayes_decisions`.
  */
 export function postgres<Given extends object>(
   db: Given & Fitting<Given>,
   options: { decides: true },
 ): Decider<TransactionOf<Given>>;
+/**
+ * Wraps a PostgreSQL database so that it can take part in transactions. `db` is a `pg` pool, or a postgres.js, Drizzle, Kysely,
+ * Knex, TypeORM or Prisma instance. `t.join` resolves with a client of the pool, or with that library's transaction object.
+ *
+ * If `max_prepared_transactions` is 0, which is PostgreSQL's default, the database cannot prepare transactions. It then becomes
+ * the deciding database of each transaction that uses it. A transaction can include only one such database.
+ *
+ * @example
+ * const db = await join({ orders: postgres(pool) });
+ * await db.transaction(async (t) => {
+ *   const orders = await t.join("orders");
+ *   await orders.query("insert into orders (item) values ($1)", ["tea"]);
+ * });
+ */
 export function postgres<Given extends object>(
   db: Given & Fitting<Given>,
   options?: { decides?: false },
-): Participant<TransactionOf<Given>>;
+): DatabaseParticipant<TransactionOf<Given>>;
 export function postgres(db: object, options: { decides?: boolean } = {}): object {
   warnOfOptions("postgres", options, STORE_RULES);
   const database = databaseOf(db);

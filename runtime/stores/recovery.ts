@@ -8,12 +8,13 @@ import { compact } from "../api/compact.js";
 import type { Claim, LeftBranch, StoreReport } from "../api/decisions-api.js";
 import { AyesError } from "../api/errors.js";
 import { ageOf } from "../api/ids.js";
-import type { Decision, Ending, Judge, Participant, PromisedBranch } from "../api/participant-api.js";
+import type { AnyParticipant, Decision, Ending, Judge, PreparedBranch } from "../api/participant-api.js";
 import { Rounds } from "../cluster/rounds.js";
 import { reasonIn } from "./causes.js";
 import { LATE, within } from "./commit.js";
 import { clusterAt, positionIn, RULED_OUT_S } from "./decision-rows.js";
 import type { Member } from "./members.js";
+import { listPrepared } from "./method-names.js";
 
 /**
  * How often to look, also when all is quiet: a store may promise long after nobody waits for it any more, and after a crash a
@@ -67,7 +68,7 @@ type Kept = Decision & { judge: Judge };
 type Visit = { kept: readonly Kept[]; problem?: string };
 
 /** A report that is being written. */
-type Seen = StoreReport & { promised: LeftBranch[]; renamed: PromisedBranch[]; strange: PromisedBranch[] };
+type Seen = StoreReport & { promised: LeftBranch[]; renamed: PreparedBranch[]; strange: PreparedBranch[] };
 
 export class Recovery {
   readonly #options: RecoveryOptions;
@@ -247,7 +248,7 @@ export class Recovery {
     const seen = { store, promised: [], renamed: [], strange: [], recovered, ...compact({ scope, problem }) };
     if (!participant || problem !== undefined) return seen;
     try {
-      const promised = await this.#answerOf(store, () => participant.promised());
+      const promised = await this.#answerOf(store, () => listPrepared(participant));
       const orphans = await this.#orphansAmong(promised);
       for (const branch of promised) {
         const isHeld = orphans?.has(branch.txn) ? false : branch.isHeld;
@@ -260,7 +261,12 @@ export class Recovery {
   }
 
   /** Ends a promise that was left behind, if somebody here can say how, and notes what became of it. */
-  async #treat(participant: Participant<unknown>, branch: PromisedBranch, isLeft: boolean, seen: Seen): Promise<void> {
+  async #treat(
+    participant: AnyParticipant<unknown>,
+    branch: PreparedBranch,
+    isLeft: boolean,
+    seen: Seen,
+  ): Promise<void> {
     const judge = this.#judges.get(branch.scope);
     if (!judge) {
       const silent = this.#options.members.find(({ decides }) => decides === undefined);
@@ -274,7 +280,7 @@ export class Recovery {
   }
 
   /** Asks the cluster for programs that are gone, where the store cannot tell. */
-  async #orphansAmong(promised: readonly PromisedBranch[]): Promise<ReadonlySet<string> | undefined> {
+  async #orphansAmong(promised: readonly PreparedBranch[]): Promise<ReadonlySet<string> | undefined> {
     const { judge, scope, isLive, isAlone } = this.#options;
     const asked = promised.filter((one) => one.scope === scope && one.isHeld !== false && !isLive(one.txn));
     if (isAlone || asked.length === 0) return undefined;
@@ -282,7 +288,7 @@ export class Recovery {
   }
 
   /** Whether the program that has begun a transaction will not end it any more. */
-  #isLeft({ txn, scope }: PromisedBranch, isHeld: boolean | undefined, before: ReadonlyMap<string, number>): boolean {
+  #isLeft({ txn, scope }: PreparedBranch, isHeld: boolean | undefined, before: ReadonlyMap<string, number>): boolean {
     const { isLive, isAlone } = this.#options;
     if (isLive(txn)) return false;
     if ((isAlone && scope === this.#options.scope) || isHeld === false) return true;
@@ -294,8 +300,8 @@ export class Recovery {
   /** Ends a promise as the decider says. Resolves with the reason when that cannot be done now. */
   async #end(
     { store: name, recovered }: Seen,
-    participant: Participant<unknown>,
-    { scope, txn, store }: PromisedBranch,
+    participant: AnyParticipant<unknown>,
+    { scope, txn, store }: PreparedBranch,
     judge: Judge,
   ): Promise<string | undefined> {
     try {
@@ -363,6 +369,6 @@ async function keptBy(judge: Judge): Promise<Kept[]> {
 }
 
 /** Whether a promise that nobody here can end may have lost its decider. Such are shown, and never touched. */
-function isLost({ since, isHeld }: PromisedBranch): boolean {
+function isLost({ since, isHeld }: PreparedBranch): boolean {
   return isHeld !== true && Date.now() - since > (isHeld === false ? DESERTED_MS : STRANGE_MS);
 }

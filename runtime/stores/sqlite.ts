@@ -12,10 +12,20 @@ export type { SqliteDatabase, SqliteStatement } from "./sqlite/drivers.js";
 type Given<Type> = [Type][Type extends unknown ? 0 : never];
 
 /**
- * Makes a store of a file, by `better-sqlite3` or `node:sqlite`, whichever is there. `t.join` gives the connection, or what `lay`
- * makes of it, such as Drizzle's or Kysely's object. A function in place of the path opens a connection with settings of its own.
+ * Wraps an SQLite file so that it can take part in transactions. Ayes opens the file with `better-sqlite3` if that is installed,
+ * and otherwise with `node:sqlite`, and switches it to WAL mode. SQLite cannot prepare transactions, so it is the deciding database
+ * of each transaction that uses it. A transaction can include only one such database.
+ *
+ * @param file The path of the database file.
+ * @param lay Wraps the connection, for example in Drizzle or Kysely. `t.join` resolves with its result. Default: the connection.
  */
 export function sqlite<Handle = SqliteDatabase>(file: string, lay?: (db: never) => Handle): Decider<Given<Handle>>;
+/**
+ * Wraps an SQLite file so that it can take part in transactions, with connections that you open yourself.
+ *
+ * @param open Opens a `better-sqlite3` or `node:sqlite` connection to the file. Each call must return a new connection.
+ * @param lay Wraps the connection, for example in Drizzle or Kysely. `t.join` resolves with its result. Default: the connection.
+ */
 export function sqlite<Db extends object, Handle = Db>(
   open: () => Db,
   lay?: (db: Db) => Handle,

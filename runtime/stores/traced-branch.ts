@@ -1,20 +1,18 @@
 /** Notes what a store is asked and answers, for the trace of its transaction. */
 
 import type { StoreStep } from "../api/decisions-api.js";
-import type { Branch } from "../api/participant-api.js";
-
-type Voting = Pick<Branch<unknown>, "promise" | "end">;
+import type { Voting } from "./commit.js";
 
 /** The same branch, whose steps are noted as they happen. */
 export function traced(branch: Voting, store: string, note: (step: StoreStep) => void): Voting {
   const step = (is: StoreStep["is"]) => note({ store, at: Date.now(), is });
   return {
-    async promise() {
+    async prepare() {
       step("asked");
       try {
-        const promised = await branch.promise();
+        const vote = await branch.prepare();
         step("yes");
-        return promised;
+        return vote;
       } catch (error) {
         step("no");
         throw error;

@@ -18,7 +18,7 @@ import type { Result } from "../../api/api.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { FolderStatus } from "../../api/folders-api.js";
 import { timeOf } from "../../api/ids.js";
-import type { PromisedBranch } from "../../api/participant-api.js";
+import type { PreparedBranch } from "../../api/participant-api.js";
 import { Rounds } from "../../cluster/rounds.js";
 import type { FolderDraft } from "./draft.js";
 import { dropIntent, type Intent, readIntent, undoable, writeIntent } from "./intent.js";
@@ -144,7 +144,7 @@ export class AttachedFolder {
   }
 
   /** A promise that is not carried out yet, also one that is under way. */
-  get promised(): PromisedBranch | undefined {
+  get promised(): PreparedBranch | undefined {
     const txn = this.#promised?.txn;
     return txn === undefined
       ? undefined

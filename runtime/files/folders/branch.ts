@@ -1,9 +1,9 @@
 /** The branch of a transaction in an attached folder: it votes and ends as branches in other stores do. */
 
-import type { Branch } from "../../api/participant-api.js";
+import type { CustomBranch } from "../../api/participant-api.js";
 import type { FolderDraft } from "./draft.js";
 
-export class FolderBranch implements Branch<FolderDraft> {
+export class FolderBranch implements CustomBranch<FolderDraft> {
   readonly handle: FolderDraft;
   readonly #txn: string;
 
@@ -12,10 +12,10 @@ export class FolderBranch implements Branch<FolderDraft> {
     this.#txn = txn;
   }
 
-  async promise(): Promise<"promised" | "unchanged"> {
+  async prepare(): Promise<"prepared" | "unchanged"> {
     const { folder, writes } = this.handle;
     await folder.vote(this.handle, this.#txn);
-    return writes.size === 0 ? "unchanged" : "promised";
+    return writes.size === 0 ? "unchanged" : "prepared";
   }
 
   end(ending: "committed" | "aborted" | "unknown"): Promise<void> {

@@ -1,8 +1,9 @@
 /** A branch in MariaDB or MySQL, which keeps its connection until it has ended. */
 
-import type { Branch, Ending } from "../../api/participant-api.js";
+import type { DatabaseBranch, Ending } from "../../api/participant-api.js";
 import type { NamedBranch } from "../branch-name.js";
 import type { KeyBranch, Row } from "../keys/tables.js";
+import { deprecatedVote, type Vote } from "../method-names.js";
 import type { LostPromises } from "./lost-promises.js";
 import type { Connection } from "./server.js";
 import { end, promise, rollBack } from "./statements.js";
@@ -15,7 +16,7 @@ type BranchParts = {
   endElsewhere(ending: Ending): Promise<boolean>;
 };
 
-export class MysqlBranch implements Branch<object>, KeyBranch {
+export class MysqlBranch implements DatabaseBranch<object>, KeyBranch {
   isUnacknowledged = false;
   readonly #connection: Connection;
   readonly #id: NamedBranch;
@@ -58,7 +59,7 @@ export class MysqlBranch implements Branch<object>, KeyBranch {
     this.#last = async () => take(await this.ask(statements));
   }
 
-  async promise(): Promise<"promised" | "unchanged"> {
+  async prepare(): Promise<Vote> {
     this.#connection.guarded.close();
     this.#state = "promising";
     try {
@@ -73,6 +74,11 @@ export class MysqlBranch implements Branch<object>, KeyBranch {
       await this.end("aborted").catch(() => undefined);
       throw error;
     }
+  }
+
+  /** @deprecated Use `prepare`. */
+  promise(): Promise<"promised" | "unchanged"> {
+    return this.prepare().then(deprecatedVote);
   }
 
   async end(ending: Ending | "unknown"): Promise<void> {

@@ -6,7 +6,7 @@ import { describe } from "../../api/json-shape.js";
 import { isWaitedFor } from "../pools.js";
 import { GuardedConnection } from "./guarded-connection.js";
 
-/** A pool of `mysql2/promise`, `mysql2` or `mariadb`. */
+/** A pool from `createPool` of `mysql2/promise`, `mysql2` or `mariadb`. */
 export type MysqlPool =
   | { getConnection(): Promise<object> }
   | { getConnection(take: (error: unknown, connection: object) => void): unknown; promise(): object };

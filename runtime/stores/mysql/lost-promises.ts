@@ -4,7 +4,7 @@
  */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchId, PromisedBranch } from "../../api/participant-api.js";
+import type { BranchId, PreparedBranch } from "../../api/participant-api.js";
 import { reasonIn } from "../causes.js";
 import type { DriverConnection } from "./drivers.js";
 import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
@@ -12,7 +12,7 @@ import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
 /** A year. Some servers close connections after minutes without a statement. */
 const STAY_OPEN = "set session wait_timeout = 31536000";
 
-type Lost = { branch: PromisedBranch; reason: string; connection: DriverConnection; at: number };
+type Lost = { branch: PreparedBranch; reason: string; connection: DriverConnection; at: number };
 
 export class LostPromises {
   readonly #lost = new Map<string, Lost>();
@@ -37,7 +37,7 @@ export class LostPromises {
   }
 
   /** Those that the server does not list now, and will after a crash. */
-  async besides(listed: readonly BranchId[], connection: DriverConnection, scope?: string): Promise<PromisedBranch[]> {
+  async besides(listed: readonly BranchId[], connection: DriverConnection, scope?: string): Promise<PreparedBranch[]> {
     for (const id of listed) this.#forget(keyOf(id));
     if (this.#lost.size === 0) return [];
     const [row] = await connection.ask("show global status like 'Uptime'");

@@ -2,13 +2,13 @@
 
 import type { Why } from "../../api/errors.js";
 import type {
-  Branch,
   BranchId,
   BranchOptions,
+  DatabaseBranch,
+  DatabaseParticipant,
   Ending,
   Finding,
-  Participant,
-  PromisedBranch,
+  PreparedBranch,
 } from "../../api/participant-api.js";
 import { MysqlBranch } from "./branch.js";
 import { findingsOf, RESETS } from "./check.js";
@@ -18,7 +18,7 @@ import { endPromise, promisesOf } from "./promises.js";
 import { ON_PRIMARY, type Server } from "./server.js";
 import { begin } from "./statements.js";
 
-export class MysqlParticipant implements Participant<object> {
+export class MysqlParticipant implements DatabaseParticipant<object> {
   readonly explain = (error: unknown): Why | undefined => this.decider.explain(error);
   readonly decider: MysqlDecider;
   readonly #server: Server;
@@ -29,7 +29,7 @@ export class MysqlParticipant implements Participant<object> {
     this.decider = new MysqlDecider(server);
   }
 
-  begin(id: BranchId, options: BranchOptions): Promise<Branch<object>> {
+  begin(id: BranchId, options: BranchOptions): Promise<DatabaseBranch<object>> {
     return this.#server.open(options.deadlineMs, async (connection) => {
       const named = { ...id, owner: connection.owner };
       await begin(connection, named, options);
@@ -38,12 +38,17 @@ export class MysqlParticipant implements Participant<object> {
     });
   }
 
-  promised(scope?: string): Promise<PromisedBranch[]> {
+  prepared(scope?: string): Promise<PreparedBranch[]> {
     return this.#server.use(async (connection) => {
       await connection.send([ON_PRIMARY]);
       const listed = await promisesOf(connection, scope);
       return [...listed, ...(await this.#lost.besides(listed, connection, scope))];
     });
+  }
+
+  /** @deprecated Use `prepared`. */
+  promised(scope?: string): Promise<PreparedBranch[]> {
+    return this.prepared(scope);
   }
 
   async end(id: BranchId, ending: Ending): Promise<void> {

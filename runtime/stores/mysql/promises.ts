@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { compact } from "../../api/compact.js";
 import { AyesError } from "../../api/errors.js";
 import { timeOf } from "../../api/ids.js";
-import type { BranchId, Ending, PromisedBranch } from "../../api/participant-api.js";
+import type { BranchId, Ending, PreparedBranch } from "../../api/participant-api.js";
 import { branchIn, type NamedBranch } from "../branch-name.js";
 import type { DriverConnection } from "./drivers.js";
 import { numberOf, SERVER_ERRORS } from "./failures.js";
@@ -13,7 +13,7 @@ import { end, FORMAT_ID, lockOf } from "./statements.js";
 /** How long a server may take to let go of a branch whose connection was closed. */
 const PATIENCE_MS = 5000;
 
-export async function promisesOf(connection: DriverConnection, scope?: string): Promise<PromisedBranch[]> {
+export async function promisesOf(connection: DriverConnection, scope?: string): Promise<PreparedBranch[]> {
   const branches = await listed(connection, scope);
   const holders = await holdersOf(connection, branches);
   return branches.map(({ owner, ...branch }) => {

@@ -67,7 +67,7 @@ export async function begin(
 }
 
 /** Promises, or ends a branch that has certainly written nothing. */
-export async function promise(connection: Connection, branch: NamedBranch): Promise<"promised" | "unchanged"> {
+export async function promise(connection: Connection, branch: NamedBranch): Promise<"prepared" | "unchanged"> {
   const { writes } = connection.guarded;
   if (writes === "nothing") {
     await rollBack(connection, branch);
@@ -84,7 +84,7 @@ export async function promise(connection: Connection, branch: NamedBranch): Prom
     unlimit(connection),
   ];
   const [row] = await connection.send(texts);
-  return row?.[0] === "unchanged" ? "unchanged" : "promised";
+  return row?.[0] === "unchanged" ? "unchanged" : "prepared";
 }
 
 /** Rolls back a branch that has not promised. After a deadlock the server refuses `xa end`, and needs none. */

@@ -1,8 +1,9 @@
 /** A transaction of PostgreSQL that commits with the others of its whole, or not at all. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Branch, BranchId, Ending } from "../../api/participant-api.js";
+import type { BranchId, DatabaseBranch, Ending } from "../../api/participant-api.js";
 import type { Closing, KeyBranch, Row } from "../keys/tables.js";
+import { deprecatedVote, type Vote } from "../method-names.js";
 import { isRefusal, requireIntact, stateOf } from "./failures.js";
 import { refusedIn } from "./key-function.js";
 import { rowsOf } from "./keys.js";
@@ -24,12 +25,12 @@ export type BranchParts<Handle> = {
   endElsewhere(ending: Ending): Promise<boolean>;
 };
 
-export class PostgresBranch<Handle> implements Branch<Handle>, KeyBranch {
+export class PostgresBranch<Handle> implements DatabaseBranch<Handle>, KeyBranch {
   isUnacknowledged = false;
   readonly #parts: BranchParts<Handle>;
   #state: "open" | "promised" | "over" = "open";
   #last: (() => Promise<void>) | undefined;
-  #promising: Promise<"promised" | "unchanged"> | undefined;
+  #promising: Promise<Vote> | undefined;
   #ending: Promise<void> | undefined;
   /** Calls under way. */
   #calls = 0;
@@ -67,9 +68,14 @@ export class PostgresBranch<Handle> implements Branch<Handle>, KeyBranch {
     this.#last = async () => take(await this.ask(typeof last === "function" ? [last()] : last));
   }
 
-  promise(): Promise<"promised" | "unchanged"> {
-    this.#promising ??= this.#during(this.#promise());
+  prepare(): Promise<Vote> {
+    this.#promising ??= this.#during(this.#prepare());
     return this.#promising;
+  }
+
+  /** @deprecated Use `prepare`. */
+  promise(): Promise<"promised" | "unchanged"> {
+    return this.prepare().then(deprecatedVote);
   }
 
   async end(ending: Ending | "unknown"): Promise<void> {
@@ -78,7 +84,7 @@ export class PostgresBranch<Handle> implements Branch<Handle>, KeyBranch {
     await this.#ending;
   }
 
-  async #promise(): Promise<"promised" | "unchanged"> {
+  async #prepare(): Promise<Vote> {
     const { session, endElsewhere } = this.#parts;
     session.gate.close();
     try {
@@ -87,7 +93,7 @@ export class PostgresBranch<Handle> implements Branch<Handle>, KeyBranch {
       this.#state = isPromised ? "promised" : "over";
       if (isPromised) session.share?.();
       else await session.commit();
-      return isPromised ? "promised" : "unchanged";
+      return isPromised ? "prepared" : "unchanged";
     } catch (error) {
       this.#state = "over";
       await session.rollback();

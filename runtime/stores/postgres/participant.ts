@@ -3,13 +3,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError, type Why } from "../../api/errors.js";
 import type {
-  Branch,
   BranchId,
   BranchOptions,
+  DatabaseBranch,
+  DatabaseParticipant,
   Ending,
   Finding,
-  Participant,
-  PromisedBranch,
+  PreparedBranch,
 } from "../../api/participant-api.js";
 import { branchIn, type NamedBranch } from "../branch-name.js";
 import { beginIn } from "./begin.js";
@@ -27,7 +27,7 @@ const AGAIN_MOST = 500;
 const LEFT_BEHIND =
   "it holds a promise whose outcome is not known yet, and would wait for its locks for ever; this ends with the promise";
 
-export class PostgresParticipant<Handle> implements Participant<Handle> {
+export class PostgresParticipant<Handle> implements DatabaseParticipant<Handle> {
   readonly explain = (error: unknown): Why | undefined => this.decider.explain(error);
   readonly decider: PostgresDecider<Handle>;
   readonly #database: Database<Handle>;
@@ -39,7 +39,7 @@ export class PostgresParticipant<Handle> implements Participant<Handle> {
     this.decider = new PostgresDecider(database);
   }
 
-  async begin(id: BranchId, options: BranchOptions): Promise<Branch<Handle>> {
+  async begin(id: BranchId, options: BranchOptions): Promise<DatabaseBranch<Handle>> {
     const { session, connection } = await beginIn(this.#database, id.txn, options);
     if (this.#database.isSingle && (await session.run(ANY_PROMISE)).rows.length > 0) {
       await session.rollback();
@@ -49,7 +49,7 @@ export class PostgresParticipant<Handle> implements Participant<Handle> {
     return new PostgresBranch({ id, session, connection, holding: this.#holding, endElsewhere });
   }
 
-  async promised(scope?: string): Promise<PromisedBranch[]> {
+  async prepared(scope?: string): Promise<PreparedBranch[]> {
     const found = await this.#list(scope);
     if (found.length === 0) return [];
     // After the promises: a connection that holds no lock now ends none of them.
@@ -61,6 +61,11 @@ export class PostgresParticipant<Handle> implements Participant<Handle> {
       const names = [row.owner, holder?.name].filter(Boolean).join(" ");
       return { scope, txn, store, since: Number(row.since), isHeld: holder !== undefined, owner: names, locks };
     });
+  }
+
+  /** @deprecated Use `prepared`. */
+  promised(scope?: string): Promise<PreparedBranch[]> {
+    return this.prepared(scope);
   }
 
   async end(id: BranchId, ending: Ending): Promise<void> {

@@ -6,12 +6,13 @@ import { resolve } from "node:path";
 import { AyesError } from "../../api/errors.js";
 import { describe } from "../../api/json-shape.js";
 
-/** What all of them have in common. */
+/** The methods that connections of `better-sqlite3` and `node:sqlite` have in common. */
 export type SqliteDatabase = {
   exec(text: string): unknown;
   prepare(text: string): SqliteStatement;
   close(): unknown;
 };
+/** A statement that `SqliteDatabase.prepare` returns. */
 export type SqliteStatement = {
   run(...values: unknown[]): unknown;
   get(...values: unknown[]): unknown;
