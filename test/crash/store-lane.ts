@@ -13,6 +13,7 @@ import { connect, type Judge, type Stores } from "../../runtime/client.js";
 import { isEtcd } from "../../runtime/etcd/address.js";
 import { EtcdClient } from "../../runtime/etcd/client.js";
 import { EtcdJudge } from "../../runtime/stores/etcd/judge.js";
+import { listPrepared } from "../../runtime/stores/method-names.js";
 import { startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";
 import { newPgliteFolder } from "../stores/pglite-folder.js";
@@ -215,7 +216,7 @@ export class StoreLane {
     try {
       for (const store of all) {
         if ("decides" in store) continue;
-        for (const branch of await store.promised(scope)) {
+        for (const branch of await listPrepared(store, scope)) {
           await store.end(branch, await judge.verdict(branch.txn));
           this.fates.overruled += 1;
         }

@@ -1,4 +1,4 @@
-/** Proves a store of your own: a test for each rule that it must keep to take part in transactions. */
+/** Tests a custom participant with `participantContract`, and then uses it in a transaction. */
 
 import { equal } from "node:assert";
 import { fork } from "node:child_process";
@@ -14,7 +14,7 @@ import { ObjectStore, Objects } from "./object-store.js";
 const dir = await mkdtemp(join(tmpdir(), "objects-"));
 after(() => rm(dir, { recursive: true }));
 await new ObjectStore(dir).check();
-/** Writes what it is given where all programs find it. */
+/** Reads and writes committed objects directly, outside any transaction. */
 const outside = new Objects(join(dir, "objects"), join(dir, "objects"));
 
 participantContract(test, {

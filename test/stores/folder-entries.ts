@@ -6,11 +6,11 @@ import { join } from "node:path";
 import type { TransactionFolder } from "../../runtime/api/folders-api.js";
 import type {
   BranchId,
+  CustomParticipant,
   Ending,
   Finding,
   OpenedParticipant,
-  Participant,
-  PromisedBranch,
+  PreparedBranch,
 } from "../../runtime/client.js";
 import { AttachedFolder } from "../../runtime/files/folders/attached-folder.js";
 import { FolderBranch } from "../../runtime/files/folders/branch.js";
@@ -27,7 +27,11 @@ const SILENT: RowGround = {
   run: async ({ id = "" }) => ({ outcome: "unknown", txn: id, why: { code: "timeout", detail: "nobody answers" } }),
 };
 
-export async function open({ dir, scope, store }: FolderPlace): Promise<OpenedParticipant<TransactionFolder>> {
+export async function open({
+  dir,
+  scope,
+  store,
+}: FolderPlace): Promise<OpenedParticipant<TransactionFolder, CustomParticipant<TransactionFolder>>> {
   const place = join(dir, scope);
   mkdirSync(place, { recursive: true });
   const mark = { cluster: scope, id: store };
@@ -50,7 +54,7 @@ export function outside(dir: string) {
   };
 }
 
-class FolderParticipant implements Participant<TransactionFolder> {
+class FolderParticipant implements CustomParticipant<TransactionFolder> {
   readonly #folder: AttachedFolder;
 
   constructor(folder: AttachedFolder) {
@@ -66,7 +70,7 @@ class FolderParticipant implements Participant<TransactionFolder> {
     return new FolderBranch(new FolderDraft(this.#folder, new FolderStagings()), txn);
   }
 
-  async promised(scope: string): Promise<PromisedBranch[]> {
+  async prepared(scope: string): Promise<PreparedBranch[]> {
     const { name, layout, mark } = this.#folder;
     const intent = scope === mark.cluster ? await readIntent(layout) : undefined;
     if (!intent) return [];
@@ -77,7 +81,7 @@ class FolderParticipant implements Participant<TransactionFolder> {
     const { name, mark } = this.#folder;
     if (scope !== mark.cluster || store !== name) return;
     // It may be asking its silent cluster just now.
-    while ((await this.promised(scope)).some((branch) => branch.txn === txn)) await this.#folder.conclude(txn, ending);
+    while ((await this.prepared(scope)).some((branch) => branch.txn === txn)) await this.#folder.conclude(txn, ending);
   }
 
   async check(): Promise<Finding[]> {
