@@ -123,7 +123,7 @@ export class ChangeTable {
   #changed(number: number, value: Buffer | undefined): Changed {
     const changed = value && decodeChanges(number, value);
     if (changed) return changed;
-    throw new Broken("corrupt-log", `${this.#folder}: row ${number} of the changes is damaged; restore the folder`);
+    throw new Broken("corrupt-log", `${this.#folder}: row ${number} of the change history is damaged`);
   }
 }
 

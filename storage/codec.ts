@@ -131,7 +131,7 @@ export function decodeChanges(number: number, sealed: Uint8Array): Changed | und
   const [low, high, count, packed] = found;
   const parts = () => {
     const all = packr.unpack(packed) as unknown;
-    if (!areParts(all)) throw new RangeError(`row ${number} of the changes holds no changes`);
+    if (!areParts(all)) throw new RangeError(`row ${number} of the change history has an invalid format`);
     return all.map(([position, txn, rows]) => ({ position, txn, rows }));
   };
   return { row: { number, low, high, count, bytes: sealed.length }, parts };
@@ -300,10 +300,11 @@ const BYTES_32 = 0xc6;
  * long, and a store does this most.
  */
 export function readStored(row: Buffer, start: number): Stored {
-  if (row[start] !== PAIR) throw new RangeError("a row of data does not begin as one");
+  if (row[start] !== PAIR) throw new RangeError("a data row has an invalid header");
   const version = headAt(row, start + 1);
   const { begin, end, isText } = headAt(row, version.end);
-  if (!version.isText || end !== row.length) throw new RangeError("a row of data is no version and value");
+  if (!version.isText || end !== row.length)
+    throw new RangeError("a data row does not consist of a version and a value");
   return {
     value: isText ? row.toString("utf8", begin, end) : new Uint8Array(row.subarray(begin, end)),
     version: row.toString("utf8", version.begin, version.end),
@@ -316,7 +317,7 @@ function headAt(row: Buffer, at: number): { begin: number; end: number; isText: 
   const short = kind - SHORT_TEXT;
   if (short >= 0 && short <= SHORT_TEXT_MOST) return { begin: at + 1, end: at + 1 + short, isText: true };
   if (kind < BYTES_8 || (kind > BYTES_32 && kind < TEXT_8) || kind > TEXT_32) {
-    throw new RangeError("neither text nor bytes begin in a row of data where they should");
+    throw new RangeError("a data row has a field that is neither a string nor bytes");
   }
   const isText = kind >= TEXT_8;
   const width = 1 << (kind - (isText ? TEXT_8 : BYTES_8));
@@ -367,5 +368,5 @@ export class RowReading {
 export function openedRow(folder: string, key: Key, row: Uint8Array): Stored {
   const stored = decodeStored(key, row);
   if (stored) return stored;
-  throw new Broken("corrupt-data", `${folder}: the value of a key is damaged; restore the folder`);
+  throw new Broken("corrupt-data", `${folder}: the value of a key is damaged`);
 }

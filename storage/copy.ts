@@ -119,7 +119,7 @@ export function* renewCopy(source: Snapshot, copy: Copy): Generator<number, Copi
 /** Applies one commit of the source: its data, and the row of changes. */
 function take(target: Environment, { key: number, value }: { key: number; value: Buffer }): void {
   const changed = decodeChanges(number, value);
-  if (!changed) throw new Broken("corrupt-log", `row ${number} of the changes is damaged`);
+  if (!changed) throw new Broken("corrupt-log", `row ${number} of the change history is damaged`);
   for (const [key, row] of changed.parts().flatMap(({ rows }) => rows)) {
     if (row === undefined) target.data.removeSync(Buffer.from(key));
     else target.data.putSync(Buffer.from(key), Buffer.from(row));

@@ -17,8 +17,8 @@ const ON_NETWORK: Readonly<Record<number, string>> = {
   198183888: "Lustre",
   1196443219: "GPFS",
   428016422: "BeeGFS",
-  2020557398: "a shared folder of VirtualBox",
-  3133910204: "a shared folder of VMware",
+  2020557398: "a VirtualBox shared folder",
+  3133910204: "a VMware shared folder",
 };
 const FUSE = 0x65735546;
 

@@ -83,7 +83,7 @@ function freedIn(file: number, meta: Meta | undefined): Freed[] {
 
 function* listsBelow(number: number, file: number, meta: Meta, seen: Set<number>): Iterable<Freed> {
   const { pageSize } = meta;
-  if (seen.has(number)) throw new RangeError(`page ${number} is below itself`);
+  if (seen.has(number)) throw new RangeError(`the list of free pages has a cycle at page ${number}`);
   seen.add(number);
   const page = bytesAt(file, number * pageSize, pageSize);
   const isBranch = (page.readUInt16LE(18) & BRANCH) !== 0;

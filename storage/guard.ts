@@ -56,13 +56,13 @@ export function checkIdentity(folder: string, identity: Identity): number | unde
   if (found.format !== FORMAT && found.format !== WITHOUT_JOURNAL) {
     throw new Broken(
       "other-version",
-      `${folder} has store format ${found.format}; this version of ayes reads ${FORMAT}`,
+      `${folder} has storage format ${found.format}, and this version of Ayes reads format ${FORMAT}`,
     );
   }
   if (found.cluster !== identity.cluster || found.node !== identity.node) {
     throw new Broken(
       "foreign-store",
-      `${folder} belongs to node ${found.node} of cluster ${found.cluster}, not to ${identity.node} of ${identity.cluster}; put the right folder back`,
+      `${folder} belongs to node ${found.node} of cluster ${found.cluster}, not to node ${identity.node} of cluster ${identity.cluster}`,
     );
   }
   return found.format;
@@ -89,7 +89,7 @@ export function checkFile(folder: string, file: string, known: boolean): void {
   if (bytes < mark.bytes) {
     throw new Broken(
       "damaged-store",
-      `${file} was cut, or is an older copy: it had ${mark.bytes} bytes and has ${bytes}; restore the folder`,
+      `${file} was truncated or replaced by an older copy: it had ${mark.bytes} bytes and now has ${bytes}`,
     );
   }
 }
@@ -111,13 +111,13 @@ export function checkProgress(
   if (known.mark && found.commits < known.mark.commits) {
     throw new Broken(
       "stale-store",
-      `${folder} is an older copy: it ends at commit ${found.commits}, but commit ${known.mark.commits} was done; restore the newer one`,
+      `${folder} is an older copy: it ends at commit ${found.commits}, but the node had reached commit ${known.mark.commits}`,
     );
   }
   if (found.epoch < known.sinceEpoch) {
     throw new Broken(
       "stale-store",
-      `${folder} is an older copy: it ends in incarnation ${found.epoch} of ${known.sinceEpoch}`,
+      `${folder} is an older copy: it was last written in run ${found.epoch} of the node, but the node had reached run ${known.sinceEpoch}`,
     );
   }
 }
@@ -128,12 +128,15 @@ export function checkJournal(folder: string, found: JournalPlace, mark: Mark | u
   if (epoch !== found.epoch || number <= found.number) return;
   throw new Broken(
     "damaged-store",
-    `${folder}: the journal is damaged, missing or an older copy: it ends at frame ${found.number} of ${number}; restore the folder`,
+    `${folder}: the journal is damaged, missing or an older copy: it ends at frame ${found.number} of ${number}`,
   );
 }
 
 function missing(folder: string): Broken {
-  return new Broken("empty-store", `${folder} held data and is empty now; put its data back, it is not opened as new`);
+  return new Broken(
+    "empty-store",
+    `${folder} is empty, but it held data before. Ayes will not start the node with empty storage`,
+  );
 }
 
 /**
@@ -206,6 +209,6 @@ function readSealed<T>(path: string): T | undefined {
   const sealed = readText(path);
   if (sealed === undefined) return undefined;
   const text = unsealText(sealed);
-  if (text === undefined) throw new Broken("damaged-store", `${path} is damaged; put a copy of it back`);
+  if (text === undefined) throw new Broken("damaged-store", `${path} is damaged. Restore the file if you have a copy`);
   return JSON.parse(text) as T;
 }

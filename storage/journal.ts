@@ -124,7 +124,7 @@ export function framesIn(bytes: Buffer, since: number): Frames {
   for (let place = at; place < bytes.length; place += BLOCK) {
     const later = frameAt(bytes, place, seed);
     if (!later || later.number <= frames.last) continue;
-    if (place > BLOCK) throw new Broken("damaged-store", `the journal is damaged at byte ${at}; restore the folder`);
+    if (place > BLOCK) throw new Broken("damaged-store", `the journal is damaged at byte ${at}`);
     frames.isOvertaken = true;
     return frames;
   }
@@ -200,7 +200,7 @@ function newJournal(folder: string, epoch: number): Journal {
   const file = openSync(pathOf(folder, epoch), "w+", 0o600);
   const journal = new Journal({
     write: (bytes, length, at) => {
-      if (writeSync(file, bytes, 0, length, at) < length) throw new Error("the journal was written only in part");
+      if (writeSync(file, bytes, 0, length, at) < length) throw new Error("a write to the journal was incomplete");
     },
     flush: () => fdatasyncSync(file),
     close: () => closeSync(file),

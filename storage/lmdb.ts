@@ -73,10 +73,11 @@ export function openLmdb(options: LmdbOptions): Storage {
   const { folder, identity, create } = options;
   const known = checkIdentity(folder, identity);
   if (!known && !create)
-    throw new Broken("no-store", `${folder} holds no store of ${identity.node}; put its folder back`);
+    throw new Broken("no-store", `${folder} does not contain the storage of node ${identity.node}`);
   checkFile(folder, fileOf(folder), known !== undefined);
   mkdirSync(join(folder, "lmdb"), { recursive: true, mode: 0o700 });
-  const store = guarded(folder, "it cannot be opened", () => new LmdbStorage(options, known !== undefined), refusalOf);
+  const opened = () => new LmdbStorage(options, known !== undefined);
+  const store = guarded(folder, "cannot open the storage", opened, refusalOf);
   // Before the first commit: an earlier version would miss what is in the journal.
   if (known !== FORMAT) writeIdentity(folder, identity);
   return store;
@@ -303,7 +304,7 @@ class LmdbStorage implements Storage {
   /** Stops this incarnation when another one has opened the store: two must never write it. */
   #fence(): void {
     if (this.#isCurrent()) return;
-    throw new Broken("fenced", `${this.#folder} was opened by another incarnation; this is ${this.epoch}`);
+    throw new Broken("fenced", `${this.#folder} was opened by another instance of this node`);
   }
 
   #isCurrent(): boolean {

@@ -68,7 +68,7 @@ export class LogTable {
   #read(row: number, value: Uint8Array | undefined): LogRecord[] {
     const records = value && decodeRecords(String(row), value);
     if (records) return records;
-    throw new Broken("corrupt-log", `${this.#folder}: row ${row} of the log is damaged; restore the node's folder`);
+    throw new Broken("corrupt-log", `${this.#folder}: row ${row} of the log is damaged`);
   }
 }
 

@@ -37,7 +37,7 @@ export class MemoryDisk {
   flushed(work: (survives: () => boolean) => void): void {
     const fails = this.#fails();
     if (fails?.leaves !== "some") work(() => fails?.leaves !== "none");
-    if (fails) throw new Broken("storage-failed", "the disk refused to flush");
+    if (fails) throw new Broken("storage-failed", "the flush to disk failed");
   }
 
   /** Cuts the power. Of the rows and sectors in the cache, those stay for which `survives` is true. */

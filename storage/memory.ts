@@ -188,7 +188,7 @@ export class MemoryStorage implements Storage {
   #write({ come, rows }: Frame): void {
     const isJournaled = this.#journal.append(serialize({ come, rows }));
     // Looked at after the flush: an incarnation that has begun before that has read what was written.
-    if (!this.#isCurrent) throw new Broken("fenced", "another incarnation has opened this store");
+    if (!this.#isCurrent) throw new Broken("fenced", "the storage was opened by another instance of this node");
     this.#progress = { ...this.#progress, ...come };
     for (const row of rows) this.#waiting.push(row);
     if (!isJournaled) this.#settle();

@@ -61,7 +61,7 @@ export class StoreReader {
   #take(number: number, sealed: Uint8Array): void {
     if (number < this.#waiting.next) return;
     const changed = decodeChanges(number, sealed);
-    if (!changed) throw new Broken("corrupt-log", `${this.#folder}: row ${number} of the changes is damaged`);
+    if (!changed) throw new Broken("corrupt-log", `${this.#folder}: row ${number} of the change history is damaged`);
     for (const part of changed.parts()) for (const [key, row] of part.rows) this.#waiting.add(number, key, row);
     this.#waiting.next = number + 1;
   }

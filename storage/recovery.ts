@@ -45,7 +45,7 @@ export function recover(
 /** The frames that the environment lacks. Throws `Broken` when some are missing or damaged. */
 function framesLeft(folder: string, place: JournalPlace, mark: Mark | undefined): Frame[] {
   const { bodies, last, isOvertaken } = framesOf(folder, place);
-  if (isOvertaken) throw new Broken("stale-store", `${folder} is older than its journal; restore the folder`);
+  if (isOvertaken) throw new Broken("stale-store", `${folder} has a data file that is older than its journal`);
   checkJournal(folder, { epoch: place.epoch, number: last }, mark);
   return bodies.map(decodeFrame);
 }

@@ -14,7 +14,7 @@ export type Found = (damage: Damage) => void;
 type TableName = keyof Counts;
 type Row<K> = { key: K; value: Buffer };
 
-const NAMES = { data: "the data", log: "the log", changes: "the changes" } as const;
+const NAMES = { data: "the data", log: "the log", changes: "the change history" } as const;
 
 /** Reads all sound rows of a table, in the order of their keys. `found` is called for each damage. */
 export function* soundRows<Name extends TableName>(
@@ -45,9 +45,9 @@ export function* soundRows<Name extends TableName>(
     if (error instanceof Broken) throw error;
     const message = error instanceof Error ? error.message : String(error);
     const place = last === undefined ? "from the start" : `after ${subject(name, last)}`;
-    return say(`${NAMES[name]} cannot be read on ${place}: ${message}`, last);
+    return say(`${NAMES[name]} cannot be read ${place}: ${message}`, last);
   }
-  if (seen !== count) say(`${NAMES[name]} should have ${count} rows and ${seen > count ? "more" : seen} are found`);
+  if (seen !== count) say(`${NAMES[name]} should have ${count} rows, but has ${seen > count ? "more" : seen}`);
 }
 
 function wrongIn<K extends Buffer | number>(

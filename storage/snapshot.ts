@@ -53,7 +53,7 @@ export class Snapshot {
   constructor(target: Target) {
     const { folder, identity } = target;
     if (!checkIdentity(folder, identity)) {
-      throw new Broken("no-store", `${folder} holds no store of ${identity.node}; put its folder back`);
+      throw new Broken("no-store", `${folder} does not contain the storage of node ${identity.node}`);
     }
     checkFile(folder, fileOf(folder), true);
     // Read before the moment: while the owner commits, the mark follows the store.
@@ -72,7 +72,8 @@ export class Snapshot {
           this.progress = whole;
           return;
         }
-        if (looks === LOOKS) throw new Broken("stale-store", `${folder} is older than its journal; restore the folder`);
+        if (looks === LOOKS)
+          throw new Broken("stale-store", `${folder} has a data file that is older than its journal`);
         moment.done();
         this.#environment.root.resetReadTxn();
       }
@@ -164,7 +165,7 @@ function readable<T>(folder: string, work: () => T): T {
   try {
     return work();
   } catch (error) {
-    const message = `${folder}: it cannot be opened: ${error instanceof Error ? error.message : error}`;
+    const message = `${folder}: cannot open the storage: ${error instanceof Error ? error.message : error}`;
     throw new Broken(isDamage(error) ? "damaged-store" : refusalOf(error), message);
   }
 }

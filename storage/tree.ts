@@ -48,12 +48,11 @@ export function checkTrees(folder: string): void {
   const file = openSync(fileOf(folder), "r");
   try {
     const meta = newestMeta(file);
-    if (!meta) throw new RangeError("its first pages are damaged");
+    if (!meta) throw new RangeError("the meta pages of the data file are damaged");
     new Trees(file, meta).check();
   } catch (error) {
     if (error instanceof Broken) throw new Broken(error.code, `${folder}: ${error.message}`);
-    if (error instanceof RangeError)
-      throw new Broken("damaged-store", `${folder}: ${error.message}; restore the folder`);
+    if (error instanceof RangeError) throw new Broken("damaged-store", `${folder}: ${error.message}`);
     throw error;
   } finally {
     closeSync(file);
@@ -86,7 +85,7 @@ class Trees {
     });
     for (const name of TABLES) {
       const tree = tables.get(name);
-      if (tree?.flags !== 0) throw new RangeError(`the table of the ${name} is damaged`);
+      if (tree?.flags !== 0) throw new RangeError(`the ${name} table is damaged`);
       this.#checkTree(tree, byBytes, (cell) => this.#checkRow(name, cell));
     }
     this.#checkTree(treeAt(first, FREE_AT), byNumber, (cell) => this.#checkFree(cell));
@@ -112,7 +111,7 @@ class Trees {
     };
     if (tree.root !== NO_ROOT) checkBelow(tree.root, 0, undefined, undefined);
     const { branches, leaves, apart, entries } = found;
-    demand(entries === tree.entries, `a table should have ${tree.entries} rows and ${entries} are found: it`);
+    demand(entries === tree.entries, `a table with ${entries} rows instead of ${tree.entries}`);
     demand(branches === tree.branches && leaves === tree.leaves && apart === tree.apart, "the size of a table");
   }
 
@@ -130,7 +129,7 @@ class Trees {
   #take(first: number, count: number): void {
     demand(first >= METAS && count > 0 && first + count <= this.#taken.length, "the number of a page");
     for (let number = first; number < first + count; number += 1) {
-      demand(this.#taken[number] === 0, "a page with two uses: one of them");
+      demand(this.#taken[number] === 0, "a page that is referenced twice");
       this.#taken[number] = 1;
     }
   }
@@ -147,14 +146,14 @@ class Trees {
 
   #checkHead(page: Buffer, number: number, kind: number): void {
     const isRight = numberAt(page, 0) === number && page.readUInt32LE(16) === kind * 65_536;
-    demand(isRight && numberAt(page, 8) <= this.#meta.commit, "the head of a page");
+    demand(isRight && numberAt(page, 8) <= this.#meta.commit, "the header of a page");
   }
 
   /** Takes the pages of a value, if it has its own. Returns how many. */
   #takeApart({ page, data, flags }: Cell): number {
     if (flags !== APART) return 0;
     const [first, count] = [numberAt(page, data), numberAt(page, data + 16)];
-    demand(numberAt(page, data + 8) <= this.#meta.commit, "the place of a value");
+    demand(numberAt(page, data + 8) <= this.#meta.commit, "the location of a value");
     this.#take(first, count);
     const head = this.#bytesAt(first, HEAD_BYTES);
     this.#checkHead(head, first, APART_PAGE);
@@ -186,7 +185,7 @@ class Trees {
       continued(place, row, at + CHECKSUM_BYTES, at + size) === row.readUInt32LE(at);
     if (isRight) return;
     if (number === undefined) throw new Broken("corrupt-data", "the value of a key is damaged");
-    throw new Broken("corrupt-log", `row ${number} of the ${name} is damaged`);
+    throw new Broken("corrupt-log", `row ${number} of the ${name === "changes" ? "change history" : name} is damaged`);
   }
 
   #checkFree(cell: Cell): void {
@@ -219,7 +218,7 @@ function treeAt(bytes: Buffer, at: number): Tree {
 /** The rows of a page, or its ways down. They fill the page from its end without a gap. */
 function cellsOf(page: Buffer, isLeaf: boolean): Cell[] {
   const [lower, upper] = [page.readUInt16LE(20), page.readUInt16LE(22)];
-  demand(lower > 0 && lower % 2 === 0 && lower <= upper && HEAD_BYTES + upper <= page.length, "the head of a page");
+  demand(lower > 0 && lower % 2 === 0 && lower <= upper && HEAD_BYTES + upper <= page.length, "the header of a page");
   const cells: Cell[] = [];
   let room = page.length - HEAD_BYTES - upper;
   for (let at = 0; at < lower; at += 2) {
@@ -234,7 +233,7 @@ function cellsOf(page: Buffer, isLeaf: boolean): Cell[] {
     cells.push({ page, node, key, data, size, flags });
     room -= end - node + ((end - node) % 2);
   }
-  demand(room === 0, "the room of a page");
+  demand(room === 0, "the free space of a page");
   return cells;
 }
 
@@ -249,7 +248,7 @@ function checkOrder(cells: readonly Cell[], order: Order, { isLeaf, low, high }:
     demand(distance < 0 || (distance === 0 && isLeaf && index === 0), "the order of the keys");
     last = cell;
   }
-  if (last && high && last !== low) demand(order(last, high) < 0, "the way to a key");
+  if (last && high && last !== low) demand(order(last, high) < 0, "the path to a key");
 }
 
 function childOf({ page, node, flags }: Cell): number {

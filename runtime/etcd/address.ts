@@ -26,7 +26,10 @@ export function etcdAddress(url: string): EtcdAddress {
   const members = hosts.split(",").map((host) => memberAt(host, scheme === "etcds"));
   const exposed = members.find(({ protocol, hostname }) => protocol === "http:" && !isLoopback(bare(hostname)));
   if (name !== undefined && exposed) {
-    throw new AyesError("invalid", `a password is sent by etcds:// only, and ${exposed.host} is another computer`);
+    throw new AyesError(
+      "invalid",
+      `the etcd password would be sent to ${exposed.host} unencrypted. Use etcds:// instead of etcd://`,
+    );
   }
   const user = name === undefined ? {} : { user: { name: decoded(name), password: decoded(password) } };
   return { members, prefix: `${place}/`, ...user };
@@ -53,5 +56,5 @@ function decoded(text: string): string {
 
 /** Leaves out what was given, since it may hold a password. */
 function unreadable(): AyesError {
-  return new AyesError("invalid", `this is no address of an etcd cluster; write ${EXAMPLE}`);
+  return new AyesError("invalid", `the etcd URL is not valid. Use the form ${EXAMPLE}`);
 }

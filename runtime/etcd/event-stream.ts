@@ -71,7 +71,7 @@ export class EventStream {
 
   async #refusal(): Promise<string | undefined> {
     const page = await this.#page(BEGIN_MS);
-    if (!page) throw new AyesError("unavailable", "etcd does not begin the watch");
+    if (!page) throw new AyesError("unavailable", `etcd did not start the watch within ${BEGIN_MS} ms`);
     return page.canceled ? String(page.cancel_reason) : undefined;
   }
 
@@ -83,14 +83,13 @@ export class EventStream {
     if (!line) return undefined;
     this.#next = undefined;
     const page = line.done ? undefined : answerIn<{ result: WireEvents }>(line.value);
-    if (!page)
-      throw new AyesError("unavailable", `etcd has ended the watch: ${line.value ?? "the connection was lost"}`);
+    if (!page) throw new AyesError("unavailable", `etcd ended the watch: ${line.value ?? "the connection was lost"}`);
     return page.result;
   }
 
   #eventsIn({ compact_revision: compacted, canceled, cancel_reason: why, events }: WireEvents): EtcdEvents | undefined {
     if (Number(compacted ?? 0) > 0) return { compacted: Number(compacted) };
-    if (canceled) throw new AyesError("unavailable", `etcd has ended the watch: ${why}`);
+    if (canceled) throw new AyesError("unavailable", `etcd ended the watch: ${why}`);
     if (!events) return undefined;
     const { wording } = this.#etcd;
     return { events: events.map(({ type, kv }) => ({ ...wording.entry(kv), isDeleted: type === "DELETE" })) };

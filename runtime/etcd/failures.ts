@@ -55,7 +55,7 @@ export function failureIn(status: number | undefined, said: string): Failure {
 
 /** An answer that is not etcd's own, whatever its status. */
 function foreign(status: number | undefined): Failure {
-  const says = `something answers there (status ${status}), but not etcd: a proxy between, or another program`;
+  const says = `the response (HTTP status ${status}) did not come from etcd, but from a proxy or another service at its address`;
   return { error: new AyesError("unavailable", says), isLost: true, isFinal: false };
 }
 
@@ -63,7 +63,7 @@ function foreign(status: number | undefined): Failure {
 export function lostAt(host: string, error: unknown, hasLeft: boolean): Failure {
   const { name, message, code = "" } = error as NodeJS.ErrnoException;
   const [first] = error instanceof AggregateError ? (error.errors as Error[]) : [];
-  const says = name === "AbortError" || name === "TimeoutError" ? "no answer in time" : message || first?.message;
+  const says = name === "AbortError" || name === "TimeoutError" ? "the request timed out" : message || first?.message;
   return {
     error: new AyesError("unavailable", `etcd at ${host}: ${says}`),
     isLost: hasLeft,

@@ -87,7 +87,7 @@ export class ContentLine {
   }
 
   close(): void {
-    this.#line.end("it was closed");
+    this.#line.end("the connection was closed");
   }
 
   #ask(call: keyof ContentCalls, given: unknown[]): Promise<unknown> {

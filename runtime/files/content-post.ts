@@ -73,7 +73,7 @@ class Session {
 
   end(): void {
     this.#isOver = true;
-    this.#line.end("another line took its place");
+    this.#line.end("a newer connection replaced this one");
     this.#end();
   }
 
@@ -101,7 +101,7 @@ class Session {
     },
     write: async (file, position, bytes) => {
       const staged = found(this.#staged, file);
-      if (position !== staged.size) throw new AyesError("invalid", "the pieces of a file do not come in their order");
+      if (position !== staged.size) throw new AyesError("invalid", "the chunks of a file arrived out of order");
       staged.size += bytes.length;
       staged.hash.update(bytes);
       await staged.file.write(bytes, position);
@@ -109,7 +109,7 @@ class Session {
     seal: async (file, name) => {
       const staged = found(this.#staged, file);
       if (!checked(name).startsWith(staged.hash.digest("hex"))) {
-        throw new AyesError("storage-failed", "the bytes of a file were changed on their way");
+        throw new AyesError("storage-failed", "a file was corrupted in transit: its checksum does not match");
       }
       await staged.file.seal(name);
       this.#staged.delete(file);
@@ -147,13 +147,13 @@ class Session {
 
 function checked(name: string): string {
   if (typeof name === "string" && NAME.test(name)) return name;
-  throw new AyesError("invalid", "no content has such a name");
+  throw new AyesError("invalid", "the name of the file content is not valid");
 }
 
 function found<T>(files: ReadonlyMap<number, T>, file: number): T {
   const one = files.get(file);
   if (one) return one;
-  throw new AyesError("invalid", "this file is not open");
+  throw new AyesError("invalid", "the file is not open");
 }
 
 function failureOf(error: unknown): Failure {

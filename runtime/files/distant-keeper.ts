@@ -100,8 +100,9 @@ export class DistantKeeper implements Keeper {
     const { machines, self: source, certificates } = distance;
     const greeting = { cluster, source, target: node, contents: true };
     const signal = AbortSignal.any([this.#closing.signal, AbortSignal.timeout(DIAL_WITHIN_MS)]);
-    const lost = (reason: string) => new AyesError("unavailable", `the files of ${node} are away: ${reason}`, { node });
-    let said = `${node} is not up`;
+    const lost = (reason: string) =>
+      new AyesError("unavailable", `the files on node ${node} are unavailable: ${reason}`, { node });
+    let said = `node ${node} is not running`;
     try {
       if (!isUp()) throw lost(said);
       const dialled = { at: machines[node] ?? "", greeting, certificates };

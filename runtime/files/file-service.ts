@@ -48,7 +48,7 @@ export class FileService {
     this.#options = options;
     this.#keepers = this.#keepersOf(replicas);
     const uploads = new Uploads(this.#keepers);
-    const health = Outages.inLog(options.log).loop("a damaged copy of a file cannot be repaired");
+    const health = Outages.inLog(options.log).loop("a damaged copy of a file could not be repaired");
     this.mender = new Mender({ keepers: this.#keepers, host, health });
     this.restorer = new Restorer({ replicas, mender: this.mender, snapshot, host });
     const open = new OpenFiles({ keepers: this.#keepers, snapshot, onDamage: this.mender.report });

@@ -88,7 +88,7 @@ export class Mender {
     const { keepers } = this.#options;
     const keeper = keepers.find((one) => one.node === node);
     const host = this.#options.host(node);
-    if (!keeper || !host || this.#closed) throw new AyesError("unavailable", `${node} is not up`, { node });
+    if (!keeper || !host || this.#closed) throw new AyesError("unavailable", `node ${node} is not running`, { node });
     // A reader that has opened it before the repair reports it again.
     if (!(await keeper.flawIn(content))) return "whole";
     const others = keepers.filter((one) => one !== keeper);
@@ -100,7 +100,7 @@ export class Mender {
     } catch (error) {
       const { code, message } = asFailure(error);
       if (code === "corrupt-data") return "lost";
-      throw new AyesError(code, `a content cannot be brought back to ${node}: ${message}`, { node });
+      throw new AyesError(code, `a file could not be restored on node ${node}: ${message}`, { node });
     } finally {
       await source.close();
       await keeper.unstage(mendingName(content.digest));
@@ -132,7 +132,7 @@ export class Mender {
   }
 
   #taskOf(node: NodeId): Task {
-    const task = this.#tasks.get(node) ?? { what: `mend files of ${node}`, done: 0, of: 0, unit: "bytes" };
+    const task = this.#tasks.get(node) ?? { what: `repair files of ${node}`, done: 0, of: 0, unit: "bytes" };
     this.#tasks.set(node, task);
     return task;
   }

@@ -39,7 +39,10 @@ export class OpenFiles implements Pick<FileTraffic, "openFile" | "readFile" | "c
 
   async openFile(path: string, options?: ReadOptions): Promise<OpenFile> {
     const checked = checkPath(path);
-    if (this.#readings.size >= MOST) throw new AyesError("overloaded", `${MOST} files are being read`);
+    if (this.#readings.size >= MOST)
+      throw new AyesError("overloaded", `the limit of ${MOST} files open for reading has been reached`, {
+        next: "close files that you no longer read",
+      });
     for (let tries = 0; tries < TRIES; tries += 1) {
       const { entries, replica } = await this.#options.snapshot({ keys: [fileKey(checked)] }, options);
       const [found] = entries;
@@ -53,14 +56,19 @@ export class OpenFiles implements Pick<FileTraffic, "openFile" | "readFile" | "c
         return { ...statOf(checked, found.version ?? "", row), id, replica: file.node ?? replica };
       }
     }
-    throw new AyesError("corrupt-data", `no replica has the bytes of ${JSON.stringify(checked)}`, { file: checked });
+    throw new AyesError("corrupt-data", `no replica has an intact copy of file ${JSON.stringify(checked)}`, {
+      file: checked,
+    });
   }
 
   async readFile(id: string, position: number): Promise<Uint8Array> {
     const reading = this.#readings.get(id);
-    if (!reading) throw new AyesError("not-found", "this file is not open, or was not read for a minute");
+    if (!reading)
+      throw new AyesError("not-found", "the file was closed, or it expired after a minute without a read", {
+        next: "open the file again",
+      });
     if (!Number.isSafeInteger(position) || position < 0) {
-      throw new AyesError("invalid", `the position must be a number of bytes, not ${describe(position)}`);
+      throw new AyesError("invalid", `the position must be a non-negative integer, not ${describe(position)}`);
     }
     reading.touchedAt = performance.now();
     return reading.file.read(position);
@@ -90,5 +98,5 @@ export class OpenFiles implements Pick<FileTraffic, "openFile" | "readFile" | "c
 }
 
 export function noFile(path: string): AyesError {
-  return new AyesError("not-found", `there is no file ${JSON.stringify(path)}`, { file: path });
+  return new AyesError("not-found", `file ${JSON.stringify(path)} does not exist`, { file: path });
 }

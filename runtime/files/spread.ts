@@ -29,7 +29,7 @@ async function copy(reading: Reading, name: string, keeper: Keeper): Promise<voi
     const chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES);
     for (let position = 0; position < reading.size; ) {
       const length = await reading.read(chunk, position);
-      if (length === 0) throw new AyesError("storage-failed", "a staged file cannot be read");
+      if (length === 0) throw new AyesError("storage-failed", "a staged file ended before its expected size");
       await file.write(chunk.subarray(0, length), position);
       position += length;
     }

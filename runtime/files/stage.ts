@@ -60,11 +60,14 @@ async function stageAll(
 
 function whole(bytes: Uint8Array, { size, digest, onProgress }: StageOptions): Uint8Array {
   if (size !== undefined && size !== bytes.length) {
-    throw new AyesError("invalid", `the source has ${bytes.length} bytes; ${size} were declared`);
+    throw new AyesError("invalid", `the source has ${bytes.length} bytes, but its declared size is ${size}`);
   }
   const found = digest === undefined ? undefined : sha256(bytes).toString("hex");
   if (digest !== undefined && found !== checkDigest(digest)) {
-    throw new AyesError("invalid", `the digest of the source is ${found}, not ${digest}: it was changed on its way`);
+    throw new AyesError(
+      "invalid",
+      `the SHA-256 digest of the source is ${found}, but its declared digest is ${digest}`,
+    );
   }
   onProgress?.(bytes.length);
   return bytes;
@@ -80,7 +83,7 @@ export async function* piecesOf(source: FileSource): AsyncGenerator<Uint8Array> 
 /** A text in UTF-8. Throws `invalid` for one that would become another text. */
 export function bytesIn(text: string): Uint8Array {
   if (isWellFormed(text)) return Buffer.from(text);
-  throw new AyesError("invalid", "the text contains a lone surrogate, which is no character");
+  throw new AyesError("invalid", "the string contains a lone surrogate, so it cannot be encoded as UTF-8");
 }
 
 function* slices(bytes: Uint8Array): Iterable<Uint8Array> {
@@ -100,10 +103,13 @@ async function* chain(first: readonly Uint8Array[], rest: AsyncIterator<Uint8Arr
 function requireIterable(source: Exclude<FileSource, string | Uint8Array>): typeof source {
   const { [Symbol.asyncIterator]: asynchronous, [Symbol.iterator]: synchronous } = Object(source);
   if (typeof asynchronous === "function" || typeof synchronous === "function") return source;
-  throw new AyesError("invalid", `a source must be bytes, a text or a stream of bytes, not ${describe(source)}`);
+  throw new AyesError(
+    "invalid",
+    `the source of a file must be a string, a Uint8Array or a stream of bytes, not ${describe(source)}`,
+  );
 }
 
 function requireBytes(piece: unknown): Uint8Array {
   if (isUint8Array(piece)) return piece;
-  throw new AyesError("invalid", `a stream must consist of bytes, not ${describe(piece)}`);
+  throw new AyesError("invalid", `each chunk of a stream must be a Uint8Array, not ${describe(piece)}`);
 }

@@ -57,14 +57,14 @@ export class Upload {
   async finish(expected?: string): Promise<Content> {
     const { size, inline } = this.#options;
     if (size !== undefined && size !== this.#size) {
-      throw new AyesError("invalid", `the source has ${this.#size} bytes; ${size} were declared`);
+      throw new AyesError("invalid", `the source has ${this.#size} bytes, but its declared size is ${size}`);
     }
     const isInline = this.#size === 0 || (inline && this.#size <= LIMITS.inlineBytes);
     const content = isInline ? this.#inline() : await this.#complete();
     if (expected !== undefined && expected !== content.digest) {
       throw new AyesError(
         "invalid",
-        `the digest of the source is ${content.digest}, not ${expected}: it was changed on its way`,
+        `the SHA-256 digest of the source is ${content.digest}, but its declared digest is ${expected}`,
       );
     }
     if (content.chunks !== undefined) await this.#seal(content.digest);
@@ -131,8 +131,11 @@ export class Upload {
   #tooMuch(): AyesError {
     const { size } = this.#options;
     if (size === undefined)
-      return new AyesError("too-large", `a file has at most ${LIMITS.fileBytes} bytes (${inUnits(LIMITS.fileBytes)})`);
-    return new AyesError("invalid", `the source has more bytes than the ${size} that were declared`);
+      return new AyesError(
+        "too-large",
+        `the file exceeds the limit of ${LIMITS.fileBytes} bytes (${inUnits(LIMITS.fileBytes)})`,
+      );
+    return new AyesError("invalid", `the source is larger than its declared size of ${size} bytes`);
   }
 
   async #onDisk(work: () => Promise<unknown>): Promise<void> {
@@ -142,14 +145,14 @@ export class Upload {
       if (error instanceof AyesError) throw error;
       const { code, message } = error as NodeJS.ErrnoException;
       const isFull = code === "ENOSPC" || code === "EDQUOT";
-      throw new AyesError(isFull ? "disk-full" : "storage-failed", `the file cannot be staged: ${message}`);
+      throw new AyesError(isFull ? "disk-full" : "storage-failed", `the file could not be staged: ${message}`);
     }
   }
 }
 
 /** Rejects when one refuses, and leaves nothing then. */
 async function createAll(keepers: readonly Keeper[], name: string): Promise<Staging[]> {
-  if (keepers.length === 0) throw new AyesError("unavailable", "no replica is up that could take the file");
+  if (keepers.length === 0) throw new AyesError("unavailable", "no replica is available to store the file");
   const begun: Staging[] = [];
   try {
     await forEach(keepers, async (keeper) => begun.push(await keeper.stage(name)));

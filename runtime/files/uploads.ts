@@ -45,7 +45,8 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
   async beginUpload(options: unknown = {}): Promise<string> {
     const record = requireObject(options, "the options", ["size", "inline"]);
     const size = record.size === undefined ? undefined : checkSize(record.size);
-    if (this.#entries.size >= MOST) throw new AyesError("overloaded", `there are ${MOST} uploads under way`);
+    if (this.#entries.size >= MOST)
+      throw new AyesError("overloaded", `the limit of ${MOST} concurrent uploads has been reached`);
     const keepers = this.#present;
     if (size !== undefined) await requireRoom(keepers, size);
     const id = newId();
@@ -61,10 +62,12 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
   }
 
   async upload(id: string, bytes: Uint8Array): Promise<void> {
-    if (!(bytes instanceof Uint8Array)) throw new AyesError("invalid", `a piece must be bytes, not ${describe(bytes)}`);
-    if (bytes.length > PIECE_LIMIT_BYTES) throw new AyesError("too-large", "a piece has at most 8 MiB");
+    if (!(bytes instanceof Uint8Array))
+      throw new AyesError("invalid", `each chunk of an upload must be a Uint8Array, not ${describe(bytes)}`);
+    if (bytes.length > PIECE_LIMIT_BYTES)
+      throw new AyesError("too-large", "a chunk of an upload exceeds the limit of 8 MiB");
     await this.#inOrder(id, async (entry) => {
-      if (entry.content) throw new AyesError("invalid", "this upload has ended");
+      if (entry.content) throw new AyesError("invalid", "the upload has already finished");
       await entry.upload.write(bytes);
       await this.#checkRoom(entry, bytes.length);
     });
@@ -98,7 +101,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
     if (content) return content;
     throw new AyesError(
       "no-content",
-      `nothing is staged as ${JSON.stringify(id.slice(0, 40))}: it was released, or is too old`,
+      `staged content ${JSON.stringify(id.slice(0, 40))} was not found. It may have been released, or it expired after ${IDLE_MS / 60_000} minutes without use`,
     );
   }
 
@@ -122,7 +125,13 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
   #inOrder<T>(id: string, work: (entry: Entry) => Promise<T>): Promise<T> {
     const entry = this.#entries.get(id);
     if (!entry)
-      return Promise.reject(new AyesError("not-found", "there is no such upload: it has failed, or is too old"));
+      return Promise.reject(
+        new AyesError(
+          "not-found",
+          `the upload has failed, or it expired after ${IDLE_MS / 60_000} minutes without use`,
+          { next: "upload the file again" },
+        ),
+      );
     entry.touchedAt = performance.now();
     const done = entry.last.then(() => work(entry));
     entry.last = done;
@@ -162,23 +171,27 @@ async function requireRoom(keepers: readonly Keeper[], size: number): Promise<vo
   }
   for (const sharing of disks.values()) {
     const room = Math.floor((sharing[0]?.bytes ?? 0) / sharing.length);
-    if (room < size) throw new AyesError("disk-full", `${size} bytes are to come; there is room for ${room}`);
+    if (room < size)
+      throw new AyesError(
+        "disk-full",
+        `the upload needs ${size} bytes of disk space for each replica, and only ${room} are free`,
+      );
   }
 }
 
 function checkSize(size: unknown): number {
   if (typeof size !== "number" || !Number.isSafeInteger(size) || size < 0) {
-    throw new AyesError("invalid", `size must be a number of bytes, not ${describe(size)}`);
+    throw new AyesError("invalid", `size must be a non-negative integer, not ${describe(size)}`);
   }
   if (size <= LIMITS.fileBytes) return size;
   throw new AyesError(
     "too-large",
-    `a file has at most ${LIMITS.fileBytes} bytes (${inUnits(LIMITS.fileBytes)}); this one has ${size}`,
+    `the file has ${size} bytes, and the limit is ${LIMITS.fileBytes} bytes (${inUnits(LIMITS.fileBytes)})`,
   );
 }
 
 /** SHA-256 in hexadecimal. */
 export function checkDigest(digest: unknown): string {
   if (typeof digest === "string" && /^[0-9a-f]{64}$/i.test(digest)) return digest.toLowerCase();
-  throw new AyesError("invalid", `the digest must be SHA-256 in 64 hexadecimal digits, not ${describe(digest)}`);
+  throw new AyesError("invalid", `the digest must be a SHA-256 hash of 64 hexadecimal digits, not ${describe(digest)}`);
 }

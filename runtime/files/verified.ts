@@ -49,8 +49,8 @@ export class VerifiedContent {
     const found = this.#reader && (await look(this.#reader).catch(() => undefined));
     const chunk = found ?? (await this.#searchFor(look));
     if (chunk) return chunk.subarray(position - index * CHUNK_BYTES);
-    if (this.#closed) throw new AyesError("closed", "this file is not open any more");
-    throw new AyesError("corrupt-data", "no replica has this file whole");
+    if (this.#closed) throw new AyesError("closed", "the file has been closed", { next: "open the file again" });
+    throw new AyesError("corrupt-data", "no replica has an intact copy of the file");
   }
 
   async close(): Promise<void> {

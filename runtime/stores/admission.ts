@@ -17,10 +17,13 @@ const SECOND_MS = 200;
 /** The same for a library that does not show whether its pool is exhausted. */
 const HIDDEN_POOL_MS = 2000;
 const NO_SECOND =
-  "in repeatable read and serializable, a function that scans keys, or may not write them, needs a second connection to check them, and the pool has none free. Give the pool more connections, or join with the isolation level read committed";
+  "at the isolation levels repeatable read and serializable, a transaction needs a second connection to check keys that it has scanned or may not write";
+const FOR_SECOND = 'make the pool larger, or pass { isolation: "read committed" } to t.join';
 
 const NO_ROOM =
-  "it waited for a connection while others waited for its own, with all pools full; have all functions join their stores in one order or at once (Promise.all), or give the pools more connections";
+  "the connection pools are deadlocked: each transaction holds a connection of one pool and waits for another pool, which is full";
+const FOR_ROOM =
+  "call t.join in the same order in every transaction function, join all databases at once with Promise.all, or make the pools larger";
 
 type Wait = { store: string; giveUp(error: AyesError): void };
 type Member = { holds: Set<string>; waits: Set<Wait> };
@@ -88,7 +91,8 @@ export class Admission {
     asking.catch(() => undefined);
     const held = [...this.#members.values()].filter(({ holds }) => holds.has(store)).length;
     this.#room = { count: Math.max(1, Math.floor(held / 2)), at: performance.now() };
-    throw new AyesError("overloaded", NO_SECOND);
+    const detail = `the pool of database ${JSON.stringify(store)} has no free connection, and ${NO_SECOND}`;
+    throw new AyesError("overloaded", detail, { next: FOR_SECOND });
   }
 
   /** To be called when a transaction has given its connections back. */
@@ -129,7 +133,7 @@ export class Admission {
     if (count === 0) return;
     this.#room = { count, at: performance.now() };
     for (const { waits } of waiting.slice(count)) {
-      for (const { giveUp } of waits) giveUp(new AyesError("overloaded", NO_ROOM));
+      for (const { giveUp } of waits) giveUp(new AyesError("overloaded", NO_ROOM, { next: FOR_ROOM }));
     }
   }
 }

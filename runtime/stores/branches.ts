@@ -3,9 +3,10 @@
 import type { Result } from "../api/api.js";
 import { compact } from "../api/compact.js";
 import type { StoreStep } from "../api/decisions-api.js";
-import { AyesError, asAyesError, type Why } from "../api/errors.js";
+import { AyesError, type Why } from "../api/errors.js";
 import { describe } from "../api/json-shape.js";
 import type { BranchId, BranchOptions, DecidingBranch, Isolation, JoinOptions, Judge } from "../api/participant-api.js";
+import * as errors from "./branch-errors.js";
 import {
   commitTogether,
   type DecidingCluster,
@@ -23,11 +24,11 @@ import { type KeyBranch, tablesOf } from "./keys/tables.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./members.js";
 import type { AnyBranch } from "./method-names.js";
+import { namedError, withTotalWait } from "./naming.js";
 import { votingOf } from "./participant-vote.js";
 import type { StoreService } from "./store-service.js";
 import { traced } from "./traced-branch.js";
 
-const SLOW = "the locks of its keys were not free in time";
 /** Has each statement see what was committed before it: keys are checked under their locks. */
 const LATEST = "read committed";
 const ISOLATIONS: readonly unknown[] = ["read uncommitted", "read committed", "repeatable read", "serializable"];
@@ -40,6 +41,7 @@ type Joined = { isolation: Isolation | undefined; begun: Promise<Begun> };
 export class Branches {
   readonly #service: StoreService;
   readonly #leftMs: () => number;
+  readonly #startedAt = performance.now();
   readonly txn: string;
   readonly #joined = new Map<string, Joined>();
   readonly #voters: Voter[] = [];
@@ -56,6 +58,8 @@ export class Branches {
   #flaw: Why | undefined;
   /** The store whose pool the program has closed. */
   #closedStore: string | undefined;
+  /** For each participant that has failed to begin in every attempt so far: when the first of these attempts asked for it. */
+  readonly #failingSince: Map<string, number>;
   #isOver = false;
   #isEnded = false;
 
@@ -63,6 +67,7 @@ export class Branches {
   constructor(service: StoreService, txn: string, leftMs: () => number, last?: Branches) {
     this.#service = service;
     this.#decider = last ? last.#decider : service.home;
+    this.#failingSince = last ? last.#failingSince : new Map();
     this.#leftMs = leftMs;
     this.txn = txn;
   }
@@ -95,8 +100,7 @@ export class Branches {
     }
     const joined = this.#joined.get(name) ?? this.#begin(name, isolation);
     if (isolation !== undefined && joined.isolation !== isolation) {
-      const detail = `store ${JSON.stringify(name)} was joined before, with isolation ${joined.isolation ?? "as it is by default"}`;
-      throw new AyesError("invalid", detail);
+      throw errors.joinedBefore(this.#service.labelOf(name), joined.isolation);
     }
     const { handle } = await joined.begun;
     this.#requireOpen();
@@ -108,7 +112,7 @@ export class Branches {
     const name = [...this.#begun.keys()].find((name) => this.#service.isExhausted(name));
     if (name === undefined) return undefined;
     const isSingle = tablesOf(this.#service.known(name)?.decider)?.isSingle ?? false;
-    return { code: "abandoned", detail: exhausted(name, isSingle) };
+    return errors.poolExhausted(this.#service.labelOf(name), isSingle, performance.now() - this.#startedAt);
   }
 
   /**
@@ -148,7 +152,7 @@ export class Branches {
       this.#foresee(cluster, deciding);
       let judges: readonly Judge[] = [];
       const { result, isOver } = await commitTogether<Ended>(this.txn, voters, (promised) => {
-        requireAllSent(this.#begun.values());
+        requireAllSent(this.#begun, (name) => this.#service.labelOf(name));
         const stores = promised.filter((voter) => !others.includes(voter)).map(({ store }) => store);
         judges = this.#service.judgesOf(stores, deciding?.member);
         if (!deciding) return cluster.decide(stores);
@@ -168,13 +172,14 @@ export class Branches {
   }
 
   /** Has the store that decides begin before any promise: its own start tells how old the transaction is. */
-  async #start({ branch, member: { name } }: Deciding): Promise<void> {
+  async #start({ branch, member: { name, label } }: Deciding): Promise<void> {
     try {
       const starting = branch.start?.();
-      if (!starting || (await within(this.#leftMs(), starting)) !== LATE) return;
-      throw new AyesError("store-away", `store ${JSON.stringify(name)} did not begin in time`);
+      if (!starting) return;
+      const leftMs = this.#leftMs();
+      if ((await within(leftMs, starting)) === LATE) throw errors.noResponse(label, leftMs);
     } catch (error) {
-      this.#flaw ??= refusalOf(error, name, this.#service.explain(name, error));
+      this.#flaw ??= refusalOf(error, label, this.#service.explain(name, error));
       throw error;
     }
   }
@@ -218,20 +223,27 @@ export class Branches {
     const deadlineMs = Math.max(1, Math.floor(leftMs - spareMs));
     const options = { deadlineMs, ...(isolation !== undefined && { isolation }) };
     this.#service.begun(this.txn);
+    const askedAt = performance.now();
     const begun = this.#open(name, options, deadlineMs + spareMs / 2).catch((error: unknown) => {
-      if (error instanceof AyesError && error.kind === "request") throw error;
-      if (CLOSED.test(asAyesError(error).message)) {
-        this.#closedStore = name;
-        throw closedIn(name);
-      }
-      const detail = `store ${JSON.stringify(name)}: ${asAyesError(error).message}`;
-      const isFull = error instanceof AyesError && error.code === "overloaded";
-      this.#flaw ??= this.#service.explain(name, error) ?? { code: isFull ? error.code : "store-away", detail };
-      throw new AyesError(this.#flaw.code, this.#flaw.detail, compact({ next: this.#flaw.next }));
+      throw this.#failureToBegin(name, error, askedAt);
     });
     const joined = { isolation, begun };
     this.#joined.set(name, joined);
     return joined;
+  }
+
+  #failureToBegin(name: string, error: unknown, askedAt: number): AyesError {
+    const label = this.#service.labelOf(name);
+    if (error instanceof AyesError && error.kind === "request") return namedError(label, error);
+    if (errors.isPoolClosed(error)) {
+      this.#closedStore = name;
+      return errors.poolClosed(label);
+    }
+    const why = this.#service.explain(name, error) ?? errors.notBegun(label, error);
+    const since = this.#failingSince.get(name);
+    this.#failingSince.set(name, since ?? askedAt);
+    this.#flaw ??= since === undefined ? why : withTotalWait(why, performance.now() - since);
+    return new AyesError(this.#flaw.code, this.#flaw.detail, compact({ next: this.#flaw.next }));
   }
 
   async #open(name: string, options: BranchOptions, withinMs: number): Promise<Begun> {
@@ -242,7 +254,7 @@ export class Branches {
       const decides = this.#decidesHere(member);
       const entering = admission.enter(this.txn);
       if (entering) await entering;
-      if (this.#isEnded) throw isOver();
+      if (this.#isEnded) throw errors.alreadyEnded();
       opening = decides
         ? member.asDecider.begin(this.txn, options)
         : member.asParticipant.begin(this.#idIn(name), options);
@@ -251,9 +263,10 @@ export class Branches {
     this.#beginning.add(name);
     try {
       const begun = await within(withinMs, open());
-      if (this.#isEnded) throw isOver();
-      if (begun === LATE) throw new AyesError("store-away", "it did not begin in time");
+      if (this.#isEnded) throw errors.alreadyEnded();
+      if (begun === LATE) throw errors.noResponse(this.#service.labelOf(name), withinMs);
       this.#begun.set(name, begun);
+      this.#failingSince.delete(name);
       if ("commit" in begun) this.#deciding = begun;
       else this.#voters.push(this.#voterOf(name, begun));
       return begun;
@@ -274,7 +287,7 @@ export class Branches {
     if (isJoined && decider.decides) throw eitherOf(decider, member);
     this.#decider = member;
     if (!isJoined && (this.#scope ?? this.#service.scopeFor(member)) === this.#service.scopeFor(member)) return true;
-    const detail = `store ${JSON.stringify(member.name)} decides, and other stores had begun without it: join it first`;
+    const detail = `${member.label} is the deciding database, so the transaction must join it before any other participant`;
     this.#flaw ??= { code: "conflict", detail };
     throw new AyesError("conflict", detail);
   }
@@ -302,9 +315,11 @@ export class Branches {
   #voterOf(store: string, branch: AnyBranch<unknown>): Voter {
     const voting = votingOf(branch, () => (this.#keys?.store === store ? this.#keys : undefined));
     const seen = traced(voting, store, (step) => void this.#steps.push(step));
+    const label = this.#service.labelOf(store);
     return {
       store,
-      branch: impatient(seen, store, this.#leftMs),
+      label,
+      branch: impatient(seen, label, this.#leftMs),
       explain: (error) => this.#service.explain(store, error),
     };
   }
@@ -331,53 +346,33 @@ export class Branches {
 
   async #commitIn({ branch, member }: Deciding, promised: readonly string[]): Promise<Result> {
     const { txn } = this;
+    const { name, label } = member;
     try {
-      if (this.#keys?.store === member.name) {
-        const entering = this.#keys.enter(branch as unknown as KeyBranch);
-        if (entering && (await within(this.#leftMs(), entering)) === LATE)
-          throw new AyesError("abandoned", this.shortage?.detail ?? SLOW);
+      const entering = this.#keys?.store === name && this.#keys.enter(branch as unknown as KeyBranch);
+      const lockMs = entering ? this.#leftMs() : 0;
+      if (entering && (await within(lockMs, entering)) === LATE) {
+        return { outcome: "aborted", txn, why: this.shortage ?? errors.keysLocked(label, lockMs) };
       }
-      const outcome = await within(this.#leftMs(), branch.commit(promised));
+      const leftMs = this.#leftMs();
+      const outcome = await within(leftMs, branch.commit(promised));
       if (outcome === "committed") return { outcome, txn };
-      const unknown = { outcome: "unknown", txn, why: { code: "timeout" } } as const;
-      return await this.#service.judged(unknown, this.#leftMs(), member.decider);
+      const why = errors.unconfirmed(label, outcome === LATE ? leftMs : undefined);
+      return await this.#service.judged({ outcome: "unknown", txn, why }, this.#leftMs(), member.decider);
     } catch (error) {
-      const { name } = member;
-      return { outcome: "aborted", txn, why: refusalOf(error, name, this.#service.explain(name, error)) };
+      return { outcome: "aborted", txn, why: refusalOf(error, label, this.#service.explain(name, error)) };
     }
   }
 
   #requireOpen(): void {
-    if (this.#isOver) throw isOver();
+    if (this.#isOver) throw errors.alreadyEnded();
   }
 
   /** A store that begins too late, or cannot, would be missing in the commit. */
   #requireAwaited(): void {
-    if (this.#closedStore !== undefined) throw closedIn(this.#closedStore);
+    if (this.#closedStore !== undefined) throw errors.poolClosed(this.#service.labelOf(this.#closedStore));
     const [name] = this.#beginning;
-    if (name === undefined) return;
-    const detail = `the function has ended before t.join(${JSON.stringify(name)}) had: await it; nothing was written`;
-    throw new AyesError("invalid", detail);
+    if (name !== undefined) throw errors.joinNotAwaited(name);
   }
-}
-
-/** Said by pg, mysql2, mariadb and PGlite. */
-const CLOSED = /calling end on the pool|pool is closed|PGlite is closed/i;
-
-function closedIn(store: string): AyesError {
-  const detail = `the program has closed the pool of store ${JSON.stringify(store)}; nothing was written. Close pools after all transactions`;
-  return new AyesError("invalid", detail);
-}
-
-function exhausted(store: string, isSingle: boolean): string {
-  if (isSingle) {
-    return `the function did not end in time: database ${JSON.stringify(store)} runs one transaction at a time, and another one waits for this one. Use what t.join gives`;
-  }
-  return `the function did not end in time: the pool of store ${JSON.stringify(store)} has no free connection. Use what t.join gives, or a larger pool`;
-}
-
-function isOver(): AyesError {
-  return new AyesError("invalid", "this transaction is over: its function has ended");
 }
 
 /** Undoes a branch that began when nobody waited for it any more. */

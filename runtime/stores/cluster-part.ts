@@ -3,6 +3,7 @@
 import type { Operation, Result, TransactOptions } from "../api/api.js";
 import { AyesError, type Why } from "../api/errors.js";
 import { ofFreshId } from "../api/results.js";
+import { unconfirmed } from "./branch-errors.js";
 import { type DecidedAt, type Send, within } from "./commit.js";
 import type { StoreService } from "./store-service.js";
 
@@ -15,7 +16,7 @@ export type PartOptions = {
   leftMs: () => number;
 };
 
-const LATE: Why = { code: "unavailable", detail: "the cluster has not promised in time" };
+const LATE: Why = { code: "unavailable", detail: "the cluster did not prepare the transaction before its deadline" };
 
 type Request = { options: TransactOptions; forget: readonly string[] };
 
@@ -55,7 +56,7 @@ export class ClusterPart {
   }
 
   /** Has a store commit once the replicas have promised, and tells them. Nobody else can commit it. */
-  async #commitAt({ commit }: DecidedAt, sent: Promise<Result>): Promise<Result> {
+  async #commitAt({ commit, store }: DecidedAt, sent: Promise<Result>): Promise<Result> {
     const { service, txn, leftMs } = this.#parts;
     const position = await Promise.race([service.promised(txn), sent.then(() => undefined)]);
     if (position === undefined) {
@@ -70,7 +71,7 @@ export class ClusterPart {
       throw error;
     });
     // Recovery asks the store, and tells the cluster.
-    if (outcome === "unknown") return { outcome, txn, why: { code: "timeout" } };
+    if (outcome === "unknown") return { outcome, txn, why: unconfirmed(service.labelOf(store)) };
     service.settle(txn, outcome);
     const told = await within(Math.max(1, leftMs()), sent);
     return typeof told === "object" && told.outcome === outcome ? told : { outcome, txn };
@@ -93,7 +94,8 @@ export class ClusterPart {
 }
 
 function neitherPromises({ store }: DecidedAt, remedy: string | undefined): AyesError {
-  const name = JSON.stringify(store);
-  const detail = `store ${name} cannot promise, and neither can keys in etcd, nor a cluster with a register, with three-phase commit, or of an older release: use ${name} in transactions without keys and files${remedy ? `; or ${remedy}` : ""}`;
-  return new AyesError("invalid", detail);
+  const label = `database ${JSON.stringify(store)}`;
+  const detail = `${label} cannot prepare transactions, so it cannot commit together with keys or files that are kept in etcd, or in a cluster that uses an external decision log (register), three-phase commit or an older release`;
+  const separately = `use ${label} only in transactions without keys and files`;
+  return new AyesError("invalid", detail, { next: remedy ? `${separately}, or ${remedy}` : separately });
 }

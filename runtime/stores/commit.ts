@@ -8,12 +8,13 @@ import { AyesError, asAyesError, type Why } from "../api/errors.js";
 import type { CustomBranch, DecidingBranch, Ending } from "../api/participant-api.js";
 import type { KeyBranch } from "./keys/tables.js";
 import type { Vote } from "./method-names.js";
+import { named, namedError, withinText } from "./naming.js";
 
 /** A branch as far as it votes and ends. */
 export type Voting = Pick<CustomBranch<unknown>, "prepare" | "end">;
 
-/** A branch with the name of its store, and what the store says about its errors. */
-export type Voter = { store: string; branch: Voting; explain?(error: unknown): Why | undefined };
+/** A branch with its participant's name, the label that messages use for it, and its explanation of errors. */
+export type Voter = { store: string; label: string; branch: Voting; explain?(error: unknown): Why | undefined };
 
 /** Commits the cluster's part of a transaction. */
 export type Send = (operations: readonly Operation[], options?: TransactOptions) => Promise<Result>;
@@ -81,18 +82,18 @@ export async function commitTogether<End extends Ended>(
 }
 
 /** The vote of a store, or why it says no. */
-async function voteOf({ store, branch, explain }: Voter): Promise<Vote | Why> {
+async function voteOf({ label, branch, explain }: Voter): Promise<Vote | Why> {
   try {
     return await branch.prepare();
   } catch (error) {
-    return refusalOf(error, store, explain?.(error));
+    return refusalOf(error, label, explain?.(error));
   }
 }
 
 /** Why a store does not commit. */
-export function refusalOf(error: unknown, store: string, explained: Why | undefined): Why {
-  if (error instanceof AyesError) return error.why;
-  return explained ?? { code: "store-refused", detail: `${JSON.stringify(store)}: ${asAyesError(error).message}` };
+export function refusalOf(error: unknown, label: string, explained: Why | undefined): Why {
+  if (error instanceof AyesError) return namedError(label, error).why;
+  return explained ?? { code: "store-refused", detail: named(label, asAyesError(error).message) };
 }
 
 /** Resolves with whether all have ended. */
@@ -106,16 +107,17 @@ export async function endAll(voters: readonly Voter[], ending: Ending | "unknown
   return !(await Promise.all(ends)).includes(false);
 }
 
-const BUSY = "the program did not answer until the deadlineMs of its transaction was over: something has kept it busy";
+const BUSY = "this process was busy or paused until the transaction's deadline had passed";
+const FOR_BUSY = "check for code that blocks the event loop, or raise deadlineMs";
 
 /** The same branch, but nobody waits for a store that does not answer: then it lets go, and recovery ends what it has promised. */
-export function impatient(branch: Voting, store: string, leftMs: () => number): Voting {
+export function impatient(branch: Voting, label: string, leftMs: () => number): Voting {
   const letGo = () => branch.end("unknown").catch(() => undefined);
   const end = async (ending: Ending | "unknown") => {
     const ended = await within(END_WITHIN_MS, branch.end(ending)).catch(() => LATE);
     if (ended !== LATE) return;
     await letGo();
-    throw new AyesError("store-away", `store ${JSON.stringify(store)} has not ended its branch`);
+    throw new AyesError("store-away", `${label} did not confirm the commit or rollback ${withinText(END_WITHIN_MS)}`);
   };
   return {
     end,
@@ -123,13 +125,14 @@ export function impatient(branch: Voting, store: string, leftMs: () => number): 
       // A deadline that is over still leaves a millisecond, for those who have to wait for something.
       if (leftMs() <= 1) {
         await end("aborted").catch(() => undefined);
-        throw new AyesError("abandoned", BUSY);
+        throw new AyesError("abandoned", `${label} could not be prepared, because ${BUSY}`, { next: FOR_BUSY });
       }
-      const vote = await within(Math.max(1, leftMs()), branch.prepare());
+      const waitMs = Math.max(1, leftMs());
+      const vote = await within(waitMs, branch.prepare());
       if (vote !== LATE) return vote;
       // Nobody knows whether it has promised. It never commits, since the decider is not asked.
       await letGo();
-      throw new AyesError("store-away", `store ${JSON.stringify(store)} has not promised in time`);
+      throw new AyesError("store-away", `${label} did not prepare the transaction ${withinText(waitMs)}`);
     },
   };
 }

@@ -20,10 +20,10 @@ export const RULED_OUT_S = 2 * DAY_S;
  */
 export const OLDEST_S = DAY_S;
 
-/** The role may not create the table of decisions. The message ends with the SQL to run, so that more SQL can be appended. */
+/** The role may not create the table of decisions. The advice ends with the SQL to run, so that more SQL can be appended. */
 export class MissingTable extends AyesError {
-  constructor(detail: string) {
-    super("invalid", detail);
+  constructor(detail: string, next: string) {
+    super("invalid", detail, { next });
   }
 }
 
@@ -54,7 +54,8 @@ export function abortedText(atMs: number): string {
 
 export function decisionIn(txn: string, said: string): Decision {
   const [outcome, stores = ""] = said.split(" ");
-  if (outcome !== "committed" && outcome !== "aborted") throw new Error(`${DECISIONS_TABLE} says ${said} of ${txn}`);
+  if (outcome !== "committed" && outcome !== "aborted")
+    throw new Error(`the row for transaction ${txn} in ${DECISIONS_TABLE} has an invalid value: ${said}`);
   const ending: Ending = outcome;
   return { txn, outcome: ending, stores: ending === "committed" && stores !== "" ? stores.split(",") : [] };
 }

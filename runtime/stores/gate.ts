@@ -7,7 +7,8 @@ import { AyesError, asAyesError } from "../api/errors.js";
 import { causesOf } from "./causes.js";
 import { type Dialect, Savepoints } from "./savepoints.js";
 
-const OVER = "the transaction of this connection has ended; nothing was sent. Await all statements in its function";
+const OVER = "the statement was not sent, because the transaction of this connection has already ended";
+const AWAIT = "await every statement inside the transaction function";
 
 export class Gate {
   readonly #savepoints: Savepoints;
@@ -40,7 +41,10 @@ export class Gate {
 
   /** Refuses all further calls since the transaction has ended by itself, with its connection for example. */
   lose(cause: unknown): void {
-    const error = new AyesError("store-away", `the transaction was lost: ${asAyesError(cause).message}`);
+    const error = new AyesError(
+      "store-away",
+      `the database transaction ended unexpectedly: ${asAyesError(cause).message}`,
+    );
     this.#loss ??= Object.assign(error, { cause });
   }
 
@@ -72,7 +76,7 @@ export class Gate {
       return;
     }
     this.#wasCalledLate = true;
-    throw new AyesError("invalid", OVER);
+    throw new AyesError("invalid", OVER, { next: AWAIT });
   }
 
   /** Notes what becomes of a statement that has passed. */

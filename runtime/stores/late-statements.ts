@@ -18,8 +18,13 @@ export function afterStatements(deciding: DecidingBranch<unknown> | undefined, w
   });
 }
 
-export function requireAllSent(branches: Iterable<{ readonly wasCalledLate?: boolean }>): void {
-  if (![...branches].some(({ wasCalledLate }) => wasCalledLate)) return;
-  const detail = "the function has ended before all of its statements: await each; nothing was written";
-  throw new AyesError("invalid", detail);
+export function requireAllSent(
+  branches: ReadonlyMap<string, { readonly wasCalledLate?: boolean }>,
+  labelOf: (name: string) => string,
+): void {
+  for (const [name, { wasCalledLate }] of branches) {
+    if (!wasCalledLate) continue;
+    const detail = `the transaction function returned before all of its statements were sent to ${labelOf(name)}. Nothing was written`;
+    throw new AyesError("invalid", detail, { next: "await every statement inside the transaction function" });
+  }
 }

@@ -18,7 +18,7 @@ export type LostOptions = {
   log: Log | undefined;
 };
 
-type Lost = { store: string; participant: AnyParticipant<unknown>; branch: PreparedBranch };
+type Lost = { store: string; label: string; participant: AnyParticipant<unknown>; branch: PreparedBranch };
 
 /** Ends all promises of this transaction to other deciders. Undefined when there are none. */
 export async function endLost(
@@ -32,8 +32,8 @@ export async function endLost(
   if (lost.length === 0) return undefined;
   const held = lost.find(({ branch }) => branch.isHeld === true);
   if (held) {
-    const detail = `${id} cannot be forced to ${order}: the program that promised is still connected to ${held.store}`;
-    throw new AyesError("contradicted", detail);
+    const detail = `cannot force transaction ${id} to ${order}, because the process that prepared it is still connected to ${held.label}`;
+    throw new AyesError("contradicted", detail, { next: "stop that process first, or let it finish the transaction" });
   }
   for (const { participant, branch } of lost) {
     await participant.end({ scope: branch.scope, txn: branch.txn, store: branch.store }, outcome);
@@ -47,8 +47,8 @@ export async function endLost(
   return { ...doubt, state: "forced", waitingFor: [], forced };
 }
 
-async function promisedIn({ name: store, participant }: Member, txn: string): Promise<Lost[]> {
+async function promisedIn({ name: store, label, participant }: Member, txn: string): Promise<Lost[]> {
   if (!participant) return [];
   const promised = await listPrepared(participant);
-  return promised.filter((branch) => branch.txn === txn).map((branch) => ({ store, participant, branch }));
+  return promised.filter((branch) => branch.txn === txn).map((branch) => ({ store, label, participant, branch }));
 }

@@ -1,12 +1,15 @@
 /** The stores of a program, and what each does in transactions: one that can promise promises, any other one decides. */
 
-import { AyesError, asAyesError } from "../api/errors.js";
+import { compact } from "../api/compact.js";
+import { AyesError, asAyesError, sentences } from "../api/errors.js";
 import type { Log } from "../api/log.js";
 import { checkName } from "../api/names.js";
 import type { AnyParticipant, Decider, Finding, Stores } from "../api/participant-api.js";
-import { reasonIn } from "./causes.js";
 import { MissingTable } from "./decision-rows.js";
 import { canListPrepared } from "./method-names.js";
+import { factsOf, named, namedError } from "./naming.js";
+
+const CHECK_SETTINGS = "check its connection settings, credentials and permissions";
 
 export type MemberOptions = {
   log: Log | undefined;
@@ -18,6 +21,8 @@ export type MemberOptions = {
 
 export class Member {
   readonly name: string;
+  /** What messages call it, such as `database "orders"`. */
+  readonly label: string;
   readonly store: Stores[string];
   /** The store as one that promises, unless it was made to decide. */
   readonly participant: AnyParticipant<unknown> | undefined;
@@ -33,6 +38,7 @@ export class Member {
     this.store = store;
     this.participant = "decides" in store ? undefined : store;
     this.decider = "decides" in store ? store : store.decider;
+    this.label = `${this.decider ? "database" : "participant"} ${JSON.stringify(name)}`;
     this.#options = options;
   }
 
@@ -58,7 +64,7 @@ export class Member {
     const findings = isLazy && !this.participant ? [] : await this.store.check();
     const unable = findings.find(({ prevents, mayDecide }) => prevents && mayDecide && this.decider);
     const refusal = findings.find((finding) => finding.prevents && !(finding.mayDecide && unable));
-    if (refusal) throw new AyesError("invalid", this.#told(refusal));
+    if (refusal) throw new AyesError("invalid", named(this.label, refusal.says), { next: refusal.next });
     this.#unable = unable;
     const decides = !this.participant || unable !== undefined;
     this.#scope = decides && !isLazy ? await this.#madeScope() : await this.#formerScope();
@@ -69,12 +75,12 @@ export class Member {
 
   get asParticipant(): AnyParticipant<unknown> {
     if (this.participant) return this.participant;
-    throw new AyesError("invalid", `store ${JSON.stringify(this.name)} cannot promise`);
+    throw new AyesError("invalid", `${this.label} cannot prepare transactions`);
   }
 
   get asDecider(): Decider<unknown> {
     if (this.decider) return this.decider;
-    throw new AyesError("invalid", `store ${JSON.stringify(this.name)} cannot decide`);
+    throw new AyesError("invalid", `${this.label} cannot act as the deciding database`);
   }
 
   /** Has it decide where no store has to: that takes a table. */
@@ -93,16 +99,20 @@ export class Member {
       return await this.decider?.scope();
     } catch (error) {
       const more = error instanceof MissingTable && (await this.#options.migration(this).catch(() => undefined));
-      throw more ? new AyesError("invalid", `${error.message}; ${more}`) : error;
+      throw namedError(
+        this.label,
+        more ? new AyesError("invalid", error.why.detail, { next: `${error.why.next}; ${more}` }) : error,
+      );
     }
   }
 
   /** Why it cannot be reached. Throws `invalid` when waiting does not help: for a wrong password. */
   requireAway(error: unknown): string {
-    const reason = reasonIn(error);
+    const reason = factsOf(error);
     const isAway = asAyesError(error).code === "unavailable" || this.store.explain?.(error)?.code === "unavailable";
-    if (!isAway) throw new AyesError("invalid", `store ${JSON.stringify(this.name)}: ${reason}`);
-    return reason;
+    if (isAway) return reason;
+    const next = error instanceof AyesError ? error.why.next : CHECK_SETTINGS;
+    throw new AyesError("invalid", named(this.label, reason, " cannot be used: "), compact({ next }));
   }
 
   /** A table that is not there, or not for this user, is none. */
@@ -119,12 +129,12 @@ export class Member {
       this.#options.log?.({ level: "warn", event: "store-weak", says: this.#told(finding), store });
     }
     if (!this.#unable) return;
-    const says = `store ${JSON.stringify(store)}: ${this.#unable.says}; so it decides in the transactions that use it, which needs no setting`;
+    const says = `${named(this.label, this.#unable.says)}. Ayes uses it as the deciding database, which needs no configuration. A transaction can include only one such database`;
     this.#options.log?.({ level: "info", event: "store-decides", says, store });
   }
 
   #told({ says, next }: Finding): string {
-    return `store ${JSON.stringify(this.name)}: ${says}; ${next}`;
+    return sentences(named(this.label, says), next);
   }
 }
 
@@ -144,9 +154,9 @@ export function requireStores(stores: Stores): void {
 
 /** Says why a transaction cannot have both. */
 export function eitherOf(one: Member, other: Member): AyesError {
-  const names = [one, other].map(({ name }) => JSON.stringify(name)).join(" and ");
   const able = [one, other].find(({ remedy }) => remedy);
-  const next = able ? `for ${JSON.stringify(able.name)}, ${able.remedy}; or keep` : "keep";
-  const detail = `stores ${names} cannot be in one transaction, since neither can promise: ${next} the second write as a job`;
-  return new AyesError("invalid", detail);
+  const asJob = "write to one database, and send a job that writes to the other";
+  const next = able ? `for ${able.label}, ${able.remedy}. Alternatively, ${asJob}` : asJob;
+  const detail = `${one.label} and ${other.label} cannot be used in the same transaction, because neither uses prepared transactions and only one database can decide`;
+  return new AyesError("invalid", detail, { next });
 }

@@ -23,7 +23,7 @@ export function votingOf(branch: AnyBranch<unknown>, keys: () => KeyCommit | und
       await branch.end(ending);
       // The rejection leaves the transaction to recovery, which keeps its decision.
       if (ending === "committed" && branch.isUnacknowledged) {
-        throw new AyesError("store-away", "the database has not acknowledged the commit of its prepared transaction");
+        throw new AyesError("store-away", "the database did not acknowledge the commit of its prepared transaction");
       }
     },
   };

@@ -8,7 +8,7 @@ const TO_WRITABLE = "try again when the database accepts writes, or point the po
 /** The connection is dropped and the transaction is retried, because the next connection may reach the primary. */
 export const STANDBY: Why = {
   code: "unavailable",
-  detail: "the server is a standby, which can lag behind the primary",
+  detail: "the database is a standby server, which can lag behind the primary",
   next: TO_PRIMARY,
 };
 

@@ -10,11 +10,11 @@ import { AyesError } from "../api/errors.js";
 import { ageOf } from "../api/ids.js";
 import type { AnyParticipant, Decision, Ending, Judge, PreparedBranch } from "../api/participant-api.js";
 import { Rounds } from "../cluster/rounds.js";
-import { reasonIn } from "./causes.js";
 import { LATE, within } from "./commit.js";
 import { clusterAt, positionIn, RULED_OUT_S } from "./decision-rows.js";
 import type { Member } from "./members.js";
 import { listPrepared } from "./method-names.js";
+import { factsOf, withinText } from "./naming.js";
 
 /**
  * How often to look, also when all is quiet: a store may promise long after nobody waits for it any more, and after a crash a
@@ -189,7 +189,7 @@ export class Recovery {
         return { kept };
       });
     } catch (error) {
-      return { kept: [], problem: reasonIn(error) };
+      return { kept: [], problem: factsOf(error) };
     }
   }
 
@@ -239,7 +239,7 @@ export class Recovery {
       const settle = () => void this.#hanging.set(store, (this.#hanging.get(store) ?? 1) - 1);
       asking.then(settle, settle);
     }
-    throw new AyesError("store-away", `it has not answered within ${ANSWER_MS / 1000} s`);
+    throw new AyesError("store-away", `no response ${withinText(ANSWER_MS)}`);
   }
 
   async #examine(member: Member, problem: string | undefined, before: ReadonlyMap<string, number>): Promise<Seen> {
@@ -256,7 +256,7 @@ export class Recovery {
       }
       return seen;
     } catch (error) {
-      return { ...seen, problem: reasonIn(error) };
+      return { ...seen, problem: factsOf(error) };
     }
   }
 
@@ -270,7 +270,8 @@ export class Recovery {
     const judge = this.#judges.get(branch.scope);
     if (!judge) {
       const silent = this.#options.members.find(({ decides }) => decides === undefined);
-      if (silent) seen.promised.push({ ...branch, problem: `perhaps store ${silent.name} decides it, which is away` });
+      if (silent)
+        seen.promised.push({ ...branch, problem: `the decision may be in ${silent.label}, which is unavailable` });
       else if (isLost(branch)) seen.strange.push(branch);
       return;
     }
@@ -316,7 +317,7 @@ export class Recovery {
         this.#ended.set(txn, (this.#ended.get(txn) ?? new Set()).add(store));
       return undefined;
     } catch (error) {
-      return reasonIn(error);
+      return factsOf(error);
     }
   }
 
@@ -341,7 +342,7 @@ export class Recovery {
   async #answer({ txn, scope }: Claim): Promise<void> {
     const judge = this.#judges.get(scope);
     if (!judge || this.#options.isLive(txn)) return;
-    await within(ANSWER_MS, this.#noted("passing a decision to the cluster", this.#decide(txn, judge)));
+    await within(ANSWER_MS, this.#noted("sending a decision to the cluster", this.#decide(txn, judge)));
   }
 
   /** Resolves with undefined after a failure. The next round tries again. */

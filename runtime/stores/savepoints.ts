@@ -66,8 +66,8 @@ export class Savepoints {
 }
 
 function notYours(verb: string): AyesError {
-  const detail = `${verb} would end the transaction of all stores: return from its function to commit, or throw to undo everything`;
-  return new AyesError("invalid", detail);
+  const detail = `${verb} is not allowed inside a transaction function, because Ayes commits all databases together`;
+  return new AyesError("invalid", detail, { next: "return from the function to commit, or throw to roll back" });
 }
 
 /** `bare`: without its comments, which may stand between any two words. */

@@ -3,6 +3,7 @@
 import type { StoreReport } from "../api/decisions-api.js";
 import type { Log } from "../api/log.js";
 import { type LoopHealth, Outages } from "../api/outages.js";
+import { unavailable } from "./naming.js";
 
 /** How long a promise may resist: its decider may just be busy. */
 const STUCK_MS = 5000;
@@ -11,12 +12,14 @@ type Stuck = { since: number; isLogged: boolean };
 
 export class StoreLog {
   readonly #log: Log | undefined;
+  readonly #labelOf: (store: string) => string;
   readonly #away = new Set<string>();
   readonly #stuck = new Map<string, Stuck>();
   readonly #outages: Outages;
   readonly #tasks = new Map<string, LoopHealth>();
 
-  constructor(log: Log | undefined) {
+  constructor(log: Log | undefined, labelOf: (store: string) => string) {
+    this.#labelOf = labelOf;
     this.#log = log;
     this.#outages = Outages.inLog(log);
   }
@@ -28,7 +31,7 @@ export class StoreLog {
         this.#log?.({
           level: "info",
           event: "store-back",
-          says: `store ${JSON.stringify(store)} answers again`,
+          says: `${this.#labelOf(store)} is available again`,
           store,
         });
       }
@@ -42,13 +45,13 @@ export class StoreLog {
   noteAway(store: string, reason: string): void {
     if (this.#away.has(store)) return;
     this.#away.add(store);
-    const says = `store ${JSON.stringify(store)} does not answer: ${reason}; transactions that need it abort until it can be reached`;
+    const says = `${unavailable(this.#labelOf(store), reason)}. Transactions that use it will abort until it is available again`;
     this.#log?.({ level: "warn", event: "store-away", says, store });
   }
 
   /** Logs a background task that keeps failing. `error` is undefined after a success. An unavailable database has its own entry. */
   noteTask(store: string | undefined, task: string, error: unknown): void {
-    const consequence = `${store === undefined ? "" : `database ${JSON.stringify(store)}: `}${task} fails`;
+    const consequence = `${store === undefined ? "" : `${this.#labelOf(store)}: `}${task} failed`;
     const health = this.#tasks.get(consequence) ?? this.#outages.loop(consequence);
     this.#tasks.set(consequence, health);
     if (error === undefined) health.reset();
@@ -62,7 +65,7 @@ export class StoreLog {
     if (stuck.isLogged || performance.now() - stuck.since < STUCK_MS) return;
     stuck.isLogged = true;
     const { txn, problem } = branch;
-    const says = `store ${JSON.stringify(store)} keeps what transaction ${txn} has promised there, with its locks, since it cannot be ended: ${problem}; it is tried again each second`;
+    const says = `prepared transaction ${txn} in ${this.#labelOf(store)} cannot be resolved and still holds its locks: ${problem}. Ayes retries every second`;
     this.#log?.({ level: "warn", event: "store-stuck", says, store, txn });
   }
 }

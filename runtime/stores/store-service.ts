@@ -5,7 +5,7 @@ import type { Outcome } from "../../actors/transaction.js";
 import type { Operation, Result, TransactOptions } from "../api/api.js";
 import type { Claim, Decisions, StoreReport, StoreStep } from "../api/decisions-api.js";
 import type { Doubt, Doubts } from "../api/doubt-api.js";
-import { AyesError, asAyesError, explain, type Why } from "../api/errors.js";
+import { AyesError, asAyesError, causeOf, type Why } from "../api/errors.js";
 import { ageOf, newId, newUnusedId } from "../api/ids.js";
 import { describe } from "../api/json-shape.js";
 import type { Log } from "../api/log.js";
@@ -17,6 +17,7 @@ import { Forgetting } from "./forgetting.js";
 import { KeyHomes } from "./keys/home.js";
 import { endLost } from "./lost-decider.js";
 import { Member } from "./members.js";
+import { named, unavailable, withinText } from "./naming.js";
 import { Recovery } from "./recovery.js";
 import { StoreLog } from "./store-log.js";
 
@@ -66,7 +67,7 @@ export class StoreService {
   constructor(options: StoreServiceOptions) {
     const { stores, log, judge, isLazy = false } = options;
     this.#options = options;
-    this.#log = new StoreLog(log);
+    this.#log = new StoreLog(log, (name) => this.labelOf(name));
     const migration = async (member: Member) => (judge ? undefined : this.keys.migrationFor(member));
     const memberOf = (name: string, store: Stores[string]) => new Member(name, store, { log, isLazy, migration });
     this.#members = new Map(Object.entries(stores).map(([name, store]) => [name, memberOf(name, store)]));
@@ -106,7 +107,7 @@ export class StoreService {
   /** Forgets what is over and stops looking. Promises that others have to end stay. */
   async close(): Promise<void> {
     for (const store of await this.#recovery.close()) {
-      const says = `store ${JSON.stringify(store)} still holds what transactions of this cluster have promised there, with its locks; that ends when the cluster is opened again with its stores`;
+      const says = `${this.labelOf(store)} still has prepared transactions of this cluster, which hold their locks. Ayes resolves them when the cluster is next opened with the same \`stores\``;
       this.#options.log?.({ level: "warn", event: "store-left", says, store });
     }
     await this.#forgetting.forgetAll();
@@ -180,12 +181,18 @@ export class StoreService {
     return member?.decides === undefined ? undefined : member;
   }
 
-  /** The same, once it has. */
+  /** What messages call a participant, such as `database "orders"`. */
+  labelOf(name: string): string {
+    return this.#members.get(name)?.label ?? `database ${JSON.stringify(name)}`;
+  }
+
+  /** Like `known`, but first examines a participant that has not responded yet. */
   async memberOf(name: string): Promise<Member> {
     const member = this.#members.get(name);
     if (!member) {
       const known = [...this.#members.keys()].join(", ");
-      throw new AyesError("not-found", `there is no store ${describe(name)}; there are: ${known}`);
+      const next = known === "" ? "pass the database in `stores`" : `use one of these names: ${known}`;
+      throw new AyesError("not-found", `there is no database or participant named ${describe(name)}`, { next });
     }
     if (member.decides === undefined) await member.examine();
     return member;
@@ -222,7 +229,7 @@ export class StoreService {
 
   explain(name: string, error: unknown): Why | undefined {
     const why = this.#members.get(name)?.store.explain?.(error);
-    return why && { ...why, ...ofStore(name, why) };
+    return why && { ...why, ...ofStore(this.labelOf(name), why) };
   }
 
   /** Logs the failure of a background task. `error` is undefined after a success. */
@@ -283,7 +290,7 @@ export class StoreService {
       if (verdict === "committed") return { outcome: verdict, txn };
       // This program has slept, and others may have forgotten a commit.
       if (ageOf(txn) > OLDEST_S * 1000) return result;
-      if (verdict === "aborted") return { outcome: verdict, txn, why: { code: "abandoned", detail: explain(why) } };
+      if (verdict === "aborted") return { outcome: verdict, txn, why: { code: "abandoned", detail: causeOf(why) } };
     }
     return result;
   }
@@ -297,7 +304,7 @@ export class StoreService {
   }
 
   async #examine(member: Member): Promise<void> {
-    const late = `nothing for ${OPEN_WITHIN_MS / 1000} s`;
+    const late = `${member.label} did not respond ${withinText(OPEN_WITHIN_MS)}`;
     const reason = await within(OPEN_WITHIN_MS, member.examine()).then(
       (answer) => (answer === LATE ? late : undefined),
       (error: unknown) => member.requireAway(error),
@@ -332,17 +339,18 @@ async function homeAmong(members: readonly Member[], isLazy = false): Promise<Me
     members.find(({ decides, participant }) => decides ?? !participant) ?? members.find(({ decider }) => decider);
   if (!home) {
     const next =
-      "postgres(pool), mysql(pool), pglite(db) and sqlite(path) can; or open({ stores }), where the cluster decides";
-    throw new AyesError("invalid", `one of the stores has to decide: ${next}`);
+      "add postgres(pool), mysql(pool), pglite(db) or sqlite(path), or use open({ stores }) so that a cluster decides";
+    throw new AyesError("invalid", "join() needs at least one database that can hold the decision log", { next });
   }
   if (isLazy) return home;
   await home.makeScope().catch((error: unknown) => {
-    throw new AyesError("store-away", `store ${JSON.stringify(home.name)}: ${home.requireAway(error)}`);
+    throw new AyesError("store-away", unavailable(home.label, home.requireAway(error)));
   });
   return home;
 }
 
 /** Names the store, where no node is meant. */
-function ofStore(name: string, { code, detail = "it does not answer" }: Why): Pick<Why, "code" | "detail"> {
-  return { code: code === "unavailable" ? "store-away" : code, detail: `store ${JSON.stringify(name)}: ${detail}` };
+function ofStore(label: string, { code, detail }: Why): Pick<Why, "code" | "detail"> {
+  if (code !== "unavailable") return { code, detail: detail === undefined ? label : named(label, detail) };
+  return { code: "store-away", detail: detail === undefined ? `${label} is unavailable` : unavailable(label, detail) };
 }

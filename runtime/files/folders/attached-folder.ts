@@ -131,7 +131,7 @@ export class AttachedFolder {
     const holder = this.#holder?.txn === txn ? this.#holder : undefined;
     if (!holder && this.#promised?.txn !== txn) return;
     const committed = outcome === "committed";
-    if (outcome === "unknown") this.#retryLater(`nobody can say yet how transaction ${txn} ended`);
+    if (outcome === "unknown") this.#retryLater(`the outcome of transaction ${txn} is not known yet`);
     else await this.#settle({ committed, version: committed ? txn : this.#version }).catch(() => undefined);
     if (!holder) return;
     holder.end();
@@ -163,7 +163,7 @@ export class AttachedFolder {
       };
       if (this.#holder) return { ...about, state: "busy", ...more };
       if (!this.#promised) return { ...about, state: "ready", ...more };
-      return { ...about, state: "in-doubt", reason: this.#reason ?? "it was not asked for yet", ...more };
+      return { ...about, state: "in-doubt", reason: this.#reason ?? "the outcome has not been looked up yet", ...more };
     } catch (error) {
       return { ...about, state: "unavailable", reason: asAyesError(error).message };
     }
@@ -199,8 +199,10 @@ export class AttachedFolder {
   async #requireMark(): Promise<void> {
     const owner = await AttachedFolder.owner(this.layout).catch(unreadable);
     if (owner?.cluster === this.mark.cluster && owner.id === this.mark.id) return;
-    const state = owner ? "another folder stands there" : "it is gone";
-    throw new AyesError("unavailable", `folder ${JSON.stringify(this.name)} (${this.layout.dir}): ${state}`);
+    const state = owner ? "was replaced by another folder" : "is missing, or has lost its .ayes folder";
+    throw new AyesError("unavailable", `folder ${JSON.stringify(this.name)} (${this.layout.dir}) ${state}`, {
+      next: "put the folder back, or detach it",
+    });
   }
 
   #settle(known?: Known): Promise<void> {
@@ -220,7 +222,7 @@ export class AttachedFolder {
     if (!intent) return;
     if (!known && this.#isClosed) throw new AyesError("closed");
     const end = known ?? (await this.#row.decide(intent));
-    if (!end) throw new AyesError("unavailable", `nobody can say yet how transaction ${intent.txn} ended`);
+    if (!end) throw new AyesError("unavailable", `the outcome of transaction ${intent.txn} is not known yet`);
     if (end.committed) await publish(this.layout, intent);
     else await dropIntent(this.layout);
     // Otherwise a function may still want what it has staged.

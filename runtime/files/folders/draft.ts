@@ -90,7 +90,7 @@ export class FolderDraft implements TransactionFolder {
   async #require(path: string, take?: (bytes: Uint8Array) => void): Promise<{ checked: string; seen: Seen }> {
     const checked = checkFolderPath(path);
     if (this.writes.has(checked)) {
-      const detail = "what a transaction writes to a file can be read when it has committed";
+      const detail = `cannot read ${JSON.stringify(checked)}, because this transaction has changed it. Read the file after the commit`;
       throw new AyesError("invalid", detail, { file: checked });
     }
     const seen = await this.#look(checked, take);
@@ -139,12 +139,16 @@ export class FolderDraft implements TransactionFolder {
   }
 
   #requireOpen(): void {
-    if (this.#isOver) throw new AyesError("invalid", "this transaction is over: its function has ended");
+    if (this.#isOver)
+      throw new AyesError(
+        "invalid",
+        "the folder cannot be used after the transaction function has returned or timed out. Await every call inside the transaction function",
+      );
   }
 }
 
 handleAll(FolderDraft.prototype);
 
 function noFile(path: string): AyesError {
-  return new AyesError("not-found", `there is no file ${JSON.stringify(path)}`, { file: path });
+  return new AyesError("not-found", `file ${JSON.stringify(path)} does not exist`, { file: path });
 }

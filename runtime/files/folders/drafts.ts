@@ -6,7 +6,7 @@ import { FolderDraft } from "./draft.js";
 import type { About, FolderPart, FolderService } from "./folder-service.js";
 import { FolderStagings } from "./staging.js";
 
-const ELSEWHERE = "a folder takes part in transactions of the program that has the cluster open, not over a connection";
+const ELSEWHERE = "t.folder() works only in the process that opened the cluster with open(), not over a connection";
 
 export class FolderDrafts {
   readonly #service: FolderService | undefined;

@@ -64,7 +64,7 @@ export class FolderService implements Folders {
   of(name: unknown): AttachedFolder {
     const folder = typeof name === "string" ? this.#folders.get(name) : undefined;
     if (folder) return folder;
-    throw new AyesError("not-found", `no folder is attached as ${describe(name)}`);
+    throw new AyesError("not-found", `there is no attached folder named ${describe(name)}`);
   }
 
   attach(name: string, dir: string): Promise<FolderStatus> {
@@ -79,7 +79,7 @@ export class FolderService implements Folders {
       this.#requireFree(owner, place);
       const id = owner?.id ?? newId();
       await AttachedFolder.claim(layout, { cluster, id }).catch((error: Error) => {
-        throw new AyesError("invalid", `${place} cannot be written: ${error.message}`);
+        throw new AyesError("invalid", `cannot write to ${place}: ${error.message}`);
       });
       const folder = this.#folderOf({ name, id, dir: place });
       writeFolders(data, [...this.#registered(), { name, id, dir: place }]);
@@ -94,7 +94,11 @@ export class FolderService implements Folders {
       const folder = this.of(name);
       const { state, reason } = await folder.status();
       if (state === "busy" || state === "in-doubt") {
-        throw new AyesError("unavailable", `folder ${JSON.stringify(name)} is ${state}: ${reason ?? "wait for it"}`);
+        throw new AyesError(
+          "unavailable",
+          `cannot detach folder ${JSON.stringify(name)} while it is ${state === "busy" ? state : "in doubt"}${reason ? `: ${reason}` : ""}`,
+          { next: "try again when its transaction has ended" },
+        );
       }
       this.#folders.delete(name);
       writeFolders(this.#options.data, this.#registered());
@@ -131,7 +135,11 @@ export class FolderService implements Folders {
         draft.places.set(path, place);
         const kept = keptFile(folder.layout, last.txn, index);
         if (before !== null && (await digest(kept))?.digest !== before) {
-          throw new AyesError("not-found", "what it was before is not kept any more: it was changed", { file: path });
+          throw new AyesError(
+            "not-found",
+            `cannot undo the transaction, because the saved copy of ${JSON.stringify(path)} is missing or was changed`,
+            { file: path, next: "restore the file from a backup" },
+          );
         }
         draft.seen.set(path, after);
         draft.writes.set(path, before === null ? null : await stagings.takeFile(folder.layout, kept, before));
@@ -150,7 +158,11 @@ export class FolderService implements Folders {
   async partOf(drafts: readonly FolderDraft[], { txn, protocol }: About = {}): Promise<FolderPart> {
     const id = txn ?? this.#options.freshId(protocol);
     for (const draft of drafts) if (draft.undoes === undefined) await requireEmptied(draft);
-    const voters = drafts.map((draft) => ({ store: draft.folder.name, branch: new FolderBranch(draft, id) }));
+    const voters = drafts.map((draft) => ({
+      store: draft.folder.name,
+      label: `folder ${JSON.stringify(draft.folder.name)}`,
+      branch: new FolderBranch(draft, id),
+    }));
     return { txn: id, voters, send: this.#sender(id, drafts) };
   }
 
@@ -182,13 +194,15 @@ export class FolderService implements Folders {
     if (!owner) return;
     const { cluster } = this.#options;
     if (owner.cluster !== cluster) {
-      const help = `detach it there, or remove ${join(place, ".ayes")} if that is no more`;
-      throw new AyesError("invalid", `${place} is attached to another cluster, ${owner.cluster}; ${help}`);
+      const help = `detach it from that cluster, or delete ${join(place, ".ayes")} if that cluster no longer exists`;
+      throw new AyesError("invalid", `${place} is attached to another cluster (${owner.cluster})`, { next: help });
     }
     const other = [...this.#folders.values()].find(({ mark }) => mark.id === owner.id);
     if (!other) return;
-    const help = `if it is a copy of that one, remove ${join(place, ".ayes")}`;
-    throw new AyesError("invalid", `${place} says that it is ${other.layout.dir}, which is attached; ${help}`);
+    const help = `if it is a copy of that folder, delete ${join(place, ".ayes")}`;
+    throw new AyesError("invalid", `${place} has the same id as the attached folder ${other.layout.dir}`, {
+      next: help,
+    });
   }
 
   #registered(): Registered[] {
@@ -220,7 +234,7 @@ function asConflict(result: Result, drafts: readonly FolderDraft[]): Result {
   const isOurs = key === undefined && file === undefined && range === undefined;
   if (!isOurs || (code !== "conflict" && code !== "check-failed")) return result;
   const names = drafts.map(({ folder }) => JSON.stringify(folder.name)).join(", ");
-  return { ...result, why: { ...about, code: "conflict", detail: `another transaction changes folder ${names}` } };
+  return { ...result, why: { ...about, code: "conflict", detail: `a concurrent write to folder ${names}` } };
 }
 
 /** Makes it an ordinary folder again. Files in `.ayes/conflicts` stay for a person to look at. */

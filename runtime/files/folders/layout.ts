@@ -49,7 +49,10 @@ export class Layout {
     if (text === undefined) throw new AyesError("damaged-store", `${path} is damaged`);
     const { format, ...rest } = JSON.parse(text) as { format: number };
     if (format === FORMAT) return rest as T;
-    throw new AyesError("other-version", `${path} has format ${format}; this version of ayes reads ${FORMAT}`);
+    throw new AyesError(
+      "other-version",
+      `${path} has format ${format}, and this version of Ayes reads format ${FORMAT}`,
+    );
   }
 
   /** Writes it durably. */
@@ -78,7 +81,7 @@ async function makeOwn(folder: string): Promise<void> {
   await mkdir(folder, { mode: 0o700 }).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "EEXIST") throw error;
   });
-  if (!(await lstat(folder)).isDirectory()) throw new AyesError("path-taken", `${folder} is no folder`);
+  if (!(await lstat(folder)).isDirectory()) throw new AyesError("path-taken", `${folder} exists and is not a folder`);
 }
 
 /** Ignores that a file is missing. */

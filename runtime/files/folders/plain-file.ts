@@ -21,10 +21,14 @@ export type Seen = { digest: string; size: number; modifiedAt: number };
 export function checkFolderPath(given: unknown): string {
   const path = checkPath(given);
   const parts = path.split("/");
-  if (parts.some(isOwnName)) throw new AyesError("invalid", `${OWN_FOLDER} is not for other files`);
+  if (parts.some(isOwnName))
+    throw new AyesError(
+      "invalid",
+      `the path ${JSON.stringify(path)} is not allowed, because the name ${OWN_FOLDER} is reserved for Ayes`,
+    );
   const long = parts.find((part) => bytesBeyond(part, PART_LIMIT_BYTES));
   if (long === undefined) return path;
-  throw new AyesError("too-large", `a part of the path has over ${PART_LIMIT_BYTES} bytes`);
+  throw new AyesError("too-large", `a file or folder name in the path exceeds the limit of ${PART_LIMIT_BYTES} bytes`);
 }
 
 /** The path of each folder that a file lies in, from the outermost on. */
@@ -61,12 +65,12 @@ export async function requireWay(dir: string, path: string, emptied: ReadonlySet
   for (const parent of parentsOf(path)) {
     const found = await lstat(join(dir, parent)).catch(missing);
     if (!found || emptied.has(parent)) break;
-    if (!found.isDirectory()) throw obstacle(path, `${JSON.stringify(parent)} is no folder`);
+    if (!found.isDirectory()) throw obstacle(path, `${JSON.stringify(parent)} is not a folder`);
     if (found.dev !== dev) throw obstacle(path, `${JSON.stringify(parent)} is on another file system`);
     last = join(dir, parent);
   }
   await access(last, W_OK | X_OK).catch(() => {
-    throw obstacle(path, `${last} cannot be written`);
+    throw obstacle(path, `${last} is not writable`);
   });
 }
 
@@ -98,7 +102,8 @@ async function digestOf(handle: FileHandle, file: string, take?: (bytes: Uint8Ar
 }
 
 function refuseUnless(fine: boolean, path: string): undefined {
-  if (!fine) throw obstacle(path, "it is a link, a folder or a device: only regular files are opened");
+  if (!fine)
+    throw obstacle(path, "the path is a symbolic link, a folder or a device, and Ayes opens only regular files");
 }
 
 function obstacle(path: string, detail: string): AyesError {

@@ -20,12 +20,12 @@ export function readFolders(data: string): Registered[] {
   if (sealed === undefined) return [];
   const text = unsealText(sealed);
   if (text === undefined) {
-    const help = "put a copy of it back, or remove it: then no folder is attached, and each can be attached again";
-    throw new AyesError("damaged-store", `${path} is damaged; ${help}`);
+    const help = "restore the file from a copy, or delete it and attach each folder again";
+    throw new AyesError("damaged-store", `${path} is damaged`, { next: help });
   }
   const { format, folders } = JSON.parse(text) as { format: number; folders: Registered[] };
   if (format === FORMAT) return folders;
-  throw new AyesError("other-version", `${path} has format ${format}; this version of ayes reads ${FORMAT}`);
+  throw new AyesError("other-version", `${path} has format ${format}, and this version of Ayes reads format ${FORMAT}`);
 }
 
 export function writeFolders(data: string, folders: readonly Registered[]): void {
@@ -36,15 +36,19 @@ export function writeFolders(data: string, folders: readonly Registered[]): void
 export function checkPlace(dir: unknown, name: string, data: string, others: readonly Registered[]): string {
   const place = realFolder(dir);
   if (lieTogether(place, realpathSync(data))) {
-    throw new AyesError("invalid", `${place} and the data folder lie in each other; choose a folder elsewhere`);
+    throw new AyesError("invalid", `${place} contains the data folder or is inside it. Choose another folder`);
   }
   for (const other of others) {
     if (other.name === name && other.dir === place) continue;
     const about = `as ${JSON.stringify(other.name)}`;
-    if (other.dir === place) throw new AyesError("invalid", `${place} is attached already, ${about}`);
-    if (other.name === name) throw new AyesError("invalid", `another folder is attached ${about}: ${other.dir}`);
+    if (other.dir === place) throw new AyesError("invalid", `${place} is already attached ${about}`);
+    if (other.name === name)
+      throw new AyesError("invalid", `another folder is already attached ${about}: ${other.dir}`);
     if (lieTogether(place, other.dir)) {
-      throw new AyesError("invalid", `${place} and ${other.dir}, attached ${about}, lie in each other`);
+      throw new AyesError(
+        "invalid",
+        `${place} contains or is inside ${other.dir}, which is attached ${about}. Attached folders cannot be nested`,
+      );
     }
   }
   return place;
@@ -57,13 +61,14 @@ function realFolder(dir: unknown): string {
   const path = resolve(dir);
   try {
     const found = lstatSync(path);
-    if (found.isSymbolicLink()) throw new AyesError("invalid", `${path} is a link; name the folder itself`);
-    if (!found.isDirectory()) throw new AyesError("invalid", `${path} is no folder`);
+    if (found.isSymbolicLink())
+      throw new AyesError("invalid", `${path} is a symbolic link. Pass the path of the folder that it points to`);
+    if (!found.isDirectory()) throw new AyesError("invalid", `${path} is not a folder`);
     return realpathSync(path);
   } catch (error) {
     if (error instanceof AyesError) throw error;
     if ((error as NodeJS.ErrnoException).code === "ENOENT")
-      throw new AyesError("invalid", `there is no folder ${path}`);
+      throw new AyesError("invalid", `folder ${path} does not exist`);
     throw new AyesError("invalid", `${path} cannot be attached: ${(error as Error).message}`);
   }
 }

@@ -58,7 +58,8 @@ export class Spellings {
 /** Two files that no path can tell apart. */
 export function sameName(path: string, one: string, other: string): AyesError {
   const names = `${escaped(one)} and ${escaped(other)}`;
-  return new AyesError("path-taken", `two files have the same name in two Unicode forms, ${names}: rename one`, {
+  return new AyesError("path-taken", `the file names ${names} differ only in their Unicode normalization`, {
+    next: "rename one of the files",
     file: path,
   });
 }

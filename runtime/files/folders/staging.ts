@@ -64,7 +64,11 @@ export class FolderStagings {
     try {
       const hash = createHash("sha256");
       for await (const piece of piecesOf(source)) {
-        if (this.#isOver) throw new AyesError("invalid", "the function has ended before all of a file was written");
+        if (this.#isOver)
+          throw new AyesError(
+            "invalid",
+            "the transaction function returned before a file was completely written. Await every write",
+          );
         hash.update(piece);
         await handle.writeFile(piece).catch(onDisk);
         count(piece.length);

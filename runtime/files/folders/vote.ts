@@ -16,7 +16,7 @@ export async function examine(draft: FolderDraft, version: string | null): Promi
   for (const [path, before] of draft.seen) {
     const now = await digestAt(layout.dir, draft.placeOf(path)).catch(onDisk);
     if (now !== before) {
-      const detail = `in folder ${JSON.stringify(name)} the file has changed since it was read`;
+      const detail = `a file in folder ${JSON.stringify(name)} has changed since the transaction read it`;
       throw new AyesError("check-failed", detail, { file: path });
     }
   }
@@ -25,7 +25,7 @@ export async function examine(draft: FolderDraft, version: string | null): Promi
     if (JSON.stringify(now) === JSON.stringify(before)) continue;
     throw new AyesError(
       "check-failed",
-      `in folder ${JSON.stringify(name)} files have come or gone since it was listed`,
+      `files were added to or removed from folder ${JSON.stringify(name)} since the transaction listed it`,
     );
   }
   const emptied = emptiedBy(draft);
@@ -48,7 +48,7 @@ export async function requireEmptied(draft: FolderDraft): Promise<void> {
     if (!after || !(await isFolder(dir, folder).catch(onDisk))) continue;
     for await (const { place } of entriesIn(dir, folder)) {
       if (emptied.has(place)) continue;
-      const detail = `it is a folder with ${JSON.stringify(place)} in it, which this transaction does not delete`;
+      const detail = `the path is a folder that contains ${JSON.stringify(place)}, which this transaction does not delete`;
       throw new AyesError("path-taken", detail, { file: path });
     }
   }
@@ -88,11 +88,15 @@ export function intentOf(draft: FolderDraft, txn: string): Intent {
 /** A conflict between transactions: the function is run again. */
 export function changedBy(name: string, winner: string | null): AyesError {
   const about = winner === null ? {} : { winner };
-  return new AyesError("conflict", `another transaction changes folder ${JSON.stringify(name)}`, about);
+  return new AyesError("conflict", `a concurrent write to folder ${JSON.stringify(name)}`, about);
 }
 
 function requireNoFileAbove({ writes }: FolderDraft, path: string): void {
   const above = parentsOf(path).find((parent) => writes.get(parent));
   if (above === undefined) return;
-  throw new AyesError("path-taken", `${JSON.stringify(above)} is to be a file`, { file: path });
+  throw new AyesError(
+    "path-taken",
+    `this transaction writes ${JSON.stringify(above)} as a file, so it cannot also be a folder`,
+    { file: path },
+  );
 }

@@ -34,14 +34,18 @@ const PAUSE_MS = 20;
 /** The least time for the question what has become of a transaction. */
 const SETTLE_MS = 1000;
 
-const RULED_OUT: Why = { code: "abandoned", detail: "it took so long that another program has ruled it out" };
+const RULED_OUT: Why = {
+  code: "abandoned",
+  detail: "the transaction took so long that recovery in another process aborted it",
+};
 /** For ids of a program's own: an abort stays one. */
 const REPEATED: Why = { code: "repeated" };
 const ASLEEP: Why = {
   code: "abandoned",
-  detail: "this program has given no sign of life for some seconds, so others may have ruled it out",
+  detail:
+    "this process did not renew its lease in etcd for several seconds, so another process may have aborted the transaction",
 };
-const CONTENDED: Why = { code: "conflict", detail: "others have changed its keys again and again" };
+const CONTENDED: Why = { code: "conflict", detail: "its keys were changed during every attempt" };
 
 export type Parts = {
   etcd: EtcdClient;
@@ -85,7 +89,7 @@ export class EtcdCommits {
     this.#parts = parts;
     this.#kept = new LastingLease(parts.etcd, KEPT_S);
     this.#steps = new Steps(parts.etcd, this.#kept);
-    this.#forgetting = new Forgetting(parts.judge, parts.outages?.loop("old decisions cannot be removed from etcd"));
+    this.#forgetting = new Forgetting(parts.judge, parts.outages?.loop("old decisions could not be deleted from etcd"));
     this.#remembered = new LastingLease(parts.etcd, REMEMBERED_S);
   }
 
@@ -317,5 +321,8 @@ function refusalIn({ txn, digest, operations }: Named, { found }: Answer, isOurs
   const [, , earlier] = said.value.split(" ");
   // The first release took bytes as JSON.
   if (earlier === digest || earlier === digestOf(operations)) return committed;
-  throw new AyesError("id-reused", `transaction ${txn} has committed, and was another one`);
+  throw new AyesError(
+    "id-reused",
+    `the id ${JSON.stringify(txn)} was already used for a different transaction, which committed`,
+  );
 }

@@ -25,7 +25,8 @@ export async function* entriesOf(etcd: EtcdClient): AsyncGenerator<CopiedEntry> 
     const { revision, found }: Answer = await etcd.transact({ do: steps });
     const [{ entries, more } = NOTHING, latest] = found;
     const mark = latest?.entries[0]?.value ?? "";
-    if (moment && moment.mark !== mark) throw new AyesError("unavailable", "etcd was restored while it was read");
+    if (moment && moment.mark !== mark)
+      throw new AyesError("unavailable", "etcd was restored from a snapshot while its keys were being read");
     moment ??= { revision, mark };
     for (const entry of entries) if (expiryOf(entry) > Date.now()) yield await copied(etcd, entry);
     get = more ? `${entries.at(-1)?.key}\0` : undefined;

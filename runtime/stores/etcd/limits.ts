@@ -11,7 +11,7 @@ const BYTES_MOST = 1_500 * 1024;
 
 export function requireFit({ operations, checks }: Pick<CheckedTransaction, "operations" | "checks">): void {
   if (operations.some(({ op, key }) => op === "copy" || pathIn(key) !== undefined)) {
-    throw new AyesError("invalid", "files need a cluster: etcd keeps keys only");
+    throw new AyesError("invalid", "files are not supported with etcd. Use a cluster, with open() or `ayes up`");
   }
   // The outcome is one more step.
   const steps = 1 + operations.reduce((sum, { op }) => sum + (op === "del" ? 2 : 1), 0);
@@ -19,12 +19,12 @@ export function requireFit({ operations, checks }: Pick<CheckedTransaction, "ope
   const sums = operations.filter(({ op }) => op === "add").length;
   const conditions = 2 + sums + checks.reduce((sum, { is }) => sum + (is === "rangeUnchanged" ? 2 : 1), 0);
   if (Math.max(steps, conditions) > STEPS_MOST) {
-    const detail = `etcd takes ${STEPS_MOST} steps and conditions at once, and this has ${steps} and ${conditions}`;
-    throw new AyesError("too-large", `${detail}; a deletion and a range count twice`);
+    const detail = `the transaction needs ${steps} operations and ${conditions} comparisons, and etcd allows ${STEPS_MOST} of each`;
+    throw new AyesError("too-large", `${detail} (a delete and a range check count twice)`);
   }
   const bytes = operations.reduce((sum, operation) => sum + sizeOf(operation), 0);
   if (bytes > BYTES_MOST) {
-    throw new AyesError("too-large", `the transaction has ${bytes} bytes; etcd takes ${BYTES_MOST} at once`);
+    throw new AyesError("too-large", `the transaction has ${bytes} bytes, and the limit for etcd is ${BYTES_MOST}`);
   }
 }
 

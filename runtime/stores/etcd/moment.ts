@@ -73,7 +73,7 @@ export class Moments {
       return "range" in check ? [{ range: check.range, limit: countIn(check.version) + 1, reverse: false }] : [];
     });
     const look = await this.#look([...keys, ...checked], [...ranges, ...counted], new Reader(this.#etcd, [], withinMs));
-    if (!look) throw new AyesError("unavailable", "etcd did not read");
+    if (!look) throw new AyesError("unavailable", "etcd returned no result for the read");
     const { answer, lists } = look;
     const values = new Map(checked.map((key, index) => [key, answer.values[keys.length + index]]));
     const known = lists.slice(ranges.length).flat();
@@ -186,7 +186,8 @@ class Reader {
 
   #count(entries: readonly EtcdEntry[]): void {
     this.#bytes += sizeOf(entries);
-    if (this.#bytes > ALL_BYTES) throw new AyesError("too-large", "this is more than 32 MiB at once; read it in parts");
+    if (this.#bytes > ALL_BYTES)
+      throw new AyesError("too-large", "the read would return more than 32 MiB", { next: "read fewer keys at a time" });
   }
 }
 

@@ -24,8 +24,7 @@ const SEVERAL = 3;
 /** The size of changes that fills a page in any case. */
 const PAGE_BYTES = 8 * 1024 * 1024;
 
-const IN_DOUBT =
-  "a transaction on the keys is in doubt, so the current position is not known. The watch starts once that transaction is resolved";
+const IN_DOUBT = "the database has an in-doubt transaction that writes keys, so the current position is not known";
 
 type Change = { number: number; txn: string; changes: string };
 type Parts = {
@@ -93,7 +92,9 @@ export class KeyChanges {
     let moment = await reader.latest();
     if (!isExact(moment) && (await order.settle()) !== undefined) moment = await reader.latest();
     if (isExact(moment)) return moment;
-    throw new AyesError("store-away", IN_DOUBT, { next: "see `ayes doubt`" });
+    throw new AyesError("store-away", IN_DOUBT, {
+      next: "the watch can start once that transaction is resolved (see `ayes doubt`)",
+    });
   }
 
   /** Throws `closed` when that has happened meanwhile. */

@@ -13,6 +13,7 @@ import type { CheckedChanges } from "../../api/watching-query.js";
 import { pauseMs } from "../../contention/retries.js";
 import { Branches } from "../branches.js";
 import { type DecidingCluster, type KeyCommit, LATE, within } from "../commit.js";
+import { namedError } from "../naming.js";
 import { isReadOnly, isStandby } from "../read-only.js";
 import type { StoreService } from "../store-service.js";
 import { KeyChanges } from "./changes.js";
@@ -85,9 +86,9 @@ export class GroupKeys {
 
   #timedOut(withinMs: number): AyesError {
     const name = this.#found?.member.name;
-    const database = name === undefined ? "the database with the keys" : `database ${JSON.stringify(name)}`;
+    const database = name === undefined ? "the database that holds the keys" : `database ${JSON.stringify(name)}`;
     const isBusy = name !== undefined && this.#service.isExhausted(name);
-    const reason = isBusy ? "had no free connection" : "did not respond";
+    const reason = isBusy ? "had no free connection in its pool" : "did not respond";
     return new AyesError("store-away", `${database} ${reason} within ${Math.round(withinMs)} ms`);
   }
 
@@ -225,7 +226,7 @@ export class GroupKeys {
       expire: (keys) => this.#expire(home, keys),
       // The read keeps the known position recent, so that no read within a transaction has to search for it.
       refresh: () => Promise.resolve(tables.refresh?.()).then(() => reader.latest()),
-      report: reportOf("the maintenance of keys"),
+      report: reportOf("key maintenance"),
     });
     maintenance.wake(0);
     this.#found = { ...home, maintenance };
@@ -239,7 +240,7 @@ export class GroupKeys {
       return await work(await this.#open());
     } catch (error) {
       const why = error instanceof AyesError ? undefined : this.#service.explain(member.name, error);
-      if (!why) throw error;
+      if (!why) throw namedError(member.label, error);
       const { code, detail, ...about } = why;
       throw new AyesError(code, detail, about);
     }
@@ -272,7 +273,7 @@ function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart)
 
 const NO_CLUSTER: DecidingCluster = {
   async decide() {
-    throw new AyesError("invalid", "no store of this group can decide");
+    throw new AyesError("invalid", "none of the databases passed to join() can hold the decision log");
   },
 };
 

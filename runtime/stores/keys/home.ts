@@ -3,6 +3,7 @@
 import { AyesError } from "../../api/errors.js";
 import { within } from "../commit.js";
 import type { Member } from "../members.js";
+import { namedError, unavailable } from "../naming.js";
 import { CommitOrder } from "./commit-order.js";
 import { type KeyTables, tablesOf } from "./tables.js";
 
@@ -47,7 +48,7 @@ export class KeyHomes {
     this.find().catch((error: unknown) => {
       this.#failure = error;
     });
-    throw new AyesError("conflict", "its keys were not ready yet");
+    throw new AyesError("conflict", "the tables for keys and jobs were not ready yet");
   }
 
   /** Gets the keys ready if there are any. A group that uses none needs no tables. */
@@ -75,12 +76,17 @@ export class KeyHomes {
     const able = this.#able;
     const keeping = (await this.#having()) ?? able.find(({ member }) => member === decider) ?? able[0];
     if (!keeping) {
-      throw new AyesError("invalid", "none of these stores can keep keys: make one by postgres(pool), for example");
+      throw new AyesError("invalid", "none of the participants passed to join() can hold keys or jobs", {
+        next: "add postgres(pool), mysql(pool), pglite(db) or sqlite(path)",
+      });
     }
     const { member, tables } = keeping;
     await member.makeScope();
     const report = (error: unknown) => this.#options.report(member.name, error);
-    const order = new CommitOrder(tables, await tables.make(), report);
+    const place = await tables.make().catch((error: unknown) => {
+      throw namedError(member.label, error);
+    });
+    const order = new CommitOrder(tables, place, report);
     if (!this.#options.isLazy) await Promise.all([tables.optimize?.(), within(START_MS, order.start().catch(report))]);
     this.#found = { member, tables, order };
     return this.#found;
@@ -105,8 +111,13 @@ export class KeyHomes {
     const [found, another] = able.filter((_, index) => are[index]);
     if (!found || !another) return found;
     const names = [found, another].map(({ member }) => JSON.stringify(member.name)).join(" and ");
-    const next = "drop ayes_keys and ayes_changes in the one whose keys nobody needs, or leave it out of this group";
-    throw new AyesError("invalid", `stores ${names} both keep keys: ${next}`);
+    const next =
+      "drop ayes_keys and ayes_changes in the database whose keys you do not need, or do not pass that database to join()";
+    throw new AyesError(
+      "invalid",
+      `databases ${names} both have tables for keys, and only one database can hold them`,
+      { next },
+    );
   }
 }
 
@@ -115,6 +126,9 @@ async function isThere({ member, tables }: Able): Promise<boolean> {
     return (await tables.find()) !== undefined;
   } catch (error) {
     const reason = member.requireAway(error);
-    throw new AyesError("store-away", `store ${JSON.stringify(member.name)} may keep the keys: ${reason}`);
+    throw new AyesError(
+      "store-away",
+      `${unavailable(member.label, reason)}. Ayes must reach every database to find the one that holds the keys`,
+    );
   }
 }

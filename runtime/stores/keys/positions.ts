@@ -80,7 +80,11 @@ function bitmapOf({ number, beyond }: Moment): string {
 
 function runsInBitmap(number: number, bitmap: string): Run[] {
   const bits = Buffer.from(bitmap, "base64url");
-  if (bits.length * 8 > BITMAP_NUMBERS + 8) throw new AyesError("invalid", "this is no position");
+  if (bits.length * 8 > BITMAP_NUMBERS + 8)
+    throw new AyesError(
+      "invalid",
+      "the position is not valid. Pass a position that a read, a commit or a watch returned",
+    );
   const runs: Run[] = [];
   for (let bit = 0; bit < bits.length * 8; bit += 1) {
     if (((bits[bit >> 3] ?? 0) & (1 << (bit & 7))) === 0) continue;

@@ -195,7 +195,8 @@ function foundIn({ keys, ranges, checks }: Question, rows: readonly Row[], { idI
     if (place < 0) stored.set(entry.key, entry.stored);
     else if (!lists.get(place)?.push(entry)) lists.set(place, [entry]);
   }
-  if (bytes > ALL_BYTES) throw new AyesError("too-large", "this is more than 32 MiB at once; read it in parts");
+  if (bytes > ALL_BYTES)
+    throw new AyesError("too-large", "the read would return more than 32 MiB", { next: "read fewer keys at a time" });
   // Ranges may overlap.
   const counted = rangesIn(checks).flatMap((_, index) => lists.get(ranges.length + index) ?? []);
   const checked = new Map(counted.map((entry) => [entry.key, entry]));

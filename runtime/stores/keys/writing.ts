@@ -139,14 +139,14 @@ function requireRoom(statements: readonly string[], mostBytes = Number.POSITIVE_
   const bytes = statements.reduce((sum, { length }) => sum + length, OTHER_BYTES);
   if (bytes <= mostBytes) return;
   const [needs, takes] = [bytes, mostBytes].map((size) => Math.ceil(size / 2 ** 20));
-  const detail = `the database takes messages of ${takes} MiB, and this needs ${needs} MiB: raise its max_allowed_packet, or write less at once`;
-  throw new AyesError("too-large", detail);
+  const detail = `the database accepts packets of up to ${takes} MiB, and this transaction needs ${needs} MiB`;
+  throw new AyesError("too-large", detail, { next: "raise max_allowed_packet, or write less in one transaction" });
 }
 
 /** Throws for what needs nodes. */
 export function requireKeys(operations: readonly ClientOperation[]): void {
   if (!operations.some(({ op, key }) => op === "copy" || pathIn(key) !== undefined)) return;
-  throw new AyesError("invalid", "files need a cluster: a database keeps keys only");
+  throw new AyesError("invalid", "files are not supported with join(). Use a cluster, with open() or `ayes up`");
 }
 
 function locksOf({ operations, checks }: KeyPart): Locks {

@@ -26,7 +26,7 @@ export async function findingsOf(connection: DriverConnection, role: "promises" 
 export const RESETS: Finding = {
   prevents: true,
   mayDecide: true,
-  says: "its pool resets connections when they come back, by which MariaDB loses what a connection has promised",
+  says: "the pool resets connections when they are released, which makes MariaDB lose prepared transactions",
   next: "create the pool without resetOnRelease (mysql2) or resetAfterUse (mariadb)",
 };
 
@@ -35,40 +35,46 @@ function ageOf({ version = "" }: Settings): Finding | undefined {
   const [major, minor] = OLDEST[isMariadb ? "mariadb" : "mysql"];
   const [ownMajor = 0, ownMinor = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
   if (ownMajor > major || (ownMajor === major && ownMinor >= minor)) return undefined;
-  const says = `version ${version} forgets what it has promised when the connection is lost`;
+  const says = `the database runs version ${version}, which loses a prepared transaction when its connection closes`;
   return {
     prevents: true,
     mayDecide: true,
     says,
-    next: `use ${isMariadb ? "MariaDB" : "MySQL"} ${major}.${minor} or newer`,
+    next: `upgrade to ${isMariadb ? "MariaDB" : "MySQL"} ${major}.${minor} or later`,
   };
 }
 
 function clusterOf({ wsrep_on }: Settings): Finding | undefined {
   if (wsrep_on !== "ON") return undefined;
-  const says = "a Galera cluster has no XA, by which a store promises";
+  const says = "the database cannot prepare transactions, because Galera clusters do not support XA";
   return { prevents: true, mayDecide: true, says, next: "use a server without Galera (wsrep_on = OFF)" };
 }
 
 /** 3 flushes as well. */
 function flushOf({ innodb_flush_log_at_trx_commit: value = "1" }: Settings): Finding | undefined {
   if (value === "1" || value === "3") return undefined;
-  const says = `it does not flush its commits (innodb_flush_log_at_trx_commit = ${value}): a power cut can take them back`;
-  return { prevents: false, says, next: "set global innodb_flush_log_at_trx_commit = 1, and in its configuration" };
+  const says = `the database does not flush commits to disk (innodb_flush_log_at_trx_commit = ${value}), so a power failure can lose them`;
+  return {
+    prevents: false,
+    says,
+    next: "set innodb_flush_log_at_trx_commit = 1, both with SET GLOBAL and in the configuration file",
+  };
 }
 
 /** With a binary log, a commit is as safe as that log. */
 function logOf({ log_bin, sync_binlog = "1" }: Settings): Finding | undefined {
   if (log_bin !== "ON" || sync_binlog === "1") return undefined;
-  const says = `it does not flush its binary log (sync_binlog = ${sync_binlog}): a power cut can take commits back`;
-  return { prevents: false, says, next: "set global sync_binlog = 1, and in its configuration" };
+  const says = `the database does not flush its binary log to disk (sync_binlog = ${sync_binlog}), so a power failure can lose commits`;
+  return { prevents: false, says, next: "set sync_binlog = 1, both with SET GLOBAL and in the configuration file" };
 }
 
 /** MySQL writes a promise into both of its logs, or into none. */
 function replicasOf({ version = "", log_bin }: Settings): Finding | undefined {
   if (log_bin !== "ON" || !/mariadb/i.test(version)) return undefined;
-  const says = "it has a binary log: when MariaDB crashes while it promises, or ends a promise, its replicas can stop";
-  const next = "look at them after a crash; let this database decide, or switch the log off, if that must not happen";
+  const says =
+    "the database has a binary log. If MariaDB crashes while it prepares, commits or rolls back an XA transaction, replication can stop";
+  const next =
+    "check the replicas after a crash. To avoid the risk, use mysql(pool, { decides: true }) or disable the binary log";
   return { prevents: false, says, next };
 }
 
@@ -80,7 +86,12 @@ async function rightsOf(connection: DriverConnection): Promise<Finding | undefin
     if (!SERVER_ERRORS.mayNotRecover.includes(numberOf(error) ?? 0)) throw error;
     const [row] = await connection.ask("select current_user()");
     const next = `grant XA_RECOVER_ADMIN on *.* to ${row?.[0]}`;
-    return { prevents: true, mayDecide: true, says: "its user may not see what has been promised", next };
+    return {
+      prevents: true,
+      mayDecide: true,
+      says: "the user lacks the privilege to list prepared transactions (XA RECOVER)",
+      next,
+    };
   }
 }
 
@@ -91,6 +102,10 @@ async function tablesOf(connection: DriverConnection): Promise<Finding | undefin
   if (rows.length === 0) return undefined;
   const named = rows.slice(0, NAMED_MOST).map(([name, engine]) => `${name} (${engine})`);
   const more = rows.length > NAMED_MOST ? ` and ${rows.length - NAMED_MOST} more` : "";
-  const says = `what is written into ${named.join(", ")}${more} stays when a transaction is rolled back`;
-  return { prevents: false, says, next: "alter table ... engine = InnoDB, if transactions write there" };
+  const says = `the database has non-transactional tables, whose changes cannot be rolled back: ${named.join(", ")}${more}`;
+  return {
+    prevents: false,
+    says,
+    next: "if transactions write to these tables, convert them with ALTER TABLE ... ENGINE = InnoDB",
+  };
 }

@@ -73,7 +73,8 @@ export class MysqlDecider implements Decider<object> {
       const known = await read(connection, table, txn);
       if (known === undefined) await ruleOut(connection, table, txn);
       const said = known ?? (await read(connection, table, txn));
-      if (said === undefined) throw new AyesError("unavailable", `${table} does not say how ${txn} has ended`);
+      if (said === undefined)
+        throw new AyesError("unavailable", `the outcome of transaction ${txn} could not be read from ${table}`);
       return decisionIn(txn, said).outcome;
     });
   }
@@ -127,7 +128,9 @@ export class MysqlDecider implements Decider<object> {
 async function groupOf(connection: Connection): Promise<Group> {
   const [row] = await connection.ask("select database()");
   if (typeof row?.[0] !== "string") {
-    throw new AyesError("invalid", "a database that decides needs a name: give the pool the option `database`");
+    throw new AyesError("invalid", "the pool has no default database in which to keep the decision log", {
+      next: "set the pool's `database` option",
+    });
   }
   const table = tableIn(row[0]);
   const found = await read(connection, table, SCOPE_ROW).catch(async (error) => {
@@ -152,7 +155,10 @@ async function makeTable(connection: Connection, table: string): Promise<void> {
   const create = `create table if not exists ${table} (${COLUMNS}) engine = innodb`;
   await connection.ask(create).catch((error) => {
     if (!SERVER_ERRORS.mayNotCreate.includes(numberOf(error) ?? 0)) throw error;
-    throw new MissingTable(`its user may not create the table of decisions; let an administrator run: ${create}`);
+    throw new MissingTable(
+      `the user lacks the privilege to create the table ${DECISIONS_TABLE}`,
+      `run this SQL as an administrator: ${create}`,
+    );
   });
 }
 
@@ -194,6 +200,6 @@ async function ruleOut(connection: Connection, table: string, txn: string): Prom
 }
 
 function quoted(key: string): string {
-  if (!KEY.test(key)) throw new AyesError("invalid", `no transaction has this id: ${key}`);
+  if (!KEY.test(key)) throw new AyesError("invalid", `${JSON.stringify(key)} is not a valid transaction id`);
   return `'${key}'`;
 }

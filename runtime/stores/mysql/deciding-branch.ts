@@ -108,12 +108,13 @@ export class MysqlDecidingBranch implements DecidingBranch<object>, KeyBranch {
 /** What the row of the decision was refused for. */
 const REFUSALS: Readonly<Record<number, (txn: string) => AyesError>> = {
   [SERVER_ERRORS.isNull]: (txn) =>
-    new AyesError("abandoned", `transaction ${txn} is older than a day: its stores may have been told to abort`),
+    new AyesError("abandoned", `transaction ${txn} began more than a day ago, so recovery may already have aborted it`),
   [SERVER_ERRORS.noSavepoint]: (txn) =>
     new AyesError(
       "abandoned",
-      `a procedure that its function has called has ended transaction ${txn} by itself, so what it wrote until then may be committed; leave out its COMMIT or ROLLBACK`,
+      `a stored procedure ended transaction ${txn} with its own COMMIT or ROLLBACK, so earlier statements may have been committed`,
+      { next: "remove the COMMIT or ROLLBACK from the procedure" },
     ),
   [SERVER_ERRORS.duplicate]: (txn) =>
-    new AyesError("abandoned", `transaction ${txn} took so long that another program has ruled it out`),
+    new AyesError("abandoned", `transaction ${txn} took so long that recovery in another process aborted it`),
 };

@@ -72,7 +72,10 @@ const FORM = {
 export function driverPoolOf(pool: unknown): DriverPool {
   const given = (typeof pool === "object" && pool !== null ? pool : {}) as Partial<DrivenPool>;
   if (typeof given.getConnection !== "function") {
-    throw new AyesError("invalid", `mysql() takes a pool (createPool) of mysql2 or mariadb, not ${describe(pool)}`);
+    throw new AyesError(
+      "invalid",
+      `mysql() takes a pool from createPool() of mysql2 or mariadb, not ${describe(pool)}`,
+    );
   }
   const hasCallbacks = typeof given.promise === "function";
   const promising = (hasCallbacks ? given.promise?.() : given) as DrivenPool;
@@ -84,7 +87,10 @@ export function driverPoolOf(pool: unknown): DriverPool {
     };
   }
   if (given.getConnection.length > 0) {
-    throw new AyesError("invalid", "mysql() takes pools with promises: import `mariadb`, not `mariadb/callback`");
+    throw new AyesError(
+      "invalid",
+      "mysql() does not support the callback API of mariadb. Import `mariadb` instead of `mariadb/callback`",
+    );
   }
   return {
     connect: async () => ofMariadb(await promising.getConnection()),

@@ -26,13 +26,13 @@ export const SERVER_ERRORS = {
 
 const CONFLICTS: Readonly<Record<number, string>> = {
   1020: "a row was changed by another transaction",
-  1205: "a lock was not free in time",
-  1213: "a deadlock",
-  1412: "the definition of a table has changed",
-  1613: "the branch took too long",
-  1614: "a deadlock",
-  1969: "a statement took longer than the transaction had left",
-  3024: "a statement took longer than the transaction had left",
+  1205: "lock wait timed out",
+  1213: "deadlock detected",
+  1412: "a table definition has changed",
+  1613: "the XA transaction timed out",
+  1614: "deadlock detected",
+  1969: "a statement ran past the transaction's deadline",
+  3024: "a statement ran past the transaction's deadline",
 };
 
 /** No connection was free, the server is going down, or the connection was cut, killed or idle for too long. */
@@ -86,10 +86,10 @@ export function explain(error: unknown): Why | undefined {
     if (READ_ONLY.has(errno) && /read.only/i.test(message)) return readOnly(message);
     // After a deadlock the server refuses everything but a rollback.
     if (errno === SERVER_ERRORS.wrongState && message.includes("ROLLBACK ONLY")) {
-      return { code: "conflict", detail: `the database has rolled it back, after a deadlock: ${message}` };
+      return { code: "conflict", detail: `the database rolled back the transaction after a deadlock: ${message}` };
     }
     if (LOST.has(errno) || LOST_CODES.some((codes) => codes.test(code)) || /in closed state/.test(message)) {
-      return { code: "unavailable", detail: `the connection to the database was lost: ${message}` };
+      return { code: "unavailable", detail: `the connection failed: ${message}` };
     }
   }
   return undefined;

@@ -136,7 +136,11 @@ export class MysqlKeys implements KeyTables {
     const detail = `rows of the table ${LOCKS_TABLE} are missing`;
     if (this.#refillFailure === undefined)
       return { code: "conflict", detail: `${detail}, and are being inserted again` };
-    return { code: "store-refused", detail: `${detail} (${reasonIn(this.#refillFailure)}); run: ${lockRowsIn("")}` };
+    return {
+      code: "store-refused",
+      detail: `${detail}, and Ayes could not insert them: ${reasonIn(this.#refillFailure)}`,
+      next: `run this SQL as an administrator: ${lockRowsIn("")}`,
+    };
   }
 
   async #refill(): Promise<void> {
@@ -246,14 +250,15 @@ async function requireSupported(connection: Connection): Promise<void> {
   if (Number(row?.[0]) === 1) return;
   throw new AyesError(
     "invalid",
-    "a database with several writing servers keeps no keys: auto_increment_increment has to be 1",
+    `the database cannot hold keys or jobs, because auto_increment_increment is ${row?.[0]}, as in a setup with several primaries`,
+    { next: "use a database with a single primary and auto_increment_increment = 1" },
   );
 }
 
 function explainRights(error: unknown, statements: readonly string[]): never {
   if (!SERVER_ERRORS.mayNotCreate.includes(numberOf(error) ?? 0)) throw error;
-  const detail = `its user may not create the tables of keys; let an administrator run: ${statements.join("; ")}`;
-  throw new AyesError("invalid", detail);
+  const detail = "the user lacks the privilege to create the tables for keys and jobs";
+  throw new AyesError("invalid", detail, { next: `run this SQL as an administrator: ${statements.join("; ")}` });
 }
 
 function bytesOf(value: Uint8Array): string {

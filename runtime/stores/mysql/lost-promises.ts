@@ -32,8 +32,10 @@ export class LostPromises {
   requireListed(id: BranchId): void {
     const lost = this.#lost.get(keyOf(id));
     if (!lost) return;
-    const next = "end the server by SIGKILL and start it again; when it is stopped in order, this work is lost";
-    throw new AyesError("in-doubt", `the server has failed to commit it (${lost.reason}): ${next}`);
+    const next =
+      "Kill the database server with SIGKILL and start it again. A clean shutdown would lose the transaction";
+    // The advice is part of the detail, because it must reach the log and `ayes doubt`.
+    throw new AyesError("in-doubt", `the server failed to commit the prepared transaction (${lost.reason}). ${next}`);
   }
 
   /** Those that the server does not list now, and will after a crash. */

@@ -49,8 +49,8 @@ export function requireNoCommit(text: string): void {
   const ending = statements.find((statement) => ENDS_IT.test(statement));
   if (ending === undefined) return;
   const [verb = ""] = /\w+/.exec(ending) ?? [];
-  const detail = `${verb.toUpperCase()} would commit the transaction of all stores too early; nothing was sent. Run it outside of the function`;
-  throw new AyesError("invalid", detail);
+  const detail = `${verb.toUpperCase()} would end the database transaction early, so the statement was not sent`;
+  throw new AyesError("invalid", detail, { next: "run it outside the transaction function" });
 }
 
 function restore(connection: Connection): string {

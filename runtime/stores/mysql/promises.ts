@@ -38,7 +38,10 @@ export async function endPromise(connection: DriverConnection, id: BranchId, end
     const left = (await listed(connection, id.scope)).filter(({ txn, store }) => txn === id.txn && store === id.store);
     if (left.length === 0) return isAcknowledged;
     if (performance.now() > giveUpAt) {
-      throw new AyesError("in-doubt", `the database does not let go of ${id.txn} in store ${JSON.stringify(id.store)}`);
+      throw new AyesError(
+        "in-doubt",
+        `database ${JSON.stringify(id.store)} did not release prepared transaction ${id.txn} within ${PATIENCE_MS} ms`,
+      );
     }
     for (const branch of left) isAcknowledged = await endOne(connection, branch, ending);
     await sleep(pauseMs);

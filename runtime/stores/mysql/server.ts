@@ -2,6 +2,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import { LATE, within } from "../commit.js";
+import { withinText } from "../naming.js";
 import { isReadOnly } from "../read-only.js";
 import type { DriverConnection, DriverPool, Row } from "./drivers.js";
 import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
@@ -59,12 +60,12 @@ export class Server {
   async open<Opened>(withinMs: number, open: (connection: Connection) => Promise<Opened>): Promise<Opened> {
     const until = performance.now() + withinMs;
     for (let tries = 1; ; tries += 1) {
-      const connection = await this.#connect(until);
+      const connection = await this.#connect(until, withinMs);
       try {
         const opening = this.#kindBehind(connection).then((isMariadb) => open(knowing(connection, isMariadb)));
         const opened = await within(until - performance.now(), opening);
         if (opened !== LATE) return opened;
-        throw new AyesError("unavailable", `the database has not answered within ${Math.round(withinMs)} ms`);
+        throw new AyesError("unavailable", `the database did not respond ${withinText(withinMs)}`);
       } catch (error) {
         connection.destroy();
         const why = explain(error);
@@ -81,12 +82,16 @@ export class Server {
   }
 
   /** Drivers wait for ever, or for a time of their own, while all connections are taken. */
-  async #connect(until: number): Promise<DriverConnection> {
+  async #connect(until: number, withinMs: number): Promise<DriverConnection> {
     const arriving = this.#pool.connect();
     const connection = await within(until - performance.now(), arriving);
     if (connection !== LATE) return connection;
     arriving.then((unneeded) => unneeded.release()).catch(() => undefined);
-    throw new AyesError("unavailable", "the pool had no free connection in time: raise its connectionLimit");
+    const next =
+      "check that the database is reachable. If all connections are in use, raise the pool's connectionLimit";
+    throw new AyesError("unavailable", `the database had no free connection in its pool ${withinText(withinMs)}`, {
+      next,
+    });
   }
 }
 

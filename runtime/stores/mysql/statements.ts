@@ -18,7 +18,8 @@ export function lockOf({ scope, owner }: NamedBranch): string {
 /** The branch's name, as XA has it. */
 export function xidOf(branch: NamedBranch): string {
   const name = nameOf(branch);
-  if (branchIn(name) === undefined) throw new AyesError("invalid", `this cannot name a branch: ${name}`);
+  if (branchIn(name) === undefined)
+    throw new AyesError("invalid", `${JSON.stringify(name)} is not a valid name for an XA transaction`);
   return `'${name.slice(0, name.lastIndexOf(":"))}', '${branch.store}', ${FORMAT_ID}`;
 }
 

@@ -2,6 +2,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import { LATE, within } from "../commit.js";
+import { withinText } from "../naming.js";
 import type { BeginOptions, Begun, Database } from "./session.js";
 import { settingsOf } from "./statements.js";
 
@@ -16,11 +17,14 @@ export async function beginIn<Handle>(
   const beginning = database.begin(settingsOf(txn, leftMs), { ...options, deadlineMs: leftMs });
   const begun = await within(leftMs, beginning);
   if (begun !== LATE) return begun;
+  const isExhausted = database.isExhausted?.() ?? false;
   beginning.then(({ session }) => session.rollback()).catch(() => undefined);
-  throw new AyesError(
-    "unavailable",
-    database.isSingle
-      ? "another transaction has kept its only connection"
-      : "no connection was free in time: the pool may be too small",
-  );
+  const waited = withinText(leftMs);
+  if (database.isSingle) {
+    const detail = `the database has a single connection, and another transaction did not release it ${waited}`;
+    throw new AyesError("unavailable", detail, { next: "keep transactions short, or raise deadlineMs" });
+  }
+  if (!isExhausted) throw new AyesError("unavailable", `the database did not respond ${waited}`);
+  const next = "make the pool larger, or look for code that holds connections for a long time";
+  throw new AyesError("unavailable", `the database had no free connection in its pool ${waited}`, { next });
 }

@@ -136,7 +136,7 @@ export class PostgresBranch<Handle> implements DatabaseBranch<Handle>, KeyBranch
     let isAcknowledged = ending !== "unknown";
     if (ending === "unknown") {
       holding.delete(connection);
-      const late = sleep(LET_GO_MS, undefined, { ref: false }).then(() => Promise.reject(new Error("no answer")));
+      const late = sleep(LET_GO_MS, undefined, { ref: false }).then(() => Promise.reject(new Error("no response")));
       await Promise.race([session.run(letGo(connection)), late]);
     } else {
       const branch = { ...id, owner: ownerOf(connection) };

@@ -78,7 +78,7 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
 }
 
 /** Thrown in the callback to have the library roll back. */
-const ROLLED_BACK = new Error("the transaction is rolled back");
+const ROLLED_BACK = new Error("the transaction was rolled back");
 
 class CallbackSession<Tx extends object> implements Session<Tx> {
   readonly handle: Tx;
@@ -139,7 +139,7 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
         gate.lose(error);
         failed(error);
       };
-      ended.then(() => lose("its library has ended it"), lose);
+      ended.then(() => lose("the database library ended it"), lose);
     });
   }
 

@@ -24,12 +24,12 @@ export async function findingsOf(database: Database<unknown>, role: Role): Promi
   const findings: (Finding | false)[] = [
     Number(version) < OLDEST && {
       prevents: true,
-      says: "this PostgreSQL is older than 13",
-      next: "use a newer one",
+      says: "the database runs a PostgreSQL version older than 13",
+      next: "upgrade to PostgreSQL 13 or later",
     },
     standby === "true" && {
       prevents: true,
-      says: "this PostgreSQL is a standby, which only reads",
+      says: "the database is a read-only standby server",
       next: "connect to the primary server",
     },
     standby !== "true" && (await database.isShared?.()) === true && SHARED,
@@ -44,39 +44,39 @@ export async function findingsOf(database: Database<unknown>, role: Role): Promi
 /** Why a library over a single client, or an open transaction, cannot take part. */
 export const SHARED: Finding = {
   prevents: true,
-  says: "this object sends all statements over one shared connection, so other statements would commit or roll back with our transactions",
-  next: "create it over a pool, and pass that object instead of one of its transactions",
+  says: "the client uses a single shared connection, so unrelated statements would commit or roll back with the transactions of Ayes",
+  next: "pass a client that is backed by a connection pool, not a single connection or an open transaction",
 };
 const CANNOT_PROMISE: Finding = {
   prevents: true,
   mayDecide: true,
-  says: "this PostgreSQL cannot prepare transactions: max_prepared_transactions is 0",
+  says: "the database cannot prepare transactions, because max_prepared_transactions is 0",
   next: "set max_prepared_transactions = 100 and restart PostgreSQL",
 };
 const PGLITE_CANNOT_PROMISE: Finding = {
   prevents: true,
   mayDecide: true,
-  says: "this PGlite cannot prepare transactions: max_prepared_transactions is 0",
-  next: 'open it with new PGlite(folder, { startParams: [...PGlite.defaultStartParams, "-c", "max_prepared_transactions=100"] })',
+  says: "the database cannot prepare transactions, because max_prepared_transactions is 0",
+  next: 'open PGlite with new PGlite(folder, { startParams: [...PGlite.defaultStartParams, "-c", "max_prepared_transactions=100"] })',
 };
 const OWNERS_UNKNOWN: Finding = {
   prevents: true,
   mayDecide: true,
-  says: "a pooler gives each transaction any of its connections to this PostgreSQL: what a program has promised that died would look as if it were alive",
-  next: "connect to PostgreSQL itself, or let the pooler keep a connection for each client (PgBouncer: pool_mode = session)",
+  says: "the database is behind a pooler in transaction mode, so Ayes cannot tell whether the process that prepared a transaction is still alive",
+  next: "connect to PostgreSQL directly, or switch the pooler to session mode (PgBouncer: pool_mode = session)",
 };
 const NEVER_FLUSHES: Finding = {
   prevents: false,
-  says: "this PostgreSQL does not flush what it commits (fsync = off): it keeps its word when a program or the server is killed, not after a power cut",
-  next: "set fsync = on and reload its settings",
+  says: "the database does not flush commits to disk (fsync = off). Commits survive a crash of the application or of PostgreSQL, but not a power failure",
+  next: "set fsync = on and reload the configuration",
 };
 const PGLITE_NEVER_FLUSHES: Finding = {
   prevents: false,
-  says: "PGlite does not flush what it commits: it keeps its word when the program is killed, not after a power cut",
-  next: "use a PostgreSQL server where that matters",
+  says: "the database is a PGlite, which does not flush commits to disk. Commits survive a crash of the process, but not a power failure",
+  next: "use a PostgreSQL server if you need that durability",
 };
 const COMMITS_UNFLUSHED: Finding = {
   prevents: false,
-  says: "this PostgreSQL acknowledges commits before they are flushed (synchronous_commit = off): transactions with other stores are flushed all the same, all others may be lost in a power cut",
-  next: "set synchronous_commit = on and reload its settings",
+  says: "the database acknowledges commits before they are flushed to disk (synchronous_commit = off). Ayes still flushes transactions that span several participants, but others can be lost in a power failure",
+  next: "set synchronous_commit = on and reload the configuration",
 };

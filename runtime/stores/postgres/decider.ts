@@ -74,7 +74,8 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
     const known = await this.#read(table, txn);
     if (known === undefined) await this.#ruleOut(table, txn);
     const said = known ?? (await this.#read(table, txn));
-    if (said === undefined) throw new AyesError("unavailable", `${table} does not say how ${txn} has ended`);
+    if (said === undefined)
+      throw new AyesError("unavailable", `the outcome of transaction ${txn} could not be read from ${table}`);
     return decisionIn(txn, said).outcome;
   }
 
@@ -155,7 +156,9 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
     await this.#database.run(`insert into ${table} select ${row} where ${FLUSHED} on conflict do nothing`);
     const scope = await this.#read(table, SCOPE_ROW);
     if (scope !== undefined) return { scope, table };
-    throw new AyesError("invalid", `${table} hides its rows from this role; disable its row-level security`);
+    throw new AyesError("invalid", `row-level security hides the rows of ${table} from this role`, {
+      next: "disable row-level security on that table",
+    });
   }
 
   async #table(): Promise<string | undefined> {
@@ -173,8 +176,9 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
     const table = await this.#table();
     if (table !== undefined) return table;
     if (explain(refusal)) throw refusal;
-    const detail = `PostgreSQL cannot decide without its table: ${messageOf(refusal)}; run this as the owner of its schema: ${statement}; ${await grantOn(this.#database, DECISIONS_TABLE)}`;
-    throw new MissingTable(detail);
+    const detail = `the database has no table ${DECISIONS_TABLE}, and Ayes could not create it: ${messageOf(refusal)}`;
+    const grant = await grantOn(this.#database, DECISIONS_TABLE);
+    throw new MissingTable(detail, `run this SQL as the owner of the schema: ${statement}; ${grant}`);
   }
 }
 
@@ -183,6 +187,6 @@ function quoted(key: string): string {
 }
 
 function checked(key: string): string {
-  if (!KEY.test(key)) throw new AyesError("invalid", `no transaction has this id: ${key}`);
+  if (!KEY.test(key)) throw new AyesError("invalid", `${JSON.stringify(key)} is not a valid transaction id`);
   return key;
 }

@@ -15,9 +15,9 @@ const REFUSALS: Readonly<Record<string, AyesError["why"]>> = {
   "23502": {
     code: "abandoned",
     detail:
-      "it began more than a day ago, or its function has ended it by COMMIT or ROLLBACK: then what it wrote until there may be committed",
+      "the transaction began more than a day ago, or the transaction function ended it with its own COMMIT or ROLLBACK. Statements before such a COMMIT may have been committed",
   },
-  "23505": { code: "abandoned", detail: "it took so long that another program has ruled it out" },
+  "23505": { code: "abandoned", detail: "the transaction took so long that recovery in another process aborted it" },
 };
 
 /** How the statement begins that writes a decision. */
@@ -163,5 +163,5 @@ function explained(error: unknown): unknown {
   const { code, detail } = (messageOf(error).includes(DECISIONS_TABLE) && REFUSALS[stateOf(error) ?? ""]) || {};
   if (code !== undefined) return new AyesError(code, detail);
   if (explain(error)?.code !== "unavailable" || isRefusal(error)) return error;
-  return new AyesError("abandoned", `its connection was lost before its commit: ${messageOf(error)}`);
+  return new AyesError("abandoned", `the connection was lost before the commit: ${messageOf(error)}`);
 }

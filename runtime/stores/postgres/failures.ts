@@ -9,7 +9,7 @@ import type { Answer } from "./session.js";
 
 /** A statement took too long. */
 const TOO_LONG = "57014";
-const LIMIT = "the deadlineMs of a transaction also limits its statements";
+const LIMIT = "The deadlineMs of a transaction is also the timeout of its statements";
 
 /** By SQLSTATE, or by how it begins. */
 const DUE_TO_OTHERS: readonly [state: string, code: Why["code"]][] = [
@@ -40,9 +40,9 @@ export const READ_ONLY = "25006";
 const NEVER_OF_COMMITS = [READ_ONLY, "42501", "42P01", "42883"];
 const FAILED_BEFORE = "25P02";
 const ENDED_BEFORE = "2D000";
-const AFTER_FAILURE = "PostgreSQL then undoes the whole transaction; run what may fail behind a savepoint";
+const AFTER_FAILURE = "To continue after an error, run the statement inside a savepoint";
 const ENDED =
-  "the function has ended the transaction by itself, so what it wrote until then may be committed; leave out its COMMIT or ROLLBACK";
+  "the transaction function ended the transaction with its own COMMIT or ROLLBACK, so its earlier statements may have been committed. Remove that COMMIT or ROLLBACK";
 
 /** Explains an error that is due to others. */
 export function explain(error: unknown): Why | undefined {
@@ -52,7 +52,7 @@ export function explain(error: unknown): Why | undefined {
   if (state !== undefined) {
     const [, known] = DUE_TO_OTHERS.find(([begin]) => state.startsWith(begin)) ?? [];
     const code = known ?? (ENDS.test(state) && severityOf(error) !== "ERROR" ? "unavailable" : undefined);
-    const limit = state === TOO_LONG ? `; ${LIMIT}` : "";
+    const limit = state === TOO_LONG ? `. ${LIMIT}` : "";
     return code && { code, detail: `${messageOf(error)}${limit}` };
   }
   // What `fetch` says of its own connections is not about the database.
@@ -99,7 +99,10 @@ export async function requireIntact(
 
 function afterFailure({ failure }: Pick<Gate, "failure">): Error {
   const cause = failure === undefined ? "" : ` (${messageOf(failure)})`;
-  return refusal(FAILED_BEFORE, `a statement had failed${cause}, and ${AFTER_FAILURE}`);
+  return refusal(
+    FAILED_BEFORE,
+    `PostgreSQL rolled back the transaction because an earlier statement failed${cause}. ${AFTER_FAILURE}`,
+  );
 }
 
 function refusal(code: string, message: string): Error {

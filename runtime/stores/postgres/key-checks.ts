@@ -10,12 +10,12 @@ const LOOKALIKES = [
   {
     name: "CockroachDB",
     version: /CockroachDB/i,
-    reason: "its serial numbers do not follow the order of commits, and it lacks the locks that keys rely on",
+    reason: "its serial numbers do not follow the order of commits, and it lacks the locks that Ayes relies on",
   },
   {
     name: "YugabyteDB",
     version: /-YB-|Yugabyte/i,
-    reason: "each connection caches its own sequence values, and it lacks the locks that keys rely on",
+    reason: "each connection caches its own sequence values, and it lacks the locks that Ayes relies on",
   },
 ];
 
@@ -41,6 +41,6 @@ export async function rowSecurityIn(database: Database<unknown>, place: string):
   if (rows.length === 0) return undefined;
   const names = rows.map(({ name }) => String(name));
   const repair = names.map((name) => `alter table ${name} disable row level security`).join("; ");
-  const detail = `row-level security can hide rows of ${names.join(" and ")} from this role, so keys would be wrong. Nothing was written. Give the role a policy that allows everything, or run: ${repair}`;
-  return new AyesError("invalid", detail);
+  const detail = `row-level security can hide rows of ${names.join(" and ")} from this role, so keys could be read or written incorrectly. Nothing was written`;
+  return new AyesError("invalid", detail, { next: `give the role a policy that allows everything, or run: ${repair}` });
 }

@@ -132,14 +132,17 @@ export class PostgresKeys implements KeyTables {
     if ((state === NO_FUNCTION || state === NOT_ALLOWED) && message.includes(FUNCTION_NAME)) {
       this.#isFunctionLost = true;
       this.#write = undefined;
-      return { code: "conflict", detail: "the function that writes keys was dropped or revoked" };
+      return {
+        code: "conflict",
+        detail: "the SQL function that writes keys was dropped, or the privilege to execute it was revoked",
+      };
     }
     // A watch of an older release fills a gap with a row, and a sequence that is behind repeats numbers.
     if (state === DUPLICATE && message.includes(CHANGES_TABLE)) {
-      return { code: "conflict", detail: `its number from the sequence of ${CHANGES_TABLE} was already taken` };
+      return { code: "conflict", detail: `the sequence of ${CHANGES_TABLE} returned a number that is already in use` };
     }
     if (state !== NOT_ALLOWED || !message.includes(`${CHANGES_TABLE}_number_seq`) || !this.#numbering) return undefined;
-    const next = `grant usage on the sequence; if it is far behind its table, run this as its owner: ${repairOf(this.#numbering)}`;
+    const next = `grant USAGE on the sequence to this role. If the sequence is far behind its table, run this SQL as its owner: ${repairOf(this.#numbering)}`;
     return { code: "store-refused", detail: message, next };
   }
 
@@ -188,8 +191,9 @@ export class PostgresKeys implements KeyTables {
       return place;
     } catch (error) {
       if (explain(error)) throw error;
-      const detail = `PostgreSQL keeps no keys without their tables: ${messageOf(error)}; run this as the owner of their schema: ${await this.#migrationIn(place)}`;
-      throw new AyesError("invalid", detail);
+      const detail = `the database has no tables for keys and jobs, and Ayes could not create them: ${messageOf(error)}`;
+      const next = `run this SQL as the owner of the schema: ${await this.#migrationIn(place)}`;
+      throw new AyesError("invalid", detail, { next });
     }
   }
 

@@ -10,7 +10,7 @@ type End = (value?: unknown) => unknown;
 type Work = (tx: object) => unknown;
 
 /** By these Knex ends a transaction itself; anything else comes from the function. */
-const [COMMIT, ROLLBACK] = [Symbol("commit"), new Error("the transaction is rolled back")];
+const [COMMIT, ROLLBACK] = [Symbol("commit"), new Error("the transaction was rolled back")];
 
 export function beginKnex(db: object, work: Work, config: object | undefined): unknown {
   const run = async (tx: object) => {

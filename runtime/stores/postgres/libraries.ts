@@ -102,7 +102,7 @@ function isOneConnection(client: object): boolean {
 /** Finds how the library works that has made this object; undefined when it is none of those. */
 export function libraryOf<Tx extends object>(db: object): Library<Tx> | undefined {
   const way = Object.values(WAYS).find(({ shape }) => hasAll(db, shape));
-  if (way?.isShared?.(db)) throw new AyesError("invalid", `postgres(): ${SHARED.says}; ${SHARED.next}`);
+  if (way?.isShared?.(db)) throw new AyesError("invalid", `postgres(): ${SHARED.says}`, { next: SHARED.next });
   return (
     way && {
       transaction: (work, options, gate) => plainly(async () => way.begin(db, (tx) => work(tx as Tx), options, gate)),

@@ -25,7 +25,8 @@ const BUSY_OR_GONE = new Set(["55000", "42704"]);
 const AGAIN_MS = 10;
 const AGAIN_MOST = 500;
 const LEFT_BEHIND =
-  "it holds a promise whose outcome is not known yet, and would wait for its locks for ever; this ends with the promise";
+  "the database has an in-doubt prepared transaction, whose locks could block its single connection forever";
+const AFTER_RECOVERY = "try again when that transaction has been resolved (see `ayes doubt`)";
 
 export class PostgresParticipant<Handle> implements DatabaseParticipant<Handle> {
   readonly explain = (error: unknown): Why | undefined => this.decider.explain(error);
@@ -43,7 +44,7 @@ export class PostgresParticipant<Handle> implements DatabaseParticipant<Handle> 
     const { session, connection } = await beginIn(this.#database, id.txn, options);
     if (this.#database.isSingle && (await session.run(ANY_PROMISE)).rows.length > 0) {
       await session.rollback();
-      throw new AyesError("unavailable", LEFT_BEHIND);
+      throw new AyesError("unavailable", LEFT_BEHIND, { next: AFTER_RECOVERY });
     }
     const endElsewhere = (ending: Ending) => this.endAcknowledged(id, ending);
     return new PostgresBranch({ id, session, connection, holding: this.#holding, endElsewhere });

@@ -70,7 +70,7 @@ const ANSWER_MS = 10_000;
 export async function answered<T>(answer: Promise<T>): Promise<T> {
   const result = await within(ANSWER_MS, answer);
   if (result !== LATE) return result;
-  throw new AyesError("unavailable", `PostgreSQL has not answered within ${ANSWER_MS / 1000} s`);
+  throw new AyesError("unavailable", `the database did not respond within ${ANSWER_MS} ms`);
 }
 
 /** Lets the role of this program use what another one makes. */

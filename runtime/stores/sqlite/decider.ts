@@ -89,8 +89,8 @@ export class SqliteDecider<Handle> implements Decider<Handle> {
   async check(): Promise<Finding[]> {
     const mode = await this.#file.journalMode();
     if (mode === "wal") return [];
-    const says = `its journal is ${mode}, since the disk allows no WAL: who reads it stops all who write`;
-    return [{ prevents: false, says, next: "put the file on a disk of this computer" }];
+    const says = `the database uses journal mode ${mode} because its file system does not support WAL, so readers block writers`;
+    return [{ prevents: false, says, next: "move the file to a local disk" }];
   }
 
   close(): Promise<void> {
@@ -106,6 +106,7 @@ function saidOf(db: SqliteDatabase, txn: string): string | undefined {
 function ruleOut(db: SqliteDatabase, txn: string): Ending {
   db.prepare(`insert or ignore into ${TABLE} values (?, ?)`).run(txn, abortedText(Date.now()));
   const said = saidOf(db, txn);
-  if (said === undefined) throw new AyesError("unavailable", `${DECISIONS_TABLE} does not say how ${txn} has ended`);
+  if (said === undefined)
+    throw new AyesError("unavailable", `the outcome of transaction ${txn} could not be read from ${DECISIONS_TABLE}`);
   return decisionIn(txn, said).outcome;
 }

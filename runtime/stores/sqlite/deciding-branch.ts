@@ -11,7 +11,7 @@ import { rowsOf } from "./keys.js";
 /** It goes with the transaction: by it a commit finds out whether that is still the same one. */
 const MARK = "ayes_decides";
 const ENDED =
-  "a statement of its function has ended the transaction, so what it wrote until then may be committed; leave that statement out";
+  "a statement in the transaction function ended the transaction, so earlier statements may have been committed";
 
 type DecidingParts<Handle> = {
   held: Held;
@@ -115,6 +115,6 @@ function requireMark(db: Held["db"]): void {
   try {
     db.exec(`release ${MARK}`);
   } catch {
-    throw new AyesError("abandoned", ENDED);
+    throw new AyesError("abandoned", ENDED, { next: "remove the statement that commits or rolls back" });
   }
 }

@@ -22,12 +22,12 @@ export type SqliteStatement = {
 type Opens = new (file: string) => SqliteDatabase;
 
 const DRIVERS = ["better-sqlite3", "node:sqlite"];
-const NONE = "sqlite() needs better-sqlite3, or Node 22.13 and newer: npm install better-sqlite3@12";
-const WANTED = "sqlite() takes the path of a file, or a function that opens a connection to it";
+const NONE = "sqlite() needs a driver. Use Node 22.13 or later, or run `npm install better-sqlite3@12`";
+const WANTED = "sqlite() takes a file path, or a function that opens a new connection to the file";
 const SHARED =
-  "it needs a connection of its own, since all that a program sends on a shared one becomes part of the transaction";
+  "Ayes needs its own connection, because every statement on a shared connection would become part of its transaction";
 
-const IN_MEMORY = "one in memory outlives no crash";
+const IN_MEMORY = "An in-memory database is not supported, because it does not survive a crash";
 
 /** `exists` is false for a path without a file, which `open` would create. */
 export type Opener = { open(): Promise<SqliteDatabase>; exists(): boolean };
@@ -37,9 +37,12 @@ export function openerOf(file: unknown): Opener {
   if (typeof file === "function") return checked(() => file());
   if (typeof file !== "string") {
     const isDatabase = typeof (file as Partial<SqliteDatabase> | null)?.prepare === "function";
-    throw new AyesError("invalid", isDatabase ? `${WANTED}: ${SHARED}` : `${WANTED}, not ${describe(file)}`);
+    throw new AyesError(
+      "invalid",
+      isDatabase ? `${WANTED}, not an open connection. ${SHARED}` : `${WANTED}, not ${describe(file)}`,
+    );
   }
-  if (file === "" || file === ":memory:") throw new AyesError("invalid", `${WANTED}: ${IN_MEMORY}`);
+  if (file === "" || file === ":memory:") throw new AyesError("invalid", `${WANTED}. ${IN_MEMORY}`);
   const path = resolve(file);
   return { open: async () => new (await driver())(path), exists: () => existsSync(path) };
 }
@@ -54,13 +57,13 @@ function checked(open: () => SqliteDatabase | Promise<SqliteDatabase>): Opener {
       if (isChecked) return db;
       const other = await open();
       if (other === db)
-        throw new AyesError("invalid", `${WANTED}, and this function returns the same one twice: ${SHARED}`);
+        throw new AyesError("invalid", `the function passed to sqlite() returned the same connection twice. ${SHARED}`);
       other.close();
       const databases = db.prepare("pragma database_list").all() as { name: string; file?: string }[];
       isChecked = databases.some(({ name, file }) => name === "main" && file);
       if (isChecked) return db;
       db.close();
-      throw new AyesError("invalid", `${WANTED}: ${IN_MEMORY}`);
+      throw new AyesError("invalid", `${WANTED}. ${IN_MEMORY}`);
     },
   };
 }

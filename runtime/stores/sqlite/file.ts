@@ -5,6 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../api/errors.js";
+import { withinText } from "../naming.js";
 import type { Opener, SqliteDatabase } from "./drivers.js";
 import { isBusy } from "./failures.js";
 
@@ -59,7 +60,7 @@ export class SqliteFile {
       await this.#rest();
       this.#writer ??= await this.#connect(`${WAL}; ${SETTINGS}`);
       const db = this.#writer;
-      await patiently(until, () => db.exec("begin immediate"));
+      await patiently(until, withinMs, () => db.exec("begin immediate"));
       return { db, leave: () => this.#giveBack(db, leave) };
     } catch (error) {
       leave();
@@ -101,7 +102,7 @@ export class SqliteFile {
       throw error;
     });
     const db = await this.#reader;
-    return patiently(performance.now() + PATIENCE_MS, () => work(db));
+    return patiently(performance.now() + PATIENCE_MS, PATIENCE_MS, () => work(db));
   }
 
   /** Closes it when nothing is under way. It opens again when it is used again. */
@@ -141,7 +142,7 @@ export class SqliteFile {
     const db = await this.#opener.open();
     try {
       db.exec("pragma busy_timeout = 0");
-      await patiently(performance.now() + PATIENCE_MS, () => db.exec(settings));
+      await patiently(performance.now() + PATIENCE_MS, PATIENCE_MS, () => db.exec(settings));
       return db;
     } catch (error) {
       db.close();
@@ -172,13 +173,16 @@ export function rollBack(db: SqliteDatabase): boolean {
 }
 
 /** Tries again while another program writes to the file. */
-async function patiently<Answer>(until: number, work: () => Answer): Promise<Answer> {
+async function patiently<Answer>(until: number, withinMs: number, work: () => Answer): Promise<Answer> {
   for (;;) {
     try {
       return work();
     } catch (error) {
       if (!isBusy(error)) throw error;
-      if (performance.now() > until) throw new AyesError("unavailable", "another program keeps writing to its file");
+      if (performance.now() > until) {
+        const detail = `the database is locked by another connection, which did not release it ${withinText(withinMs)}`;
+        throw new AyesError("unavailable", detail, { next: "look for a long write transaction on the SQLite file" });
+      }
     }
     await sleep(Math.random() * AGAIN_MS);
   }

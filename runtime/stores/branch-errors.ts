@@ -1,0 +1,64 @@
+/** The errors of a transaction's branches. `label` is a participant as messages call it, such as `database "orders"`. */
+
+import { compact } from "../api/compact.js";
+import { AyesError, asAyesError, type Why } from "../api/errors.js";
+import { factsOf, named, unavailable, withinText } from "./naming.js";
+
+export function noResponse(label: string, waitedMs: number): AyesError {
+  return new AyesError("store-away", `${label} did not respond ${withinText(waitedMs)}`);
+}
+
+/** Why a participant has not begun its branch, if it does not explain the error itself. */
+export function notBegun(label: string, error: unknown): Why {
+  const { code, next } = asAyesError(error).why;
+  if (code === "overloaded") return { code, detail: named(label, factsOf(error)), ...compact({ next }) };
+  return { code: "store-away", detail: unavailable(label, factsOf(error)), ...compact({ next }) };
+}
+
+/** Recognizes the messages of pg, mysql2, mariadb and PGlite. */
+export function isPoolClosed(error: unknown): boolean {
+  return /calling end on the pool|pool is closed|PGlite is closed/i.test(asAyesError(error).message);
+}
+
+export function poolClosed(label: string): AyesError {
+  const next = "close the pool only after all transactions have finished";
+  return new AyesError("invalid", `the application has closed the pool of ${label}. Nothing was written`, { next });
+}
+
+/** The transaction function holds a connection, and may have waited for a second one. */
+export function poolExhausted(label: string, isSingle: boolean, waitedMs: number): Why {
+  const timedOut = `the transaction function timed out after ${Math.round(waitedMs)} ms`;
+  const next = "inside a transaction function, run statements on the object that t.join returns";
+  if (isSingle) {
+    const detail = `${timedOut} while another call was waiting for ${label}, which runs one transaction at a time`;
+    return { code: "abandoned", detail, next };
+  }
+  const detail = `${timedOut}, and the pool of ${label} has no free connection`;
+  return { code: "abandoned", detail, next: `${next} instead of the pool, or make the pool larger` };
+}
+
+export function keysLocked(label: string, waitedMs: number): Why {
+  return { code: "abandoned", detail: `the keys in ${label} could not be locked ${withinText(waitedMs)}` };
+}
+
+/** `waitedMs` is undefined if the commit failed before its time was up. */
+export function unconfirmed(label: string, waitedMs?: number): Why {
+  const when = waitedMs === undefined ? "" : ` ${withinText(waitedMs)}`;
+  return { code: "timeout", detail: `${label} did not confirm the commit${when}` };
+}
+
+export function joinedBefore(label: string, isolation: string | undefined): AyesError {
+  const level = isolation ? `isolation level ${isolation}` : "its default isolation level";
+  const next = "pass the isolation level to the first t.join";
+  return new AyesError("invalid", `this transaction has already joined ${label} with ${level}`, { next });
+}
+
+export function joinNotAwaited(name: string): AyesError {
+  const detail = `the transaction function returned before t.join(${JSON.stringify(name)}) had resolved. Nothing was written`;
+  return new AyesError("invalid", detail, { next: "await every call of t.join" });
+}
+
+export function alreadyEnded(): AyesError {
+  const detail = "t.join cannot be used after the transaction function has returned or timed out";
+  return new AyesError("invalid", detail, { next: "await every call inside the transaction function" });
+}
