@@ -2,14 +2,15 @@
 
 import type { Millis } from "./transaction.js";
 
-/** A busy node stretches the time-outs by its lag. */
+/** The timeouts and retention limits of the nodes. A busy node extends the timeouts by its own lag. */
 export type Settings = {
-  /** After how long a decision without acknowledgement is sent again. */
+  /** How long to wait for an acknowledgement before a decision is sent again, in milliseconds. Default: 500. */
   resendAfterMs: Millis;
-  /** After how long a participant without a decision asks for it, and again after each further span. */
+  /** The interval at which a prepared participant asks for a missing decision, in milliseconds. Default: 500. */
   inquireAfterMs: Millis;
+  /** How many transaction outcomes each node keeps for `outcome()` and for repeated ids. Default: 50,000. */
   retainedOutcomes: number;
-  /** How many changes the storage keeps for followers (default 100,000, and 64 MiB at most). */
+  /** How many changes each replica keeps for `watch()`, up to 64 MiB in total. Default: 100,000. */
   retainedChanges?: number;
 };
 

@@ -1,8 +1,8 @@
 /** The types of transactions: ids, operations, conditions, and outcomes. */
 
-/** The id of a transaction, chosen by its client. One id runs at most once. */
+/** The id of a transaction, chosen by its client. A transaction with a given id runs at most once. */
 export type TxnId = string;
-/** The id of a node, for example `n1`. */
+/** The name of a node, such as `n1`. */
 export type NodeId = string;
 /** The address of a node or a client. */
 export type Address = string;
@@ -89,29 +89,31 @@ export type ChangeQuery = { since: Position; upTo: Position; limit: number; byte
 /** All changes after `since` up to a position; or `begin`, if only changes after that are known. */
 export type ChangesFound = { changes: Change[]; upTo: Position } | { begin: Position };
 
-/** Two-phase commit with presumed abort, or three-phase commit. */
+/** The commit protocol: two-phase commit with presumed abort (`2pc`), or three-phase commit (`3pc`). */
 export type ProtocolName = "2pc" | "3pc";
 /** Who decides a two-phase commit: its coordinator, its client, the only replica, or a register (`two-phase/ways.ts`). */
 export type Way = "led" | "counted" | "alone" | "register" | "store";
 export type Vote = "yes" | "no" | "read";
+/** The final outcome of a transaction. */
 export type Outcome = "committed" | "aborted";
 
 /** Why a transaction was aborted: a code of the error table, with details. */
 export type Why = {
   code: AbortCode;
-  /** The node that said no. */
+  /** The node that voted no or was unavailable. */
   node?: NodeId;
   key?: Key;
-  /** The file, in place of a key. */
+  /** The file that caused the error. */
   file?: string;
   /** The range in which a key has come, gone or changed since it was read. */
   range?: KeyRange;
-  /** On a conflict: the transaction that holds the key. */
+  /** The conflicting transaction that holds the lock. */
   winner?: TxnId;
-  /** Lower bound for new ids, given when an id is too old. */
+  /** If an id was too old: new ids must be greater than this one. */
   after?: TxnId;
-  /** The constraint that would not hold: `min 0 on accounts/`. */
+  /** The constraint that would be violated, such as `min 0 on accounts/`. */
   constraint?: string;
+  /** What happened, as text for a person. After `t.abort(reason)`, it is the reason. */
   detail?: string;
 };
 

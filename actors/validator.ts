@@ -4,25 +4,28 @@ import { isOwnKey } from "./key-order.js";
 import type { Key, Why, Write } from "./transaction.js";
 import { type Demand, flawOf, type Sight } from "./value-rules.js";
 
-/** A pattern for keys, in which each `*` stands for any text, also none: `accounts/*`. */
+/** A key pattern in which `*` matches any text, including none: `accounts/*`. */
 export type KeyPattern = string;
 
-/** A rule for the votes of one node. A transaction that breaks it is aborted with `vetoed`. */
+/**
+ * A built-in validator for one node. A transaction that violates it is aborted with `vetoed`.
+ * - `always`: accepts every transaction.
+ * - `no-next`: turns the next yes vote into a no. Then the previous validator applies again.
+ * - `max-value-bytes`: limits the size of each written value. JSON is measured as UTF-8 text.
+ * - `create-only`, `must-exist`: written keys must not exist yet, or must already exist. `keys` limits the rule to a
+ *   pattern.
+ * - `minimum`: the matching keys must be numbers of at least `least`. They can be deleted.
+ * - `person`: waits for a manual vote with `castVote()`.
+ */
 export type Rule =
-  /** Allows everything. */
   | { rule: "always" }
-  /** Turns the next yes into a no. Then the last rule applies again. */
   | { rule: "no-next" }
-  /** Limits the bytes of a written value: as JSON text in UTF-8, or as they are. */
   | { rule: "max-value-bytes"; bytes: number }
-  /** Written keys must not exist yet, or must exist: all of them, or those of a pattern. */
   | { rule: "create-only" | "must-exist"; keys?: KeyPattern }
-  /** These keys may only become numbers from `least` on. They may be deleted. */
   | { rule: "minimum"; keys: KeyPattern; least: number }
-  /** Asks a person about each transaction. */
   | { rule: "person" };
 
-/** Rule for a node's votes. With `outside`, a function of the program decides. */
+/** The validator of a node. The rule `outside` stands for a function of the application. */
 export type Validator =
   Exclude<Rule, { rule: "no-next" }> | { rule: "no-next"; after: Validator } | { rule: "outside" };
 

@@ -4,7 +4,7 @@ import type { World } from "./protocol.js";
 import type { Value, Write } from "./transaction.js";
 
 export const VALUE_TYPES = ["string", "number", "boolean", "object", "array", "null", "bytes"] as const;
-/** The type of a value: one of JSON, or bytes. */
+/** The type of a value: one of the JSON types, or `bytes`. */
 export type ValueType = (typeof VALUE_TYPES)[number];
 
 /** The limit of each kind of demand. */

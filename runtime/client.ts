@@ -69,15 +69,22 @@ export { type SqliteDatabase, type SqliteStatement, sqlite } from "./stores/sqli
 export { type AttachedCluster, attach } from "./verbs/attached.js";
 
 /**
- * Opens the cluster in a data folder, making it when there is none, and resolves when every node serves.
+ * Opens the cluster in a data folder, creating it if necessary, and runs it in this process. Resolves when every node
+ * is serving. With `aborts: "throw"`, a transaction that did not commit, or may not have, rejects with an `AyesError`.
  *
- * Rejects with an `AyesError`: `in-use` when another program has the folder, `not-writable`, `wrong-cluster` when
- * the folder holds a cluster of another shape, and the storage codes (`empty-store`, `stale-store`, ...) when a node's
- * store is not what it was. Close the cluster when you are done with it.
+ * Rejects with `in-use` if another process has the folder open, `not-writable`, `wrong-cluster` if the options
+ * contradict the existing cluster, or a storage code such as `stale-store`. Call `close()` when you are done.
  */
 export function open<Joined extends Stores = NoStores>(
   options: ThrowingOptions<OpenOptions> & { stores?: Joined | undefined },
 ): Promise<ThrowingCluster<Joined>>;
+/**
+ * Opens the cluster in a data folder, creating it if necessary, and runs it in this process. Resolves when every node
+ * is serving. Writes resolve with a result whose `outcome` you must check, unless you pass `aborts: "throw"`.
+ *
+ * Rejects with `in-use` if another process has the folder open, `not-writable`, `wrong-cluster` if the options
+ * contradict the existing cluster, or a storage code such as `stale-store`. Call `close()` when you are done.
+ */
 export function open<Joined extends Stores = NoStores>(
   options?: OpenOptions & { stores?: Joined | undefined },
 ): Promise<Cluster<Joined>>;
@@ -97,28 +104,43 @@ async function embed({ stores, ...options }: OpenOptions): Promise<Cluster> {
 }
 
 /**
- * Connects to a running cluster (`ayes up` prints its URL) over one connection that serves any number of calls.
- *
- * Rejects with an `AyesError`: `no-cluster` when nothing answers there, `other-version` when its version is not ours,
- * `unauthenticated` when it wants a token, or another one. Waits for a cluster that is being opened, for 15 seconds at most.
- * A lost connection is made again by itself; what was under way then is `unknown`, with the id to ask for.
- * `close` ends the connection and leaves the cluster alone.
- *
- * `etcd://10.0.0.1:2379,10.0.0.2:2379/shop` names the members of an etcd cluster, and a prefix of its own for this program and
- * all that share its keys; `etcds://` is for TLS. What is there is a `Store`.
+ * Connects to etcd, and stores keys and jobs there. The URL lists the etcd members and a key prefix, as in
+ * `etcd://10.0.0.1:2379,10.0.0.2:2379/shop`. Use `etcds://` for TLS. With `aborts: "throw"`, a transaction that did not
+ * commit, or may not have, rejects with an `AyesError`.
  */
 export function connect<Joined extends Stores = NoStores>(
   url: EtcdUrl,
   options: ThrowingOptions<ConnectOptions> & { stores?: Joined | undefined },
 ): Promise<ThrowingStore<Joined>>;
+/**
+ * Connects to etcd, and stores keys and jobs there. The URL lists the etcd members and a key prefix, as in
+ * `etcd://10.0.0.1:2379,10.0.0.2:2379/shop`. Use `etcds://` for TLS. Writes resolve with a result whose `outcome` you
+ * must check, unless you pass `aborts: "throw"`.
+ */
 export function connect<Joined extends Stores = NoStores>(
   url: EtcdUrl,
   options?: ConnectOptions & { stores?: Joined | undefined },
 ): Promise<Store<Joined>>;
+/**
+ * Connects to a running cluster, at the URL that `ayes up` prints. With `aborts: "throw"`, a transaction that did not
+ * commit, or may not have, rejects with an `AyesError`.
+ *
+ * All calls share one connection, which reconnects automatically. Waits up to 15 seconds for a cluster that is
+ * starting. Rejects with `no-cluster` if nothing responds, `other-version` if the server is incompatible, or
+ * `unauthenticated` if the token is missing or wrong. `close()` closes the connection, and the cluster keeps running.
+ */
 export function connect<Joined extends Stores = NoStores>(
   url: string,
   options: ThrowingOptions<ConnectOptions> & { stores?: Joined | undefined },
 ): Promise<ThrowingCluster<Joined>>;
+/**
+ * Connects to a running cluster, at the URL that `ayes up` prints. Writes resolve with a result whose `outcome` you
+ * must check, unless you pass `aborts: "throw"`.
+ *
+ * All calls share one connection, which reconnects automatically. Waits up to 15 seconds for a cluster that is
+ * starting. Rejects with `no-cluster` if nothing responds, `other-version` if the server is incompatible, or
+ * `unauthenticated` if the token is missing or wrong. `close()` closes the connection, and the cluster keeps running.
+ */
 export function connect<Joined extends Stores = NoStores>(
   url: string,
   options?: ConnectOptions & { stores?: Joined | undefined },
@@ -143,14 +165,23 @@ async function link(url: string, { stores, log, ...options }: ConnectOptions): P
 }
 
 /**
- * Makes databases commit together without a cluster: in each transaction one of them decides, in a table of its own, and one keeps the
- * keys and jobs of all copies of this program. Rejects
- * with `invalid` when a store cannot take part, and says what to change.
+ * Commits atomically across your own databases, without a cluster: `join({ orders: postgres(pool) })`. One of the
+ * databases also stores the keys and jobs. With `aborts: "throw"`, a transaction that did not commit, or may not have,
+ * rejects with an `AyesError`.
+ *
+ * Rejects with `invalid` if a database cannot take part. The message says what to change.
  */
 export function join<Joined extends Stores>(
   stores: Joined,
   options: ThrowingOptions<GroupOptions>,
 ): Promise<ThrowingGroup<Joined>>;
+/**
+ * Commits atomically across your own databases, without a cluster: `join({ orders: postgres(pool) })`. One of the
+ * databases also stores the keys and jobs. Writes resolve with a result whose `outcome` you must check, unless you pass
+ * `aborts: "throw"`.
+ *
+ * Rejects with `invalid` if a database cannot take part. The message says what to change.
+ */
 export function join<Joined extends Stores>(stores: Joined, options?: GroupOptions): Promise<Group<Joined>>;
 export function join<Joined extends Stores>(
   stores: Joined,

@@ -6,17 +6,16 @@ import type { Keeping } from "./backup-api.js";
 import type { Balloting } from "./ballot-api.js";
 import type { Collection, CollectionName, Schema } from "./collection-api.js";
 import type { Key, KeyPart } from "./composite.js";
-import type { Membership } from "./config.js";
 import type { Constraining } from "./constraint-api.js";
 import type { DecisionOptions, Decisions } from "./decisions-api.js";
-import type { Disturbing, LinkStatus } from "./disturbing-api.js";
-import type { Doubts, ForcedOutcome, InDoubtStatus } from "./doubt-api.js";
+import type { Disturbing } from "./disturbing-api.js";
+import type { Doubts, InDoubtStatus } from "./doubt-api.js";
 import type { Why } from "./errors.js";
-import type { CrashPlan, CrashPoint } from "./faults.js";
+import type { CrashPlan } from "./faults.js";
 import type { FileCheck, FileOperation, Files, FileTraffic } from "./files-api.js";
 import type { Folders } from "./folders-api.js";
 import type { ClearOptions, FunctionOptions, FunctionResult, TransactionFunction } from "./function-api.js";
-import type { Repaired, RepairOptions, Task, Verification } from "./healing-api.js";
+import type { Repaired, RepairOptions, Verification } from "./healing-api.js";
 import type { JobHandler, JobWorker, WorkOptions } from "./jobs-api.js";
 import type { Nodes } from "./nodes-api.js";
 import type { NoStores } from "./participant-api.js";
@@ -34,22 +33,39 @@ import type {
 } from "./reading-api.js";
 import type { Shareable } from "./sharing-api.js";
 import type { Signal } from "./signal.js";
+import type { LockStatus, NodeDetails, NodeState, NodeStatus, Status } from "./status-api.js";
 import type { Stepping } from "./stepping-api.js";
 import type { Store } from "./store-api.js";
-import type { Traffic } from "./tally.js";
-import type { Life, Tracing } from "./tracing-api.js";
+import type { Tracing } from "./tracing-api.js";
 import type { Turns } from "./turns-api.js";
 
-export type { FileCheck, FileOperation, InDoubtStatus, Key, KeyPart, Rule, Validator };
+export type {
+  FileCheck,
+  FileOperation,
+  InDoubtStatus,
+  Key,
+  KeyPart,
+  LockStatus,
+  NodeDetails,
+  NodeState,
+  NodeStatus,
+  Rule,
+  Status,
+  Validator,
+};
 
+/** A JSON value. Properties that are `undefined` are left out when the value is stored. */
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json | undefined };
-/** Value of a key: JSON or bytes, at most 1 MiB. */
+/** The value of a key: JSON, nested at most 256 levels deep, or bytes. The limit is 1 MiB. */
 export type Value = Json | Uint8Array;
-/** What can be written: JSON may have bytes in it. They are read as a `Uint8Array`, which `JSON.stringify` writes in base64. */
+/**
+ * A value that can be written: JSON that may also contain bytes. Nested bytes are read back as a `Uint8Array`, which
+ * `JSON.stringify` writes as base64.
+ */
 export type WritableValue = Value | readonly WritableValue[] | { readonly [name: string]: WritableValue | undefined };
 /**
- * Is `T` itself if its values can be stored, so that objects of an interface are accepted as well. Functions, dates and maps are
- * no JSON: of these a part becomes `never`.
+ * Checks at compile time that values of type `T` can be stored. It accepts interfaces as well as object types. Parts
+ * that are not JSON, such as functions, dates, maps and bigints, become `never`.
  */
 export type Storable<T> = T extends Value
   ? T
@@ -62,206 +78,140 @@ export type Storable<T> = T extends Value
       };
 
 /**
- * `put` sets a key, `del` deletes it if it exists, and `add` adds an integer to its number; a missing key counts as 0.
- * A key that was put with `ttlMs` is deleted after so many milliseconds, at all replicas alike, unless it is written
- * again before.
+ * One write in `transact()`.
+ * - `put` sets a key.
+ * - `del` deletes a key, if it exists.
+ * - `add` adds an integer to the number in a key. A missing key counts as 0.
  */
 export type Operation<Written = WritableValue> =
   | {
       op: "put";
       key: Key;
       value: Written;
+      /**
+       * Deletes the key after this many milliseconds, unless it is written again first: 1 ms to ten years. Default:
+       * never.
+       */
       ttlMs?: number;
-      /** In place of `ttlMs`: milliseconds since 1970. */
+      /** An alternative to `ttlMs`: when the key expires, in milliseconds since 1970. */
       expiresAt?: number;
     }
   | { op: "del"; key: Key }
   | { op: "add"; key: Key; delta: number }
   | FileOperation;
 
-/** Condition that must hold when the transaction commits. The version of a key is the id of the transaction that wrote it. */
+/**
+ * A precondition that must hold when the transaction commits. If it does not, the transaction is aborted with
+ * `check-failed`. The version of a key is the id of the transaction that last wrote it.
+ */
 export type Check =
   | { key: Key; is: "exists" | "absent" }
   | { key: Key; is: "equals"; value: Value }
   | { key: Key; is: "version"; version: string }
-  /** No key in the range has come, gone or changed since `scan` answered with this version of it. */
+  /** No key in the range was added, changed or deleted since `scan()` returned this `range` and `version`. */
   | { range: Range; is: "rangeUnchanged"; version: string }
   | FileCheck;
 
-/** Keys from `start` on and before `end`. Without a bound: from the first key, or to the last one. */
+/** The keys from `start` (inclusive) to `end` (exclusive). A missing bound leaves that side open. */
 export type Range = { start?: Key | undefined; end?: Key | undefined };
 
+/** Options of `transact()`, `put()`, `del()` and the writes of `files`. */
 export type TransactOptions = {
   /**
-   * An id of your own, at most 128 characters. What is sent again under the same id runs once and gets the same answer,
-   * until 50,000 other transactions have come; then the answer is `unknown` with the code `expired`, and it is not run
-   * again. Ids that are no ULIDs are remembered for five million transactions.
+   * An idempotency key of 1 to 128 characters, which becomes the transaction id. Default: a new ULID.
+   *
+   * A transaction that is sent again with the same id runs once and gets the same result. A cluster keeps the latest
+   * 50,000 results. After that, a repeated call is not run again, and gets the outcome `unknown` with the code
+   * `expired`. Ids that are not ULIDs are recognized for five million transactions.
    */
   id?: string;
+  /** The commit protocol: `2pc` or `3pc`. Default: the cluster's protocol. */
   protocol?: ProtocolName;
+  /** Preconditions for the commit, at most 1,000. If one fails, the transaction is aborted with `check-failed`. */
   checks?: readonly Check[];
-  /** How long to wait, in milliseconds (default 5000). After it the transaction is aborted, or its outcome unknown. */
+  /** The timeout in milliseconds: 1 to 600,000. Default: 5,000. After it the outcome is `aborted` or `unknown`. */
   deadlineMs?: number;
-  /** Ends the wait when it is aborted. A commit under way may still take effect: its outcome is `unknown` then. */
+  /** Cancels the wait. A commit that is already in progress may still take effect, so its outcome is `unknown`. */
   signal?: Signal | undefined;
   /**
-   * Whether to try again within `deadlineMs` (default true) when nothing was written: because a node was away for a moment, or
-   * another client held a key, unless there are `checks`. An abort under an id of your own is not tried again.
+   * Whether to retry within `deadlineMs` when nothing was written because a node was briefly unavailable or, if there
+   * are no `checks`, because another client had locked a key. Default: true. An aborted transaction with your own `id`
+   * is never retried.
    */
   retry?: boolean;
-  /** Keeps the outcome for stores that have promised: for programs that coordinate them without `t.join`. */
+  /**
+   * Advanced: records the outcome for prepared participants that the application coordinates itself, without
+   * `t.join()`.
+   */
   decision?: DecisionOptions;
 };
 
-/** Options of `put`. With `ttlMs`, 1 ms to ten years, the key is deleted after that time; the default is never. */
-export type PutOptions = TransactOptions & { ttlMs?: number };
+/** Options of `put()`. */
+export type PutOptions = TransactOptions & {
+  /**
+   * Deletes the key after this many milliseconds, unless it is written again first: 1 ms to ten years. Default: never.
+   */
+  ttlMs?: number;
+};
+
+/** Options of `del()`. */
+export type DelOptions = TransactOptions & {
+  /**
+   * Reads the key first, and reports in the result whether it existed. Default: false. With this option, the deletion
+   * is not ordered with other writes that the application has not awaited.
+   */
+  existed?: boolean;
+};
 
 /**
- * Options of `del`. With `existed` it reads the key, and the result says whether there was something. Writes that the program
- * has not awaited may then come after it.
+ * The outcome of a transaction. An abort is a result, not an exception, so always check `outcome`.
+ * - `committed`: the writes are durable. `position`, present if anything was written, is where a watch can continue.
+ *   `existed` answers the `del()` option of that name.
+ * - `aborted`: nothing was written, and nothing will be. `why` has the reason.
+ * - `unknown`: the transaction may have committed. Call `outcome(txn)` to find out.
  */
-export type DelOptions = TransactOptions & { existed?: boolean };
-
-/** How a transaction ended. An abort is a result, not an exception. */
 export type Result =
-  /**
-   * Durable on every replica that has to store it. With `position`, if it wrote anything: a watch from there goes on
-   * after it. `existed` says whether `del` has found something, if it was asked.
-   */
   | { outcome: "committed"; txn: string; position?: string; existed?: boolean }
-  /** Nothing of it took effect or ever will. */
   | { outcome: "aborted"; txn: string; why: Why }
-  /** Outcome not known, it may have committed: ask `outcome(txn)` again. */
   | { outcome: "unknown"; txn: string; why: Why };
 
-/** How a transaction ended. `expired`: too old to be remembered. `not-found`: no such transaction ever ran. */
+/**
+ * The result of `outcome()`.
+ * - `committed`, `aborted`: the final outcome.
+ * - `undecided`: the transaction is in progress or in doubt. Ask again later.
+ * - `expired`: the transaction is too old, and its outcome is no longer kept.
+ * - `not-found`: no transaction with this id has run.
+ */
 export type OutcomeAnswer =
   | { outcome: "committed" | "undecided" | "expired" | "not-found"; txn: string }
   | { outcome: "aborted"; txn: string; why: Why };
 
-/** A transaction before a node votes on it. */
+/** A transaction as a validator sees it, before the node votes. */
 export type Proposal = {
+  /** The transaction id. */
   txn: string;
   /** The node that will vote. */
   node: string;
+  /** The writes of the transaction. */
   operations: readonly Operation<Value>[];
+  /** The preconditions of the transaction. */
   checks: readonly Check[];
 };
 
 /**
- * Decides how a node votes: `true` is yes, everything else is no, and a text or the message of an exception is its
- * reason. It is called before anything is locked, for transactions on which the node would otherwise vote yes, and may
- * take until the transaction's deadline. It may be called twice for the same transaction, and must not wait for a
- * transaction on this cluster that needs its own answer.
+ * Decides how a node votes. Return `true` to vote yes. Any other result is a no, and a returned string or the message
+ * of an exception becomes the reason.
+ *
+ * The function is called before any key is locked, and only if the node would otherwise vote yes. It may take until the
+ * transaction's deadline, and it may be called twice for one transaction. It must not wait for a transaction on this
+ * cluster that needs its own vote.
  */
 export type ValidatorFunction = (proposal: Proposal) => boolean | string | Promise<boolean | string>;
-
-/**
- * `silent`: it runs but does not answer, for example because it was stopped with SIGSTOP. `catching-up`: it runs, but
- * does not serve until it is up to date; `reason` names the nodes that it waits for.
- */
-export type NodeState = "starting" | "catching-up" | "up" | "silent" | "down" | "held" | "gave-up" | "stopped";
-
-export type NodeStatus = {
-  id: string;
-  role: "coordinator" | "replica" | "coordinator+replica";
-  /** `machine`: it runs on another one. */
-  host: "thread" | "process" | "machine";
-  pid: number | undefined;
-  /** The number of its start: each start raises it. */
-  epoch: number | undefined;
-  restarts: number;
-  /**
-   * `held`: crashed on request, waits for `restart`. `gave-up`: its data are damaged or it was restarted too often;
-   * `next` says what to do.
-   */
-  state: NodeState;
-  /** Why it is not up. */
-  reason?: string;
-  /** Advice for a node that does not come back by itself. */
-  next?: string;
-  /** The point at which it is going to crash, as it was asked to. */
-  armed?: CrashPoint;
-  /** The rule for its votes, unless that is `always`. */
-  validator?: Validator;
-  /** Sizes and counts. Only for a node that is up. */
-  details?: NodeDetails;
-};
-
-/** Sizes of everything in a node that can grow, and counts since its start. */
-export type NodeDetails = {
-  mailbox: number;
-  locks: number;
-  readers: number;
-  /** Watches that wait for changes. */
-  followers: number;
-  /** Position up to which a replica can serve all changes. */
-  position: string;
-  /** Transactions that wait for the verdict of its validator. */
-  considering: number;
-  outcomes: number;
-  keys: number;
-  logRecords: number;
-  /** Their part of `bytes`, the size of all data. */
-  logBytes: number;
-  bytes: number;
-  turns: number;
-  /** Protocol messages sent, without those to clients. */
-  messages: number;
-  /** Records forced by the protocol. */
-  forcedWrites: number;
-  /** Durable commits to its disk. */
-  flushes: number;
-  /** How long the latest 16 flushes took on average, in milliseconds, and the longest of them. */
-  flushMs: number;
-  slowestFlushMs: number;
-  /** When the last flush was, in milliseconds since 1970. */
-  flushedAt?: number;
-};
-
-export type Status = {
-  cluster: string;
-  data: string;
-  hosts: "threads" | "processes";
-  protocol: ProtocolName;
-  membership: Membership;
-  /** Whether its decisions are in a register. */
-  register?: true;
-  /** How long the coordinator waits between the phases of a transaction, if it was told to. */
-  delayMs?: number;
-  /** With membership `up-set`: the node that coordinates, if one serves. */
-  leader?: string;
-  chaos: boolean;
-  url?: string;
-  /** Source of the status of a cluster that does not run: its logs or a recording prove how it ended (`ayes debug`). */
-  over?: "logs" | "recording";
-  nodes: NodeStatus[];
-  inDoubt: InDoubtStatus[];
-  /** Outcomes that people forced and that are not known to be right yet. */
-  forced?: (ForcedOutcome & { txn: string })[];
-  /** Verifications and repairs under way, also of files: how many rows or bytes are done, of about how many. */
-  tasks?: Task[];
-  /** Links that are damaged on purpose. */
-  links?: LinkStatus[];
-  traffic: Traffic;
-  /** Starts, crashes and stops of nodes lately, oldest first. */
-  lives: Life[];
-};
-
-export type LockStatus = {
-  node: string;
-  txn: string;
-  writes: readonly Key[];
-  reads: readonly Key[];
-  ranges: readonly Range[];
-  /** Files that it writes or relies on, and the folders that they need. */
-  files?: readonly string[];
-};
 
 /** The `transaction` of a cluster. */
 type Run<Joined> = <T>(work: TransactionFunction<T, Joined>, options?: FunctionOptions) => Promise<FunctionResult<T>>;
 
-/** A cluster, embedded (`open`) or reached over a connection (`connect`). */
+/** A cluster of replicas: embedded in this process by `open()`, or reached over the network by `connect()`. */
 export interface Cluster<Joined = NoStores>
   extends Store<Joined>,
     Balloting,
@@ -270,111 +220,133 @@ export interface Cluster<Joined = NoStores>
     Stepping,
     Shareable,
     Disturbing {
+  /** Files that are stored in the cluster and replicated with its keys. */
   readonly files: Files;
-  /** Uploads and downloads in pieces, which `files` is made of. */
+  /** Low-level chunked uploads and downloads. Applications normally use `files`. */
   readonly traffic: FileTraffic;
+  /** Ordinary folders on the cluster's machine that take part in transactions. */
   readonly folders: Folders;
+  /** Step-by-step traces of transactions. */
   readonly tracing: Tracing;
+  /** Lists and resolves in-doubt transactions. */
   readonly doubt: Doubts;
-  /** Outcomes for stores outside of the cluster, which `t.join` uses. */
+  /** The low-level decision log for external participants. Applications normally use `t.join()`. */
   readonly decisions: Decisions;
-  /** Turns of functions that are run again, which `transaction` uses. */
+  /** Low-level queues for contended keys. `transaction()` uses them automatically. */
   readonly turns: Turns;
   /** @deprecated Call `backup()` and `compact()` on the cluster itself. */
   readonly keeping: Keeping;
-  /** Adds, removes and replaces replicas while the cluster runs. */
+  /** Adds, removes and replaces replicas while the cluster is running. */
   readonly nodes: Nodes;
-  /** Reads one key. Rejects with `blocked` or `timeout` when no answer came in time, `unavailable` when no replica is up. */
+  /**
+   * Reads one key. `value` is undefined if the key does not exist. Rejects with `blocked` or `timeout` when the
+   * deadline passes, and with `unavailable` when no replica is up.
+   */
   get<T = Value>(key: Key, options?: ReadOptions): Promise<ReadResult<T>>;
-  /** Reads several keys at one moment, from one replica, without locks: strictly serializable. Otherwise as `get`. */
+  /** Reads up to 1,000 keys from one consistent snapshot, without locking them. Rejects like `get()`. */
   read(keys: readonly Key[], options?: ReadOptions): Promise<ReadResult[]>;
   /**
-   * One page of a range, as it was at one moment. Without a prefix or bounds: of all keys. Otherwise as `get`. `scanAll<T>`
-   * gives values a type; here TypeScript could not follow a loop that asks for `page.next`.
+   * Reads one page of a range from a consistent snapshot. Without a prefix or bounds it reads all keys. Pass the page's
+   * `next` to get the following page, or use `scanAll<T>()`, which also gives the values a type. Rejects like `get()`.
    */
   scan(query?: ScanQuery, options?: ReadOptions): Promise<ScanPage>;
-  /** All entries of a range, page by page: each page is of one moment; all of them are only with `oneMoment`. */
+  /** Iterates over all entries of a range, page by page. Each page is its own snapshot, unless `oneMoment` is set. */
   scanAll<T = Value>(query?: ScanQuery, options?: ScanAllOptions): AsyncIterable<Entry<T>>;
   /**
-   * Counts the keys that begin with `prefix`, a text or parts; without one, all keys. Cheaper than reading them. Keys
-   * that are written or deleted meanwhile may or may not be counted.
+   * Counts the keys that start with `prefix`, or all keys. This is cheaper than reading them. Keys that are written or
+   * deleted during the call may or may not be counted.
    */
   count(prefix?: Key, options?: ReadOptions): Promise<number>;
-  /** Reads keys and ranges at one moment, if all checks in `held` hold at it. The other reads are made of this one. */
+  /** Reads keys and ranges from one consistent snapshot. Rejects with `check-failed` if a check in `held` fails. */
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot>;
   /**
-   * Runs a function that reads and writes, and commits what it wrote if nothing that it read has changed. Otherwise the
-   * function runs again: **it may run several times**. So it is strictly serializable, also when it scans, or reads one
-   * key and writes another one. Another attempt follows, after a random pause, when nothing was written because of
-   * others or of a node that was down; at most `maxAttempts` times and within `deadlineMs`, then the last abort is the
-   * result. What the function throws is passed on, and nothing is written. Rejects with `invalid` inside of another
-   * transaction function.
+   * Runs a transaction function, and commits all of its writes or none. Transactions on keys are strictly serializable,
+   * including scans.
+   *
+   * **The function may run several times.** It is retried with random backoff when something that it read has changed,
+   * or when a node or database was unavailable. After `maxAttempts` or `deadlineMs`, the last abort is the result. If
+   * the function throws, nothing is written and the call rejects with that error. Transactions cannot be nested.
    */
   transaction<T>(work: TransactionFunction<T, Joined>, options?: FunctionOptions): Promise<FunctionResult<T>>;
   /**
-   * Sets one key to what `change` returns for its value, which is undefined when the key does not exist. `change` may
-   * run several times, as in `transaction`, and no other write gets lost. The new value is the `value` of the result.
+   * Atomically replaces the value of a key with `change(value)`. The old value is undefined if the key does not exist.
+   * As in `transaction()`, `change` may run several times. The `value` of the result is the new value.
    */
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
     options?: FunctionOptions,
   ): Promise<FunctionResult<New>>;
-  /** Views the keys that begin with `name` as values of one type: see `Collection`. With a schema it checks them. */
+  /** Returns a typed view of the keys that start with `name`. The type is not checked at run time. */
   collection<T = Value>(name: CollectionName): Collection<T, Storable<T>>;
+  /**
+   * Returns a typed view of the keys that start with `name`. The schema validates every value that is written or read.
+   */
   collection<T, Input>(name: CollectionName, schema: Schema<Input, T>): Collection<T, Input>;
+  /**
+   * Starts a worker that claims jobs from a queue and runs `handler` for each. Any number of workers in any number of
+   * processes can share a queue. Delivery is at least once: a job is retried if the handler throws, times out or
+   * crashes.
+   */
   work<T = Value>(queue: string, handler: JobHandler<T, Run<Joined>>, options?: WorkOptions): JobWorker;
-  /** Sets one key, in a transaction of its own. */
+  /** Sets one key, in its own transaction. */
   put<T>(key: Key, value: Storable<T>, options?: PutOptions): Promise<Result>;
-  /** Deletes one key, in a transaction of its own. */
+  /** Deletes one key, in its own transaction. Deleting a key that does not exist also commits. */
   del(key: Key, options?: DelOptions): Promise<Result>;
   /**
-   * Deletes all keys with a prefix, or of a range, and says how many. Every 1,000 are a transaction of their own: `t.clear` deletes
-   * all or none. When one fails after others have committed, it rejects, with their number in the message.
+   * Deletes all keys with a prefix or in a range. The `value` of the result is their number.
+   *
+   * This is not atomic: it deletes 1,000 keys per transaction. Use `t.clear()` to delete all or none. If a batch fails
+   * after others have committed, the call rejects, and the message says how many keys were deleted.
    */
   clear(query: ClearQuery, options?: ClearOptions): Promise<FunctionResult<number>>;
   /**
-   * Commits all operations or none. At most 10,000 operations and 1,000 checks, each key at most once among the
-   * operations. Rejects with `invalid` or `too-large` for bad input, which changes nothing; an abort is a result.
+   * Commits a list of operations atomically. The limits are 10,000 operations on keys, 1,000 checks and 16 MiB. Each
+   * key may appear in only one operation. Bad input rejects with `invalid` or `too-large`, and nothing is written.
    */
   transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result>;
-  /** How the transaction with this id ended. */
+  /** Looks up the outcome of a transaction by its id or idempotency key. Use it after the outcome `unknown`. */
   outcome(txn: string): Promise<OutcomeAnswer>;
-  /** Nodes, and transactions in doubt. */
+  /** Returns the state of each node, the in-doubt transactions and the transaction counts. */
   status(): Promise<Status>;
-  /** Metrics in the text format of Prometheus, for a program that serves them with its own. */
+  /** Returns the metrics in the Prometheus text format, to serve from your own `/metrics` endpoint. */
   metrics(): Promise<string>;
-  /** One page of the keys of a range, as `scan` gives it, without their values. */
+  /** Reads one page of the keys in a range, like `scan()` but without the values. */
   keys(query: ScanQuery, options?: ReadOptions): Promise<KeyPage>;
-  /** Keys that start with `prefix`, a text or parts, in order, at most `limit` (default 100). */
+  /** Returns the first keys that start with `prefix`, in order. `limit` is 1 to 10,000. Default: 100. */
   keys(prefix?: Key, limit?: number): Promise<Key[]>;
-  /** The keys that transactions have locked, by node. */
+  /** Lists the locks that transactions hold, for each node. */
   locks(): Promise<LockStatus[]>;
-  /** The newest records of a node's log, oldest first, at most `limit` (default 100). */
+  /** Returns the latest records of a node's write-ahead log, oldest first. `limit` is 1 to 10,000. Default: 100. */
   log(node: string, limit?: number): Promise<object[]>;
-  /** Crashes a node, at once or at a point of a transaction to come. Only with chaos allowed. */
+  /** Crashes a node, immediately or at a crash point of a later transaction. Requires the option `chaos`. */
   crash(node: string, plan?: CrashPlan): Promise<void>;
-  /** Starts a node that is down, and waits until it serves. */
+  /** Starts a node that is down, and resolves when it is serving. Over a connection it requires `chaos`. */
   restart(node: string): Promise<void>;
   /**
-   * Sets the rule or the function that decides the votes of a node, and resolves when the node votes by it. A rule
-   * stays until it is replaced, also over restarts; a function lasts as long as this program, and only an embedded
-   * cluster takes one. A transaction that is refused is aborted with `vetoed` and the reason. Rejects with `invalid` or
-   * `no-such-node` for bad input, which changes nothing, and with `unavailable` when the node does not answer: then it
-   * votes by the new rule when it runs again.
+   * Sets the validator of a node: a rule or a function that decides how the node votes. Resolves when the validator is
+   * in effect. A transaction that it rejects is aborted with `vetoed`.
+   *
+   * A rule is kept across restarts until it is replaced. A function works only with `open()`, and lasts as long as this
+   * process. Bad input rejects with `invalid` or `no-such-node` and changes nothing. If the node does not respond, the
+   * call rejects with `unavailable`, and the new rule applies once the node is back.
    */
   validate(node: string, validator: Rule | ValidatorFunction): Promise<Validator>;
-  /** The rule for the votes of a node; `outside` for a function. */
+  /** Returns the validator of a node. A function is reported as the rule `outside`. */
   validator(node: string): Promise<Validator>;
   /**
-   * Gives a damaged replica new data, copied from one that is up, and starts it; the others serve meanwhile. Its old
-   * folder is kept. A replica that is up and lacks only contents of files gets those alone. A coordinator gets a new log.
-   * Rejects with `invalid` for a coordinator that has its log, and for a replica that is up and whole unless forced;
-   * with `unavailable` when there is none to copy from.
+   * Rebuilds a damaged replica from one that is up, and starts it. The other replicas keep serving, and the old folder
+   * is kept. A running replica that lacks only file contents receives just those. A coordinator gets a new log.
+   *
+   * Rejects with `invalid` for a coordinator whose log is intact, and for an intact running replica unless `force` is
+   * set. Rejects with `unavailable` if there is no replica to copy from.
    */
   repair(node: string, options?: RepairOptions): Promise<Repaired>;
-  /** Reads and checks every row and all files of every node, and compares the replicas, while they serve. */
+  /** Checks every row and file of every node, and compares the replicas. The cluster keeps serving. */
   verify(): Promise<Verification>;
-  /** Stops an embedded cluster cleanly, or ends the connection to another one. */
+  /**
+   * Waits for running jobs, then shuts down an embedded cluster or closes the connection to a remote one. Pools that
+   * you passed in `stores` stay open.
+   */
   close(): Promise<void>;
 }

@@ -2,45 +2,53 @@
 
 import type { Membership } from "./config.js";
 
-/** The result for one node. */
+/** The result of `compact()` for one node. */
 export type Compacted = {
+  /** The name of the node. */
   node: string;
-  /** Bytes of its file. */
+  /** The size of the node's storage before compaction, in bytes. */
   before: number;
+  /** The size of the node's storage after compaction, in bytes. */
   after: number;
-  /** How long its node did not serve. */
+  /** How long the node was unavailable, in milliseconds. */
   awayMs: number;
 };
 
+/** Options for restoring a backup into a new cluster. */
 export type RestoreOptions = {
-  /** How many replicas the new cluster has (default: as many as the old one). */
+  /** The number of replicas in the new cluster: 1 to 9. Default: as in the original cluster. */
   replicas?: number | undefined;
-  /** The membership of the new cluster (default: that of the old one). */
+  /** The membership of the new cluster. Default: as in the original cluster. */
   membership?: Membership | undefined;
 };
 
 /** The result of restoring a backup. */
 export type Restored = {
-  /** The names of the new cluster and of the one that was backed up. */
+  /** The id of the new cluster. */
   cluster: string;
+  /** The id of the cluster that was backed up. */
   source: string;
-  /** The moment of the backup, in milliseconds since 1970. */
+  /** When the backup was taken, in milliseconds since 1970. */
   takenAt: number;
+  /** The names of the new replicas. */
   replicas: string[];
+  /** The number of restored keys. */
   keys: number;
+  /** The number of restored files. */
   files: number;
 };
 
+/** Backup and compaction of a cluster. */
 export interface Keeping {
   /**
-   * The whole cluster at one moment, as the bytes of a backup: write them to a file, and `ayes restore` makes a cluster
-   * of it. It has everything that was acknowledged before the first piece was asked for, each transaction whole or not
-   * at all. Others are served meanwhile. Rejects with `blocked` when a transaction stays undecided.
+   * Streams a consistent backup of the running cluster. Write the bytes to a file, and restore it with `ayes restore`.
+   * The backup contains every transaction that was acknowledged before the first chunk was requested, and no partial
+   * transactions. Iterating rejects with `blocked` if a transaction stays undecided.
    */
   backup(): AsyncIterable<Uint8Array>;
   /**
-   * Rewrites data as small as they can be: of all nodes, one after the other, or of one. A node does not serve
-   * meanwhile, which is like a crash for the others: with membership `all` writes abort with `unavailable`.
+   * Rewrites the storage of one node, or of each node in turn, to give free space back to the file system. A node is
+   * unavailable while it is compacted, so with membership `all` writes abort with `unavailable` during that time.
    */
   compact(node?: string): Promise<Compacted[]>;
 }

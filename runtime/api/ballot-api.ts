@@ -2,30 +2,31 @@
 
 import type { Proposal } from "./api.js";
 
-/** A transaction that waits for the person of a node. All times in milliseconds, instants since 1970. */
+/** A transaction that is waiting for a person to vote on behalf of a node. */
 export type Ballot = Proposal & {
+  /** When the vote was requested, in milliseconds since 1970. */
   askedAt: number;
-  /** When it counts as a no without an answer. */
+  /** When a missing vote counts as a no, in milliseconds since 1970. */
   deadlineAt: number;
-  /** The same as a countdown. */
+  /** The time left until `deadlineAt`, in milliseconds. */
   leftMs: number;
 };
 
-/** The answer of the person of a node. */
+/** A vote that a person has cast for a node. */
 export type Cast = { txn: string; node: string; vote: "commit" | "abort"; reason?: string };
 
-/** Calls for votes by people. A node asks its person while its validator is `person`. */
+/** Manual voting. A node with the validator `person` waits for `castVote()` before it votes. */
 export interface Balloting {
   /**
-   * Transactions that wait for the person of a node, or of any node, oldest first. A node asks only about those on
-   * which it would otherwise vote yes, and locks nothing meanwhile. Without an answer within the transaction's deadline
-   * it votes no.
+   * Lists the transactions that are waiting for a manual vote at one node or at all nodes, oldest first. A node asks
+   * only if it would otherwise vote yes, and holds no locks while it waits. It votes no when the transaction's deadline
+   * passes.
    */
   ballots(node?: string): Promise<Ballot[]>;
   /**
-   * Answers for the person of a node; resolves when the answer is on its way. After a yes the node may still vote no
-   * because of what has changed meanwhile. Rejects with `not-waiting`, and the reason, when the answer is too late, a
-   * second one, or about an unknown transaction.
+   * Casts the manual vote of a node, and resolves when the vote has been sent. After a yes, the node may still vote no
+   * if the data has changed. Rejects with `not-waiting` if the vote is too late, was already cast, or is for an unknown
+   * transaction.
    */
   castVote(txn: string, node: string, yes: boolean, reason?: string): Promise<Cast>;
 }

@@ -7,14 +7,14 @@ import type { ReadOptions, ReadResult, ScanPage } from "./reading-api.js";
 import type { Watch, WatchEvent, WatchOptions } from "./watching-api.js";
 
 /**
- * Names a collection. `"orders"` stands for the keys `orders/ID`, and `["orders"]` for the keys `["orders", ID]`, whose numbers are
- * in order. The last part must be a text.
+ * The name of a collection. `"orders"` uses the keys `orders/ID`. `["orders"]` uses the composite keys `["orders",
+ * ID]`, which sort numeric ids by value. The last element of an array must be a string.
  */
 export type CollectionName = string | readonly (string | number | boolean)[];
-/** Id of a value in a collection. Where keys are texts, the id 7 is `"7"`. */
+/** The id of a value in a collection. If the collection's name is a string, the ids 7 and `"7"` are the same. */
 export type CollectionId = string | number;
 
-/** A schema of zod, valibot, ArkType or any other library that follows the convention Standard Schema, version 1. */
+/** A schema from Zod, Valibot, ArkType or any other library that implements Standard Schema version 1. */
 export type Schema<Input = unknown, Output = Input> = {
   readonly "~standard": {
     readonly version: 1;
@@ -23,25 +23,29 @@ export type Schema<Input = unknown, Output = Input> = {
     readonly types?: { readonly input: Input; readonly output: Output } | undefined;
   };
 };
+/** The result of a Standard Schema validation: the parsed value, or the issues. */
 export type SchemaAnswer<Output> =
   { readonly value: Output; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] };
+/** One validation error of a Standard Schema. */
 export type SchemaIssue = {
   readonly message: string;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 };
 
+/** A value in a collection, with its id, its full key and the id of the transaction that last wrote it. */
 export type CollectionEntry<T> = { id: CollectionId; key: Key; value: T; version: string };
 
+/** Selects a range of ids in a collection. */
 export type CollectionQuery = {
-  /** The first id. */
+  /** The first id (inclusive). Default: the start of the collection. */
   start?: CollectionId | undefined;
-  /** The id before which it ends. */
+  /** The id at which to stop (exclusive). Default: the end of the collection. */
   end?: CollectionId | undefined;
-  /** How many at most, 1 to 10,000 (default 100). */
+  /** The maximum number of entries in a page: 1 to 10,000. Default: 100. */
   limit?: number | undefined;
-  /** From the last one down. */
+  /** Returns the entries in descending order. Default: false. */
   reverse?: boolean | undefined;
-  /** Begins behind this id, or before it in reverse: `next` names the last one of a page. */
+  /** A cursor: continues after this id, or before it with `reverse`. The `next` query of a page sets it. */
   after?: CollectionId | undefined;
 };
 
@@ -53,63 +57,79 @@ export const COLLECTION_QUERY_RULES: OptionRules<CollectionQuery> = {
   after: "checked",
 };
 
+/** One page of a collection. */
 export type CollectionPage<T> = Omit<ScanPage, "entries" | "next"> & {
+  /** The entries, in the order of their keys. */
   entries: CollectionEntry<T>[];
-  /** The query for the next page. Absent when there is no more. */
+  /** The query for the next page. Absent on the last page. */
   next?: CollectionQuery;
 };
 
+/** The changes that one transaction made to a collection. */
 export type CollectionEvent<T> = Omit<WatchEvent, "changes"> & {
-  /** `value` is undefined when it was deleted. */
+  /** The changed entries. `value` is undefined for a deleted entry. */
   readonly changes: readonly { readonly id: CollectionId; readonly key: Key; readonly value: T | undefined }[];
 };
 
-/** Committed changes of one collection, as `watch` gives those of a cluster. */
+/** An async iterator over the committed changes of a collection. See `Watch`. */
 export interface CollectionWatch<T> extends AsyncIterableIterator<CollectionEvent<T>> {
+  /** Resolves with the starting position once the watch has started. No later commit is missed. */
   readonly started: Watch["started"];
+  /** Stops the watch. Leaving a `for await` loop does the same. */
   return(): Promise<IteratorResult<CollectionEvent<T>>>;
 }
 
 /** Calls that a collection has both inside and outside of a transaction function. */
 interface ReadingCollection<T> {
-  /** The key under which it keeps the value with this id: for checks, constraints and `transact`. */
+  /** Returns the full key for an id, for use in checks, constraints and `transact()`. */
   key(id: CollectionId): Key;
-  /** All entries, page by page. */
+  /** Iterates over all entries, or those in a range, page by page. */
   scanAll(query?: CollectionQuery): AsyncIterable<CollectionEntry<T>>;
 }
 
 /**
- * Values of one type. With a schema it keeps what the schema makes of a value, and rejects with `invalid` what does not fit it, when
- * it is written and when it is read; without one the type is a promise of your program.
+ * A typed view of the keys that share a prefix. With a schema, every value is validated when it is written and when it
+ * is read, the schema's output is what gets stored, and a mismatch rejects with `invalid`. Without a schema, the type
+ * is not checked at run time.
  */
 export interface Collection<T, Input = T> extends ReadingCollection<T> {
+  /** Reads one entry. `value` is undefined if it does not exist. */
   get(id: CollectionId, options?: ReadOptions): Promise<ReadResult<T>>;
+  /** Sets one entry, in its own transaction. */
   put(id: CollectionId, value: Input, options?: PutOptions): Promise<Result>;
-  /** Sets a value to what `change` makes of it. `change` may run several times, and no other write gets lost. */
+  /** Atomically replaces a value with `change(value)`. `change` may run several times. */
   update(
     id: CollectionId,
     change: (value: T | undefined) => Input | Promise<Input>,
     options?: FunctionOptions,
   ): Promise<FunctionResult<T>>;
+  /** Deletes one entry, in its own transaction. */
   del(id: CollectionId, options?: DelOptions): Promise<Result>;
-  /** Deletes all values, or those of a range, as `clear` of a cluster does. */
+  /** Deletes all entries, or those in a range, 1,000 per transaction. The `value` of the result is their number. */
   clear(query?: CollectionQuery, options?: ClearOptions): Promise<FunctionResult<number>>;
+  /** Reads one page of entries from a consistent snapshot. */
   scan(query?: CollectionQuery, options?: ReadOptions): Promise<CollectionPage<T>>;
+  /** Iterates over the committed changes of this collection, in commit order. */
   watch(options?: Omit<WatchOptions, "prefix">): CollectionWatch<T>;
 }
 
-/** A collection of a cluster, whether its calls answer with results or throw. */
+/** A `Collection` or a `ThrowingCollection`. `t.collection()` accepts both. */
 export type AnyCollection<T, Input> = Pick<Collection<T, Input>, "key" | "get"> & {
   put(id: CollectionId, value: Input): Promise<unknown>;
 };
 
-/** The same in a transaction function. `put` needs a schema that answers at once. */
+/** A collection inside a transaction function. Its writes commit with the transaction. */
 export interface TransactionCollection<T, Input = T> extends ReadingCollection<T> {
+  /** Reads one entry, including this transaction's own writes. `value` is undefined if it does not exist. */
   get(id: CollectionId): Promise<ReadResult<T>>;
+  /** Sets one entry when the transaction commits. The schema must validate synchronously. Otherwise use `update()`. */
   put(id: CollectionId, value: Input, options?: { ttlMs?: number }): void;
-  /** Resolves with the new value. */
+  /** Replaces a value with `change(value)`, and resolves with the new value. */
   update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>): Promise<T>;
+  /** Deletes one entry when the transaction commits. */
   del(id: CollectionId): void;
+  /** Deletes all entries, or those in a range, and resolves with their number. */
   clear(query?: CollectionQuery): Promise<number>;
+  /** Reads one page of entries, including this transaction's own writes. */
   scan(query?: CollectionQuery): Promise<CollectionPage<T>>;
 }

@@ -5,11 +5,14 @@ import { describe, isWellFormed } from "./json-shape.js";
 import { LIMITS } from "./limits.js";
 
 /**
- * A key: a text of 1 to 1,024 bytes in UTF-8, or 1 to 32 parts, such as `["accounts", 5]`. Parts are compared one by one:
- * `false`, `true`, then numbers by value, then texts by code point; a shorter list comes before a longer one that begins
- * with it. `["a"]` and `"a"` are different keys, and lists come before all texts. -0 is 0.
+ * A key: a string of 1 to 1,024 bytes in UTF-8, or a composite key of 1 to 32 parts, such as `["accounts", 5]`.
+ *
+ * Composite keys sort part by part: `false`, `true`, numbers by value, then strings by code point. A key sorts before
+ * the longer keys that start with it, and all composite keys sort before all string keys. `["a"]` and `"a"` are
+ * different keys. -0 is the same as 0.
  */
 export type Key = string | readonly KeyPart[];
+/** One part of a composite key. Numbers must be finite. */
 export type KeyPart = string | number | boolean;
 
 /** The first character of composite keys, and of no other ones. */

@@ -36,6 +36,11 @@ export type Shape = {
 };
 
 export type Role = "coordinator" | "replica" | "coordinator+replica";
+/**
+ * Which replicas must vote on a transaction.
+ * - `all`: every replica. Writes abort while a replica is down.
+ * - `up-set`: the in-sync replicas. Writes continue without a replica that is down. Requires three-phase commit.
+ */
 export type Membership = "all" | "up-set";
 
 export type ShapeOptions = {

@@ -4,20 +4,24 @@ import type { Log } from "./log.js";
 import type { OptionRules } from "./option-rules.js";
 import type { Stores } from "./participant-api.js";
 
+/** Options of `connect()`. */
 export type ConnectOptions = {
-  /** A token of the cluster, as `ayes token add` prints it. */
+  /** An access token, as printed by `ayes token add`. Required if the cluster has tokens. */
   token?: string | undefined;
-  /** Certificates, as PEM, of the authorities to trust for an `https://` server (default: those of Node). */
+  /** The CA certificates to trust for `https://` and `etcds://`, as PEM. Default: Node's built-in certificates. */
   ca?: string | Uint8Array | undefined;
-  /** A certificate that shows who this program is, as PEM, for servers that want one. */
+  /** A client certificate as PEM, for servers that require mutual TLS. */
   cert?: string | Uint8Array | undefined;
-  /** Its key, as PEM. */
+  /** The private key of `cert`, as PEM. */
   key?: string | Uint8Array | undefined;
-  /** As for `open`: stores that this program has, and that take part in its transactions. */
+  /** Databases and other participants for `t.join()`, by name: `{ orders: postgres(pool) }`. */
   stores?: Stores | undefined;
-  /** Receives warnings about these stores. */
+  /** Receives warnings about the participants and about background work. Default: none. */
   log?: Log | undefined;
-  /** As for `open`: with `throw` the cluster is a `ThrowingCluster`. */
+  /**
+   * How a transaction that did not commit is reported: `"return"` resolves with a result whose `outcome` you must
+   * check, and `"throw"` rejects with an `AyesError`. Default: `"return"`.
+   */
   aborts?: "return" | undefined;
 };
 

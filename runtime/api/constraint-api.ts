@@ -4,56 +4,59 @@ import type { ProtocolName } from "../../actors/transaction.js";
 import type { Kind, ValueType } from "../../actors/value-rules.js";
 import type { Json, Key, Result } from "./api.js";
 
-/** Rules for all keys with a prefix. Keys may always be deleted, except with `createOnly` and `mustExist`. */
+/** Rules for all keys with a prefix. Only `createOnly` and `mustExist` also apply to deletions. */
 export type ConstraintRules = {
-  /** The value is a number, and not less than this. */
+  /** The value must be a number, and at least this. */
   min?: number;
-  /** The value is a number, and not more than this. */
+  /** The value must be a number, and at most this. */
   max?: number;
-  /** Type of the value: one of JSON, or bytes. */
+  /** The value must have this type: one of the JSON types, or `bytes`. */
   type?: ValueType;
-  /** Keys may be made, never changed or deleted. */
+  /** Keys can be created, but never changed or deleted. */
   createOnly?: true;
-  /** Only keys that exist may be written. */
+  /** Only keys that already exist can be written. */
   mustExist?: true;
-  /** The value has at most so many bytes: as JSON text in UTF-8, or as they are. */
+  /** The maximum size of the value in bytes. JSON is measured as UTF-8 text. */
   maxBytes?: number;
   /**
-   * The value fits this JSON Schema (2020-12, or draft-07 that means the same), of at most 64 KiB. It may refer into itself
-   * only. `format` and misspelt keywords are refused; notes such as `example` and `x-...` change nothing. Mind what a
-   * `pattern` costs: every replica tries it on every value.
+   * The value must match this JSON Schema of at most 64 KiB: draft 2020-12, or draft-07 where it means the same. `$ref`
+   * may point only within the schema. `format` and misspelt keywords are rejected, and annotations such as `example`
+   * and `x-...` are ignored. Every replica runs each `pattern` on every written value, so keep patterns cheap.
    */
   shape?: { readonly [name: string]: Json | undefined };
 };
 
-/** `min`, `createOnly` and so on. */
+/** The name of a rule, such as `min` or `createOnly`. */
 export type ConstraintKind = Kind;
 
-/** All rules for keys that begin with `prefix`; the empty text is the prefix of every key. */
+/** The rules for the keys that start with `prefix`. The prefix `""` matches every key. */
 export type Constraint = ConstraintRules & { prefix: Key };
 
+/** Options of `constrain()` and `unconstrain()`. */
 export type ChangeOptions = {
+  /** The commit protocol: `2pc` or `3pc`. Default: the cluster's protocol. */
   protocol?: ProtocolName | undefined;
-  /** How long to try, in milliseconds (default 5000). */
+  /** The timeout in milliseconds: 1 to 600,000. Default: 5,000. */
   deadlineMs?: number | undefined;
 };
 
-/** Calls for constraints. At most 1,000, one of a kind for each prefix. */
+/** Constraints on values. A cluster can have 1,000, with one rule of each kind per prefix. */
 export interface Constraining {
-  /** All constraints at one moment, by prefix. */
+  /** Lists all constraints, ordered by prefix. */
   constraints(): Promise<Constraint[]>;
   /**
-   * Adds rules for all keys that begin with `prefix`, in one transaction: from its commit on, every replica votes no on
-   * a write that breaks them, with the code `constraint`. A rule replaces an earlier one of its kind on the same
-   * prefix. Those keys cannot be written while it changes, and it waits within its deadline for transactions that write
-   * them. Aborted with `constraint` when committed data breaks a rule: `detail` names the first keys. Every replica
-   * reads all values under the prefix for that, and does nothing else meanwhile. Rejects with `invalid` or `too-large`
-   * for bad input, which changes nothing.
+   * Adds rules for all keys that start with `prefix`, in one transaction. After it commits, a write that violates a
+   * rule is aborted with `constraint`. A rule replaces an existing rule of the same kind on the same prefix.
+   *
+   * Every replica first checks all existing values under the prefix, and serves nothing else during the check. If a
+   * value violates a rule, the call is aborted with `constraint`, and `why.detail` names the first keys. The call waits
+   * for transactions that are writing these keys, and blocks new ones until it ends. Bad input rejects with `invalid`
+   * or `too-large`.
    */
   constrain(prefix: Key, rules: ConstraintRules, options?: ChangeOptions): Promise<Result>;
   /**
-   * Removes rules for keys that begin with `prefix`: those of these kinds, or all. Rejects with `not-found`, and
-   * changes nothing, when there is no such rule.
+   * Removes the rules of the given kinds from `prefix`, or all of its rules. Rejects with `not-found`, and changes
+   * nothing, if there is no such rule.
    */
   unconstrain(prefix: Key, kinds?: readonly ConstraintKind[], options?: ChangeOptions): Promise<Result>;
 }

@@ -3,75 +3,84 @@
 import type { Operation, TransactOptions } from "./api.js";
 import type { Ending, Judge, PromisedBranch } from "./participant-api.js";
 
-/** A promise that recovery has found. */
+/** A prepared transaction that recovery has found in a participant. */
 export type LeftBranch = PromisedBranch & {
-  /** Why it could not be ended now, for people. */
+  /** Why it could not be committed or rolled back yet. */
   problem?: string;
 };
 
-/** What a program sees in one of its stores. */
+/** What one process sees in one of its participants. */
 export type StoreReport = {
+  /** The name of the participant. */
   store: string;
-  /** The scope in its table of decisions, if it decides: this program can ask it how a transaction has ended. */
+  /** For a deciding database: the scope in its decision table. This process can look up outcomes there. */
   scope?: string;
-  /** Branches that have promised and not ended; the oldest 100. */
+  /** The oldest 100 transactions that are prepared and not yet committed or rolled back. */
   promised: readonly LeftBranch[];
-  /** Promises that recovery has ended there since the last report, and that were made when the store had another name. */
+  /** Transactions that were prepared under an earlier name of the participant, and resolved since the last report. */
   renamed?: readonly PromisedBranch[];
-  /** Promises to other clusters or groups, whose program is gone: perhaps their decider is lost. */
+  /** Prepared transactions of another cluster or group whose process has ended. Their decision log may be lost. */
   strange?: readonly PromisedBranch[];
-  /** Why the store does not answer. */
+  /** Why the participant is unavailable. */
   problem?: string;
-  /** Branches that recovery has ended there since the last report. */
+  /** How many prepared transactions recovery has committed and rolled back since the last report. */
   recovered: { committed: number; aborted: number };
 };
 
-/** A store was asked for its promise, has voted, was told the outcome, or has carried it out. */
+/** One step of a participant in a commit, for traces. */
 export type StoreStep = {
+  /** The name of the participant. */
   store: string;
-  /** Milliseconds since 1970. */
+  /** When it happened, in milliseconds since 1970. */
   at: number;
+  /** The participant was asked to prepare, voted, received the outcome, or finished applying it. */
   is: "asked" | "yes" | "no" | "committed" | "aborted" | "done";
 };
 
-/** A transaction that replicas have promised, and that a store decides: they wait for the word of its table. */
+/** A transaction that the replicas have prepared, and whose outcome a deciding database holds. */
 export type Claim = {
+  /** The transaction id. */
   txn: string;
-  /** The scope in that table. Stores with the same name may have others. */
+  /** The scope in the decision table. Databases with the same name can have different scopes. */
   scope: string;
 };
 
+/** The cluster's decision log for external participants. Ayes calls these methods itself when you use `t.join()`. */
 export interface Decisions extends Omit<Judge, "orphans"> {
   /**
-   * Has the replicas vote on a transaction while its stores promise, where that saves time. It commits only by `transact`
-   * with the same operations and options. Resolves when it has ended.
+   * Lets the replicas vote while the participants are still preparing, where that saves time. The transaction commits
+   * only when `transact()` is called with the same operations and options. Resolves when the transaction has ended.
    */
   foresee(operations: readonly Operation[], options: TransactOptions): Promise<void>;
-  /** Aborts what was foreseen, unless `transact` was called for it. */
+  /** Aborts a transaction that was started with `foresee()`, unless `transact()` was already called for it. */
   withdraw(txn: string): Promise<void>;
-  /** Tells the cluster what this program sees in its stores, for `doubt.list` and `metrics`. */
+  /** Reports the state of this process's participants to the cluster, for `doubt.list()` and `metrics()`. */
   report(stores: readonly StoreReport[]): Promise<{
-    /** Whether the cluster traces transactions now, and wants `tell`. */
+    /** Whether the cluster is tracing, and wants steps to be reported with `tell()`. */
     traces: boolean;
-    /** What waits for the word of stores that were reported with their scope. It is told by `settle`. */
+    /** Transactions that are waiting for one of the reported deciding databases. Answer them with `settle()`. */
     claims?: readonly Claim[];
   }>;
   /**
-   * Resolves with the position of a transaction that a store decides, once the replicas have promised it: then that may commit.
-   * With `undefined` it never will. An older cluster has no such call.
+   * Resolves with the position of a transaction once the replicas have prepared it. The deciding database may then
+   * commit. Resolves with undefined if the replicas will never prepare it. Older clusters do not have this method.
    */
   promised?(txn: string): Promise<string | undefined>;
-  /** Tells the replicas how a store has decided, and where. Quiet when they know it. An older cluster has no such call. */
+  /**
+   * Tells the replicas the outcome from the deciding database. It does nothing if they already know the outcome. Older
+   * clusters do not have this method.
+   */
   settle?(txn: string, ending: Ending, position?: string): Promise<void>;
-  /** Tells the steps that stores have taken in a transaction, for its trace. */
+  /** Reports the steps of the participants in a transaction, for its trace. */
   tell(txn: string, steps: readonly StoreStep[]): Promise<void>;
 }
 
-/** Asks a cluster to keep the outcome of a transaction for the stores that have promised. */
+/** Asks the cluster to keep the outcome of a transaction for its prepared participants. */
 export type DecisionOptions = {
+  /** The names of the prepared participants. */
   stores: readonly string[];
-  /** Commits whose branches have all ended, to forget on the way. */
+  /** Ids of earlier transactions that have committed in all participants, so that their decisions can be deleted. */
   forget?: readonly string[];
-  /** The scope of the store that decides. The cluster promises, and commits when it is told by `settle`. */
+  /** The scope of the deciding database. The cluster then only prepares, and commits when `settle()` is called. */
   decider?: string;
 };

@@ -1,27 +1,32 @@
 /** Faults on purpose, to see what a cluster withstands. Only with chaos allowed. */
 
-/** A damaged link between two nodes, the same in both directions. */
+/** A fault that was injected into the link between two nodes. It applies in both directions. */
 export type LinkStatus = {
+  /** The names of the two nodes. */
   between: readonly [string, string];
-  /** Nothing gets through, and neither node is told: each takes the other one for slow. */
+  /** Whether the link is cut (a network partition). Neither node is notified, so each sees the other as slow. */
   cut: boolean;
-  /** How many milliseconds later everything arrives. */
+  /** The latency that is added to each message, in milliseconds. */
   delayMs: number;
 };
 
+/** Fault injection. Requires the option `chaos`. */
 export interface Disturbing {
   /**
-   * Stops a node that is a process (SIGSTOP): it neither answers nor dies. Rejects with `invalid` for a thread, with
-   * `unavailable` for a node that is down.
+   * Freezes a node's process with SIGSTOP, so that it neither responds nor exits. Rejects with `invalid` if the node is
+   * a thread, and with `unavailable` if it is down. Requires `chaos`.
    */
   pause(node: string): Promise<void>;
-  /** Continues a node that was stopped with `pause`. */
+  /** Continues a node that was frozen with `pause()`. Requires `chaos`. */
   resume(node: string): Promise<void>;
   /**
-   * Cuts the link between two nodes, or mends it with `on` false. It stays cut when they restart, until the cluster is
-   * closed.
+   * Cuts the link between two nodes, or restores it if `on` is false. The link stays cut across node restarts, until
+   * the cluster is closed. Requires `chaos`.
    */
   cut(one: string, other: string, on?: boolean): Promise<void>;
-  /** Delays all messages between two nodes, by up to a minute; 0 ends it. Their order stays. */
+  /**
+   * Delays all messages between two nodes by 0 to 60,000 ms, keeping their order. 0 removes the delay. Requires
+   * `chaos`.
+   */
   delay(one: string, other: string, delayMs: number): Promise<void>;
 }

@@ -4,92 +4,118 @@ import type { Outcome, ProtocolName } from "../../actors/transaction.js";
 import type { Key } from "./composite.js";
 import type { PromisedBranch } from "./participant-api.js";
 
-/** Evidence about a transaction in doubt in the log of one node. */
+/** What the log of one node says about an in-doubt transaction. */
 export type DoubtEvidence = {
+  /** The name of the node. */
   node: string;
-  /** Whether its log can be read now. */
+  /** Whether the node's log can be read now. */
   isUp: boolean;
-  /** In one sentence, what its log proves, or why it cannot be read. */
+  /** One sentence on what the log shows, or on why it cannot be read. */
   proves: string;
 };
 
-/** An outcome that a person forced upon a participant, until it is known to be right. */
+/**
+ * A heuristic decision: an outcome that an operator forced on a participant. It is kept until it is known to be
+ * correct.
+ */
 export type ForcedOutcome = {
+  /** The participant that the outcome was forced on. */
   node: string;
+  /** The outcome that was forced. */
   outcome: Outcome;
+  /** The reason that the operator gave. */
   reason: string;
+  /** The name of the operator. */
   by: string;
-  /** Milliseconds since 1970. */
+  /** When the outcome was forced, in milliseconds since 1970. */
   at: number;
-  /** Set once the real outcome is known to be another one: a heuristic mismatch. */
+  /** The real outcome, if it turned out to be different (a heuristic mismatch). */
   real?: Outcome;
 };
 
-/** A transaction in doubt in one line. */
+/** A summary of an in-doubt transaction. */
 export type InDoubtStatus = {
+  /** The transaction id. */
   txn: string;
+  /** The age of the transaction, in milliseconds. */
   ageMs: number;
+  /** The keys that it has locked. */
   keys: Key[];
+  /** The files that it has locked. */
   files?: string[];
+  /** The nodes that it is waiting for. */
   waitingFor: string[];
-  /** The phase at each node that knows of it. */
+  /** Its protocol phase at each node that knows about it. */
   phases: Record<string, string>;
 };
 
-/** The outcome to force. */
+/** The outcome to force with `doubt.resolve()`. */
 export type Order = "commit" | "abort";
 
+/** An in-doubt transaction, with what each node and participant knows about it. */
 export type Doubt = {
+  /** The transaction id. */
   txn: string;
+  /** The commit protocol of the transaction. */
   protocol: ProtocolName;
   /**
-   * `undecided`: participants wait, with keys locked. `forced`: an outcome was forced upon all that are up, and the
-   * real one is not known yet. `mismatch`: the real outcome is known, and is another one. `ending`: it is decided, and
-   * stores outside of the cluster have not ended it yet.
+   * The state of the transaction.
+   * - `undecided`: participants are prepared, and hold locks while they wait for the decision.
+   * - `forced`: an outcome was forced on all participants that are up, and the real outcome is not known yet.
+   * - `mismatch`: the real outcome is known, and differs from the forced one.
+   * - `ending`: it is decided, but an external participant has not yet committed or rolled back.
    */
   state: "undecided" | "forced" | "mismatch" | "ending";
+  /** The age of the transaction, in milliseconds. */
   ageMs: number;
+  /** The nodes or participants that it is waiting for. */
   waitingFor: string[];
-  /** Locked for it, at the nodes that are up. */
+  /** The keys that it has locked at the nodes that are up. */
   keys: Key[];
+  /** The files that it has locked. */
   files?: string[];
-  /** Branches that stores outside of the cluster have promised and not ended. */
+  /** Its prepared transactions in databases and other external participants. */
   stores?: readonly PromisedBranch[];
-  /** How many reads wait for it at each node. Writes are refused at once. */
+  /** How many reads are waiting for it at each node. Writes do not wait, but abort. */
   readers: Record<string, number>;
+  /** What the log of each node says about it. */
   logs: DoubtEvidence[];
+  /** The heuristic decisions that were made for it. */
   forced: ForcedOutcome[];
-  /** Why an outcome cannot be forced; one that is missing here can be. */
+  /** Why `commit` or `abort` cannot be forced. An outcome that is not listed can be forced. */
   objections: Partial<Record<Order, string>>;
 };
 
+/** Options of `doubt.resolve()`. */
 export type ResolveOptions = {
-  /** The reason, which stays in the logs. */
+  /** Why the outcome is being forced, in at most 1,000 characters. It is recorded in the logs. */
   reason: string;
-  /** The nodes to force it upon (default: all that are in doubt and up). */
+  /** The nodes to force the outcome on. Default: all nodes that are up and in doubt. */
   nodes?: readonly string[];
-  /** The name of the person (default: the user who runs this program). */
+  /** The name of the operator. Default: the user that runs this process. */
   by?: string;
 };
 
-/** Lists and resolves transactions in doubt. */
+/** Lists and resolves in-doubt transactions: those that are prepared, but not yet committed or rolled back. */
 export interface Doubts {
   /**
-   * All transactions in doubt, oldest first, and forced outcomes that are not known to be right. Young ones may simply
-   * be under way.
+   * Lists all in-doubt transactions, oldest first, and all heuristic decisions that are not yet known to be correct. A
+   * very recent transaction may simply be in progress.
    */
   list(): Promise<Doubt[]>;
   /**
-   * Forces an outcome upon participants in doubt; resolves when it is on their disks and their locks are free. Rejects
-   * with `contradicted`, and the reason, when a log that can be read contradicts it. When the real outcome turns out to
-   * be another one, the mismatch is reported until `forget`. A program with `stores` also ends by it what these have
-   * promised to another cluster or group: do that only when that one is lost for good, and alike in all its stores.
+   * Makes a heuristic decision: forces the in-doubt participants to commit or abort. Resolves when the outcome is on
+   * disk and the locks are released. Rejects with `contradicted` if a readable log shows otherwise. If the real outcome
+   * turns out to differ, the mismatch is reported until you call `forget()`.
+   *
+   * With `stores`, this also resolves transactions that another cluster or group has prepared in those databases. Do
+   * that only if the other decision log is permanently lost, and force the same outcome in every database.
    */
   resolve(txn: string, order: Order, options: ResolveOptions): Promise<Doubt>;
   /**
-   * Stops reporting a heuristic mismatch, once a person has taken care of the data, or a transaction that waits for a store which
-   * no program has any more. Rejects with `contradicted` if it is neither. Without a cluster, `removed` must name that store, because a
-   * part that is still prepared there will be rolled back.
+   * Stops reporting a heuristic mismatch after you have corrected the data, or stops waiting for a database that no
+   * process uses any more. Rejects with `contradicted` in any other case. Without a cluster, `removed` must name that
+   * database, because a transaction that is still prepared there will be rolled back.
    */
   forget(txn: string, options?: { removed?: readonly string[] | undefined }): Promise<{ txn: string; nodes: string[] }>;
 }

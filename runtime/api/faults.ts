@@ -75,6 +75,9 @@ export const CRASH_POINTS = {
   "after-release": { on: "turn", moment: "after-release", says: "any step: everything is flushed and sent" },
 } as const satisfies Record<string, { on: Trigger; moment: Moment; says: string }>;
 
+/**
+ * A named point in the commit protocol at which `crash()` can kill a node, such as `after-vote` or `before-decision`.
+ */
 export type CrashPoint = keyof typeof CRASH_POINTS;
 
 /** The point without a crash: the next vote that would be yes is no. */
@@ -118,16 +121,20 @@ export function pointsOf(
 /** Turns that count for a crash point: those that send a message of this kind, those that decide, or all. */
 type Trigger = "prepare" | "vote" | "precommit" | "precommit-ack" | "decision" | "ack" | "turn";
 
-/** A crash to come. Without `at` it is immediate. */
+/** When and how `crash()` kills a node. */
 export type CrashPlan = {
+  /**
+   * The crash point. Default: crash immediately. `vote-no` does not crash the node, but turns its next yes vote into a
+   * no.
+   */
   at?: Point;
-  /** The nodes that still get the message, at a point that takes targets. Default: none. */
+  /** For the `partial-*` crash points: the nodes that still receive the message. Default: none. */
   targets?: NodeId[];
-  /** Only for this transaction. */
+  /** Crashes only in the transaction with this id. Requires `at`. Default: any transaction. */
   txn?: TxnId;
-  /** The n-th time that the point is reached (default 1). */
+  /** Crashes the n-th time that the point is reached. Requires `at`. Default: 1. */
   hit?: number;
-  /** Whether the supervisor restarts the node (default true); otherwise it stays down until `restart`. */
+  /** Whether the node is restarted automatically. Default: true. If false, it stays down until `restart()`. */
   restart?: boolean;
 };
 

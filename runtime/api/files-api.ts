@@ -4,39 +4,46 @@ import type { Result, TransactOptions } from "./api.js";
 import type { OptionRules } from "./option-rules.js";
 import type { ReadOptions } from "./reading-api.js";
 
-/** The bytes of a new file: bytes, a text (as UTF-8), or a stream of bytes, for example a `Readable`. */
+/** The content of a new file: bytes, a string (stored as UTF-8), or a stream of bytes such as a `Readable`. */
 export type FileSource = Uint8Array | string | Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
-/** Metadata of a file. */
+/** The metadata of a file. */
 export type FileStat = {
-  /** Its name: a relative path in NFC, with `/` between its parts. */
+  /** The relative path, in Unicode NFC, with `/` as the separator. */
   path: string;
-  /** In bytes. */
+  /** The size in bytes. */
   size: number;
-  /** SHA-256 of its bytes, in hexadecimal. */
+  /** The SHA-256 of the content, in hexadecimal. */
   digest: string;
-  /** The id of the transaction that wrote it. */
+  /** The id of the transaction that last wrote the file. */
   version: string;
-  /** When it was written, in milliseconds since 1970, or the `modifiedAt` that its writer gave. */
+  /** The modification time in milliseconds since 1970: the time of the write, unless the writer set `modifiedAt`. */
   modifiedAt: number;
-  /** Its content type, if its writer gave one. */
+  /** The content type, if the writer set one. */
   type?: string;
-  /** Its permissions, if its writer gave them, for example `0o755`. */
+  /** The permission bits, such as `0o755`, if the writer set them. */
   mode?: number;
 };
 
+/** Options for writing a file. */
 export type WriteFileOptions = {
-  /** Its content type, for example `application/pdf`. */
+  /** The content type, such as `application/pdf`. Default: none. */
   type?: string;
-  /** Milliseconds since 1970 (default: the time of the transaction). */
+  /** The modification time, in milliseconds since 1970. Default: the time of the transaction. */
   modifiedAt?: number;
-  /** Permissions for copies on a disk, for example `0o755`. In the cluster tokens decide about access. */
+  /**
+   * The permission bits for copies on a local disk: 0 to `0o777`. They do not control access in the cluster. Default:
+   * none.
+   */
   mode?: number;
-  /** The SHA-256 that the source must have, in hexadecimal: otherwise nothing is written. */
+  /** The expected SHA-256 of the content, in hexadecimal. If it does not match, nothing is written. */
   digest?: string;
-  /** How many bytes the source must have: otherwise nothing is written, and nothing is begun when there is no room. */
+  /**
+   * The expected size in bytes. If it does not match, nothing is written. It also lets the upload fail early on a full
+   * disk.
+   */
   size?: number;
-  /** Called with the number of bytes that are staged so far. */
+  /** Called during the upload with the number of bytes uploaded so far. */
   onProgress?(bytes: number): void;
 };
 
@@ -49,126 +56,160 @@ export const WRITE_FILE_RULES: OptionRules<WriteFileOptions> = {
   onProgress: "function",
 };
 
-/** Attributes that are stored with the bytes of a file. */
+/** The attributes that are stored with a file. */
 export type FileDescription = Pick<WriteFileOptions, "type" | "modifiedAt" | "mode">;
 
-/** Bytes that are with every replica, on disk, until a transaction makes a file of them or they are released. */
+/**
+ * Content that `files.stage()` has uploaded to every replica. It is kept until a transaction uses it or it is released.
+ */
 export type StagedContent = { staged: string; size: number; digest: string };
 
 /**
- * Operations on files, beside those on keys in one transaction. `content`: a text (as UTF-8) or bytes, 64 KiB at most, or
- * what was staged. A copy has the bytes of what stands at `source` when the transaction commits, and aborts with
- * `not-found` if nothing does. What does not exist is deleted, too. A path may occur once.
+ * A write to a file in `transact()`. Each path may appear in only one operation.
+ * - `writeFile` takes up to 64 KiB directly, as a string or bytes. For more, pass the result of `files.stage()`.
+ * - `copyFile` copies `source` as it is at commit time, and aborts with `not-found` if it does not exist.
+ * - `deleteFile` deletes a file, if it exists.
  */
 export type FileOperation =
   | ({ op: "writeFile"; path: string; content: Uint8Array | string | StagedContent } & FileDescription)
   | { op: "copyFile"; path: string; source: string }
   | { op: "deleteFile"; path: string };
 
-/** Condition on a file, for the commit. The version of a file is the id of the transaction that wrote it. */
+/** A precondition on a file. The version of a file is the id of the transaction that last wrote it. */
 export type FileCheck = { path: string; is: "exists" | "absent" } | { path: string; is: "version"; version: string };
 
-/** Bytes from `start` on and before `end`, counted from 0. */
+/** The bytes from offset `start` (inclusive, default 0) to `end` (exclusive, default the end of the file). */
 export type ByteRange = { start?: number; end?: number };
 
+/** Options of `files.read()`. `range` selects a part of the file. */
 export type ReadFileOptions = Omit<ReadOptions, "signal"> & { range?: ByteRange };
 
 /**
- * A file that is being read, as it was when the reading began. Iterate over its bytes once, or take them with `bytes`
- * or `text`. Each piece is compared with its digest first: rejects with `corrupt-data` when no replica has it whole.
+ * A file that is open for reading, as it was when it was opened. Consume it once: iterate over it, or call `bytes()` or
+ * `text()`. Every chunk is verified against its checksum, and reading rejects with `corrupt-data` if no replica has an
+ * intact copy.
  */
 export interface FileReading extends FileStat, AsyncIterable<Uint8Array> {
-  /** Which bytes these are. */
+  /** The byte range that is being read. */
   readonly range: { start: number; end: number };
+  /** The replica that serves the file. */
   readonly replica: string;
+  /** Reads the whole content into memory. */
   bytes(): Promise<Uint8Array>;
+  /** Reads the whole content as UTF-8 text. */
   text(): Promise<string>;
-  /** Ends a reading before its end. */
+  /** Closes the file without reading it to the end. */
   close(): Promise<void>;
 }
 
+/** Selects the files to list. */
 export type ListFilesQuery = {
-  /** Only files whose path begins with this. */
+  /** Lists only files whose path starts with this string. Default: all files. */
   prefix?: string;
-  /** Only files that come after this path. */
+  /** A cursor: lists only files whose path sorts after this one. */
   after?: string;
-  /** How many at most (default 100, at most 10,000). */
+  /** The maximum number of files in a page: 1 to 10,000. Default: 100. */
   limit?: number;
 };
 
+/** One page of a file listing. */
 export type FilePage = {
+  /** The files, ordered by path. */
   files: FileStat[];
-  /** Query for the next page. Absent when there is no more. */
+  /** The query for the next page. Absent on the last page. */
   next?: ListFilesQuery;
 };
 
-/** Files in a transaction function: they change together with the keys that it writes. */
+/** The cluster's files inside a transaction function. Changes to them commit atomically with the keys. */
 export interface TransactionFiles {
-  /** Takes the source at once, and resolves when it is staged. A stream is taken once, also when the function is run again. */
+  /**
+   * Uploads the content now, and writes the file when the transaction commits. Await the call. A stream is consumed
+   * only once, even if the transaction function is retried.
+   */
   write(path: string, source: FileSource | StagedContent, options?: WriteFileOptions): Promise<void>;
-  /** Rejects with `not-found`. */
+  /**
+   * Opens a file for reading. Rejects with `not-found`, or with `invalid` for a file that this transaction has written.
+   */
   read(path: string, options?: { range?: ByteRange }): Promise<FileReading>;
-  /** Rejects with `not-found`. */
+  /** Returns the metadata of a file. Rejects with `not-found` if it does not exist. */
   stat(path: string): Promise<FileStat>;
+  /** Returns whether a file exists. */
   exists(path: string): Promise<boolean>;
+  /** Lists one page of files, ordered by path. */
   list(query?: ListFilesQuery): Promise<FilePage>;
-  /** Rejects with `not-found`. */
+  /** Deletes a file when the transaction commits. Rejects with `not-found` if it does not exist. */
   delete(path: string): Promise<void>;
-  /** Rejects with `not-found`. What stood at the target is replaced. */
+  /** Copies a file, and replaces the target if it exists. Rejects with `not-found` if the source does not exist. */
   copy(source: string, target: string): Promise<void>;
+  /** Renames a file, and replaces the target if it exists. Rejects with `not-found` if the source does not exist. */
   rename(source: string, target: string): Promise<void>;
 }
 
 /**
- * The files of a cluster. Paths are relative, of 1 to 1,024 bytes: no `..`, no empty part, no NUL. A file has at most 16
- * GiB. Rejects with `invalid` or `too-large` for bad input and changes nothing. As everywhere, an abort is a result.
+ * The files of a cluster, each of at most 16 GiB. A path is relative, has 1 to 1,024 bytes, and contains no `.` or `..`
+ * segment, empty segment or NUL. Bad input rejects with `invalid` or `too-large`, and nothing is written.
  */
 export interface Files {
-  /** Writes a file as a whole. Of two writers at once the one that has sent its bytes last wins. */
+  /** Creates or replaces a file atomically. Of two concurrent writers, the one that finishes its upload last wins. */
   write(
     path: string,
     source: FileSource | StagedContent,
     options?: WriteFileOptions & TransactOptions,
   ): Promise<Result>;
-  /** Rejects with `not-found`. */
+  /** Opens a file for reading. Rejects with `not-found` if it does not exist. */
   read(path: string, options?: ReadFileOptions): Promise<FileReading>;
-  /** Rejects with `not-found`. */
+  /** Returns the metadata of a file. Rejects with `not-found` if it does not exist. */
   stat(path: string, options?: ReadOptions): Promise<FileStat>;
+  /** Lists one page of files, ordered by path. */
   list(query?: ListFilesQuery, options?: ReadOptions): Promise<FilePage>;
-  /** All of them, page by page. */
+  /** Iterates over all matching files, page by page. */
   listAll(query?: ListFilesQuery, options?: ReadOptions): AsyncIterable<FileStat>;
-  /** Rejects with `not-found`. */
+  /** Deletes a file. Rejects with `not-found` if it does not exist. */
   delete(path: string, options?: TransactOptions): Promise<Result>;
-  /** Changes what is known, moves no bytes. Rejects with `not-found`. What stood at the target is replaced. */
+  /**
+   * Copies a file without transferring its content, and replaces the target if it exists. Rejects with `not-found` if
+   * the source does not exist.
+   */
   copy(source: string, target: string, options?: TransactOptions): Promise<Result>;
+  /**
+   * Renames a file atomically, and replaces the target if it exists. Rejects with `not-found` if the source does not
+   * exist.
+   */
   rename(source: string, target: string, options?: TransactOptions): Promise<Result>;
-  /** Uploads bytes for a transaction to come. Release what no transaction has taken. */
+  /** Uploads content for use in a later transaction. Call `release()` if no transaction uses it. */
   stage(source: FileSource, options?: WriteFileOptions & Pick<UploadOptions, "inline">): Promise<StagedContent>;
+  /** Discards staged content. */
   release(content: StagedContent): Promise<void>;
 }
 
+/** Options for starting an upload. */
 export type UploadOptions = {
-  /** How many bytes there will be, if that is known. */
+  /** The size in bytes, if it is known. */
   size?: number;
-  /** `false`: even a small one stands beside the keys. All rows of a transaction have 16 MiB, so many need that. */
+  /**
+   * Whether content of up to 64 KiB is stored inline with the file's metadata. Default: true. Inline content counts
+   * towards the transaction limit of 16 MiB, so set this to false to write many small files in one transaction.
+   */
   inline?: boolean;
 };
 
-/** Uploads and downloads in pieces, as they cross a connection. */
+/** Low-level chunked uploads and downloads. Applications normally use `files`. */
 export interface FileTraffic {
-  /** Begins an upload. Rejects with `disk-full` when its bytes have no room. */
+  /** Starts an upload, and returns its id. Rejects with `disk-full` if there is not enough space. */
   beginUpload(options?: UploadOptions): Promise<string>;
-  /** At most 8 MiB at once. The pieces of one upload follow each other. */
+  /** Appends a chunk of at most 8 MiB. Send the chunks of one upload one after the other. */
   upload(id: string, bytes: Uint8Array): Promise<void>;
-  /** Resolves when all of it is staged at every replica. */
+  /** Finishes an upload, and resolves when every replica has the content on disk. */
   endUpload(id: string, options?: { digest?: string }): Promise<StagedContent>;
-  /** Drops an upload, or what it has staged. */
+  /** Cancels an upload, or discards its staged content. */
   dropUpload(id: string): Promise<void>;
-  /** Opens a file for reading. It must be closed; unused for a minute, it is. */
+  /** Opens a file for reading. Close it with `closeFile()`. It is closed automatically after a minute without use. */
   openFile(path: string, options?: ReadOptions): Promise<OpenFile>;
-  /** Bytes from a position on, at most 1 MiB, none at the end. */
+  /** Reads at most 1 MiB from a byte offset. Returns no bytes at the end of the file. */
   readFile(id: string, position: number): Promise<Uint8Array>;
+  /** Closes a file that `openFile()` has opened. */
   closeFile(id: string): Promise<void>;
 }
 
+/** A file that `openFile()` has opened. Pass `id` to `readFile()` and `closeFile()`. */
 export type OpenFile = FileStat & { id: string; replica: string };

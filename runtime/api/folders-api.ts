@@ -3,84 +3,94 @@
 import type { Result } from "./api.js";
 import type { FileSource } from "./files-api.js";
 
-/** A folder that is attached, as it is now. */
+/** The status of an attached folder. */
 export type FolderStatus = {
+  /** The name under which the folder is attached. */
   name: string;
-  /** Where it is. */
+  /** The path of the folder. */
   dir: string;
   /**
-   * `busy`: a transaction is changing it. `in-doubt`: one has promised to, and how it ended is not known or not yet carried
-   * out; `reason` says why, and it is tried again every second. `unavailable`: it cannot be used; `reason` says why.
+   * The state of the folder.
+   * - `ready`: it can be used.
+   * - `busy`: a transaction is changing it.
+   * - `in-doubt`: a prepared transaction is not yet resolved. Ayes retries every second.
+   * - `unavailable`: it cannot be used.
    */
   state: "ready" | "busy" | "in-doubt" | "unavailable";
+  /** Why the folder is in doubt or unavailable. */
   reason?: string;
-  /** Last transaction that changed the folder, which `undo` would revert, and how many files it changed. */
+  /** The transaction that `undo()` would revert, and the number of files that it changed. */
   undo?: { txn: string; files: number };
   /**
-   * Other programs' files that a commit found where it had promised to write: they are kept here, below `.ayes/` in the
-   * folder, for a person to look at and remove.
+   * Files that another process created where a prepared transaction was about to write. The commit moved them to these
+   * paths under `.ayes/` in the folder. Inspect and remove them yourself.
    */
   conflicts?: string[];
 };
 
-/** Metadata of a file in a folder. */
+/** The metadata of a file in an attached folder. */
 export type FolderFileStat = {
+  /** The path, relative to the folder. */
   path: string;
-  /** In bytes. */
+  /** The size in bytes. */
   size: number;
-  /** SHA-256 of its bytes, in hexadecimal. */
+  /** The SHA-256 of the content, in hexadecimal. */
   digest: string;
-  /** When it was written, in milliseconds since 1970. */
+  /** The modification time, in milliseconds since 1970. */
   modifiedAt: number;
 };
 
 /**
- * An attached folder in a transaction function. What it reads are the ordinary files on the disk; what it writes becomes
- * them when the transaction has committed, and not before. Everything that was read, or shall be replaced or deleted, must
- * still be what it was then: a file that another program has changed since aborts the transaction with `check-failed`, and
- * the function is not run again. Paths are as everywhere; nothing below `.ayes`. Links are never followed, and nothing but
- * regular files is opened: what else stands in the way is `path-taken`, as are two files whose names differ only in their
- * Unicode form; one is found under either form, and keeps its name when it is replaced. A folder that is gone or in doubt
- * aborts the transaction with `unavailable`, after other attempts in the time that it has.
+ * An attached folder inside a transaction function. Reads see the ordinary files on disk. Writes appear there only
+ * after the transaction has committed.
+ *
+ * If another process changes a file that the transaction has read, replaces or deletes, the transaction is aborted with
+ * `check-failed` and is not retried. If the folder is missing or in doubt, the transaction is retried until its
+ * deadline, and then aborted with `unavailable`.
+ *
+ * Paths follow the rules of `Files`, and must not be under `.ayes`. Symbolic links are never followed, and only regular
+ * files are opened. Anything else at a path causes `path-taken`, as do two files whose names differ only in Unicode
+ * normalization. A single file is found under either form, and keeps its name when it is replaced.
  */
 export interface TransactionFolder {
-  /** All its bytes. Rejects with `not-found`. */
+  /** Reads the whole content of a file. Rejects with `not-found` if it does not exist. */
   read(path: string): Promise<Uint8Array>;
-  /** Rejects with `not-found`. */
+  /** Returns the metadata of a file. Rejects with `not-found` if it does not exist. */
   stat(path: string): Promise<FolderFileStat>;
+  /** Returns whether a file exists. */
   exists(path: string): Promise<boolean>;
-  /** The paths of all regular files that begin with this, in order. What this transaction writes is not among them. */
+  /** Lists the sorted paths of all regular files that start with `prefix`. It omits this transaction's own writes. */
   list(prefix?: string): Promise<string[]>;
   /**
-   * Takes the source at once, and resolves when it is on disk beside the folder's files. A stream is taken once. A folder may
-   * be replaced if this transaction deletes all files in it. A file that is replaced keeps its permissions, owner and group.
+   * Writes the content to a temporary file now, and puts it in place when the transaction commits. A stream is consumed
+   * only once. A replaced file keeps its permissions, owner and group. A file can replace a subfolder if the
+   * transaction deletes all files in that subfolder.
    */
   write(path: string, source: FileSource): Promise<void>;
-  /** Rejects with `not-found`. A folder that becomes empty by it goes, too. */
+  /**
+   * Deletes a file, and any subfolder that becomes empty as a result. Rejects with `not-found` if it does not exist.
+   */
   delete(path: string): Promise<void>;
 }
 
 /**
- * Ordinary folders of this computer that take part in transactions. Which ones is remembered in the data folder. One
- * transaction at a time changes a folder: the first proceeds, others abort with `conflict`.
+ * Ordinary folders on the cluster's machine that take part in transactions. They stay attached across restarts. Only
+ * one transaction at a time can change a folder, and the others abort with `conflict`.
  */
 export interface Folders {
   /**
-   * Makes a folder take part under a name of 1 to 64 letters, digits, `.`, `_` and `-`. Rejects with `invalid` and changes
-   * nothing when it is missing, no folder, a link, cannot be written, lies in the data folder or around it, or is
-   * attached already.
+   * Attaches a folder under a name of 1 to 64 letters, digits, `.`, `_` or `-`. Rejects with `invalid` if `dir` is
+   * missing, is not a folder, is a symbolic link, is not writable, overlaps the data folder, or is already attached.
    */
   attach(name: string, dir: string): Promise<FolderStatus>;
-  /**
-   * Detaches a folder, and removes what there is to undo. Its files stay. Rejects with `unavailable` while it is in
-   * doubt.
-   */
+  /** Detaches a folder and discards its undo data. Its files stay. Rejects with `unavailable` while it is in doubt. */
   detach(name: string): Promise<void>;
+  /** Returns the status of each attached folder. */
   list(): Promise<FolderStatus[]>;
   /**
-   * Puts back what the last transaction changed in the folder: a transaction with the same guarantees, about its files only.
-   * Once; and not when a file has changed since, which is an abort that names it. Rejects with `not-found` when there is
-   * nothing to undo.
+   * Atomically reverts the file changes that the last transaction made in the folder. Keys and databases are not
+   * reverted, and only one transaction can be undone. It is aborted if one of the files has changed since. Rejects with
+   * `not-found` if there is nothing to undo.
    */
   undo(name: string): Promise<Result>;
 }

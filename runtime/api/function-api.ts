@@ -12,106 +12,127 @@ import type { ClearQuery, Entry, KeyPage, ReadResult, ScanPage, ScanQuery } from
 import type { Signal } from "./signal.js";
 
 /**
- * A transaction while its function runs. All its reads are from one replica and were true together at the moment of the
- * last one. Its writes are collected, seen by its own later reads, and committed when the function has ended. After
- * that every call rejects, or throws, with `invalid`.
+ * The argument `t` of a transaction function. Its reads see one consistent state, including its own earlier writes. Its
+ * writes are buffered, and commit when the function returns. After that, every method fails with `invalid`.
  */
 export interface Transaction<Joined = NoStores> {
+  /** Reads one key. `value` is undefined if it does not exist. A transaction can read at most 1,000 keys and pages. */
   get<T = Value>(key: Key): Promise<ReadResult<T>>;
+  /** Reads several keys in one request. */
   read(keys: readonly Key[]): Promise<ReadResult[]>;
+  /** Reads one page of a range. The transaction is retried if a key in that page's range changes before the commit. */
   scan(query?: ScanQuery): Promise<ScanPage>;
+  /** Iterates over all entries of a range, page by page. */
   scanAll<T = Value>(query?: ScanQuery): AsyncIterable<Entry<T>>;
+  /** Reads one page of the keys in a range, without their values. */
   keys(query?: ScanQuery): Promise<KeyPage>;
+  /** Sets a key when the transaction commits. With `ttlMs` (1 ms to ten years), the key expires after that time. */
   put<T>(key: Key, value: Storable<T>, options?: { ttlMs?: number }): void;
+  /** Deletes a key when the transaction commits. */
   del(key: Key): void;
-  /** The same, and says whether there was something. */
+  /** Deletes a key when the transaction commits, and resolves with whether it existed. */
   del(key: Key, options: { existed: true }): Promise<boolean>;
-  /** Deletes all keys of a range, and resolves with their number. */
+  /** Deletes all keys with a prefix or in a range when the transaction commits. Resolves with their number. */
   clear(query: ClearQuery): Promise<number>;
   /**
-   * Adds an integer; a missing key counts as 0. Without a `get` of the key this needs no retry when others change it.
+   * Adds an integer to the number in a key. A missing key counts as 0. Unless the transaction also reads the key, a
+   * concurrent change of its value does not cause a retry.
    */
   add(key: Key, delta: number): void;
-  /** A collection whose values change together with all else: one that the program has, or one of this name. */
+  /** Returns an existing collection, bound to this transaction. */
   collection<T, Input>(collection: AnyCollection<T, Input>): TransactionCollection<T, Input>;
+  /** Returns a typed view of the keys that start with `name`, bound to this transaction. */
   collection<T = Value>(name: CollectionName): TransactionCollection<T, Storable<T>>;
+  /** Returns a view of the keys that start with `name`, validated by the schema and bound to this transaction. */
   collection<T, Input>(name: CollectionName, schema: Schema<Input, T>): TransactionCollection<T, Input>;
-  /** Files, which change together with the keys. */
+  /** The cluster's files. Changes to them commit atomically with the rest of the transaction. */
   readonly files: TransactionFiles;
   /**
-   * An attached folder, whose files change together with the keys. Throws `not-found`; over a connection `invalid`, since
-   * a folder takes part in transactions of the program that has the cluster open.
+   * Returns an attached folder, whose files change atomically with the rest of the transaction. Throws `not-found` for
+   * an unknown name. It works only in the process that opened the cluster, and throws `invalid` over a connection.
    */
   folder(name: string): TransactionFolder;
   /**
-   * Makes a store take part, and resolves with what to work with there: a client, or the transaction of an ORM. Everything
-   * that is done with it commits together with the keys, or not at all. The same each time in one attempt. Rejects with
-   * `unavailable` when the store does not answer, which is tried again.
+   * Enlists a database or another participant in this transaction, and resolves with its handle: a client, or an ORM's
+   * transaction object. Everything that you do through the handle commits atomically with the rest of the transaction.
+   * Repeated calls in one attempt return the same handle. If the participant is unavailable, the call rejects and the
+   * transaction is retried.
    */
   join<Name extends keyof Joined & string>(name: Name, options?: JoinOptions): Promise<HandleOf<Joined[Name]>>;
-  /**
-   * Sends a job to a queue, whose workers get it once the transaction has committed, and only then. Returns its id.
-   */
+  /** Enqueues a job as part of this transaction, and returns the job's id. Workers see it only after the commit. */
   send<T>(queue: string, data: Storable<T>, options?: SendOptions): string;
-  /** Adds a check that must hold when it commits. When it fails, the function is not run again. */
+  /**
+   * Adds a precondition for the commit. If it fails, the transaction is aborted with `check-failed` and is not retried.
+   */
   check(check: Check): void;
   /**
-   * Ends the function, and the transaction as `aborted` with this reason (`declined`). Nothing is written, and the
-   * function is not run again. `return t.abort("sold out")` lets the compiler know that nothing comes after it.
+   * Aborts the transaction with the code `declined` and this reason. Nothing is written, and the function is not
+   * retried. It throws to leave the function. Write `return t.abort("sold out")` so that TypeScript sees that too.
    */
   abort(reason: string): never;
   /**
-   * Runs `work` once, after the transaction has committed: for mails and caches. `transaction` resolves when all such
-   * work has ended, one after the other. An exception changes neither the result nor the other work, and is reported as
-   * a process warning. It does not run when the outcome is unknown, nor when the program ends before: what must not be
-   * lost belongs into a key.
+   * Registers a callback to run once after the commit, for example to invalidate a cache. Callbacks run one after the
+   * other, before `transaction()` resolves. An exception in one becomes a process warning, and affects neither the
+   * result nor the other callbacks.
+   *
+   * The callback does not run if the outcome is unknown or the process dies. Use `t.send()` for work that must not be
+   * lost.
    */
   afterCommit(work: () => unknown): void;
 }
 
 /**
- * Runs at every attempt, so perhaps more than once: it should only read, compute and write through `t`. When it
- * returns, its writes are committed. To refuse, throw, which is passed on, or call `t.abort`, which is a result.
+ * The callback of `transaction()`. It may be retried, so it should have no side effects other than through `t`. Its
+ * writes commit when it returns. To roll back, throw an error, which is rethrown to the caller, or call `t.abort()`.
  */
 export type TransactionFunction<T, Joined = NoStores> = (t: Transaction<Joined>) => Promise<T> | T;
 
+/** Options of `transaction()` and `update()`. */
 export type FunctionOptions = {
+  /** The commit protocol: `2pc` or `3pc`. Default: the cluster's protocol. */
   protocol?: ProtocolName;
-  /** How often the function may run, 1 to 10,000 (default 100). */
+  /** The maximum number of times that the function runs: 1 to 10,000. Default: 100. */
   maxAttempts?: number;
   /**
-   * How long all attempts may take together, in milliseconds (default 10,000). Time in which bytes of files come in or go
-   * out does not count, as long as 64 KiB get through in each minute.
+   * The timeout for all attempts together, in milliseconds: 1 to 600,000. Default: 10,000. Time spent on transferring
+   * files does not count, as long as at least 64 KiB are transferred per minute.
    */
   deadlineMs?: number;
-  /** Ends all attempts when it is aborted. A commit under way may still take effect: its outcome is `unknown` then. */
+  /**
+   * Cancels the transaction. A commit that is already in progress may still take effect, so its outcome is `unknown`.
+   */
   signal?: Signal | undefined;
   /**
-   * An id of your own, at most 128 characters. A later call with it gets the result and the value of the first that has
-   * committed, without running the function: the value must be one that a key can have, or nothing. The ids of `transact` are
-   * others. After its time, a ULID or a UUID of version 7 gets `unknown` with the code `expired`.
+   * An idempotency key of 1 to 128 characters. Once a call with this key has committed, later calls return its result
+   * and value without running the function. The function must return a storable value or nothing. These keys are
+   * separate from the ids of `transact()`. A ULID or UUIDv7 that is older than `keepMs` gets the outcome `unknown` with
+   * the code `expired`.
    */
   id?: string | undefined;
-  /** How long the answer under `id` is kept, in milliseconds: a day (default) or longer. */
+  /**
+   * How long the result for `id` is kept, in milliseconds: one day to about ten years. Default: one day. Requires `id`.
+   */
   keepMs?: number;
-  /** The replica to read from. Default: one at random, for each attempt. */
+  /** The replica to read from. Default: a random one for each attempt. */
   replica?: string;
 };
 
-/** Options of `clear`, for each of its transactions. */
+/** Options of `clear()`. They apply to each of its transactions. */
 export type ClearOptions = Omit<FunctionOptions, "id" | "keepMs">;
 
 /**
- * How a transaction function ended. `value` is what it returned in the attempt that committed. One that only read has no
- * `txn`: what it read was true together. `aborted` says why the last attempt failed; nothing of any attempt took effect.
+ * The outcome of a transaction function. An abort is a result, not an exception, so always check `outcome`.
+ * - `committed`: `value` is what the function returned. A read-only transaction has no `txn`.
+ * - `aborted`: no attempt wrote anything. `why` says why the last attempt failed.
+ * - `unknown`: the transaction may have committed. Call `outcome(txn)` to find out.
  */
 export type FunctionResult<T> = FunctionEnd<T> & {
-  /** How often the function ran. */
+  /** How many times the function ran. It is 0 if the result was stored under the idempotency key earlier. */
   attempts: number;
 };
 
+/** A `FunctionResult` without the number of attempts. */
 export type FunctionEnd<T> =
   | { outcome: "committed"; txn?: string; value: T }
   | { outcome: "aborted"; txn?: string; why: Why }
-  /** Outcome not known, it may have committed: ask `outcome(txn)` again. */
   | { outcome: "unknown"; txn: string; why: Why };

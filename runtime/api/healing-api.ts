@@ -2,65 +2,85 @@
 
 import type { Key } from "./composite.js";
 
+/** The progress of a verification or a repair. */
 export type Task = {
+  /** A description of the task. */
   what: string;
+  /** How much is done. */
   done: number;
+  /** The estimated total. */
   of: number;
-  /** The unit of `done` and `of`, if it is not rows. */
+  /** The unit of `done` and `of`. If it is absent, they count rows. */
   unit?: "bytes";
 };
 
+/** Options of `repair()`. */
 export type RepairOptions = {
-  /** Also a replica that is up and whole: when replicas differ, that does not say which of them is wrong. */
+  /**
+   * Rebuilds the replica even if it is up and has no detectable damage. Default: false. Use it when replicas differ and
+   * you know which one is wrong.
+   */
   force?: boolean;
 };
 
-/** The result of `repair`. */
+/** The result of `repair()`. */
 export type Repaired = {
+  /** The node that was repaired. */
   node: string;
-  /** The replica that its data were copied from. Absent when only contents of files were wrong, which were mended. */
+  /** The replica that the data was copied from. Absent if only file contents were repaired. */
   source?: string;
+  /** The number of keys. */
   keys: number;
+  /** The number of records in the write-ahead log. */
   logRecords: number;
-  /** Contents of files that were copied. */
+  /** The number of file contents that were copied. */
   contents: number;
-  /** Files whose bytes no replica has whole, at most 20. */
+  /** Up to 20 files of which no replica has an intact copy. */
   lost?: string[];
-  /** Where its old folder is kept. Absent when there was none. */
+  /** Where the node's old folder was moved to. Absent if there was none. */
   kept?: string;
 };
 
-/** The result of `verify`. */
+/** The result of `verify()`. */
 export type Verification = {
   /**
-   * Whether every row of every node is right, all replicas hold the same, and no content of a file is missing. A
-   * replica that is only behind counts as right.
+   * True if no row is damaged, all replicas agree, and no file content is missing. A replica that only lags counts as
+   * intact.
    */
   whole: boolean;
+  /** The result for each node. */
   nodes: NodeVerdict[];
-  /** Keys that replicas disagree about, at most 10. */
+  /** Up to 10 keys on which the replicas disagree. */
   differences: { key: Key; nodes: string[] }[];
 };
 
+/** The result of `verify()` for one node. */
 export type NodeVerdict = {
+  /** The name of the node. */
   node: string;
+  /** Whether it was verified as a coordinator or as a replica. */
   role: "coordinator" | "replica";
-  /** Whether nothing is wrong with it, and it has all data. */
+  /** True if the node has no damage and has all of its data. */
   whole: boolean;
-  /** How a replica of an up-set gets commits of others that it lacks, or may lack. Absent when it lacks none. */
+  /**
+   * With membership `up-set`: how the replica will receive the commits that it may be missing. Absent if it has them
+   * all.
+   */
   behind?: string;
+  /** The number of keys. */
   keys?: number;
+  /** The number of records in the write-ahead log. */
   logRecords?: number;
-  /** Digest of all keys, versions and values. */
+  /** A checksum of all keys, versions and values. */
   digest?: string;
-  /** Keys with a transaction that is undecided here; what they hold is not compared. */
+  /** The number of keys that an undecided transaction has locked here. Their values are not compared. */
   inDoubt?: number;
-  /** Contents of files that were checked. Only for a replica. */
+  /** The number of file contents that were checked. Present only for a replica. */
   contents?: number;
-  /** Stored contents that no file needs, at most 20. They do no harm. */
+  /** Up to 20 stored contents that no file refers to. They are harmless. */
   orphans?: string[];
-  /** Errors that were found, at most 20. */
+  /** Up to 20 errors that were found. */
   damages: { code: string; message: string }[];
-  /** Advice on how to mend the node. Absent when nothing is wrong with it. */
+  /** How to repair the node. Absent if it is intact. */
   next?: string;
 };

@@ -3,30 +3,47 @@
 import type { Storable, Value } from "./api.js";
 import type { Signal } from "./signal.js";
 
+/** Options of `send()` and `t.send()`. */
 export type SendOptions = {
-  /** An id of your own, at most 128 characters: what is sent twice within a day, or before it is done, is one job. */
+  /**
+   * An idempotency key of 1 to 128 characters, which becomes the job's id. Sending the same id to the queue again has
+   * no effect within a day, or while the job is not yet completed. Default: a new ULID.
+   */
   id?: string | undefined;
-  /** Not before so many milliseconds. */
+  /** Runs the job no earlier than this many milliseconds from now: 0 to ten years. Cannot be combined with `at`. */
   delayMs?: number | undefined;
-  /** Not before this time: a date, or milliseconds since 1970. */
+  /**
+   * Runs the job no earlier than this time: a `Date`, or milliseconds since 1970. Cannot be combined with `delayMs`.
+   */
   at?: Date | number | undefined;
-  /** Jobs of one group, such as `customer-7`, are worked one after the other, in the order of their commits. */
+  /**
+   * An ordering key of 1 to 128 characters, such as `customer-7`. Jobs of one group run one at a time, in commit order.
+   * A job that fails blocks the later jobs of its group.
+   */
   group?: string | undefined;
 };
 
+/** Options of `schedule()`. */
 export type ScheduleOptions<T> = {
-  /** The time zone of the schedule, such as `Europe/Berlin`. Default: `UTC`. */
+  /** The time zone of the cron pattern, such as `Europe/Berlin`. Default: `UTC`. */
   timeZone?: string | undefined;
-  /** The data of its jobs. */
+  /** The payload of each scheduled job. Default: null. */
   data?: T | undefined;
 };
 
+/** Options of `work()`. */
 export type WorkOptions = {
   /** How many jobs this worker runs at the same time: 1 to 1,000. Default: 10. */
   concurrency?: number | undefined;
-  /** How long one may take, in milliseconds (default 600,000, ten minutes). Then it is tried again, perhaps elsewhere. */
+  /**
+   * The timeout for one attempt, in milliseconds: 1 to 86,400,000 (one day). Default: 600,000 (ten minutes). After it,
+   * `job.signal` is aborted and the job is retried, possibly by another worker.
+   */
   deadlineMs?: number | undefined;
-  /** How often one is tried before it is kept as failed (default 20, which takes some nine hours). */
+  /**
+   * How many times a job is attempted before it is dead-lettered in the state `failed`: 1 to 1,000,000. Default: 20,
+   * which takes about eight hours with the default backoff.
+   */
   maxAttempts?: number | undefined;
   /**
    * The delay before a failed job is retried, in milliseconds: a number from 0 to ten years, or a function of the number of the
@@ -40,43 +57,54 @@ export type WorkOptions = {
   pauseMs?: number | ((attempt: number) => number) | undefined;
 };
 
-/** A job while its handler runs. `Run` is the `transaction` of its cluster or store. */
+/** The job that a handler receives. */
 export type Job<T, Run> = {
-  /** The same in each attempt: so the receiver of a mail or a payment can tell a repetition. */
+  /** The id of the job. It is the same in every attempt, so you can pass it to other services as an idempotency key. */
   readonly id: string;
+  /** The payload that was passed to `send()`. */
   readonly data: T;
-  /** 1 for the first. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number;
-  /** Is aborted when the job has taken too long. */
+  /** Aborted when the attempt exceeds the worker's `deadlineMs`. */
   readonly signal: Signal;
   /**
-   * Runs a transaction function whose writes and the end of this job are one commit: exactly once. Nothing is written when
-   * another worker has the job. If it does not commit, the job is not done, whatever the handler returns.
+   * Runs a transaction function and completes the job in the same commit, so that its writes happen exactly once.
+   * Nothing is written if this worker has lost its lease on the job. If the transaction does not commit, the attempt
+   * fails, whatever the handler returns.
    */
   readonly transaction: Run;
 };
 
-/** Works one job, which is done when it returns. When it throws, the job is tried again later. */
+/**
+ * Processes one job. The job is completed when the handler returns. If it throws, the job is retried after a backoff.
+ */
 export type JobHandler<T, Run> = (job: Job<T, Run>) => unknown;
 
+/** A running worker. It keeps the process alive until it is closed. */
 export interface JobWorker extends AsyncDisposable {
-  /** Takes no more jobs, and resolves when those that run have ended. Until then the worker keeps the program alive. */
+  /** Shuts the worker down gracefully: it stops claiming jobs, and resolves when the running jobs have finished. */
   close(): Promise<void>;
 }
 
+/** The methods for job queues. */
 export interface Working<Run, Sent, Planned, Ended> {
-  /** Sends a job in a transaction of its own, whose value is the id of the job. */
+  /**
+   * Enqueues a job in its own transaction. The value of the result is the job's id. To enqueue a job atomically with
+   * other writes, use `t.send()`. A queue name has 1 to 64 letters, digits, `.`, `_` or `-`.
+   */
   send<T>(queue: string, data: Storable<T>, options?: SendOptions): Promise<Sent>;
   /**
-   * Works the jobs of a queue, one at a time or several, with all other workers of the queue in any program. Each job is worked at
-   * least once: again if the handler throws, takes too long or dies with its program.
+   * Starts a worker that claims jobs from a queue and runs `handler` for each. Any number of workers in any number of
+   * processes can share a queue. Delivery is at least once: a job is retried if the handler throws, times out or
+   * crashes.
    */
   work<T = Value>(queue: string, handler: JobHandler<T, Run>, options?: WorkOptions): JobWorker;
   /**
-   * Sends a job to a queue again and again, at the times of a pattern of cron: `0 3 * * *` is each day at three. However many programs
-   * say so, each time is one job; what was missed while nothing ran is one, too. Resolves with the next time. A queue has one schedule.
+   * Enqueues a job at each time that matches a cron pattern, such as `0 3 * * *` for 03:00 every day. The value of the
+   * result is the next time. A queue has one schedule, which this call replaces, so every instance can call it at
+   * startup. Times that were missed while no worker was running produce one job in total.
    */
   schedule<T>(queue: string, pattern: string, options?: ScheduleOptions<Storable<T>>): Promise<Planned>;
-  /** Ends the schedule of a queue. Its value says whether there was one. */
+  /** Removes the schedule of a queue. The value of the result says whether there was one. Enqueued jobs are kept. */
   unschedule(queue: string): Promise<Ended>;
 }

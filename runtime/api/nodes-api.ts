@@ -2,54 +2,63 @@
 
 import type { OptionRules } from "./option-rules.js";
 
+/** Changes the replicas of a running cluster. */
 export interface Nodes {
   /**
-   * Adds a replica while the cluster runs. It is copied from one that is up, and votes when this resolves; a name is found
-   * for it unless given. Transactions wait for a moment at the end. Rejects with `invalid` for a name that is taken or
-   * cannot be one, `unavailable` when there is none to copy from, `disk-full`, `in-doubt` or `changing`; then nothing has
-   * changed.
+   * Adds a replica by copying one that is up, and resolves when the new replica votes. The default name is generated.
+   * Transactions pause briefly at the end.
+   *
+   * Rejects with `invalid` for a name that is taken or malformed, with `unavailable` if there is no replica to copy
+   * from, or with `disk-full`, `in-doubt` or `changing`. In these cases the cluster is unchanged.
    */
   add(node?: string): Promise<Added>;
   /**
-   * Removes a replica, whether it runs or not. Its folder is kept. Rejects with `invalid` for a coordinator and for the
-   * last replica that is up; otherwise as `add`.
+   * Removes a replica, whether it is up or down, and keeps its folder. Rejects with `invalid` for a coordinator and for
+   * the last replica that is up, and otherwise like `add()`.
    */
   remove(node: string): Promise<Removed>;
   /**
-   * Gives a replica whose disk is gone new data, copied from one that is up. What is left of the old one is kept aside.
-   * One that runs serves until it is copied. Otherwise as `add`.
+   * Replaces the storage of a replica, for example after a disk failure, with a copy from a replica that is up. What
+   * remains of the old folder is moved aside. A running replica keeps serving during the copy. Rejects like `add()`.
    *
-   * With replicas on machines of their own, it begins on an empty folder at another machine, or at its own (default), where
-   * `ayes participant` runs already. The old one must be down, and never comes back.
+   * In a multi-machine cluster, first start `ayes participant` on an empty folder, on the same machine or on the one in
+   * `options.at`. The old replica must be down, and can never rejoin.
    */
   replace(node: string, options?: ReplaceOptions): Promise<Added>;
 }
 
+/** Options of `nodes.replace()`. */
 export type ReplaceOptions = {
-  /** Where the new machine listens, as `HOST:PORT`. */
+  /** The address of the new machine, as `HOST:PORT`. Default: the replica's current address. */
   at?: string | undefined;
 };
 
 export const REPLACE_RULES: OptionRules<ReplaceOptions> = { at: "checked" };
 
+/** The result of `nodes.add()` and `nodes.replace()`. */
 export type Added = {
+  /** The name of the new replica. */
   node: string;
-  /** The replica that its data were copied from. */
+  /** The replica that the data was copied from. */
   source: string;
+  /** The number of keys that were copied. */
   keys: number;
-  /** Contents of files that were copied. */
+  /** The number of file contents that were copied. */
   contents: number;
-  /** Files whose bytes no replica has whole, at most 20. */
+  /** Up to 20 files of which no replica has an intact copy. */
   lost?: string[];
-  /** Where a folder of this name is kept that was there before. */
+  /** Where an earlier folder of the same name was moved to. */
   kept?: string;
-  /** For how long transactions had to wait. */
+  /** How long transactions were paused, in milliseconds. */
   waitedMs: number;
 };
 
+/** The result of `nodes.remove()`. */
 export type Removed = {
+  /** The name of the removed replica. */
   node: string;
-  /** Its folder, which can be deleted. */
+  /** The replica's folder, which you can now delete. */
   kept?: string;
+  /** How long transactions were paused, in milliseconds. */
   waitedMs: number;
 };

@@ -4,80 +4,102 @@ import type { Consistency } from "../../actors/message.js";
 import type { Check, Key, Range, Value } from "./api.js";
 import type { Signal } from "./signal.js";
 
+/** Options of reads. */
 export type ReadOptions = {
-  /** `linearizable` (default) waits for undecided writes; `committed` answers at once with the last committed value. */
+  /**
+   * The consistency level. `linearizable` waits for undecided writes to the keys. `committed` returns the replica's
+   * last committed value without waiting. Default: `linearizable`.
+   */
   read?: Consistency;
-  /** The replica to ask. Default: one at random. */
+  /** The replica to read from. Default: a random one. */
   replica?: string;
-  /** How long to wait, in milliseconds (default 5000). */
+  /** The timeout in milliseconds: 1 to 600,000. Default: 5,000. */
   deadlineMs?: number;
-  /** Ends the wait when it is aborted: then the call rejects with `cancelled`. */
+  /** Cancels the read, which then rejects with `cancelled`. */
   signal?: Signal | undefined;
 };
 
-/**
- * Options of `scanAll`. With `oneMoment` all entries were true together at the end, or it rejects with `check-failed`: then what
- * came before does not count. It takes at most 100,000 entries.
- */
-export type ScanAllOptions = ReadOptions & { oneMoment?: boolean | undefined };
-
-/** The replica that answered, how, and whether it had to wait for an undecided write. */
-export type Reading = {
-  replica: string;
-  read: Consistency;
-  waited: boolean;
+/** Options of `scanAll()`. */
+export type ScanAllOptions = ReadOptions & {
   /**
-   * A watch from here misses nothing that came after this read. Absent for what a transaction function wrote itself.
+   * Requires all pages together to form one consistent snapshot, of at most 100,000 entries. Default: false. If the
+   * range changes during the scan, iterating rejects with `check-failed`, and you should discard the entries so far.
    */
+  oneMoment?: boolean | undefined;
+};
+
+/** How a read was served. */
+export type Reading = {
+  /** The replica that served the read. */
+  replica: string;
+  /** The consistency level of the read. */
+  read: Consistency;
+  /** Whether the read had to wait for an undecided write. */
+  waited: boolean;
+  /** Pass this as `since` to `watch()` to get every later change. Absent when a transaction reads its own write. */
   position?: string;
 };
 
-/** An answer to `get`. `value` and `version` are undefined when the key does not exist. */
-export type ReadResult<T = Value> = Reading & { key: Key; value: T | undefined; version: string | undefined };
+/** The result of reading one key. */
+export type ReadResult<T = Value> = Reading & {
+  /** The key that was read. */
+  key: Key;
+  /** The value, or undefined if the key does not exist. */
+  value: T | undefined;
+  /** The id of the transaction that last wrote the key, or undefined if the key does not exist. */
+  version: string | undefined;
+};
 
-/** Which keys to scan, in order: those with a prefix, or those from `start` on and before `end`. */
+/** Selects a range of keys, by `prefix` or by `start` and `end`. An empty query selects all keys. */
 export type ScanQuery = {
+  /** Selects the keys that start with this string, or with these parts of a composite key. */
   prefix?: Key | undefined;
+  /** The first key (inclusive). */
   start?: Key | undefined;
+  /** The key at which to stop (exclusive). */
   end?: Key | undefined;
-  /** How many at most, 1 to 10,000 (default 100). A page also ends when it has some megabytes. */
+  /** The maximum number of entries in a page: 1 to 10,000. Default: 100. A page also ends at about 4 MiB. */
   limit?: number | undefined;
-  /** From the last one down. */
+  /** Returns the keys in descending order. Default: false. */
   reverse?: boolean | undefined;
 };
 
-/** Which keys to delete: at least a prefix or a bound. */
+/** Selects the keys to delete. It requires `prefix`, `start` or `end`. Use `{ prefix: "" }` for all keys. */
 export type ClearQuery = Omit<ScanQuery, "limit"> & {
-  /** How many at most. Default: all. */
+  /** The maximum number of keys to delete. Default: no limit. */
   limit?: number | undefined;
 };
 
-/** A key that exists. The version is the id of the transaction that wrote it. */
+/** A key and its value. `version` is the id of the transaction that last wrote it. */
 export type Entry<T = Value> = { key: Key; value: T; version: string };
 
-/** A part of a range at one moment. */
+/** One page of a range, from a consistent snapshot. */
 export type ScanPage = Reading & {
+  /** The entries, in the order of their keys. */
   entries: Entry[];
-  /** The range that these entries are all of, and its version, for the check `rangeUnchanged`. */
+  /** The part of the range that this page covers, for a `rangeUnchanged` check. */
   range: Range;
+  /** The version of that range, for a `rangeUnchanged` check. */
   version: string;
-  /** How to ask for the next page. Absent when there is no more. */
+  /** The query for the next page. Absent on the last page. */
   next?: ScanQuery;
 };
 
-/** The same without values. */
+/** One page of a range, with the keys only. */
 export type KeyPage = Omit<ScanPage, "entries"> & { keys: Key[] };
 
-/** A scan beside others. With `values: false` each value is null, and takes no room. */
+/** One range in a `snapshot()`. With `values: false`, every value is returned as null. */
 export type SnapshotScan = ScanQuery & { values?: boolean | undefined };
 
-/** Keys and ranges to read at one moment: at most 1,000 keys and 100 ranges. */
+/** The keys and ranges to read from one consistent snapshot. */
 export type SnapshotQuery = {
+  /** The keys to read, at most 1,000. */
   keys?: readonly Key[];
+  /** The ranges to read, at most 100. Each returns one page. */
   scans?: readonly SnapshotScan[];
-  /** Checks that must hold at the same moment, or the call rejects with `check-failed`. */
+  /** Checks that must hold in the same snapshot. If one fails, the call rejects with `check-failed`. */
   held?: readonly Check[];
 };
 
-/** Keys and pages in the order in which they were asked for. */
+/** The result of `snapshot()`: `entries` for the keys and `pages` for the scans, in the order of the query. */
 export type Snapshot = Reading & { entries: ReadResult[]; pages: ScanPage[] };

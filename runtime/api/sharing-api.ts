@@ -4,14 +4,14 @@
 /** @ts-ignore: without those types it is `any`. */
 type Port = import("node:worker_threads").MessagePort;
 
-/** The result of `share`. Post it to one thread, with its port among what is transferred. */
+/** The result of `share()`. Send it to one worker thread, with `port` in the transfer list. */
 export type SharedCluster = { cluster: string; port: Port };
 
-/** The call that shares a cluster. */
+/** Sharing a cluster with worker threads. */
 export interface Shareable {
   /**
-   * Lets one other thread of this program read the cluster: post the result to it, with its port among what is
-   * transferred, and call `attach` there. Only of an embedded cluster; throws `invalid` over a connection.
+   * Lets one worker thread read the cluster. Send the result to the thread with `port` in the transfer list, and call
+   * `attach()` there. It works only with `open()`, and throws `invalid` over a connection.
    */
   share(): SharedCluster;
 }

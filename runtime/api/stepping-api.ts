@@ -2,58 +2,58 @@
 
 import type { Key } from "./api.js";
 
-/** The transaction to hold, or all of them. */
+/** Which transaction to step through. Without `txn`, all transactions are held. */
 export type StepPlan = { txn?: string };
 
-/** A message or a commit that a node holds until it is released. */
+/** A message or a log flush that a node is holding until it is released. */
 export type Held = {
-  /** Counts what was held in this cluster, since it was opened. */
+  /** The number to pass to `release()`. */
   id: number;
-  /** Where it is held. */
+  /** The node that is holding it. */
   node: string;
+  /** The transaction that it belongs to. */
   txn: string | undefined;
-  /** In one line: `vote t1 yes`, or `about to force prepared t1`. */
+  /** A one-line description, such as `vote t1 yes`. */
   says: string;
-  /** Since when, in milliseconds since 1970. */
+  /** When it was first held, in milliseconds since 1970. */
   at: number;
-  /** The item to release first: an earlier message of its link, or the turn that its node is in. */
+  /** The id of an item that must be released first, such as an earlier message on the same link. */
   after?: number;
 } & (
   | {
-      /** A message that has arrived, and was not taken yet. */
+      /** A message that has arrived, but is not yet processed. */
       kind: "message";
+      /** The sender. */
       source: string;
-      /** Its contents; long values and long lists of operations are cut. */
+      /** The message. Long values and long lists of operations are truncated. */
       body: { kind: string };
     }
   | {
-      /** A node is about to make these records durable. Only then it sends what it has to say. */
+      /** A flush that the node is about to make. The node sends its messages only after the flush. */
       kind: "commit";
+      /** The log records to be written. */
       records: { kind: string; txn?: string; forced: boolean }[];
-      /** Keys whose committed values change with them. */
+      /** The keys whose committed values will change. */
       keys: Key[];
     }
 );
 
-/**
- * The held items. `stepping` is absent when nothing is to be held; `more` is how many wait behind those in the list.
- */
+/** The held items. `stepping` is absent when stepping is off, and `more` counts the items that are not listed. */
 export type HeldList = { stepping?: StepPlan; held: Held[]; more: number };
 
-/** Calls for going through the protocol by hand. Only with chaos allowed. */
+/** Steps through the commit protocol one message at a time. Requires the option `chaos`. */
 export interface Stepping {
   /**
-   * Holds messages of the protocol where they arrive, and each commit that it forces: of one transaction, or of all.
-   * Time stands still meanwhile, for nodes, clients and people: no deadline passes. Only the failure detector goes on.
-   * `off` releases all that is held, in its order.
+   * Starts holding the protocol messages and log flushes of one transaction, or of all. No deadline expires while
+   * stepping is on, but failure detection continues. `"off"` releases all held items in order. Requires `chaos`.
    */
   step(plan: StepPlan | "off"): Promise<HeldList>;
-  /** All that is held now, in the order in which it came. */
+  /** Lists the held items, oldest first. Requires `chaos`. */
   held(): Promise<HeldList>;
   /**
-   * Releases one item: a node handles the message in a turn of its own, or makes the commit and sends what it allows.
-   * `next` is the oldest that can be released; resolves with nothing when none comes within a second. Rejects with
-   * `not-waiting`, and the reason.
+   * Releases one item: the node processes the message, or flushes its log and sends its messages. `"next"` picks the
+   * oldest item that can be released, and resolves with undefined if there is none within a second. Rejects with
+   * `not-waiting` if the item cannot be released. Requires `chaos`.
    */
   release(id: number | "next"): Promise<Held | undefined>;
 }

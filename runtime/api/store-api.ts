@@ -33,63 +33,114 @@ import type {
 import type { Committed, ThrowingCollection } from "./throwing-api.js";
 import type { Watching } from "./watching-api.js";
 
-/** The address of an etcd cluster. Given as any other text, `connect` is taken to give a `Cluster`: annotate it as `Store`. */
+/**
+ * The URL of an etcd cluster. If the URL's type is plain `string`, `connect()` is typed as returning a `Cluster`, so
+ * annotate the result as `Store`.
+ */
 export type EtcdUrl = `etcd://${string}` | `etcds://${string}`;
 
+/** An `Operation` on a key, not on a file. */
 export type KeyOperation = Exclude<Operation, FileOperation>;
+/** A `Check` on a key or a range, not on a file. */
 export type KeyCheck = Exclude<Check, FileCheck>;
+/** Options of the reads of a `Store`. */
 export type StoreReadOptions = Pick<ReadOptions, "deadlineMs" | "signal">;
+/** Options of `transact()` in a `Store`. */
 export type StoreTransactOptions = Pick<TransactOptions, "id" | "deadlineMs" | "signal"> & {
+  /** Preconditions for the commit, at most 1,000. If one fails, the transaction is aborted with `check-failed`. */
   checks?: readonly KeyCheck[];
 };
+/** Options of `put()` in a `Store`. */
 export type StorePutOptions = StoreTransactOptions & Pick<PutOptions, "ttlMs">;
+/** Options of `del()` in a `Store`. */
 export type StoreDelOptions = StoreTransactOptions & Pick<DelOptions, "existed">;
+/** Options of `transaction()` and `update()` in a `Store`. */
 export type StoreFunctionOptions = Pick<FunctionOptions, "id" | "keepMs" | "maxAttempts" | "deadlineMs" | "signal">;
+/** Options of `clear()` in a `Store`. They apply to each of its transactions. */
 export type StoreClearOptions = Omit<StoreFunctionOptions, "id" | "keepMs">;
 
-/** A transaction of a store while its function runs. */
+/** The argument `t` of a transaction function in a `Store`: a `Transaction` without files and folders. */
 export type StoreTransaction<Joined = NoStores> = Omit<Transaction<Joined>, "files" | "folder">;
+/** The callback of `transaction()` in a `Store`. It may be retried. See `TransactionFunction`. */
 export type StoreFunction<T, Joined = NoStores> = (t: StoreTransaction<Joined>) => Promise<T> | T;
 /** The `transaction` of a store, and that of one with `aborts: "throw"`. */
 type Run<Joined> = <T>(work: StoreFunction<T, Joined>, options?: StoreFunctionOptions) => Promise<FunctionResult<T>>;
 type ThrowingRun<Joined> = <T>(work: StoreFunction<T, Joined>, options?: StoreFunctionOptions) => Promise<T>;
 
 /**
- * Keys and transactions, wherever they are: `join(stores)` and `connect("etcd://...")` give a `Store`, and every `Cluster` is one. The calls promise
- * what those of `Cluster` promise.
+ * Transactions, keys and jobs, wherever they are stored. `join()` and `connect("etcd://...")` return a `Store`, and
+ * every `Cluster` is one. Use this type for code that should work with all three.
  */
 export interface Store<Joined = NoStores>
   extends AsyncDisposable,
     Watching,
     Working<Run<Joined>, FunctionResult<string>, FunctionResult<Date>, FunctionResult<boolean>> {
+  /** Lists and resolves in-doubt transactions. */
   readonly doubt: Doubts;
+  /** Reads one key. `value` is undefined if the key does not exist. */
   get<T = Value>(key: Key, options?: StoreReadOptions): Promise<ReadResult<T>>;
+  /** Reads up to 1,000 keys from one consistent snapshot. */
   read(keys: readonly Key[], options?: StoreReadOptions): Promise<ReadResult[]>;
+  /** Reads one page of a range from a consistent snapshot. Pass the page's `next` to get the following page. */
   scan(query?: ScanQuery, options?: StoreReadOptions): Promise<ScanPage>;
+  /** Iterates over all entries of a range, page by page. Each page is its own snapshot, unless `oneMoment` is set. */
   scanAll<T = Value>(
     query?: ScanQuery,
     options?: StoreReadOptions & Pick<ScanAllOptions, "oneMoment">,
   ): AsyncIterable<Entry<T>>;
+  /** Reads keys and ranges from one consistent snapshot. Rejects with `check-failed` if a check in `held` fails. */
   snapshot(query: SnapshotQuery, options?: StoreReadOptions): Promise<Snapshot>;
+  /** Reads one page of the keys in a range, like `scan()` but without the values. */
   keys(query: ScanQuery, options?: StoreReadOptions): Promise<KeyPage>;
+  /** Returns the first keys that start with `prefix`, in order. `limit` is 1 to 10,000. Default: 100. */
   keys(prefix?: Key, limit?: number): Promise<Key[]>;
+  /**
+   * Runs a transaction function, and commits all of its writes or none: keys, jobs, and the work in every database that
+   * it enlists with `t.join()`.
+   *
+   * **The function may run several times.** It is retried with random backoff after a conflict, or when a database was
+   * unavailable. After `maxAttempts` or `deadlineMs`, the last abort is the result. If the function throws, nothing is
+   * written and the call rejects with that error. Transactions cannot be nested.
+   */
   transaction<T>(work: StoreFunction<T, Joined>, options?: StoreFunctionOptions): Promise<FunctionResult<T>>;
+  /**
+   * Atomically replaces the value of a key with `change(value)`. The old value is undefined if the key does not exist.
+   * As in `transaction()`, `change` may run several times. The `value` of the result is the new value.
+   */
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
     options?: StoreFunctionOptions,
   ): Promise<FunctionResult<New>>;
+  /** Returns a typed view of the keys that start with `name`. The type is not checked at run time. */
   collection<T = Value>(name: CollectionName): Collection<T, Storable<T>>;
+  /**
+   * Returns a typed view of the keys that start with `name`. The schema validates every value that is written or read.
+   */
   collection<T, Input>(name: CollectionName, schema: Schema<Input, T>): Collection<T, Input>;
+  /** Sets one key, in its own transaction. */
   put<T>(key: Key, value: Storable<T>, options?: StorePutOptions): Promise<Result>;
+  /** Deletes one key, in its own transaction. Deleting a key that does not exist also commits. */
   del(key: Key, options?: StoreDelOptions): Promise<Result>;
+  /**
+   * Deletes all keys with a prefix or in a range. The `value` of the result is their number. This is not atomic,
+   * because it deletes the keys in batches. Use `t.clear()` to delete all or none.
+   */
   clear(query: ClearQuery, options?: StoreClearOptions): Promise<FunctionResult<number>>;
+  /**
+   * Commits a list of operations atomically. Each key may appear in only one operation. Bad input rejects with
+   * `invalid` or `too-large`, and nothing is written.
+   */
   transact(operations: readonly KeyOperation[], options?: StoreTransactOptions): Promise<Result>;
+  /** Looks up the outcome of a transaction by its id or idempotency key. Use it after the outcome `unknown`. */
   outcome(txn: string): Promise<OutcomeAnswer>;
+  /** Waits for running jobs, then stops all background work. Pools that you passed in stay open. */
   close(): Promise<void>;
 }
 
-/** A store that was connected to with `aborts: "throw"`: what did not commit rejects, as with a `ThrowingCluster`. */
+/**
+ * A `Store` with `aborts: "throw"`. A transaction that did not commit, or may not have, rejects with an `AyesError`.
+ */
 export interface ThrowingStore<Joined = NoStores>
   extends Omit<
       Store,
@@ -106,16 +157,38 @@ export interface ThrowingStore<Joined = NoStores>
       | "unschedule"
     >,
     Working<ThrowingRun<Joined>, string, Date, boolean> {
+  /**
+   * Runs a transaction function, commits all of its writes or none, and resolves with the function's return value.
+   * **The function may run several times.** Rejects with an `AyesError` if the transaction did not commit or its
+   * outcome is unknown, and with the function's own error if it throws.
+   */
   transaction<T>(work: StoreFunction<T, Joined>, options?: StoreFunctionOptions): Promise<T>;
+  /**
+   * Atomically replaces the value of a key with `change(value)`, and resolves with the new value. `change` may run
+   * several times.
+   */
   update<Old = Value, New = Old>(
     key: Key,
     change: (value: Old | undefined) => Storable<New> | Promise<Storable<New>>,
     options?: StoreFunctionOptions,
   ): Promise<New>;
+  /** Returns a typed view of the keys that start with `name`. The type is not checked at run time. */
   collection<T = Value>(name: CollectionName): ThrowingCollection<T, Storable<T>>;
+  /**
+   * Returns a typed view of the keys that start with `name`. The schema validates every value that is written or read.
+   */
   collection<T, Input>(name: CollectionName, schema: Schema<Input, T>): ThrowingCollection<T, Input>;
+  /** Sets one key, in its own transaction. Rejects unless it has committed. */
   put<T>(key: Key, value: Storable<T>, options?: StorePutOptions): Promise<Committed>;
+  /** Deletes one key, in its own transaction. Rejects unless it has committed. */
   del(key: Key, options?: StoreDelOptions): Promise<Committed>;
+  /**
+   * Deletes all keys with a prefix or in a range, and resolves with their number. This is not atomic: see `t.clear()`.
+   */
   clear(query: ClearQuery, options?: StoreClearOptions): Promise<number>;
+  /**
+   * Commits a list of operations atomically. Each key may appear in only one operation. Rejects unless it has
+   * committed.
+   */
   transact(operations: readonly KeyOperation[], options?: StoreTransactOptions): Promise<Committed>;
 }

@@ -5,14 +5,17 @@ import type { Result } from "./api.js";
 import { Buckets, type Durations } from "./buckets.js";
 import { ERRORS, type ErrorCode } from "./error-table.js";
 
-/** Counts of transactions since the cluster was opened, from this program and over connections to it. */
+/** Transaction counts since the cluster was opened, from this process and from all clients. */
 export type Traffic = {
+  /** Committed transactions. */
   committed: number;
+  /** Aborted transactions, by error code. */
   aborted: Partial<Record<ErrorCode, number>>;
+  /** Transactions whose outcome was reported as unknown. */
   unknown: number;
   /**
-   * How many took how long, in spans that each end 1.2 times later, the first at 0.05 ms. Those that are missing at the
-   * end are 0.
+   * A latency histogram. Bucket `i` counts transactions that took up to 0.05 * 1.2^i ms. Empty buckets at the end are
+   * left out.
    */
   spans: readonly number[];
 };

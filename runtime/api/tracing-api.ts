@@ -7,88 +7,106 @@ import type { Why } from "./errors.js";
 import type { JournalLine } from "./journal.js";
 import type { RecordingEntry } from "./recording.js";
 
-/** Journal line of one turn of a node, reduced to one transaction, with long values cut. */
+/** What one node received, wrote and sent for one transaction in one step. Long values are truncated. */
 export type Step = JournalLine;
 
-/** A node began to serve, or ceased to. */
+/** A node started or stopped serving. `at` is in milliseconds since 1970. */
 export type Life = { node: string; epoch?: number; at: number; state: NodeState; reason?: string; code?: ErrorCode };
 
-/** An event of a running cluster, for `observe`. */
+/** An event of a running cluster, as `tracing.observe()` reports it. */
 export type TraceEvent =
   | { kind: "step"; txn: string; step: Step }
   | { kind: "life"; life: Life }
   /**
-   * The share of all transactions, from 0 to 1, that is reported from now on: under load all would be too many. It
-   * depends on their ids alone, so all nodes report the same ones.
+   * The sampling rate from now on, from 0 to 1. Under load only a sample of transactions is reported. The sample
+   * depends only on transaction ids, so all nodes report the same transactions.
    */
   | { kind: "share"; share: number };
 
-/** One transaction from beginning to end, or to now. */
+/** The steps of one transaction, from its start until its end or until now. */
 export type Trace = {
+  /** The transaction id. */
   txn: string;
   /**
-   * `journal`: recorded as it happened. `logs`: put together from the logs of the nodes that are up, without messages,
-   * and with times only where a record has one.
+   * `journal` if the steps were recorded as they happened. `logs` if they were reconstructed from the logs of the nodes
+   * that are up, in which case there are no messages and only some timestamps.
    */
   source: "journal" | "logs";
-  /** All nodes of the cluster, coordinators first. Databases and other participants are known by their steps. */
+  /** All nodes of the cluster, coordinators first. Databases and other participants appear only in `steps`. */
   nodes: readonly string[];
-  /** In the order in which they were reported, which may differ from that in which they happened. */
+  /** The steps in the order in which they were reported, which may differ from the order in which they happened. */
   steps: readonly Step[];
-  /** Starts, crashes and stops of nodes since it began. */
+  /** Starts, crashes and stops of nodes since the transaction began. */
   lives: readonly Life[];
-  /** How many steps of the middle are missing: one in doubt goes on asking, and so many are not kept. */
+  /** How many steps were dropped from the middle of a long trace, such as that of an in-doubt transaction. */
   omitted?: number;
 };
 
-/** A transaction in one line. */
+/** A summary of one traced transaction. */
 export type TraceSummary = {
+  /** The transaction id. */
   txn: string;
+  /** The commit protocol. */
   protocol: ProtocolName;
-  /** In two phases: who has decided, if not the coordinator by itself. */
+  /**
+   * In two-phase commit, what made the decision if it was not the coordinator: the client (`counted`), the only replica
+   * (`alone`), the external decision log (`register`) or a deciding database (`store`).
+   */
   way?: Exclude<Way, "led">;
-  /** The node that was asked to run it. */
+  /** The node that received the transaction. */
   coordinator?: string;
+  /** The outcome so far. */
   outcome: Outcome | "undecided";
+  /** Why it was aborted. */
   why?: Why;
+  /** The keys of the transaction. */
   keys: readonly Key[];
+  /** The files of the transaction. */
   files?: readonly string[];
-  /** Nodes that took part in any way. */
+  /** The nodes that were involved. */
   nodes: readonly string[];
+  /** When it began, in milliseconds since 1970. */
   startedAt: number;
-  /** Until its outcome was on its way to the client. */
+  /** The time until the outcome was sent to the client, in milliseconds. */
   tookMs?: number;
-  /** Between nodes. */
+  /** The number of messages between nodes. */
   messages: number;
+  /** The number of log records that had to be flushed to disk. */
   forcedWrites: number;
 };
 
-/** Which transactions to list: all conditions hold. `key` and `reason` are parts of a text. */
+/** Filters for `tracing.traces()`. A transaction must match all of them. */
 export type TraceQuery = {
+  /** The maximum number of transactions: 0 to 5,000. Default: 100. */
   limit?: number;
+  /** A substring of the transaction id. */
   id?: string;
+  /** A substring of one of its keys or file paths. */
   key?: string;
+  /** A node that was involved. */
   node?: string;
+  /** The outcome. */
   outcome?: TraceSummary["outcome"];
+  /** A substring of the error code or message of an aborted transaction. */
   reason?: string;
+  /** The minimum age, in milliseconds. */
   olderThanMs?: number;
 };
 
-/**
- * Traces of transactions. They cost little: under load only a share of all transactions is recorded, and the traces of
- * others come from the logs.
- */
+/** Traces of transactions. Under load only a sample is recorded, and other traces are reconstructed from the logs. */
 export interface Tracing {
-  /** The trace of a transaction. Rejects with `not-found` when neither the journal nor a log knows it. */
+  /** Returns the trace of a transaction. Rejects with `not-found` if it is neither recorded nor in a log. */
   trace(txn: string): Promise<Trace>;
-  /** The latest recorded transactions, newest first, at most `limit` (default 100, at most 5,000). */
+  /** Lists the most recent recorded transactions, newest first. */
   traces(query?: TraceQuery): Promise<TraceSummary[]>;
-  /** Calls `hear` for each event until the returned function is called. Only in the program that opened the cluster. */
+  /** Calls `hear` for each event, and returns a function that unsubscribes. It works only with `open()`. */
   observe(hear: (event: TraceEvent) => void): () => void;
   /**
-   * Calls `hear` with the entries of a recording, the state of each node and then every turn, until the returned
-   * function is called. It costs time. Only in the program that opened the cluster, one at a time; with membership
-   * `up-set` only from the beginning (`record` in `OpenOptions`). Otherwise throws `invalid`.
+   * Records the cluster for `ayes replay`: calls `hear` with the state of each node and then with every step. Returns a
+   * function that stops the recording. Recording slows the cluster down.
+   *
+   * It works only with `open()`, and for one recording at a time. With membership `up-set`, use the `record` option of
+   * `open()` instead. In other cases it throws `invalid`.
    */
   record(hear: (entry: RecordingEntry) => void): () => void;
 }

@@ -1,27 +1,29 @@
 /** Turns at keys for functions and writes that have lost them: `transaction`, `update`, `put` and the like use them by themselves. */
 
+/** Describes a request that waits in the queue for a contended key. */
 export type Place = {
-  /** Keys that it wants as well. */
+  /** Other keys that the request also needs. */
   readonly others?: readonly string[];
-  /** How long it has waited before. */
+  /** How long the request has already waited, in milliseconds. */
   readonly waitedMs?: number;
   /**
-   * Whether it reads the keys in its turn: plain writes wait for the end of that, since they would change what it has read. One that
-   * only writes comes next, before the functions that wait.
+   * Whether the request reads the keys during its turn. Plain writes then wait until the turn ends. A request that only
+   * writes goes ahead of waiting transaction functions.
    */
   readonly reads?: boolean;
-  /** Whether it only adds to the keys. Additions do not conflict, so they are no rivals of each other. */
+  /** Whether the request only adds to the keys. Additions do not conflict with each other. */
   readonly adds?: boolean;
 };
 
+/** Queues for contended keys, which reduce retries. `transaction()`, `update()` and `put()` use them automatically. */
 export interface Turns {
   /**
-   * Waits in line for a key, behind all that have waited longer, and resolves with a ticket when the turn has come; without one
-   * after `withinMs`, or when too many wait. It locks nothing: others write the key meanwhile.
+   * Waits in the queue for a key, and resolves with a ticket when it is this request's turn. Resolves with undefined
+   * after `withinMs`, or if the queue is full. A turn is not a lock: other clients can still write the key.
    */
   take(key: string, withinMs: number, place?: Place): Promise<string | undefined>;
-  /** Has plain writes wait for the end of this turn, as `reads` does, and adds a key to it. */
+  /** Makes plain writes wait until this turn ends, as `reads` does, and optionally adds a key to the turn. */
   reserve(ticket: string, key?: string): Promise<void>;
-  /** Lets the next one go on, and resolves with whether it may have met a rival in line. */
+  /** Ends a turn, and resolves with whether another request may have competed for the key. */
   end(ticket: string): Promise<boolean>;
 }

@@ -5,61 +5,65 @@ import type { AyesError } from "./errors.js";
 import type { Signal } from "./signal.js";
 
 /**
- * Options of `watch`. A position is a text that stands for a place in the order of all commits of one cluster. Results,
- * reads and events have one; it is the same at all replicas, and stays valid over restarts.
+ * Options of `watch()`. A position is a string that identifies a place in the commit order. Results, reads and events
+ * have one. It is the same at every replica, and stays valid across restarts.
  */
 export type WatchOptions = {
-  /** Only keys that start with this text, or with these parts. */
+  /** Watches only the keys that start with this string, or with these parts of a composite key. Default: all keys. */
   prefix?: Key | undefined;
-  /** Position after which to begin; `begin`: with the oldest change that is kept. Default: from now on. */
+  /** The position after which to start, or `"begin"` for the oldest retained change. Default: now. */
   since?: string | undefined;
-  /** The replica to ask. Default: any; another one when it goes down. */
+  /** The replica to watch. Default: any replica, with failover to another. */
   replica?: string | undefined;
   /**
-   * Called with the reason when the watch has to wait for the cluster, as after a lost connection, and without one when it
-   * goes on. No change is missed meanwhile.
+   * Called with an error when the watch is interrupted, for example by a lost connection, and with undefined when it
+   * resumes. No change is missed in between.
    */
   onInterruption?: ((why: AyesError | undefined) => void) | undefined;
 };
 
-/** Changes of one transaction. All watchers of a program may be given the same object, so it is frozen. */
+/** The changes of one committed transaction. The object is frozen, because watchers in one process may share it. */
 export type WatchEvent = {
-  /** Its position: a watch from here goes on after it. */
+  /** Pass this as `since` to resume after this event. */
   readonly position: string;
+  /** The transaction id. */
   readonly txn: string;
-  /** `undefined`: deleted. */
+  /** The changed keys. `value` is undefined for a deleted key. */
   readonly changes: readonly { readonly key: Key; readonly value: Value | undefined }[];
 };
 
-/** Events as they come. It ends with `return` (or `break`), and when the cluster is closed. */
+/** An async iterator over committed changes. It ends when you stop it, or when the cluster is closed. */
 export interface Watch extends AsyncIterableIterator<WatchEvent> {
-  /** Resolves, once the watch has begun, with its first position: no later commit is missed. */
+  /** Resolves with the starting position once the watch has started. No later commit is missed. */
   readonly started: Promise<string>;
+  /** Stops the watch. Leaving a `for await` loop does the same. */
   return(): Promise<IteratorResult<WatchEvent>>;
 }
 
+/** The query of `changes()`. */
 export type ChangesQuery = Omit<WatchOptions, "onInterruption"> & {
-  /** How many transactions, about: 1 to 1,000 (default 256). */
+  /** The approximate maximum number of transactions in the page: 1 to 1,000. Default: 256. */
   limit?: number | undefined;
-  /** How long to wait for something, in milliseconds (default 5000). */
+  /** How long to wait for a change, in milliseconds: 1 to 600,000. Default: 5,000. */
   deadlineMs?: number | undefined;
-  /** Ends the wait when it is aborted: then the call rejects with `cancelled`. */
+  /** Cancels the wait. The call then rejects with `cancelled`. */
   signal?: Signal | undefined;
 };
 
-/** All events up to a position, which is where the next page begins. */
+/** One page of changes. Pass `position` as `since` to get the next page. */
 export type ChangesPage = { readonly events: readonly WatchEvent[]; readonly position: string };
 
-/** Calls for following changes. */
+/** The change feed. */
 export interface Watching {
   /**
-   * Committed changes in the order in which they were committed, each transaction one event: none is missing, none comes
-   * twice. It goes on over crashes, lost connections and restarts; with the position of the last event another program can
-   * go on too. Iterating rejects with `watch-too-old` when what comes next is not kept any more, because the position is
-   * too old or the consumer too slow; with `invalid` for the position of another cluster; with `no-cluster` when another
-   * cluster answers at the address of this one.
+   * Iterates over committed changes in commit order, one event per transaction, without gaps or duplicates. It resumes
+   * by itself after crashes, lost connections and restarts. To resume in another process, pass the last position as
+   * `since`.
+   *
+   * Iterating rejects with `watch-too-old` if the next change is no longer retained, with `invalid` for a position of
+   * another cluster, and with `no-cluster` if a different cluster now answers at the address.
    */
   watch(options?: WatchOptions): Watch;
-  /** One page of changes, as soon as there are some. Without `since` only the current position. */
+  /** Long-polls for one page of changes. Without `since`, it returns only the current position. */
   changes(query?: ChangesQuery): Promise<ChangesPage>;
 }

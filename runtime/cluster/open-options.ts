@@ -11,77 +11,98 @@ import type { Stores } from "../api/participant-api.js";
 import type { RecordingEntry } from "../api/recording.js";
 import type { Distance } from "../node/hosts/distance.js";
 
+/** Options of `open()`. */
 export type OpenOptions = {
-  /** The data folder (default `./ayes-data`). It is made when missing. */
+  /** The data folder, which is created if it is missing. Default: `./ayes-data`. */
   data?: string | undefined;
   /**
-   * Only opens a cluster that is in the data folder, and never begins one (default false). For a service: the disk may not be
-   * mounted.
+   * Fails instead of creating a new cluster if the data folder holds none. Default: false. Set it for a service, so
+   * that an unmounted disk is not mistaken for an empty cluster.
    */
   mustExist?: boolean | undefined;
-  /** A data folder of its own in the system's temporary folder, removed at `close`. */
+  /** Uses a new folder in the system's temporary folder, and deletes it on `close()`. For tests. Default: false. */
   temporary?: boolean | undefined;
-  /** How many replicas vote on transactions and hold all data (default 3). Fixed when the folder is made. */
+  /**
+   * The number of replicas: 1 to 9. Default: 3. Each replica holds all data and votes on transactions. This applies
+   * when the cluster is created. Use `nodes.add()` and `nodes.remove()` to change it later.
+   */
   replicas?: number | undefined;
-  /** How many coordinators share the transactions (default 1). Fixed when the folder is made. */
+  /** The number of coordinators: 1 to 9. Default: 1. It is fixed when the cluster is created. */
   coordinators?: number | undefined;
   /**
-   * Where nodes run: in threads of this process (default), so that reads look at the stores directly, or each in a process
-   * of its own.
+   * Where the nodes run: in worker `threads` of this process, which makes reads faster, or in child `processes`.
+   * Default: `threads`.
    */
   hosts?: "threads" | "processes" | undefined;
   /**
-   * Replicas on machines of their own, each kept by `ayes participant`: where each listens, by its name. The coordinator
-   * runs here. Addresses may change later, names may not.
+   * Replicas on other machines, each run by `ayes participant`, as a map from name to `HOST:PORT`. The coordinator runs
+   * in this process. The addresses can change later, but the names cannot.
    */
   participants?: Readonly<Record<NodeId, MachineAddress>> | undefined;
-  /** With `participants`: the name of the coordinator (default: that in its certificate, or `c1`). */
+  /** With `participants`: the name of the coordinator. Default: the name in its certificate, or `c1`. */
   id?: NodeId | undefined;
-  /** With `participants`: the folder with the certificate of this machine, as `ayes cert` makes it. */
+  /** With `participants`: the folder with this machine's certificate, as created by `ayes cert`. */
   cert?: string | undefined;
-  /** With `participants`: how long to wait between the phases, in milliseconds, so that a person can pull a plug. */
+  /**
+   * With `participants`: a pause between the phases of a commit, in milliseconds, for demonstrating failures. Default:
+   * 0.
+   */
   delayMs?: Millis | undefined;
-  /** With `participants`: how long a decision is on disk before they are told, in milliseconds. */
+  /** With `participants`: a pause between flushing the decision and sending it, in milliseconds. Default: 0. */
   tellDelayMs?: Millis | undefined;
-  /** With `participants`: allow three-phase commit, though replicas can decide differently when a link is cut. */
+  /**
+   * With `participants`: allows three-phase commit, although replicas can reach different outcomes during a network
+   * partition. Default: false.
+   */
   acceptUnsafe3pc?: boolean | undefined;
   /**
-   * A register that keeps the decisions of two-phase commit, so that participants finish without their coordinator:
-   * `etcd://HOST:PORT,HOST:PORT/NAME`. A cluster has it from its beginning on, or never.
+   * An external decision log (register) in etcd, as `etcd://HOST:PORT,HOST:PORT/NAME`. It lets participants finish a
+   * two-phase commit while the coordinator is down. It must be set when the cluster is created, and on every later
+   * start.
    */
   register?: string | undefined;
-  /** With `register` at `etcds://`: certificates of the authorities to trust, as PEM (default: those of Node). */
+  /** The CA certificates to trust for an `etcds://` register, as PEM. Default: Node's built-in certificates. */
   registerCa?: string | undefined;
-  /** Whether `crash` is allowed (default false). */
+  /** Allows fault injection: `crash()`, `pause()`, `cut()`, `delay()` and `step()`. Default: false. */
   chaos?: boolean | undefined;
-  /** Only with `chaos` and processes, for tests: dial links at sockets `SOURCE-TARGET` in this folder. */
+  /**
+   * For tests, with `chaos` and `hosts: "processes"`: nodes connect through sockets named `SOURCE-TARGET` in this
+   * folder.
+   */
   detour?: string | undefined;
   /**
-   * Handling of a transaction that did not commit, or may not have: return a result with its `outcome` (default), or
-   * with `throw` throw an `AyesError`. The cluster is a `ThrowingCluster` then.
+   * How a transaction that did not commit is reported: `"return"` resolves with a result whose `outcome` you must
+   * check, and `"throw"` rejects with an `AyesError`. Default: `"return"`.
    */
   aborts?: "return" | undefined;
   /**
-   * Databases and other stores that take part in transactions, by name: `{ orders: postgres(pool) }`. Functions join them
-   * by `t.join("orders")`.
+   * Databases and other participants, by name: `{ orders: postgres(pool) }`. A transaction function enlists one with
+   * `t.join("orders")`.
    */
   stores?: Stores | undefined;
-  /** The protocol of transactions that name none (default: that of the folder, `2pc` or, for an up-set, `3pc`). */
+  /**
+   * The default commit protocol. Default: the protocol that the cluster was created with, which is `2pc`, or `3pc` with
+   * membership `up-set`.
+   */
   protocol?: ProtocolName | undefined;
   /**
-   * Replicas that vote: `all` (default), so that a dead one makes writes abort; or the `up-set`, those that are up to
-   * date, which others join once they have caught up. Fixed when the folder is made.
+   * Which replicas must vote. With `all`, writes abort while a replica is down. With `up-set`, only the in-sync
+   * replicas vote, and a replica rejoins when it has caught up. Default: `all`. It is fixed when the cluster is
+   * created.
    */
   membership?: Membership | undefined;
-  /** Time-outs of nodes, and how much they remember. */
+  /** The timeouts and retention limits of the nodes. */
   settings?: Partial<Settings> | undefined;
-  /** Whether to trace transactions without being asked, as long as there are few (default false). See `Tracing`. */
+  /**
+   * Records traces from the start, without waiting for a client to ask for them. Under load only a sample is recorded.
+   * Default: false.
+   */
   trace?: boolean | undefined;
-  /** Receives the operator's log. */
+  /** Receives the cluster's log entries. Default: none. */
   log?: Log | undefined;
-  /** Receives every turn of every node. It costs time. */
+  /** Receives every step of every node, for debugging. It slows the cluster down. */
   journal?: ((line: JournalLine) => void) | undefined;
-  /** Receives all that is needed to run every node again, from the beginning. It costs time. See `Tracing`. */
+  /** Receives a recording of the cluster from its start, for `ayes replay`. It slows the cluster down. */
   record?: ((entry: RecordingEntry) => void) | undefined;
 };
 

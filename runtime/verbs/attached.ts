@@ -19,8 +19,8 @@ import { ReadingVerbs } from "./verbs.js";
 type Waiting = { resolve(snapshot: Snapshot): void; reject(error: unknown): void };
 
 /**
- * A cluster that another thread of this program has opened and shared. Its reads promise the same as those of
- * `Cluster`. Close it before the thread ends.
+ * Read-only access from a worker thread to a cluster that another thread has shared. Reads have the same guarantees as
+ * those of `Cluster`. Close it before the thread exits.
  */
 export class AttachedCluster extends ReadingVerbs {
   readonly #port: MessagePort;
@@ -41,13 +41,14 @@ export class AttachedCluster extends ReadingVerbs {
     port.unref();
   }
 
+  /** Reads keys and ranges from one consistent snapshot. Rejects with `check-failed` if a check in `held` fails. */
   async snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
     if (this.#isClosed) throw new AyesError("closed");
     const how = checkReadOptions(options);
     return this.#direct.snapshot(checkSnapshot(query), how, () => this.#ask({ query, options }));
   }
 
-  /** Ends it. Reads under way reject with `closed`. */
+  /** Detaches from the cluster. Reads that are in progress reject with `closed`. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -86,7 +87,7 @@ export class AttachedCluster extends ReadingVerbs {
 
 handleAll(AttachedCluster.prototype);
 
-/** Attaches to the cluster that `share` gave. Throws `invalid` for anything else. */
+/** Attaches a worker thread to a cluster, for reading. Pass the result of `share()`. Anything else throws `invalid`. */
 export function attach(shared: SharedCluster): AttachedCluster {
   return withSignals(new AttachedCluster(shared));
 }

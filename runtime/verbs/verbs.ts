@@ -56,25 +56,29 @@ import { runFunction } from "./run.js";
 import { entriesOf, isQuery, keysOf, pageOf, scanOfOneMoment } from "./scanning.js";
 import { Watcher } from "./watcher.js";
 
-/** The reads. `Cluster` says what they promise. */
+/** The read methods. `Cluster` documents their guarantees. */
 export abstract class ReadingVerbs {
   abstract snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot>;
 
+  /** Reads one key. `value` is undefined if the key does not exist. */
   async get<T = Value>(key: Key, options?: ReadOptions): Promise<ReadResult<T>> {
     checkKey(key);
     const { entries } = await this.snapshot({ keys: [key] }, options);
     return entries[0] as ReadResult<T>;
   }
 
+  /** Reads up to 1,000 keys from one consistent snapshot. */
   async read(keys: readonly Key[], options?: ReadOptions): Promise<ReadResult[]> {
     return (await this.snapshot({ keys }, options)).entries;
   }
 
+  /** Reads one page of a range from a consistent snapshot. */
   async scan(query: ScanQuery = {}, options?: ReadOptions): Promise<ScanPage> {
     checkScan(query);
     return pageOf(query, async (part) => (await this.snapshot({ scans: [part] }, options)).pages[0] as ScanPage);
   }
 
+  /** Iterates over all entries of a range, page by page. */
   scanAll<T = Value>(query?: ScanQuery, { oneMoment, ...options }: ScanAllOptions = {}): AsyncIterable<Entry<T>> {
     const scan = oneMoment
       ? scanOfOneMoment((asked) => this.snapshot(asked, options))
@@ -82,7 +86,9 @@ export abstract class ReadingVerbs {
     return entriesOf(query, scan) as AsyncIterable<Entry<T>>;
   }
 
+  /** Reads one page of the keys in a range, without their values. */
   keys(query: ScanQuery, options?: ReadOptions): Promise<KeyPage>;
+  /** Returns the first keys that start with `prefix`, in order. `limit` is 1 to 10,000. Default: 100. */
   keys(prefix?: Key, limit?: number): Promise<Key[]>;
   async keys(asked?: Key | ScanQuery, how?: number | ReadOptions): Promise<Key[] | KeyPage> {
     if (!isQuery(asked)) return this.listKeys(asked, how as number | undefined);
