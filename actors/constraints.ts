@@ -212,7 +212,7 @@ export class Violators {
     if (key === undefined) return undefined;
     const more = this.#count - this.#keys.length;
     const named = this.#keys.map((name) => JSON.stringify(name)).join(", ");
-    const detail = `existing data violates the constraint: ${named}${more > 0 ? ` and ${more} more` : ""}`;
+    const detail = `existing keys violate it: ${named}${more > 0 ? ` and ${more} more` : ""}`;
     return { code: "constraint", key, constraint: constraintText(this.#constraint), detail };
   }
 }

@@ -33,6 +33,7 @@ export function signsText({ costs: { spans }, source, waits, arrows }: Diagram):
   const open = arrows.some(({ part, isLost }) => part === "sent" && !isLost) ? "  … not received yet" : "";
   return [
     told.join(", "),
-    `■ flushed to disk before sending  □ logged, not flushed  ┃ keys locked${blocked}  ╎ down  ✗ not delivered${open}`,
+    "■ flushed to disk before sending  □ logged, not flushed",
+    `┃ keys locked${blocked}  ╎ down  ✗ not delivered${open}`,
   ];
 }

@@ -50,7 +50,7 @@ export const MEMBERS = {
         "The node's old data folder is kept, and the reply says where.",
         "A running replica without damaged rows is left alone unless you add `force`.",
         "A coordinator that has lost its log gets a new one.",
-        "You must decide the outcomes that only the lost log recorded: `force` commits those transactions.",
+        "You must decide the outcomes that only the lost log recorded: `force` commits those that involve no database.",
       ],
       examples: ["repair n2", "repair n2 force", "repair c1"],
       choices: ["force"],

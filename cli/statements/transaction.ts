@@ -2,7 +2,8 @@
 
 import type { ProtocolName } from "../../actors/transaction.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../runtime/api/api.js";
-import { explain, type Why } from "../../runtime/api/errors.js";
+import { LOOK_UP } from "../../runtime/api/error-table.js";
+import { AyesError, explain, type Why } from "../../runtime/api/errors.js";
 import { EXIT } from "../terminal/exit.js";
 import { harmless, paint, type Shown, type View } from "../terminal/view.js";
 import { type Arguments, choiceOf, textOf } from "./arguments.js";
@@ -190,6 +191,15 @@ function isWhole(tokens: readonly Token[], input: Arguments, language: Language)
   }
 }
 
+/** The cause, whether anything was written, and the advice, in the words of the error that the API throws. */
+function reasonText({ outcome, txn }: Ending | OutcomeAnswer, why: Why): string {
+  if (outcome !== "aborted" && outcome !== "unknown") return explain(why);
+  if (why.code === "declined") return explain(why);
+  // The standard advice for a timeout also covers reads. This request is known to be a transaction.
+  const advised = outcome === "unknown" ? { next: LOOK_UP, ...why } : why;
+  return AyesError.ofResult({ outcome, why: advised, ...(txn !== undefined && { txn }) }).message;
+}
+
 /** A line of fixed fields; for people also the reason, and what to type next. */
 function endingText(
   view: View,
@@ -202,7 +212,7 @@ function endingText(
   const fields = [paint(view, OUTCOMES[outcome].style, outcome), harmless(txn), ...(why ? [why.code] : [])];
   const isOpen = outcome === "unknown" || outcome === "undecided";
   const remark = [
-    why && explain(why),
+    why && reasonText(answer, why),
     isOpen && `check the outcome with: ${view.prefix}outcome ${txn}`,
     why?.winner !== undefined && `check the other transaction with: ${view.prefix}outcome ${why.winner}`,
     ...files.map((path) => `a file with this name still exists. Delete it with: ${view.prefix}rm ${path}`),
