@@ -5,11 +5,14 @@ import { describe, isWellFormed } from "./json-shape.js";
 import { LIMITS } from "./limits.js";
 
 /**
- * A key: a text of 1 to 1,024 bytes in UTF-8, or 1 to 32 parts, such as `["accounts", 5]`. Parts are compared one by one:
- * `false`, `true`, then numbers by value, then texts by code point; a shorter list comes before a longer one that begins
- * with it. `["a"]` and `"a"` are different keys, and lists come before all texts. -0 is 0.
+ * A key: a string of 1 to 1,024 bytes in UTF-8, or a composite key of 1 to 32 parts, such as `["accounts", 5]`.
+ *
+ * Composite keys sort part by part: `false`, `true`, numbers by value, then strings by code point. A key sorts before
+ * the longer keys that start with it, and all composite keys sort before all string keys. `["a"]` and `"a"` are
+ * different keys. -0 is the same as 0.
  */
 export type Key = string | readonly KeyPart[];
+/** One part of a composite key. Numbers must be finite. */
 export type KeyPart = string | number | boolean;
 
 /** The first character of composite keys, and of no other ones. */
@@ -45,7 +48,7 @@ const ENDS: Readonly<Record<string, string>> = {
 /** Encodes parts. The text is also the prefix of all keys that begin with these parts. Throws `invalid`. */
 export function encodeComposite(parts: readonly unknown[], name = "the key"): string {
   if (parts.length === 0 || parts.length > LIMITS.keyParts) {
-    throw new AyesError("invalid", `${name} has ${parts.length} parts; it must have 1 to ${LIMITS.keyParts}`);
+    throw new AyesError("invalid", `${name} has ${parts.length} parts, but must have 1 to ${LIMITS.keyParts}`);
   }
   let text = COMPOSITE_MARK;
   for (let index = 0; index < parts.length; index += 1) text += encodePart(parts[index], name, index);
@@ -72,12 +75,12 @@ function encodePart(part: unknown, name: string, index: number): string {
   if (typeof part === "boolean") return part ? TRUE : FALSE;
   if (typeof part === "number" && Number.isFinite(part)) return encodeNumber(part);
   if (typeof part !== "string") {
-    const detail = `${name}[${index}] must be a text, a finite number, true or false, not ${describe(part)}`;
+    const detail = `${name}[${index}] must be a string, a finite number or a boolean, not ${describe(part)}`;
     throw new AyesError("invalid", detail);
   }
   if (PLAIN.test(part)) return `${TEXT}${part}${TEXT_END}`;
   if (!isWellFormed(part)) {
-    throw new AyesError("invalid", `${name}[${index}] contains a lone surrogate, which is no character`);
+    throw new AyesError("invalid", `${name}[${index}] contains a lone surrogate, so it is not valid Unicode`);
   }
   return `${TEXT}${part.replaceAll("\u0001", ESCAPED_MARK).replaceAll("\u0000", ESCAPED_NUL)}${TEXT_END}`;
 }

@@ -5,12 +5,12 @@ import { compact } from "../api/compact.js";
 import { AyesError } from "../api/errors.js";
 import { handled } from "../api/handled-promises.js";
 import { newId } from "../api/ids.js";
-import type { JobHandler, SendOptions, WorkOptions } from "../api/jobs-api.js";
+import type { JobHandler, SendOptions } from "../api/jobs-api.js";
 import { describe } from "../api/json-shape.js";
 import { LIMITS } from "../api/limits.js";
 import { checkName } from "../api/names.js";
 import type { Store } from "../api/store-api.js";
-import { checkId, requireObject } from "../api/validation.js";
+import { checkId, requireFields, requireObject } from "../api/validation.js";
 import { decodeValue, encodeValue } from "../api/value-text.js";
 import type { JobRow } from "./rows.js";
 
@@ -68,7 +68,8 @@ export type ScheduleRequest = { queue: string; pattern: string; timeZone: string
 export function checkSchedule(queue: unknown, pattern: unknown, options: unknown = {}): ScheduleRequest {
   const name = checkQueue(queue);
   const record = requireObject(options, "the options", ["timeZone", "data"]);
-  if (typeof pattern !== "string") throw new AyesError("invalid", `a schedule is a text, not ${describe(pattern)}`);
+  if (typeof pattern !== "string")
+    throw new AyesError("invalid", `the cron pattern must be a string, not ${describe(pattern)}`);
   // An unset environment variable often arrives as "" or null.
   const timeZone = record.timeZone || "UTC";
   if (typeof timeZone !== "string") {
@@ -80,7 +81,7 @@ export function checkSchedule(queue: unknown, pattern: unknown, options: unknown
 
 function dueIn({ delayMs, at }: SendOptions, now: number): number | undefined {
   if (delayMs !== undefined && at !== undefined) {
-    throw new AyesError("invalid", "a job has delayMs and at; give one of them");
+    throw new AyesError("invalid", "the job has both delayMs and at. Use only one of them");
   }
   if (delayMs !== undefined) return now + whole(delayMs, "delayMs", 0, LIMITS.ttlMs);
   if (at === undefined) return undefined;
@@ -93,24 +94,33 @@ export function checkWork(
   options: unknown = {},
 ): { queue: string; handler: JobHandler<Value, Store["transaction"]>; policy: Policy } {
   if (typeof handler !== "function") {
-    const order = "work(queue, handler, options): the handler is second, and gets one job, not a list";
-    throw new AyesError("invalid", `${order}; here ${describe(handler)} is second`);
+    const usage = "The signature is work(queue, handler, options), and the handler receives one job at a time";
+    throw new AyesError("invalid", `the handler must be a function, not ${describe(handler)}. ${usage}`);
   }
-  const record = requireObject(options, "the options", ["atOnce", "deadlineMs", "maxAttempts", "pauseMs"]);
-  const { atOnce, deadlineMs, maxAttempts, pauseMs } = { ...USUAL, ...compact(record) } as Required<WorkOptions>;
+  // The deprecated names are taken out first, so that the error about an unknown option never suggests them.
+  const { atOnce, pauseMs, ...current } = requireObject(options, "the options");
+  requireFields(current, ["concurrency", "deadlineMs", "maxAttempts", "backoffMs"], "the options");
+  const {
+    concurrency = USUAL.atOnce,
+    deadlineMs = USUAL.deadlineMs,
+    maxAttempts = USUAL.maxAttempts,
+    backoffMs = USUAL.pauseMs,
+  } = current;
   return {
     queue: checkQueue(queue),
     handler: handler as JobHandler<Value, Store["transaction"]>,
     policy: {
-      atOnce: whole(atOnce, "atOnce", 1, 1000),
+      atOnce: atOnce === undefined ? whole(concurrency, "concurrency", 1, 1000) : whole(atOnce, "atOnce", 1, 1000),
       deadlineMs: whole(deadlineMs, "deadlineMs", 1, DAY_MS),
       maxAttempts: whole(maxAttempts, "maxAttempts", 1, 1_000_000),
-      pauseMs: typeof pauseMs === "function" ? checked(pauseMs) : always(whole(pauseMs, "pauseMs", 0, LIMITS.ttlMs)),
+      pauseMs: pauseMs === undefined ? checkBackoff(backoffMs, "backoffMs") : checkBackoff(pauseMs, "pauseMs"),
     },
   };
 }
 
-function always(ms: number): () => number {
+function checkBackoff(backoff: unknown, name: string): Policy["pauseMs"] {
+  if (typeof backoff === "function") return checked(backoff as Policy["pauseMs"]);
+  const ms = whole(backoff, name, 0, LIMITS.ttlMs);
   return () => ms;
 }
 

@@ -3,12 +3,13 @@
 import type { Doubt, Doubts } from "../api/doubt-api.js";
 import { AyesError } from "../api/errors.js";
 import type { Log } from "../api/log.js";
-import type { Participant, PromisedBranch } from "../api/participant-api.js";
+import type { AnyParticipant, PreparedBranch } from "../api/participant-api.js";
 import { checkId } from "../api/validation.js";
 import { checkOrder } from "../cluster/doubts.js";
 import { withStoreDoubts } from "../cluster/store-doubts.js";
 import { laneOf } from "../cluster/store-reports.js";
 import type { Member } from "./members.js";
+import { listPrepared } from "./method-names.js";
 
 export type LostOptions = {
   members: readonly Member[];
@@ -17,7 +18,7 @@ export type LostOptions = {
   log: Log | undefined;
 };
 
-type Lost = { store: string; participant: Participant<unknown>; branch: PromisedBranch };
+type Lost = { store: string; label: string; participant: AnyParticipant<unknown>; branch: PreparedBranch };
 
 /** Ends all promises of this transaction to other deciders. Undefined when there are none. */
 export async function endLost(
@@ -31,8 +32,8 @@ export async function endLost(
   if (lost.length === 0) return undefined;
   const held = lost.find(({ branch }) => branch.isHeld === true);
   if (held) {
-    const detail = `${id} cannot be forced to ${order}: the program that promised is still connected to ${held.store}`;
-    throw new AyesError("contradicted", detail);
+    const detail = `cannot force transaction ${id} to ${order}, because the process that prepared it is still connected to ${held.label}`;
+    throw new AyesError("contradicted", detail, { next: "stop that process first, or let it finish the transaction" });
   }
   for (const { participant, branch } of lost) {
     await participant.end({ scope: branch.scope, txn: branch.txn, store: branch.store }, outcome);
@@ -46,8 +47,8 @@ export async function endLost(
   return { ...doubt, state: "forced", waitingFor: [], forced };
 }
 
-async function promisedIn({ name: store, participant }: Member, txn: string): Promise<Lost[]> {
+async function promisedIn({ name: store, label, participant }: Member, txn: string): Promise<Lost[]> {
   if (!participant) return [];
-  const promised = await participant.promised();
-  return promised.filter((branch) => branch.txn === txn).map((branch) => ({ store, participant, branch }));
+  const promised = await listPrepared(participant);
+  return promised.filter((branch) => branch.txn === txn).map((branch) => ({ store, label, participant, branch }));
 }

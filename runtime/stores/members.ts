@@ -1,11 +1,15 @@
 /** The stores of a program, and what each does in transactions: one that can promise promises, any other one decides. */
 
-import { AyesError, asAyesError } from "../api/errors.js";
+import { compact } from "../api/compact.js";
+import { AyesError, asAyesError, sentences } from "../api/errors.js";
 import type { Log } from "../api/log.js";
 import { checkName } from "../api/names.js";
-import type { Decider, Finding, Participant, Stores } from "../api/participant-api.js";
-import { reasonIn } from "./causes.js";
+import type { AnyParticipant, Decider, Finding, Stores } from "../api/participant-api.js";
 import { MissingTable } from "./decision-rows.js";
+import { canListPrepared } from "./method-names.js";
+import { factsOf, named, namedError } from "./naming.js";
+
+const CHECK_SETTINGS = "check its connection settings, credentials and permissions";
 
 export type MemberOptions = {
   log: Log | undefined;
@@ -17,9 +21,11 @@ export type MemberOptions = {
 
 export class Member {
   readonly name: string;
+  /** What messages call it, such as `database "orders"`. */
+  readonly label: string;
   readonly store: Stores[string];
   /** The store as one that promises, unless it was made to decide. */
-  readonly participant: Participant<unknown> | undefined;
+  readonly participant: AnyParticipant<unknown> | undefined;
   /** The store as one that decides, if it can. */
   readonly decider: Decider<unknown> | undefined;
   readonly #options: MemberOptions;
@@ -32,6 +38,7 @@ export class Member {
     this.store = store;
     this.participant = "decides" in store ? undefined : store;
     this.decider = "decides" in store ? store : store.decider;
+    this.label = `${this.decider ? "database" : "participant"} ${JSON.stringify(name)}`;
     this.#options = options;
   }
 
@@ -57,7 +64,7 @@ export class Member {
     const findings = isLazy && !this.participant ? [] : await this.store.check();
     const unable = findings.find(({ prevents, mayDecide }) => prevents && mayDecide && this.decider);
     const refusal = findings.find((finding) => finding.prevents && !(finding.mayDecide && unable));
-    if (refusal) throw new AyesError("invalid", this.#told(refusal));
+    if (refusal) throw new AyesError("invalid", named(this.label, refusal.says), { next: refusal.next });
     this.#unable = unable;
     const decides = !this.participant || unable !== undefined;
     this.#scope = decides && !isLazy ? await this.#madeScope() : await this.#formerScope();
@@ -66,14 +73,14 @@ export class Member {
     this.#tell(findings);
   }
 
-  get asParticipant(): Participant<unknown> {
+  get asParticipant(): AnyParticipant<unknown> {
     if (this.participant) return this.participant;
-    throw new AyesError("invalid", `store ${JSON.stringify(this.name)} cannot promise`);
+    throw new AyesError("invalid", `${this.label} cannot prepare transactions`);
   }
 
   get asDecider(): Decider<unknown> {
     if (this.decider) return this.decider;
-    throw new AyesError("invalid", `store ${JSON.stringify(this.name)} cannot decide`);
+    throw new AyesError("invalid", `${this.label} cannot act as the deciding database`);
   }
 
   /** Has it decide where no store has to: that takes a table. */
@@ -92,16 +99,20 @@ export class Member {
       return await this.decider?.scope();
     } catch (error) {
       const more = error instanceof MissingTable && (await this.#options.migration(this).catch(() => undefined));
-      throw more ? new AyesError("invalid", `${error.message}; ${more}`) : error;
+      throw namedError(
+        this.label,
+        more ? new AyesError("invalid", error.why.detail, { next: `${error.why.next}; ${more}` }) : error,
+      );
     }
   }
 
   /** Why it cannot be reached. Throws `invalid` when waiting does not help: for a wrong password. */
   requireAway(error: unknown): string {
-    const reason = reasonIn(error);
+    const reason = factsOf(error);
     const isAway = asAyesError(error).code === "unavailable" || this.store.explain?.(error)?.code === "unavailable";
-    if (!isAway) throw new AyesError("invalid", `store ${JSON.stringify(this.name)}: ${reason}`);
-    return reason;
+    if (isAway) return reason;
+    const next = error instanceof AyesError ? error.why.next : CHECK_SETTINGS;
+    throw new AyesError("invalid", named(this.label, reason, " cannot be used: "), compact({ next }));
   }
 
   /** A table that is not there, or not for this user, is none. */
@@ -118,12 +129,12 @@ export class Member {
       this.#options.log?.({ level: "warn", event: "store-weak", says: this.#told(finding), store });
     }
     if (!this.#unable) return;
-    const says = `store ${JSON.stringify(store)}: ${this.#unable.says}; so it decides in the transactions that use it, which needs no setting`;
+    const says = `${named(this.label, this.#unable.says)}. Ayes uses it as the deciding database, which needs no configuration. A transaction can include only one such database`;
     this.#options.log?.({ level: "info", event: "store-decides", says, store });
   }
 
   #told({ says, next }: Finding): string {
-    return `store ${JSON.stringify(this.name)}: ${says}; ${next}`;
+    return sentences(named(this.label, says), next);
   }
 }
 
@@ -131,17 +142,21 @@ export class Member {
 export function requireStores(stores: Stores): void {
   for (const [name, store] of Object.entries(stores)) {
     const { begin, check } = Object(store) as Partial<Record<string, unknown>>;
-    if (typeof begin === "function" && typeof check === "function") continue;
-    const detail = `store ${JSON.stringify(name)} is not one yet: make it of your pool or file, by postgres(pool), mysql(pool), pglite(db) or sqlite(path)`;
+    if (typeof begin !== "function" || typeof check !== "function") {
+      const detail = `${JSON.stringify(name)} in stores is not a participant. Wrap your pool or file with postgres(pool), mysql(pool), pglite(db) or sqlite(path)`;
+      throw new AyesError("invalid", detail);
+    }
+    if ("decides" in store || canListPrepared(store)) continue;
+    const detail = `participant ${JSON.stringify(name)} has no prepared() method. Add one that lists its prepared transactions, so that Ayes can resolve them after a crash`;
     throw new AyesError("invalid", detail);
   }
 }
 
 /** Says why a transaction cannot have both. */
 export function eitherOf(one: Member, other: Member): AyesError {
-  const names = [one, other].map(({ name }) => JSON.stringify(name)).join(" and ");
   const able = [one, other].find(({ remedy }) => remedy);
-  const next = able ? `for ${JSON.stringify(able.name)}, ${able.remedy}; or keep` : "keep";
-  const detail = `stores ${names} cannot be in one transaction, since neither can promise: ${next} the second write as a job`;
-  return new AyesError("invalid", detail);
+  const asJob = "write to one database, and send a job that writes to the other";
+  const next = able ? `for ${able.label}, ${able.remedy}. Alternatively, ${asJob}` : asJob;
+  const detail = `${one.label} and ${other.label} cannot be used in the same transaction, because neither uses prepared transactions and only one database can decide`;
+  return new AyesError("invalid", detail, { next });
 }

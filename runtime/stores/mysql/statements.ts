@@ -18,7 +18,8 @@ export function lockOf({ scope, owner }: NamedBranch): string {
 /** The branch's name, as XA has it. */
 export function xidOf(branch: NamedBranch): string {
   const name = nameOf(branch);
-  if (branchIn(name) === undefined) throw new AyesError("invalid", `this cannot name a branch: ${name}`);
+  if (branchIn(name) === undefined)
+    throw new AyesError("invalid", `${JSON.stringify(name)} is not a valid name for an XA transaction`);
   return `'${name.slice(0, name.lastIndexOf(":"))}', '${branch.store}', ${FORMAT_ID}`;
 }
 
@@ -67,7 +68,7 @@ export async function begin(
 }
 
 /** Promises, or ends a branch that has certainly written nothing. */
-export async function promise(connection: Connection, branch: NamedBranch): Promise<"promised" | "unchanged"> {
+export async function promise(connection: Connection, branch: NamedBranch): Promise<"prepared" | "unchanged"> {
   const { writes } = connection.guarded;
   if (writes === "nothing") {
     await rollBack(connection, branch);
@@ -84,7 +85,7 @@ export async function promise(connection: Connection, branch: NamedBranch): Prom
     unlimit(connection),
   ];
   const [row] = await connection.send(texts);
-  return row?.[0] === "unchanged" ? "unchanged" : "promised";
+  return row?.[0] === "unchanged" ? "unchanged" : "prepared";
 }
 
 /** Rolls back a branch that has not promised. After a deadlock the server refuses `xa end`, and needs none. */
