@@ -32,7 +32,10 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/runtime/slow-readers.long.test.ts": ["events queued for a live view", "lines queued for a recording"],
   "test/runtime/link-limits.long.test.ts": ["a frame from a connected client", "time for the rest of a frame"],
   "test/runtime/link.long.test.ts": ["concurrent calls per connected client"],
-  "test/runtime/overload.long.test.ts": ["concurrent transactions and reads", "requests to a node that does not respond"],
+  "test/runtime/overload.long.test.ts": [
+    "concurrent transactions and reads",
+    "requests to a node that does not respond",
+  ],
   "test/runtime/ballots.long.test.ts": ["votes that wait for people"],
   "test/runtime/access.test.ts": ["wrong tokens per source"],
 };
@@ -70,7 +73,13 @@ t.test("the size limits", async (t) => {
 
 t.test("a limit stands on one page", async (t) => {
   const pages = allPages().filter((page) => /^(docs\/|README|CHANGELOG)/.test(page));
-  for (const limit of [/last 50,000|50,000 (other|outcomes)/, /16 GiB/, /1,024 bytes/, /128 characters/, /five million/]) {
+  for (const limit of [
+    /last 50,000|50,000 (other|outcomes)/,
+    /16 GiB/,
+    /1,024 bytes/,
+    /128 characters/,
+    /five million/,
+  ]) {
     t.same(
       pages.filter((page) => limit.test(textOf(page))),
       [LIMITS_PAGE],

@@ -56,7 +56,8 @@ async function follow(t: Test, path: string, variables: NodeJS.ProcessEnv): Prom
   shell.stdout.on("data", (chunk) => {
     screen += chunk;
   });
-  const waitingPrompt = () => PROMPT.exec(shownOf(screen).at(-1) ?? "")?.find((_, at, [, , typed]) => at === 1 && !typed);
+  const waitingPrompt = () =>
+    PROMPT.exec(shownOf(screen).at(-1) ?? "")?.find((_, at, [, , typed]) => at === 1 && !typed);
   await until("the shell starts", () => waitingPrompt() !== undefined);
   const steps = stepsIn(page);
   t.ok(steps.length >= 5);
