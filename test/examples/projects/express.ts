@@ -1,20 +1,11 @@
-import { AyesError, connect } from "ayes";
-import express, { type ErrorRequestHandler } from "express";
-import { answerTo, place } from "./shop.js";
+import express from "express";
+import { close, putOrder } from "./shop.js";
 
-const shop = await connect(process.env.AYES_URL ?? "http://127.0.0.1:7411", { aborts: "throw" });
-const app = express();
-app.use(express.json());
-
-app.put("/orders/:id", async (request, response) => {
-  response.json(await place(shop, request.params.id, request.body));
-});
-const onError: ErrorRequestHandler = (error, _request, response, next) => {
-  if (!(error instanceof AyesError)) return next(error);
-  const { status, body } = answerTo(error);
+const routes = express().use(express.json());
+routes.put("/orders/:id", async (request, response) => {
+  const { status, body } = await putOrder(request.params.id, request.body);
   response.status(status).json(body);
-};
-app.use(onError);
+});
 
-const server = app.listen(Number(process.env.PORT ?? 3000));
-process.once("SIGTERM", () => server.close(() => shop.close()));
+const server = routes.listen(Number(process.env.PORT ?? 3000));
+process.once("SIGTERM", () => server.close(close));

@@ -1,20 +1,16 @@
-import { AyesError, connect } from "ayes";
 import Fastify from "fastify";
-import { answerTo, place } from "./shop.js";
+import { close, putOrder } from "./shop.js";
 
-const shop = await connect(process.env.AYES_URL ?? "http://127.0.0.1:7411", { aborts: "throw" });
-const app = Fastify();
-
-type Route = { Params: { id: string }; Body: Parameters<typeof place>[2] };
-app.put<Route>("/orders/:id", ({ params, body }) => place(shop, params.id, body));
-app.setErrorHandler((error, _request, reply) => {
-  if (!(error instanceof AyesError)) throw error;
-  const { status, body } = answerTo(error);
+const server = Fastify();
+server.put<{ Params: { id: string } }>("/orders/:id", async (request, reply) => {
+  const { status, body } = await putOrder(request.params.id, request.body);
   return reply.status(status).send(body);
 });
-
-await app.listen({ port: Number(process.env.PORT ?? 3000) });
-process.once("SIGTERM", async () => {
-  await app.close();
-  await shop.close();
+// A keep-alive connection whose request finishes during the shutdown would delay it for 72 seconds.
+server.addHook("onSend", async (_request, reply) => {
+  if (!server.server.listening) reply.header("connection", "close");
 });
+server.addHook("onClose", close);
+
+await server.listen({ port: Number(process.env.PORT ?? 3000) });
+process.once("SIGTERM", () => server.close());

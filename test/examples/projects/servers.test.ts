@@ -1,91 +1,93 @@
-/** The servers of the guide: two of each over one cluster, one after the other stopped while the other one serves. */
+/** The web servers of the manual: two instances of each share one database, and one shuts down while the other one serves. */
 
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
-import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "ayes";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { NO_POSTGRES } from "../../stores/postgres-server.js";
+import {
+  compiled,
+  lockOrders,
+  ORDERS,
+  POLLING,
+  run,
+  startCluster,
+  startServer,
+  startWorker,
+  TIMEOUT_MS,
+  usePostgres,
+} from "./harness.js";
 
-const PATIENCE_MS = 60_000;
-const AYES = "node_modules/ayes/dist/bundled/cli-main.cjs";
-const children: ChildProcess[] = [];
-let url = "";
-
-function start(words: string[], env = {}): ChildProcess {
-  const child = spawn(process.execPath, words, {
-    env: { ...process.env, ...env },
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  children.push(child);
-  return child;
-}
-
-beforeAll(async () => {
-  const data = `node_modules/.cache/data-${process.pid}`;
-  const ayes = start([AYES, "up", "--data", data, "--port", "0", "--json", "--log-level", "silent"]);
-  const [line] = await once(createInterface({ input: ayes.stdout as NodeJS.ReadableStream }), "line");
-  url = JSON.parse(line).ready;
-}, PATIENCE_MS);
-
-afterAll(async () => {
-  for (const child of children) child.kill("SIGKILL");
-});
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  return port;
-}
-
-async function put(port: number, id: string, order: unknown): Promise<[number, unknown]> {
-  const headers = { "content-type": "application/json" };
-  const about = { method: "PUT", headers, body: JSON.stringify(order) };
-  for (;;) {
-    const response = await fetch(`http://127.0.0.1:${port}/orders/${id}`, about).catch(() => undefined);
-    if (response) return [response.status, await response.json()];
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-}
+/** What Kubernetes allows by default between SIGTERM and SIGKILL. */
+const GRACE_PERIOD_MS = 30_000;
+const SHOP = [
+  "create table orders (id text primary key, item text not null, count int not null)",
+  "create table stock (item text primary key, n int not null)",
+  "insert into stock values ('tea', 4)",
+];
 
 /** A bare pattern in `toMatchObject` would match any text. */
 const refusal = (pattern: RegExp) => ({ error: expect.stringMatching(pattern) });
 
-for (const name of ["express", "fastify", "hono"]) {
-  test(
-    name,
-    async () => {
-      await using shop = await connect(url, { aborts: "throw" });
-      await shop.put("stock/tea", 3);
-      const ports = await Promise.all([freePort(), freePort()]);
-      const servers = ports.map((port) =>
-        start([`node_modules/.cache/servers/${name}.js`], { PORT: String(port), AYES_URL: url }),
-      );
-      const [one = 0, other = 0] = ports;
-      const tea = { item: "tea", count: 2 };
-      expect(await put(one, `${name}-1`, tea)).toEqual([200, tea]);
-      expect(await put(other, `${name}-1`, tea), "sent again").toEqual([200, tea]);
-      expect(await put(other, `${name}-2`, tea)).toMatchObject([409, refusal(/sold out/)]);
-      expect(await put(other, `${name}-3`, { item: "tea", count: -2 })).toMatchObject([400, refusal(/count/)]);
-      expect((await shop.get("stock/tea")).value).toBe(1);
-      servers[0]?.kill("SIGTERM");
-      expect(await once(servers[0] as ChildProcess, "exit"), "it ends cleanly").toEqual([0, null]);
-      expect(await put(other, `${name}-4`, { item: "tea", count: 1 })).toMatchObject([200, { count: 1 }]);
-    },
-    PATIENCE_MS,
-  );
-}
+describe.skipIf(NO_POSTGRES)("web servers", { timeout: TIMEOUT_MS }, () => {
+  const createDatabase = usePostgres();
 
-test(
-  "all stored values get another shape",
-  async () => {
-    await using shop = await connect(url, { aborts: "throw" });
-    await shop.put("orders/old", { item: "tea", amount: 5 });
-    const program = start(["node_modules/.cache/servers/reshape.js"], { AYES_URL: url });
-    expect(await once(program, "exit")).toEqual([0, null]);
-    expect((await shop.get("orders/old")).value).toEqual({ item: "tea", count: 5 });
-  },
-  PATIENCE_MS,
-);
+  test.for(["express", "fastify", "hono"])("%s", async (name) => {
+    const database = await createDatabase(...SHOP);
+    const instance = () => startServer([process.execPath, compiled(name)], database.env);
+    const [one, other] = [await instance(), await instance()];
+    const tea = { item: "tea", count: 2 };
+    const concurrent = await Promise.all([one, other, one, other].map(({ put }) => put("1", tea)));
+    expect(concurrent).toEqual(Array(4).fill([200, tea]));
+    expect(await other.put("1", tea), "sent again").toEqual([200, tea]);
+    expect(await other.put("1", { item: "tea", count: 1 }), "sent with another body").toEqual([200, tea]);
+    expect(await other.put("2", { item: "tea", count: 3 })).toMatchObject([409, refusal(/sold out/)]);
+    expect(await other.put("3", { item: "tea", count: -2 })).toMatchObject([400, refusal(/count/)]);
+    expect((await other.put("x".repeat(200), tea))[0], "the key is too long").toBe(name === "fastify" ? 414 : 400);
+    expect(await database.query("select n from stock")).toEqual([{ n: 2 }]);
+
+    const lock = await lockOrders(database);
+    const inProgress = one.put("4", { item: "tea", count: 1 });
+    await lock.waitForWriter();
+    one.child.kill("SIGTERM");
+    await expect.poll(one.isListening, POLLING).toBe(false);
+    await lock.release();
+    expect(await inProgress, "a request in progress finishes").toMatchObject([200, { count: 1 }]);
+    const late = sleep(GRACE_PERIOD_MS, "still running", { ref: false });
+    expect(await Promise.race([one.ended, late]), "it ends cleanly").toBe(0);
+
+    await database.disconnectClients();
+    expect(await other.put("2", { item: "tea", count: 1 }), "a refusal is not kept").toMatchObject([200, { count: 1 }]);
+    expect(await database.query("select id from orders order by id")).toEqual([{ id: "1" }, { id: "2" }, { id: "4" }]);
+    await expect.poll(await startWorker(database), POLLING).toEqual(["1", "2", "4"]);
+  });
+
+  test("NestJS", async () => {
+    const database = await createDatabase(ORDERS);
+    const instance = () => startServer([process.execPath, compiled("nestjs/main")], database.env);
+    const server = await instance();
+    expect(await server.put("1", { item: "tea" })).toEqual([200, { orderId: "1" }]);
+    expect(await server.put("1", { item: "tea" }), "sent again").toEqual([200, { orderId: "1" }]);
+    await expect.poll(server.output, POLLING).toContain("Confirming order 1");
+
+    const lock = await lockOrders(database);
+    const inProgress = server.put("2", { item: "tea" });
+    await lock.waitForWriter();
+    server.child.kill("SIGTERM");
+    await expect.poll(server.isListening, POLLING).toBe(false);
+    await lock.release();
+    expect(await inProgress, "a request in progress finishes").toEqual([200, { orderId: "2" }]);
+    expect(await server.ended, "NestJS raises the signal again after its hooks").toBe("SIGTERM");
+
+    const next = await instance();
+    const confirmed = () => (server.output() + next.output()).match(/Confirming order \d/g);
+    await expect.poll(confirmed, POLLING).toEqual(["Confirming order 1", "Confirming order 2"]);
+  });
+});
+
+test("all stored values get another shape", { timeout: TIMEOUT_MS }, async () => {
+  const url = await startCluster();
+  await using app = await connect(url, { aborts: "throw" });
+  await app.put("orders/old", { item: "tea", amount: 5 });
+  expect(await run([process.execPath, compiled("reshape")], { AYES_URL: url })).toMatchObject({ status: 0 });
+  expect((await app.get("orders/old")).value).toEqual({ item: "tea", count: 5 });
+});

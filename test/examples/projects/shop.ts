@@ -1,25 +1,41 @@
-import type { AyesError, ThrowingCluster } from "ayes";
+import { AyesError, join, postgres } from "ayes";
+import { Pool } from "pg";
 import { z } from "zod";
 
-const Order = z.object({ item: z.string(), count: z.int().positive() });
-type Order = z.infer<typeof Order>;
-
-/** Places an order once, however often a client sends it. */
-export function place(shop: ThrowingCluster, id: string, order: Order): Promise<Order> {
-  return shop.transaction(async (t) => {
-    const orders = t.collection("orders", Order);
-    const { value: placed } = await orders.get(id);
-    if (placed) return placed;
-    orders.put(id, order);
-    const left = await t.collection<number>("stock").update(order.item, (stock = 0) => stock - order.count);
-    return left < 0 ? t.abort(`${order.item} is sold out`) : order;
-  });
-}
-
+const Order = z.object({ item: z.string(), count: z.int32().positive() });
 const STATUS = { conflict: 409, rule: 409, unavailable: 503, unknown: 504, request: 400, broken: 500 } as const;
 
-/** What a client learns of a failure. After 503 and 504 it sends the same request again. */
-export function answerTo({ kind, message }: AyesError) {
-  const status = STATUS[kind];
-  return { status, body: { error: status < 500 ? message : "the shop is busy" } };
+const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.error);
+const app = await join({ db: postgres(pool) }, { aborts: "throw" });
+
+function placeOrder(id: string, { item, count }: z.infer<typeof Order>) {
+  return app.transaction(
+    async (t) => {
+      const db = await t.join("db");
+      const sale = await db.query("update stock set n = n - $2 where item = $1 and n >= $2", [item, count]);
+      if (sale.rowCount === 0) return t.abort(`${item} is sold out`);
+      await db.query("insert into orders values ($1, $2, $3)", [id, item, count]);
+      t.send("emails", { orderId: id });
+      return { item, count };
+    },
+    { id: `order-${id}` },
+  );
+}
+
+export async function putOrder(id: string, body: unknown) {
+  const order = Order.safeParse(body);
+  if (!order.success) return { status: 400, body: { error: z.prettifyError(order.error) } };
+  try {
+    return { status: 200, body: await placeOrder(id, order.data) };
+  } catch (error) {
+    if (!(error instanceof AyesError)) throw error;
+    const status = STATUS[error.kind];
+    if (status >= 500) console.error(error);
+    return { status, body: { error: status < 500 ? error.message : error.kind } };
+  }
+}
+
+export async function close() {
+  await app.close();
+  await pool.end();
 }

@@ -1,0 +1,21 @@
+import { join, postgres } from "ayes";
+import { Kysely, PostgresDialect } from "kysely";
+import { Pool } from "pg";
+
+type Tables = { orders: { id: string; item: string } };
+
+const pool = new Pool({ connectionString: process.env.DATABASE_URL });
+pool.on("error", console.error).on("connect", (client) => client.on("error", console.error));
+const kysely = new Kysely<Tables>({ dialect: new PostgresDialect({ pool }) });
+const app = await join({ db: postgres(kysely) }, { aborts: "throw" });
+
+const orderId = crypto.randomUUID();
+await app.transaction(async (t) => {
+  const db = await t.join("db");
+  await db.insertInto("orders").values({ id: orderId, item: "tea" }).execute();
+  t.send("emails", { orderId });
+});
+
+app.work<{ orderId: string }>("emails", async (job) => {
+  console.log(`Confirming order ${job.data.orderId}`);
+});

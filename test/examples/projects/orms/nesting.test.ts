@@ -1,0 +1,84 @@
+/** A transaction that an ORM begins on what `t.join` returns is a savepoint. */
+
+import { PrismaPg } from "@prisma/adapter-pg";
+import { PrismaClient } from "@prisma/client";
+import { join, type Participant, postgres } from "ayes";
+import { sql } from "drizzle-orm";
+import { drizzle } from "drizzle-orm/node-postgres";
+import knex from "knex";
+import { Kysely, PostgresDialect } from "kysely";
+import { Pool } from "pg";
+import { DataSource } from "typeorm";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { NO_POSTGRES } from "../../../stores/postgres-server.js";
+import { type Database, ORDERS, TIMEOUT_MS, usePostgres } from "../harness.js";
+
+/** Runs a statement in a nested transaction, and calls `then` before that transaction ends. */
+type Nest<Tx> = (db: Tx, statement: string, then: () => void) => Promise<unknown>;
+
+async function expectSavepoints<Tx>(database: Database, db: Participant<Tx>, nest: Nest<Tx>): Promise<void> {
+  await using app = await join({ db }, { aborts: "throw" });
+  const insert = (id: string) => `insert into orders values ('${id}', 'tea')`;
+  const fail = () => {
+    throw new Error("inner failure");
+  };
+  await app.transaction(async (t) => {
+    const tx = await t.join("db");
+    await nest(tx, insert("kept"), () => undefined);
+    await expect(nest(tx, insert("rolled back"), fail)).rejects.toThrow("inner failure");
+  });
+  const aborted = app.transaction(async (t) => {
+    await nest(await t.join("db"), insert("aborted"), () => undefined);
+    t.abort("outer failure");
+  });
+  await expect(aborted).rejects.toMatchObject({ code: "declined" });
+  expect(await database.query("select id from orders")).toEqual([{ id: "kept" }]);
+}
+
+describe.skipIf(NO_POSTGRES)("nested transactions", { timeout: TIMEOUT_MS }, () => {
+  const createDatabase = usePostgres();
+
+  test("Prisma", async () => {
+    const database = await createDatabase(ORDERS);
+    const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: database.url }) });
+    onTestFinished(() => prisma.$disconnect());
+    await expectSavepoints(database, postgres(prisma), (db, statement, then) =>
+      db.$transaction((inner) => inner.$executeRawUnsafe(statement).then(then)),
+    );
+  });
+
+  test("Drizzle", async () => {
+    const database = await createDatabase(ORDERS);
+    const pool = new Pool({ connectionString: database.url });
+    onTestFinished(() => pool.end());
+    await expectSavepoints(database, postgres(drizzle(pool)), (db, statement, then) =>
+      db.transaction((inner) => inner.execute(sql.raw(statement)).then(then)),
+    );
+  });
+
+  test("Knex", async () => {
+    const database = await createDatabase(ORDERS);
+    const client = knex({ client: "pg", connection: database.url });
+    onTestFinished(() => client.destroy());
+    await expectSavepoints(database, postgres(client), (db, statement, then) =>
+      db.transaction((inner) => inner.raw(statement).then(then)),
+    );
+  });
+
+  test("TypeORM", async () => {
+    const database = await createDatabase(ORDERS);
+    const source = await new DataSource({ type: "postgres", url: database.url }).initialize();
+    onTestFinished(() => source.destroy());
+    await expectSavepoints(database, postgres(source), (db, statement, then) =>
+      db.transaction((inner) => inner.query(statement).then(then)),
+    );
+  });
+
+  test("Kysely has none", async () => {
+    const pool = new Pool({ connectionString: (await createDatabase()).url });
+    onTestFinished(() => pool.end());
+    const db = postgres(new Kysely({ dialect: new PostgresDialect({ pool }) }));
+    await using app = await join({ db }, { aborts: "throw" });
+    await expect(app.transaction(async (t) => (await t.join("db")).transaction())).rejects.toThrow(/not supported/);
+  });
+});

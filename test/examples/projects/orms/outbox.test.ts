@@ -1,0 +1,45 @@
+/** The recipe for each ORM commits a row and a job together or not at all, and its worker survives lost connections. */
+
+import { join, postgres } from "ayes";
+import { Pool } from "pg";
+import { describe, expect, test } from "vitest";
+import { NO_POSTGRES } from "../../../stores/postgres-server.js";
+import { compiled, type Database, ORDERS, POLLING, run, start, TIMEOUT_MS, usePostgres } from "../harness.js";
+
+/** Makes the COMMIT fail, after the row and the job were both written. */
+const REFUSE_AT_COMMIT = [
+  "create table items (item text primary key)",
+  "alter table orders add foreign key (item) references items deferrable initially deferred",
+];
+
+describe.skipIf(NO_POSTGRES)("transactional outbox", { timeout: TIMEOUT_MS }, () => {
+  const createDatabase = usePostgres();
+
+  test.for(["prisma", "drizzle", "kysely", "knex", "typeorm"])("%s", async (name) => {
+    const database = await createDatabase(ORDERS, ...REFUSE_AT_COMMIT);
+    const command = [process.execPath, compiled(`orms/${name}`)];
+    const refused = await run(command, database.env);
+    expect(refused).toMatchObject({ status: 1, output: expect.stringMatching(/orders_item_fkey/) });
+    expect(await database.query("select id from orders")).toEqual([]);
+
+    await database.query("insert into items values ('tea')");
+    const { output } = start(command, database.env);
+    const confirmed = () => [...output().matchAll(/^Confirming order (.+)$/gm)].map(([, id]) => id);
+    await expect.poll(confirmed, POLLING).not.toEqual([]);
+    const orders = await database.query("select id, item from orders");
+    expect(orders).toEqual([{ id: confirmed()[0], item: "tea" }]);
+
+    await database.disconnectClients();
+    await send(database, "later");
+    await expect.poll(confirmed, POLLING).toContain("later");
+    expect(confirmed(), "the refused transaction left no job").toEqual([orders[0]?.id, "later"]);
+  });
+});
+
+async function send({ url }: Database, orderId: string): Promise<void> {
+  const pool = new Pool({ connectionString: url });
+  const app = await join({ db: postgres(pool) }, { aborts: "throw" });
+  await app.send("emails", { orderId });
+  await app.close();
+  await pool.end();
+}
