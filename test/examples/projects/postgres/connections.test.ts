@@ -70,7 +70,7 @@ describe.skipIf(NO_POSTGRES)("connections", { timeout: PATIENCE_MS }, () => {
     const refused = (db: object) =>
       expect((async () => join({ db: postgres(db as Pool) }))()).rejects.toMatchObject({
         code: "invalid",
-        message: expect.stringMatching(/shared connection|takes a pool/),
+        message: expect.stringMatching(/shared connection|takes a pg Pool/),
       });
     const client = closing(new Client(server.options), (db) => db.end());
     await client.connect();
