@@ -31,8 +31,8 @@ export const { setTimeout: promisedTimeout, setImmediate: promisedImmediate } = 
   clock?.timersPromisesModuleMethods,
 );
 
-/** A fake `now` is a property of the object itself, so the prototype still has the real one. */
-export const now: () => number = (Object.getPrototypeOf(nodePerformance) as typeof nodePerformance).now.bind(
+/** A fake `now` is a property of the object itself, so the prototype still has the real one. Bun has none on the prototype. */
+export const now: () => number = (Object.getPrototypeOf(nodePerformance).now ?? nodePerformance.now).bind(
   nodePerformance,
 );
 
