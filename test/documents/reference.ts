@@ -26,7 +26,7 @@ export function codeTable(): string {
 }
 
 type Parameter = { name: string; schema: { enum?: string[] } };
-type Operation = { summary?: string; parameters?: Parameter[] };
+type Operation = { summary?: string; description?: string; parameters?: Parameter[] };
 type Description = { paths: Record<string, Record<string, Operation>> };
 
 /** A table of all that a server answers, as it describes itself. */
@@ -48,11 +48,11 @@ export async function pathTable(): Promise<string> {
   }
 }
 
-/** What a request does; for one that must say so in the header `x-ayes`, only the word there. */
-function described({ summary = "", parameters = [] }: Operation): string {
-  const [, told] = /the header x-ayes: (\w+)/.exec(summary) ?? [];
-  const [header = told] = parameters.find(({ name }) => name === "x-ayes")?.schema.enum ?? [];
-  return header ? ` (${header})` : `: ${summary.replace(", in a transaction of its own", "").replaceAll("|", "\\|")}`;
+/** The summary of a request, and the value that it needs in the header `x-ayes`. */
+function described({ summary = "", description = "", parameters = [] }: Operation): string {
+  const [, named] = /the header x-ayes: (\w+)/.exec(`${summary} ${description}`) ?? [];
+  const [header = named] = parameters.find(({ name }) => name === "x-ayes")?.schema.enum ?? [];
+  return `: ${summary.replaceAll("|", "\\|")}${header ? ` (\`x-ayes: ${header}\`)` : ""}`;
 }
 
 /** A page with a table between its marks replaced. */

@@ -54,10 +54,13 @@ async function follow(t: Test, path: string, variables: NodeJS.ProcessEnv): Prom
   t.teardown(() => (shell.kill() ? once(shell, "exit") : undefined));
   let screen = "";
   shell.stdout.on("data", (chunk) => {
-    screen += chunk;
+    // After Ctrl-C, the shell prints its next prompt on the same line.
+    screen = `${screen}${chunk}`.replace("^C$", () => "^C\r\n$");
   });
-  const waitingPrompt = () =>
-    PROMPT.exec(shownOf(screen).at(-1) ?? "")?.find((_, at, [, , typed]) => at === 1 && !typed);
+  const waitingPrompt = () => {
+    const [, prompt, typed] = PROMPT.exec(shownOf(screen).at(-1) ?? "") ?? [];
+    return typed ? undefined : prompt;
+  };
   await until("the shell starts", () => waitingPrompt() !== undefined);
   const steps = stepsIn(page);
   t.ok(steps.length >= 5);
@@ -69,7 +72,7 @@ async function follow(t: Test, path: string, variables: NodeJS.ProcessEnv): Prom
       await until(`${command} prints its output`, () => shownOf(screen).length >= printed.length);
       shell.stdin.write("\u0003");
     }
-    await until(`${command} ends`, () => shownOf(screen.replace("^C", "^C\r\n")).length > 1 && !!waitingPrompt());
+    await until(`${command} ends`, () => shownOf(screen).length > 1 && waitingPrompt() !== undefined);
     const shown = shownOf(screen).slice(1, -1);
     if (isAsSaid(printed, shown)) t.pass(command);
     else t.same(shown, printed, command);
