@@ -58,6 +58,7 @@ export type { OpenOptions } from "./cluster/open-options.js";
 export {
   type OpenedParticipant,
   type ParticipantSetup,
+  type PreparedProcess,
   type PromisingProgram,
   participantContract,
   type TestFunction,

@@ -41,10 +41,7 @@ export class Gate {
 
   /** Refuses all further calls since the transaction has ended by itself, with its connection for example. */
   lose(cause: unknown): void {
-    const error = new AyesError(
-      "store-away",
-      `the database transaction ended unexpectedly: ${asAyesError(cause).message}`,
-    );
+    const error = new AyesError("store-away", `the transaction ended unexpectedly: ${asAyesError(cause).message}`);
     this.#loss ??= Object.assign(error, { cause });
   }
 
