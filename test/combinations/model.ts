@@ -115,7 +115,7 @@ function answersOf(scenario: Scenario): (string | RegExp)[] {
     case "deferred violation":
       return [/^aborted with store-refused: .*foreign key/is];
     case "repeated id":
-      return [committed, scenario.caller === "transaction" ? committed : /^aborted with declined: job .* is done$/];
+      return [committed, scenario.caller === "transaction" ? committed : /^aborted with declined: job .* is already completed$/];
     case "concurrent id":
       return [`committed: ${RIVAL_ANSWER}`];
     default:
@@ -153,7 +153,7 @@ export function refusalOf(configuration: Configuration, scenario: Scenario): Reg
     return new RegExp(`^threw invalid: (?=.*"${decider}")(?=.*etcd).*(promise|prepare)`);
   }
   return lacksSecondConnection(configuration, scenario)
-    ? /^aborted with overloaded: .*second connection.*pool/
+    ? /^aborted with overloaded: .*pool.*second connection/
     : undefined;
 }
 

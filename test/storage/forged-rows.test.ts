@@ -49,5 +49,8 @@ t.test("rows of data and of changes likewise", async (t) => {
   for (const content of [[1, 2, 3], [1, 2, "3", new Uint8Array(1)], {}, 7]) {
     t.equal(decodeChanges(7, sealed(content)), undefined, JSON.stringify(content));
   }
-  t.throws(() => decodeChanges(7, sealed([1, 1, 1, packed([[1, 2, 3]])]))?.parts(), /no changes/);
+  t.throws(
+    () => decodeChanges(7, sealed([1, 1, 1, packed([[1, 2, 3]])]))?.parts(),
+    /change history has an invalid format/,
+  );
 });

@@ -53,24 +53,27 @@ function refused(t: Test, folder: string, refusal: Refusal, creates = [false, tr
 
 t.test("a missing store is not made when it should be there", async (t) => {
   const folder = temporaryFolder(t);
-  refused(t, folder, { code: "no-store", message: /holds no store of n1; put its folder back/ }, [false]);
+  refused(t, folder, { code: "no-store", message: /does not contain the storage of node n1/ }, [false]);
   t.throws(() => openStore(join(folder, "nowhere")), { code: "no-store" });
 });
 
 t.test("a data file of 0 bytes is not opened as a new store", async (t) => {
   const { folder, data } = filled(t);
   truncateSync(data, 0);
-  refused(t, folder, { code: "empty-store", message: /held data and is empty now; put its data back/ });
+  refused(t, folder, {
+    code: "empty-store",
+    message: /is empty, but it held data before\. Ayes will not start the node/,
+  });
 });
 
 t.test("a missing data file is not made again", async (t) => {
   const { folder, data } = filled(t);
   rmSync(data);
-  refused(t, folder, { code: "empty-store", message: /put its data back/ });
+  refused(t, folder, { code: "empty-store", message: /is empty, but it held data before/ });
   rmSync(join(folder, "lmdb"), { recursive: true });
-  refused(t, folder, { code: "empty-store", message: /put its data back/ });
+  refused(t, folder, { code: "empty-store", message: /is empty, but it held data before/ });
   rmSync(join(folder, "mark"));
-  refused(t, folder, { code: "empty-store", message: /put its data back/ });
+  refused(t, folder, { code: "empty-store", message: /is empty, but it held data before/ });
 });
 
 t.test("a new, empty environment in place of the old one is refused", async (t) => {
@@ -90,7 +93,7 @@ t.test("a cut data file is refused before it is read", async (t) => {
     truncateSync(data, size);
     refused(t, folder, {
       code: "damaged-store",
-      message: /was cut, or is an older copy: it had \d+ bytes and has \d+; restore/,
+      message: /was truncated or replaced by an older copy: it had \d+ bytes and now has \d+/,
     });
   }
 });
@@ -103,12 +106,18 @@ t.test("an older copy of the data is refused", async (t) => {
   openStore(folder).close();
   rmSync(join(folder, "lmdb"), { recursive: true });
   cpSync(copy, join(folder, "lmdb"), { recursive: true });
-  refused(t, folder, { code: "stale-store", message: /an older copy: it ends at commit \d+, but commit \d+ was done/ });
+  refused(t, folder, {
+    code: "stale-store",
+    message: /an older copy: it ends at commit \d+, but the node had reached commit \d+/,
+  });
 });
 
 t.test("another node's or another cluster's folder is refused", async (t) => {
   const { folder } = filled(t);
-  t.throws(() => openStore(folder, false, "n2"), { code: "foreign-store", message: /belongs to node n1 .* not to n2/ });
+  t.throws(() => openStore(folder, false, "n2"), {
+    code: "foreign-store",
+    message: /belongs to node n1 .* not to node n2/,
+  });
   t.throws(() => openStore(folder, true, "n1", "xyz"), { code: "foreign-store", message: /cluster abc/ });
   openStore(folder).close();
 });
@@ -147,7 +156,7 @@ t.test("a changed byte in a file beside the environment is noticed", async (t) =
       const changed = Buffer.from(bytes);
       changed.writeUInt8(changed.readUInt8(at) ^ 1, at);
       writeFileSync(join(folder, name), changed);
-      refused(t, folder, { code: "damaged-store", message: /is damaged; put a copy of it back/ });
+      refused(t, folder, { code: "damaged-store", message: /is damaged\. Restore the file/ });
     }
     writeFileSync(join(folder, name), bytes);
     openStore(folder).close();

@@ -37,11 +37,14 @@ t.test("a function for SQLite must open a new connection to a file", { skip: NO_
   const file = `${temporaryFolder(t)}/shop.db`;
   const db = openSqlite(file);
   db.exec("create table users (name text)");
-  await t.rejects(join({ db: sqlite(() => db) }), { code: "invalid", message: /returns the same one twice/ });
+  await t.rejects(join({ db: sqlite(() => db) }), { code: "invalid", message: /returned the same connection twice/ });
   db.exec("insert into users values ('Ann')");
   t.notOk(existsSync(`${file}-wal`), "the connection of the application is still open, with its settings");
   db.close();
-  await t.rejects(join({ db: sqlite(() => openSqlite(":memory:")) }), { code: "invalid", message: /in memory/ });
+  await t.rejects(join({ db: sqlite(() => openSqlite(":memory:")) }), {
+    code: "invalid",
+    message: /in-memory database is not supported/,
+  });
 });
 
 t.test("a wait for the lock of an SQLite file does not blame a pool", { skip: NO_SQLITE }, async (t) => {

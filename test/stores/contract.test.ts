@@ -6,29 +6,29 @@ import { type Fault, FaultyStore, type Handle } from "./faulty-store.js";
 
 /** Faults, and the rule by which each is found, in a few words of its name. */
 const FAULTS: Record<Fault, RegExp> = {
-  "hides promises": /is listed/,
-  "shows promises": /nobody sees/,
-  "forgets to commit": /its owner commits/,
-  "only the owner ends": /anybody commits/,
-  "commits twice": /twice is once/,
-  "drops what is unknown": /after `unknown`/,
-  "keeps locks": /leaves nothing/,
+  "hides promises": /branch is listed/,
+  "shows promises": /changes are not visible/,
+  "forgets to commit": /the owner can commit/,
+  "only the owner ends": /another process can commit/,
+  "commits twice": /commits are idempotent/,
+  "drops what is unknown": /after `end\("unknown"\)`/,
+  "keeps locks": /leaves no changes or locks/,
   "loses the first half": /failed statement/,
-  "keeps what was only read": /only read/,
-  "leaks connections": /only read/,
-  "complains of what has ended": /is quiet/,
-  "dies with its program": /SIGKILL of its program/,
-  "dies with the store": /SIGKILL of the store/,
-  "waits for a stopped owner": /does not stop others/,
-  "obeys who wakes": /obeys when it wakes/,
-  "fails on a second recovery": /two recoveries/,
-  "cuts names": /greatest length/,
-  "lists others": /neither listed/,
-  "ends others": /nor touched/,
-  "needs a setting": /lets it take part/,
+  "keeps what was only read": /read-only branch/,
+  "leaks connections": /read-only branch/,
+  "complains of what has ended": /unknown branch does nothing/,
+  "dies with its program": /SIGKILL of its process/,
+  "dies with the store": /SIGKILL of the participant's server/,
+  "waits for a stopped owner": /does not block a rollback/,
+  "obeys who wakes": /cannot commit afterwards/,
+  "fails on a second recovery": /concurrent recoveries/,
+  "cuts names": /name of 64 characters/,
+  "lists others": /are not listed/,
+  "ends others": /affects only the given branch/,
+  "needs a setting": /accepts a correct configuration/,
   "is vague": /names the setting/,
-  "gives connections back": /back to its pool/,
-  "waits for ever": /beyond the deadline/,
+  "gives connections back": /returns to the pool/,
+  "waits for ever": /ends by the deadline/,
 };
 
 /** The tests that fail, with why, and all. */
@@ -63,11 +63,11 @@ t.test("rules that the setup or the store does not allow are skipped, and say wh
   const { names, failed } = await prove({ ...least, isExclusive: true });
   t.same([...failed], []);
   t.same(names.map((name) => /\(skipped: (.*)\)/.exec(name)?.[1]).filter(Boolean), [
-    "one program at a time has the store",
+    "only one process at a time can open the participant",
     "the setup has no `fail`",
     "the setup has no `start`",
     "the setup has no `restart`",
-    "one program at a time has the store",
+    "only one process at a time can open the participant",
     "the setup has no `unfit`",
   ]);
 });

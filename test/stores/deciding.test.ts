@@ -91,7 +91,10 @@ for (const [how, begin] of Object.entries({ embedded, connected })) {
         (await tx.join("cart")).set("6", "tea");
         (await tx.join("orders")).set("6", "tea");
       });
-      await t.rejects(both, { code: "invalid", message: /"cart" and "orders" cannot be in one transaction/ });
+      await t.rejects(both, {
+        code: "invalid",
+        message: /"cart" and database "orders" cannot be used in the same transaction/,
+      });
       t.equal(cart.committed.size, 0);
     });
 

@@ -47,7 +47,7 @@ t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {
       });
     await t.rejects(
       sell((tx) => tx.put("sold", 1)),
-      { code: "invalid", message: /"orders" cannot promise, and neither/ },
+      { code: "invalid", message: /"orders" cannot prepare transactions, so it cannot commit together with keys/ },
     );
     t.equal(stores.stock.promises.size + stores.stock.committed.size, 0);
     await sell(() => undefined);
@@ -81,7 +81,7 @@ t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {
     t.match(await type("tx", "put", "typed", "1,", "add", "sum of typed", "2"), { code: 0, out: /^committed/ });
     t.match(await type("get", "typed"), { code: 0, out: "1\n" });
     t.match(await type("scan", "sum of"), { code: 0, out: /sum of typed.*2/ });
-    t.match(await type("status"), { code: 2, err: /etcd keeps keys only/ });
+    t.match(await type("status"), { code: 2, err: /this operation is not available with etcd/ });
   });
 
   t.test("data moves there and back", async (t) => {

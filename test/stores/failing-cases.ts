@@ -14,7 +14,7 @@ export function failEverywhere(kind: Kind, role: Role): void {
       t.equal(await scene.sell(one), "", `${one.step}: ${one.fault} ${one.moment}`);
     }
     t.equal(await scene.sellAndKill(), "", "killed after its answer");
-    const isWarned = [...scene.warnings].some((says) => /binary log.*its replicas can stop/.test(says));
+    const isWarned = [...scene.warnings].some((says) => /binary log.*replication can stop/.test(says));
     t.equal(isWarned, (kind === "mariadb") === (role === "promises"), "MariaDB warns of its replicas if it promises");
     await scene.open();
     t.equal(await scene.sellAndKill(), "", "by the next program");

@@ -34,7 +34,7 @@ t.test("it commits together with a store that promises", { skip }, async (t) => 
     await pool.end();
     await server.stop();
   });
-  t.match(said, [{ event: "store-decides", says: /a Galera cluster has no XA/ }]);
+  t.match(said, [{ event: "store-decides", says: /Galera clusters do not support XA/ }]);
   const sell = (id: number) =>
     both.transaction(async (t) => {
       (await t.join("stock")).set(String(id), -1);

@@ -162,7 +162,7 @@ t.test("keys beside rows", { skip: NO_POSTGRES }, async (t) => {
     await using shop = await join({ orders: postgres(bare) }, { aborts: "throw" });
     const refused = {
       code: "invalid",
-      message: /run this as the owner of their schema: create table if not exists public.ayes_keys/,
+      message: /Run this SQL as the owner of the schema: create table if not exists public.ayes_keys/,
     };
     await t.rejects(shop.get("a"), refused);
     const count = () =>

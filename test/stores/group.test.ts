@@ -51,9 +51,12 @@ t.test("an answer that is lost is asked for", async (t) => {
 });
 
 t.test("without one that can decide there is no group", async (t) => {
-  await t.rejects(join({ stock: new PlainStore() }), { code: "invalid", message: /has to decide: postgres\(pool\)/ });
+  await t.rejects(join({ stock: new PlainStore() }), {
+    code: "invalid",
+    message: /can hold the decision log\. Add postgres\(pool\)/,
+  });
   const bare = { orders: new DecidingStore(), stock: { connect: () => undefined } as never };
-  await t.rejects(join(bare), { code: "invalid", message: /"stock" is not one yet.*postgres\(pool\)/ });
+  await t.rejects(join(bare), { code: "invalid", message: /"stock" in stores is not a participant.*postgres\(pool\)/ });
 });
 
 /** Names its branches when they begin, as MariaDB does. */
@@ -102,7 +105,8 @@ t.test("of several databases that cannot promise, each transaction may use one",
   });
 
   await t.test("two of them are refused with their names", async (t) => {
-    const message = /"orders" and "cart" cannot be in one transaction.*keep the second write as a job/;
+    const message =
+      /"orders" and database "cart" cannot be used in the same transaction.*send a job that writes to the other/;
     await t.rejects(write("orders", "cart"), { code: "invalid", message });
     t.notOk(orders.committed.has("orders,cart"));
   });

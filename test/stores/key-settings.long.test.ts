@@ -184,7 +184,7 @@ t.test("type parsers of the application do not change our results", { skip: SKIP
   const ended = await shop.transaction(async (t) => {
     await (await t.join("other")).query("select set_config('ayes.txn', 'another', true)");
   });
-  t.match(ended, { outcome: "aborted", why: { detail: /has ended the transaction by itself/ } });
+  t.match(ended, { outcome: "aborted", why: { detail: /ended the transaction with its own COMMIT or ROLLBACK/ } });
 });
 
 t.test("a read of MariaDB's default level sees no uncommitted key", { skip: SKIP.MariaDB }, async (t) => {
@@ -224,6 +224,9 @@ t.test("databases that only speak the protocol cannot hold keys", async (t) => {
   await t.test("TiDB", { skip: SKIP.MariaDB }, async (t) => {
     const database = await (await startSqlServer(t, "MariaDB", { version: "8.0.11-TiDB-v8.1.0" })).database();
     await using shop = await join({ db: database.store() });
-    await t.rejects(shop.send("mails", 1), { code: "invalid", message: /^TiDB cannot hold keys or jobs, because/ });
+    await t.rejects(shop.send("mails", 1), {
+      code: "invalid",
+      message: /^database "db": TiDB cannot hold keys or jobs, because/,
+    });
   });
 });

@@ -52,7 +52,8 @@ async function forget<Handle>(t: Test, { store, run, count, answersAtOnce }: Dat
     await write();
     await write();
   };
-  const refused = "the function has ended before all of its statements: await each; nothing was written";
+  const refused =
+    'the transaction function returned before all of its statements were sent to database "orders". Nothing was written. Await every statement inside the transaction function';
   const expected = answersAtOnce
     ? { ended: "committed", rows: 3, key: 1 }
     : { ended: refused, rows: 0, key: undefined };

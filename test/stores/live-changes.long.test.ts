@@ -87,7 +87,7 @@ for (const kind of KINDS) {
       await database.query("drop table ayes_keys");
       const failures = () => log.filter(({ event }) => event === "background-failed");
       await until("the failure is logged", () => failures().length > 0);
-      t.match(failures(), [{ level: "warn", says: /"db": the maintenance of keys fails.*ayes_keys/ }]);
+      t.match(failures(), [{ level: "warn", says: /"db": key maintenance failed.*ayes_keys/ }]);
       t.match(await shop.put("a", 2), { outcome: "aborted", why: { detail: /ayes_keys/ } });
     });
 
@@ -113,7 +113,7 @@ for (const kind of KINDS) {
         await setReadOnly("on");
         // A commit over a connection that was just closed would have an unknown outcome.
         await shop.get("a", PATIENT).catch(() => undefined);
-        const refused = { outcome: "aborted", why: { code: "store-away", detail: /"db": the database is read-only/ } };
+        const refused = { outcome: "aborted", why: { code: "store-away", detail: /database "db" is read-only/ } };
         t.match(await shop.send("mails", 1), refused);
         const order = () =>
           shop.transaction(

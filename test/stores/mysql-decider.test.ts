@@ -48,7 +48,7 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
     const branch = await decider.begin(txn, OPTIONS);
     await branch.handle.query("insert into orders values (2)");
     t.equal(await decider.verdict(txn), "aborted");
-    await t.rejects(branch.commit([]), { code: "abandoned", message: /ruled it out/ });
+    await t.rejects(branch.commit([]), { code: "abandoned", message: /recovery in another process aborted it/ });
     await branch.end();
     t.equal(await decider.verdict(txn), "aborted");
     t.same(await orders(), [1]);
@@ -73,11 +73,11 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
     return (rows as unknown[]).length;
   }
 
-  await t.test("refuses a transaction that is older than a day by its clock", async (t) => {
+  await t.test("refuses a transaction that is began more than a day ago by its clock", async (t) => {
     const branch = await decider.begin(newId(), OPTIONS);
     await branch.handle.query("insert into orders values (3)");
     await branch.handle.query(`set timestamp = unix_timestamp() + ${DAY_S}`);
-    await t.rejects(branch.commit(["stock"]), { code: "abandoned", message: /older than a day/ });
+    await t.rejects(branch.commit(["stock"]), { code: "abandoned", message: /began more than a day ago/ });
     t.same(await orders(), [1]);
   });
 
@@ -158,7 +158,11 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
       "set @x = 1, autocommit = 1",
       "start transaction with consistent snapshot",
     ]) {
-      await t.rejects(async () => branch.handle.query(text), { code: "invalid", message: /nothing was sent/ }, text);
+      await t.rejects(
+        async () => branch.handle.query(text),
+        { code: "invalid", message: /the statement was not sent/ },
+        text,
+      );
       await t.rejects(async () => branch.handle.prepare(text), { code: "invalid" }, text);
     }
     await branch.handle.query("create temporary table mine (said text) select 'commit; truncate' as said");
@@ -169,7 +173,7 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
     const careless = await begin();
     await careless.handle.query("call hasty()");
     await careless.handle.query("insert into orders values (13)");
-    await t.rejects(careless.commit([]), { code: "abandoned", message: /procedure.*may be committed/ });
+    await t.rejects(careless.commit([]), { code: "abandoned", message: /procedure.*may have been committed/ });
     t.same(await orders(), [1, 8, 11, 12], "what comes after the procedure is undone");
     await pool.query("delete from orders where id > 10");
   });

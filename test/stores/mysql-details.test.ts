@@ -100,7 +100,7 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
   await t.test("the function can neither commit nor change tables", async (t) => {
     const branch = await begin();
     await branch.handle.query(change);
-    await t.rejects(async () => branch.handle.commit(), { code: "invalid", message: /COMMIT would end/ });
+    await t.rejects(async () => branch.handle.commit(), { code: "invalid", message: /COMMIT is not allowed/ });
     await t.rejects(branch.handle.query("create table other (id int)"), { message: /^XAER_RMFAIL/ });
     await t.rejects(branch.handle.query("/* hidden */ commit"), { message: /^XAER_RMFAIL/ });
     branch.handle.release();
@@ -187,7 +187,10 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
     const away = mysql(far);
     await far.query("select 1");
     line.mute();
-    await t.rejects(begin({ deadlineMs: 100 }, away), { code: "unavailable", message: /not answered/ });
+    await t.rejects(begin({ deadlineMs: 100 }, away), {
+      code: "unavailable",
+      message: /did not respond within 100 ms/,
+    });
     await (await begin({}, away)).end("aborted");
     await far.end();
     line.close();
@@ -206,7 +209,7 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
     await outside.query("set global innodb_flush_log_at_trx_commit = 2");
     const findings = await store.check();
     t.match(findings, [
-      { prevents: false, says: /power cut/, next: /innodb_flush_log_at_trx_commit = 1/ },
+      { prevents: false, says: /power failure/, next: /innodb_flush_log_at_trx_commit = 1/ },
       { prevents: false, says: /logs \(MyISAM\)/, next: /InnoDB/ },
     ]);
   });

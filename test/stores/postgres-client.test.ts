@@ -65,7 +65,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
       };
       rest().catch(() => undefined);
     });
-    await t.rejects(careless, { code: "invalid", message: /await each; nothing was written/ });
+    await t.rejects(careless, { code: "invalid", message: /Nothing was written\. Await every statement/ });
     t.equal(await count("careless"), 0);
   });
 
@@ -125,7 +125,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     t.teardown(() => both.close());
     await stock.end();
     const late = both.transaction(async (t) => void (await t.join("stock")));
-    const closed = { code: "invalid", message: /has closed the pool of store "stock"; nothing was written/ };
+    const closed = { code: "invalid", message: /has closed the pool of database "stock"\. Nothing was written/ };
     await t.rejects(late, closed);
     const caught = both.transaction(async (t) => {
       await (await t.join("orders")).query("insert into orders values ('closed')");
@@ -149,7 +149,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
       },
       { deadlineMs: 1500 },
     );
-    t.match(await work, { outcome: "aborted", why: { detail: /^store "stock": .*timeout/ } });
+    t.match(await work, { outcome: "aborted", why: { detail: /^database "stock": .*timeout/ } });
     await holder.query("rollback");
     holder.release();
   });
@@ -165,7 +165,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
       },
       { deadlineMs: 500 },
     );
-    t.match(await work, { outcome: "aborted", why: { detail: /pool of store "orders" has no free connection/ } });
+    t.match(await work, { outcome: "aborted", why: { detail: /pool of database "orders" has no free connection/ } });
   });
 
   await t.test("a server that stops does not end a program that has no listener for it", async (t) => {
@@ -187,7 +187,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     await client.query("begin");
     await client.query({ text: "insert into orders values ($1)", values: ["undone"] });
     await client.query({ text: "rollback" });
-    await t.rejects(client.query("commit"), { code: "invalid", message: /return from its function/ });
+    await t.rejects(client.query("commit"), { code: "invalid", message: /Return from the function/ });
     await new Promise<void>((resolve) => {
       client.query("commit", [], (error) => {
         t.match(error, { code: "invalid" });
@@ -200,7 +200,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     await branch.end("committed");
     t.same([await count("kept"), await count("undone")], [1, 0]);
     const late = client.query("insert into orders values ('late')");
-    await t.rejects(late, { code: "invalid", message: /has ended/ });
+    await t.rejects(late, { code: "invalid", message: /has already ended/ });
   });
 
   await t.test("limits of time end with the transaction", async (t) => {
@@ -231,7 +231,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     const { branch } = await begin(store);
     await branch.handle.query("insert into orders values ('one')");
     await branch.promise();
-    await t.rejects(begin(store, 50), { code: "unavailable", message: /no connection was free in time/ });
+    await t.rejects(begin(store, 50), { code: "unavailable", message: /no free connection in its pool within 50 ms/ });
     await branch.end("committed");
     t.equal(await count("one"), 1);
     const next = await begin(store);

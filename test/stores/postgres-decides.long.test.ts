@@ -65,7 +65,7 @@ for (const kind of KINDS) {
         (await t.join("stock")).set(id, -1);
       });
 
-    const says = /"orders".*max_prepared_transactions is 0; so it decides in the transactions that use it/;
+    const says = /"orders".*max_prepared_transactions is 0\. Ayes uses it as the deciding database/;
     t.match(
       said.filter(({ event }) => event === "store-decides"),
       [{ level: "info", says }],
@@ -93,7 +93,7 @@ for (const kind of KINDS) {
       failing,
       {
         code: "store-refused",
-        message: /a statement had failed \(column "nothing" does not exist\)/,
+        message: /an earlier statement failed \(column "nothing" does not exist\)/,
       },
       "the error was caught",
     );
@@ -122,7 +122,7 @@ t.test("a question and a commit", { skip: NO_POSTGRES }, async (t) => {
   await t.test("a question rules out what is not decided", async (t) => {
     const { txn, branch } = await begin();
     t.equal(await decider.verdict(txn), "aborted");
-    await t.rejects(branch.commit(["stock"]), { code: "abandoned", message: /ruled it out/ });
+    await t.rejects(branch.commit(["stock"]), { code: "abandoned", message: /recovery in another process aborted it/ });
     await branch.end();
     t.equal(await decider.verdict(txn), "aborted");
     t.equal(await orders(), 0);
@@ -172,7 +172,7 @@ t.test("a question and a commit", { skip: NO_POSTGRES }, async (t) => {
     await pool.query("select pg_terminate_backend(pid) from pg_stat_activity where state like 'idle in transaction%'");
     await t.rejects(branch.commit(["stock"]), {
       code: "abandoned",
-      message: /its connection was lost before its commit/,
+      message: /the connection was lost before the commit/,
     });
     await branch.end();
     t.equal(await decider.verdict(txn), "aborted");
@@ -186,7 +186,7 @@ t.test("a question and a commit", { skip: NO_POSTGRES }, async (t) => {
     const scope = postgres(guest, { decides: true }).scope();
     await t.rejects(scope, {
       code: "invalid",
-      message: /run this as the owner of its schema: create table ayes_decisions \(/,
+      message: /Run this SQL as the owner of the schema: create table ayes_decisions \(/,
     });
   });
 });

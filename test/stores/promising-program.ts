@@ -8,6 +8,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { BranchId, OpenedParticipant, PromisingProgram } from "../../runtime/client.js";
+import { prepareBranch } from "../../runtime/stores/method-names.js";
 
 /** What a module has to export to be opened here. `options` come as JSON. */
 export type Entries<Options, Handle> = {
@@ -47,7 +48,7 @@ if (process.argv[1] === PROGRAM) {
   const { participant, close } = await open(options);
   const begun = await participant.begin(branch, { deadlineMs: DEADLINE_MS });
   await write(begun.handle, name, text);
-  await begun.promise();
+  await prepareBranch(begun);
   console.log("promised");
   await once(createInterface({ input: process.stdin }), "line");
   await begun.end("committed").catch(() => undefined);

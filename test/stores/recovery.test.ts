@@ -49,7 +49,7 @@ t.test("while a cluster is open", async (t) => {
     orders.trouble.set("promised", fail("", { code: "ECONNREFUSED" }));
     await until("it is told", () => said("store-away").length > 0);
     await sleep(LOOKS_MS);
-    t.match(said("store-away"), [{ level: "warn", store: "orders", says: /"orders" does not answer: ECONNREFUSED/ }]);
+    t.match(said("store-away"), [{ level: "warn", store: "orders", says: /"orders" is unavailable: ECONNREFUSED/ }]);
     t.equal(said("store-back").length, 0);
     orders.trouble.clear();
     await until("it is back", () => said("store-back").length > 0);
@@ -60,14 +60,12 @@ t.test("while a cluster is open", async (t) => {
   await t.test("a promise that the store does not let go of is told with the reason", async (t) => {
     orders.trouble.set("end", fail("permission denied", { hint: "Must be its owner." }));
     await sell();
-    const reason = /cannot (?:be ended|end it yet): permission denied: Must be its owner$/;
+    const reason = /cannot resolve (?:it|the transaction yet): permission denied: Must be its owner$/;
     await until("it was tried", async () => JSON.stringify(await shop.doubt.list()).includes("problem"));
     t.match(await shop.doubt.list(), [{ logs: [{ proves: reason }], objections: { commit: reason } }]);
     t.match(await shop.metrics(), /ayes_store_stuck\{store="orders"\} 1/);
     await until("it is logged", () => said("store-stuck").length > 0);
-    t.match(said("store-stuck"), [
-      { store: "orders", says: /permission denied: Must be its owner; it is tried again/ },
-    ]);
+    t.match(said("store-stuck"), [{ store: "orders", says: /permission denied: Must be its owner\. Ayes retries/ }]);
     orders.trouble.clear();
     await until("it is ended", () => orders.committed.size === 1);
     t.match(await shop.metrics(), /ayes_store_stuck\{store="orders"\} 0/);

@@ -23,7 +23,7 @@ t.test("the transaction of all stores ends with its function alone", async (t) =
     "rollback /* to */",
   ];
   for (const text of [...plain, ...commented]) {
-    t.throws(() => new Savepoints("postgres").rewrite(text), { code: "invalid", message: /return from its function/ });
+    t.throws(() => new Savepoints("postgres").rewrite(text), { code: "invalid", message: /Return from the function/ });
   }
 });
 

@@ -64,7 +64,7 @@ t.test("a function cannot end the transaction of all stores", { skip }, async (t
   for (const end of ["commit", "select 1; END TRANSACTION", "rollback"]) {
     await t.rejects(
       sell("1", (orders) => orders.exec(end)),
-      { code: "invalid", message: /would end the transaction/ },
+      { code: "invalid", message: /is not allowed inside a transaction function/ },
     );
   }
   await sell("2", (orders) => {
@@ -78,15 +78,18 @@ t.test("a function cannot end the transaction of all stores", { skip }, async (t
       t.throws(() => orders.exec("insert or rollback into orders values ('2', 'again')"));
       t.throws(() => orders.exec("insert into orders values ('5', 'alone')"), { code: "store-away" });
     });
-    await t.rejects(undone, { message: /the transaction was lost: UNIQUE constraint failed/ });
+    await t.rejects(undone, { message: /"orders": the transaction ended unexpectedly: UNIQUE constraint failed/ });
   });
   await t.test("nor write after its end", async (t) => {
     const kept: SqliteDatabase[] = [];
     await sell("6", (orders) => kept.push(orders));
     const [late] = kept;
-    t.throws(() => late?.exec("delete from orders"), { code: "invalid", message: /has ended; nothing was sent/ });
+    t.throws(() => late?.exec("delete from orders"), {
+      code: "invalid",
+      message: /was not sent, .* has already ended/,
+    });
     const hasty = shop.transaction(async (t) => void t.join("orders"));
-    await t.rejects(hasty, { code: "invalid", message: /await it/ });
+    await t.rejects(hasty, { code: "invalid", message: /Await every call of t\.join/ });
   });
   await t.test("nor keep it from committing", async () => {
     await sell("7", (orders) => Reflect.get(orders.prepare("select * from orders"), "iterate")?.call?.(orders));
@@ -143,11 +146,11 @@ t.test("other programs with the same file", { skip }, async (t) => {
 
 t.test("what is no file is refused", async (t) => {
   const wrong = { prepare: () => undefined } as never;
-  t.throws(() => sqlite(wrong), { code: "invalid", message: /takes the path of a file.*a connection of its own/ });
-  t.throws(() => sqlite(":memory:"), { code: "invalid", message: /outlives no crash/ });
+  t.throws(() => sqlite(wrong), { code: "invalid", message: /takes a file path.*its own connection/ });
+  t.throws(() => sqlite(":memory:"), { code: "invalid", message: /does not survive a crash/ });
   t.throws(() => sqlite(7 as never), { code: "invalid", message: /not 7/ });
   const nowhere = sqlite(pathOf(t.testdir(), "no", "folder", "shop.db"));
-  await t.rejects(join({ nowhere }), { code: "invalid", message: /store "nowhere"/ });
+  await t.rejects(join({ nowhere }), { code: "invalid", message: /database "nowhere"/ });
 });
 
 function writes(db: SqliteDatabase, text: string): boolean {

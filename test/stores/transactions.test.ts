@@ -120,10 +120,13 @@ t.test("a store says no, or does not answer: nothing is written", async (t) => {
   await t.rejects(sell(), { code: "store-refused", message: /"stock": duplicate key/ });
   t.equal(orders.promises.size, 0, "the other one is told at once");
   stock.trouble.set("promise", () => new Promise(() => undefined));
-  await t.rejects(sell(HANGING_MS), { code: "store-away", message: /stock.*has not promised in time/ });
+  await t.rejects(sell(HANGING_MS), {
+    code: "store-away",
+    message: /"stock" did not prepare the transaction within \d+ ms/,
+  });
   stock.trouble.clear();
   stock.trouble.set("begin", () => new Promise(() => undefined));
-  await t.rejects(sell(HANGING_MS), { code: "store-away", message: /stock.*did not begin in time/ });
+  await t.rejects(sell(HANGING_MS), { code: "store-away", message: /"stock" did not respond within \d+ ms/ });
   stock.trouble.set("begin", async () => {
     throw new Error("connection refused");
   });
@@ -145,7 +148,7 @@ t.test("a program that was busy until its deadline was over is named, not its st
     },
     { deadlineMs: HANGING_MS },
   );
-  await t.rejects(busy, { code: "abandoned", message: /the program did not answer/ });
+  await t.rejects(busy, { code: "abandoned", message: /this process was busy or paused/ });
   t.same([orders.ends, orders.promises.size], [["aborted"], 0]);
 });
 
@@ -213,7 +216,7 @@ t.test("what a dead program has promised is ended when the folder is opened agai
   const [doubt] = await second.doubt.list();
   t.match(doubt, {
     txn: other.txn,
-    logs: [{ proves: /promised to commit to another cluster or group, another-cluster/ }],
+    logs: [{ proves: /has prepared the transaction for another cluster or group \(another-cluster\)/ }],
   });
   t.match(await second.metrics(), /ayes_store_promised\{store="orders"\} 1/);
   t.equal(await second.decisions.verdict(undecided), "aborted");
@@ -243,7 +246,7 @@ t.test("what cannot work is refused with what to do", async (t) => {
   const unable = new PlainStore();
   unable.findings.push({ prevents: true, says: "it cannot prepare", next: "set max = 100" });
   const opening = open({ temporary: true, replicas: 1, stores: { unable } });
-  await t.rejects(opening, { code: "invalid", message: /"unable": it cannot prepare; set max = 100/ });
+  await t.rejects(opening, { code: "invalid", message: /"unable": it cannot prepare\. Set max = 100/ });
   await t.rejects(open({ temporary: true, stores: { "a b": unable } }), AyesError);
   const locked = new PlainStore();
   const refusing = async () => {
@@ -251,7 +254,11 @@ t.test("what cannot work is refused with what to do", async (t) => {
   };
   locked.trouble.set("check", refusing);
   const denied = open({ temporary: true, replicas: 1, stores: { locked } });
-  await t.rejects(denied, { code: "invalid", message: /"locked": wrong password/ }, "waiting would not help");
+  await t.rejects(
+    denied,
+    { code: "invalid", message: /"locked" cannot be used: wrong password/ },
+    "waiting would not help",
+  );
 });
 
 t.test("a join that nobody awaits", async (t) => {
@@ -264,7 +271,7 @@ t.test("a join that nobody awaits", async (t) => {
       .then((mine) => mine.set("7", -1))
       .catch(() => undefined);
   });
-  await t.rejects(careless, { code: "invalid", message: /t\.join\("stock"\).*await it; nothing was written/ });
+  await t.rejects(careless, { code: "invalid", message: /t\.join\("stock"\).*Nothing was written\. Await/ });
   t.equal(orders.committed.size + orders.promises.size, 0);
 });
 
