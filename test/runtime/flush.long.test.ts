@@ -108,7 +108,7 @@ async function survivesRefusals(t: Test, node: string): Promise<void> {
     if (now.reason !== undefined) reason = now.reason;
     return now.state !== "up" && now.restarts > before.restarts;
   });
-  t.match(reason, /a commit failed|cannot be opened/, reason);
+  t.match(reason, /a commit failed|cannot open the storage/, reason);
   const answer = await refusing.put("while/refused", 1, { deadlineMs: 200 });
   t.not(answer.outcome, "committed");
   // What was promised before may be decided, and what was decided before may be told, only now.

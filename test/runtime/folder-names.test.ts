@@ -89,7 +89,7 @@ t.test("a file takes the place of a folder, and a folder that of a file, in any 
     await folder.write("b", "now a file");
     await folder.delete("b/y");
   });
-  await t.rejects(partly, { code: "path-taken", message: /a folder with "b\/deep\/x" in it/ });
+  await t.rejects(partly, { code: "path-taken", message: /a folder that contains "b\/deep\/x"/ });
   t.equal(text("b/y"), "y");
   t.same(await readdir(join(dir, ".ayes", "staged")), []);
 });

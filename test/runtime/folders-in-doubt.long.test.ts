@@ -18,7 +18,10 @@ for (const [at, ends] of [
     await cluster.crash("c1", { at, restart: false });
     t.match(await cluster.transaction(deploy, { deadlineMs: LONG_MS }), { outcome: "unknown" });
     t.equal(text(dir, "a"), "old", "until then it is as it was");
-    t.match(await status(cluster), { state: "in-doubt", reason: /nobody can say|did not answer|undecided|down/ });
+    t.match(await status(cluster), {
+      state: "in-doubt",
+      reason: /cannot be determined yet|is not known yet|did not respond|not yet decided|down/,
+    });
     const [doubt] = await cluster.doubt.list();
     t.match(doubt?.stores, [{ store: "site" }], "the list of doubts has it");
     t.equal(doubt?.logs.at(-1)?.node, "folder site");

@@ -47,7 +47,10 @@ t.test("what outsiders put in the way of a promise is kept for them", async (t) 
   t.same(found.sort(), ["theirs a", "theirs b"]);
   t.equal(conflicts.length, 3);
   await cluster.validate("n1", { rule: "always" });
-  await t.rejects(cluster.folders.undo("site"), { code: "not-found", message: /not kept any more/ });
+  await t.rejects(cluster.folders.undo("site"), {
+    code: "not-found",
+    message: /the saved copy of .* is missing or was changed/,
+  });
   await cluster.folders.detach("site");
   t.same(readdirSync(join(dir, ".ayes")), ["conflicts"], "a person looks at them, and removes them");
 });

@@ -220,23 +220,23 @@ t.test("a folder that cannot be attached is refused, and nothing is changed", as
   const refused = async (name: string, place: string, message: RegExp) => {
     await t.rejects(own.folders.attach(name, place), { code: "invalid", message }, place);
   };
-  await refused("a", join(dir, "nowhere"), /there is no folder \S+nowhere$/);
-  await refused("a", join(dir, "file"), /no folder/);
-  await refused("a", join(dir, "link"), /is a link/);
-  await refused("a", join(data, "cluster"), /lie in each other/);
-  await refused("a", join(data, "cluster", "nodes"), /lie in each other/);
-  await refused("a", data, /lie in each other/);
-  await refused("a", "/proc", /cannot be written/);
+  await refused("a", join(dir, "nowhere"), /^folder \S+nowhere does not exist$/);
+  await refused("a", join(dir, "file"), /is not a folder/);
+  await refused("a", join(dir, "link"), /is a symbolic link/);
+  await refused("a", join(data, "cluster"), /contains the data folder or is inside it/);
+  await refused("a", join(data, "cluster", "nodes"), /contains the data folder or is inside it/);
+  await refused("a", data, /contains the data folder or is inside it/);
+  await refused("a", "/proc", /cannot write to/);
   for (const name of ["", "a/b", "../a", ".a", "x".repeat(65)]) await refused(name, dir, /the name of a folder/);
   t.same(await own.folders.list(), []);
   t.same((await readdir(dir)).sort(), ["file", "inner", "link"]);
   await own.folders.attach("a", dir);
-  await refused("b", dir, /attached already, as "a"/);
-  await refused("b", join(dir, "inner"), /lie in each other/);
-  await refused("a", data, /lie in each other/);
+  await refused("b", dir, /already attached as "a"/);
+  await refused("b", join(dir, "inner"), /Attached folders cannot be nested/);
+  await refused("a", data, /contains the data folder or is inside it/);
   await t.rejects(cluster.folders.attach("c", dir), { code: "invalid", message: /attached to another cluster/ });
   execFileSync("cp", ["-r", dir, join(data, "copy")]);
-  await refused("b", join(data, "copy"), /is a copy of that one/);
+  await refused("b", join(data, "copy"), /has the same id as the attached folder/);
   t.match(await own.folders.list(), [{ name: "a", dir, state: "ready" }]);
 });
 
@@ -245,10 +245,17 @@ t.test("a folder that vanished is needed by some, and not by others", async (t) 
   await rename(dir, `${dir}-away`);
   t.teardown(() => rmSync(`${dir}-away`, { recursive: true, force: true }));
   const needing = await cluster.transaction((t) => t.folder(name).write("a", "2"), { maxAttempts: 1 });
-  t.match(needing, { outcome: "aborted", why: { code: "unavailable", detail: /it is gone/ } });
+  t.match(needing, {
+    outcome: "aborted",
+    why: { code: "unavailable", detail: /is missing, or has lost its \.ayes folder/ },
+  });
   const late = await cluster.transaction((t) => t.put("others", 1));
   t.equal(late.outcome, "committed");
-  t.match((await cluster.folders.list()).at(-1), { name, state: "unavailable", reason: /it is gone/ });
+  t.match((await cluster.folders.list()).at(-1), {
+    name,
+    state: "unavailable",
+    reason: /is missing, or has lost its \.ayes folder/,
+  });
   await rename(`${dir}-away`, dir);
   t.match(await cluster.transaction((t) => t.folder(name).write("a", "2")), { outcome: "committed" });
   const vanishing = await cluster.transaction(

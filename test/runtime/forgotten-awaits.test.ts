@@ -22,7 +22,7 @@ t.test("a write that nobody awaits aborts its transaction, and is named", async 
       t.put("order", name);
       void write(t);
     });
-    const message = `the function has ended before ${name}() had: await it; nothing was written`;
+    const message = `the transaction function returned before ${name}() had finished. Nothing was written. Await the call`;
     await t.rejects(careless, { code: "invalid", message }, name);
     t.equal((await cluster.get("order")).value, undefined);
   }

@@ -102,7 +102,7 @@ for (const [way, client] of sample(Object.entries({ embedded: cluster, linked: l
     t.equal(runs, 3);
     await t.rejects(
       client.transaction((t) => t.abort({ reason: "none" } as never)),
-      { code: "invalid", message: /the reason must be a text/ },
+      { code: "invalid", message: /the reason for t\.abort\(\) must be a string/ },
     );
   });
 
@@ -184,7 +184,7 @@ t.test("no phantom: a key that came into a scanned range makes it run again", as
   await cluster.del("guests/eve");
   t.match(await cluster.transact([{ op: "put", key: "x", value: 1 }], { checks: [check] }), {
     outcome: "aborted",
-    why: { code: "check-failed", detail: /a key in the range has come/, range: { start: "guests/", end: "guests0" } },
+    why: { code: "check-failed", detail: /a key in the range was added/, range: { start: "guests/", end: "guests0" } },
   });
 });
 
@@ -243,7 +243,7 @@ t.test("bounds: attempts, time, and a check of its own are not overrun", async (
   });
   t.match(endless, {
     outcome: "aborted",
-    why: { code: "abandoned", detail: /did not end within 30 ms, its deadlineMs/ },
+    why: { code: "abandoned", detail: /did not finish within 30 ms \(deadlineMs\)/ },
     attempts: 1,
   });
   t.equal((await cluster.get("endless")).value, undefined);
@@ -341,7 +341,7 @@ t.test("what a function has started can begin transactions of its own once the f
     await new Promise((resolve) => setTimeout(resolve, 1));
     return cluster.transaction(() => 1);
   });
-  await t.rejects(early, { code: "invalid", message: /must not begin another one/ });
+  await t.rejects(early, { code: "invalid", message: /transactions cannot be nested/ });
 });
 
 t.test("what is not a transaction's use is refused, and changes nothing", async (t) => {
@@ -349,10 +349,10 @@ t.test("what is not a transaction's use is refused, and changes nothing", async 
   await cluster.transaction((t) => {
     kept = t;
   });
-  t.throws(() => kept?.put("late", 1), { code: "invalid", message: /is over/ });
-  await t.rejects(Promise.resolve(kept?.get("late")), { code: "invalid", message: /is over/ });
+  t.throws(() => kept?.put("late", 1), { code: "invalid", message: /has already ended/ });
+  await t.rejects(Promise.resolve(kept?.get("late")), { code: "invalid", message: /has already ended/ });
   const nested = cluster.transaction(async () => link.transaction(() => 1));
-  await t.rejects(nested, { code: "invalid", message: /must not begin another one/ });
+  await t.rejects(nested, { code: "invalid", message: /transactions cannot be nested/ });
   await t.rejects(cluster.transaction("work" as never), { code: "invalid" });
   await t.rejects(
     cluster.transaction(() => 1, { maxAttempts: 0 }),
@@ -369,7 +369,10 @@ t.test("what is not a transaction's use is refused, and changes nothing", async 
   for (const limit of [0, -1, 1.5, 10_001, "5"]) {
     await t.rejects(cluster.scan({ limit } as never), { code: "invalid", message: /limit must be an integer/ });
   }
-  await t.rejects(cluster.scan({ prefix: "a", start: "b" }), { code: "invalid", message: /one or the other/ });
+  await t.rejects(cluster.scan({ prefix: "a", start: "b" }), {
+    code: "invalid",
+    message: /has both a prefix and start or end/,
+  });
   await t.rejects(cluster.scan({ start: "b", end: "a" }), { code: "invalid", message: /ends before it starts/ });
   await t.rejects(cluster.scan({ from: "a" } as never), { code: "invalid", message: /unknown field/ });
   const many = Array.from({ length: 10_001 }, (_, index) => `k${index}`);

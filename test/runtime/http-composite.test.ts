@@ -51,20 +51,20 @@ t.test("a constraint of parts is given up", async (t) => {
 
 t.test("what is no key in JSON is refused", async (t) => {
   const mistakes: [string, RegExp][] = [
-    ["prefixJson=list", /the parameter prefixJson is not JSON/],
+    ["prefixJson=list", /the parameter prefixJson is not valid JSON/],
     ["prefixJson=", /prefixJson is empty/],
     ["prefixJson=5", /the prefix must be a string or an array/],
     ["prefixJson=[]", /the prefix has 0 parts/],
-    ["prefixJson=[null]", /the prefix\[0\] must be a text/],
-    ["prefixJson=[9007199254740993]", /cannot be held exactly/],
-    ["prefix=a&prefixJson=[1]", /both prefix and prefixJson/],
-    ["prefixJson=[1]&start=a", /one or the other/],
+    ["prefixJson=[null]", /the prefix\[0\] must be a string/],
+    ["prefixJson=[9007199254740993]", /cannot be represented exactly/],
+    ["prefix=a&prefixJson=[1]", /prefix and prefixJson cannot be used together/],
+    ["prefixJson=[1]&start=a", /has both a prefix and start or end/],
     ["startJson={}", /start must be a string or an array/],
     ["limitJson=5", /unknown parameter "limitJson"/],
   ];
   for (const [text, says] of mistakes) await http.refused(t, await http.send(`/v1/scan?${text}`), 400, says);
   const drop = (text: string) => http.send(`/v1/constraints?${text}`, { method: "DELETE" });
-  await http.refused(t, await drop("prefix=a&prefixJson=[1]"), 400, /both prefix and prefixJson/);
+  await http.refused(t, await drop("prefix=a&prefixJson=[1]"), 400, /prefix and prefixJson cannot be used together/);
   await http.refused(t, await drop("kinds=min"), 400, /the prefix is missing/);
 });
 

@@ -42,9 +42,9 @@ t.test("what was released cannot be committed", async (t) => {
   const { body: content } = await stage(invoice);
   await http.send(`/v1/contents/${content.staged}`, { method: "DELETE" });
   const lost = await http.post("/v1/transactions", { operations: [{ op: "writeFile", path: "lost", content }] });
-  await http.refused(t, lost, 409, /nothing is staged/);
+  await http.refused(t, lost, 409, /staged content .* was not found/);
   const digest = `sha-256=:${Buffer.alloc(32).toString("base64")}:`;
-  await http.refused(t, await stage(invoice, { "content-digest": digest }), 400, /changed on its way/);
+  await http.refused(t, await stage(invoice, { "content-digest": digest }), 400, /but its declared digest is/);
 });
 
 t.test("small files stand in the transaction; files are copied, renamed and deleted", async (t) => {
@@ -71,12 +71,12 @@ t.test("small files stand in the transaction; files are copied, renamed and dele
 
 t.test("bad operations on files", async (t) => {
   const bad: [object, number, RegExp][] = [
-    [{ op: "writeFile", path: "../x", content: "x" }, 400, /operations\[0\]\.path has a part "\.\."/],
+    [{ op: "writeFile", path: "../x", content: "x" }, 400, /operations\[0\]\.path must not contain the segment "\.\."/],
     [{ op: "writeFile", path: "x" }, 400, /operations\[0\]\.content must be/],
-    [{ op: "writeFile", path: "x", content: "x", bytes: "AA==" }, 400, /both content and bytes/],
-    [{ op: "writeFile", path: "x", bytes: "*" }, 400, /not base64/],
-    [{ op: "writeFile", path: "x", content: { staged: "none" } }, 409, /nothing is staged/],
-    [{ op: "writeFile", path: "x", content: "x".repeat(65_537) }, 413, /stage what has more/],
+    [{ op: "writeFile", path: "x", content: "x", bytes: "AA==" }, 400, /either content or bytes, not both/],
+    [{ op: "writeFile", path: "x", bytes: "*" }, 400, /not valid base64/],
+    [{ op: "writeFile", path: "x", content: { staged: "none" } }, 409, /staged content .* was not found/],
+    [{ op: "writeFile", path: "x", content: "x".repeat(65_537) }, 413, /the limit for inline content is 65536/],
     [{ op: "writeFile", path: "x", content: "x", owner: 1 }, 400, /unknown field "owner"/],
     [{ op: "copyFile", path: "x", source: "x" }, 400, /to itself/],
   ];

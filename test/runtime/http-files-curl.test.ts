@@ -53,7 +53,7 @@ t.test("-C - resumes a download, and has nothing to do when it is whole", withCu
 
 t.test("-C resumes no upload: the answer says so", withCurl, async (t) => {
   const answer = JSON.parse(await curl("-C", "1000", "-T", file, `${url}/a/9.pdf`));
-  t.match(answer, { error: { code: "invalid", message: /must be the whole file/ } });
+  t.match(answer, { error: { code: "invalid", message: /partial uploads with content-range are not supported/ } });
   t.equal(await curl(...status, `${url}/a/9.pdf`), "404");
 });
 

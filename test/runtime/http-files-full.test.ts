@@ -27,10 +27,10 @@ t.test("a full disk", { skip }, async (t) => {
   });
   // There are about 90 MiB beside what is reserved, so 30 for each replica.
   const declared = await put(serving.port, 40, { "content-length": String(40 * MIB), expect: "100-continue" });
-  t.match(declared, { status: 503, invited: false, body: /"disk-full".*there is room for \d+/ });
+  t.match(declared, { status: 503, invited: false, body: /"disk-full".*only \d+ are free/ });
   t.match(await put(serving.port, 60, { "transfer-encoding": "chunked" }), {
     status: 503,
-    body: /"disk-full".*there is room for \d+/,
+    body: /"disk-full".*only \d+ are free/,
   });
   const nodes = readdirSync(join(disk, "data", "nodes")).filter((node) => node.startsWith("n"));
   t.same(

@@ -93,14 +93,24 @@ t.test("what is declared must be so, and must fit", async (t) => {
     t,
     await put({ "content-digest": "rubbish" }),
     400,
-    /content-digest declares no digest: "rubbish"/,
+    /content-digest has a malformed entry: "rubbish"/,
   );
   const two = { "content-digest": `sha-256=:${wrong}:`, digest: `sha-256=${wrong.replace("A", "B")}` };
-  await http.refused(t, await put(two), 400, /different digests/);
-  await http.refused(t, await put({ "content-range": "bytes 5-9/10" }), 400, /must be the whole file/);
-  await http.refused(t, await put({ "content-encoding": "gzip" }), 415, /without content-encoding/);
+  await http.refused(t, await put(two), 400, /different SHA-256 digests/);
+  await http.refused(
+    t,
+    await put({ "content-range": "bytes 5-9/10" }),
+    400,
+    /partial uploads with content-range are not supported/,
+  );
+  await http.refused(
+    t,
+    await put({ "content-encoding": "gzip" }),
+    415,
+    /uploads with content-encoding are not supported/,
+  );
   await http.refused(t, await put({ "content-type": "x".repeat(300) }), 400, /content type such as/);
-  await http.refused(t, await http.send("/v1/files/declared"), 404, /no file/);
+  await http.refused(t, await http.send("/v1/files/declared"), 404, /file ".*" does not exist/);
   nothingStaged(t);
   t.match(await put({ "content-digest": "sha-512=:AA==:, md5=x" }), { status: 200 }, "other algorithms do not count");
 });
@@ -109,22 +119,22 @@ t.test("what cannot fit is refused by its length, before it is sent", async (t) 
   const head = "PUT /v1/files/huge HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: ";
   for (const length of [16 * GIB + 1, "99999999999999999"]) {
     const answer = await raw(`${head}${length}\r\n\r\n`);
-    t.match(answer, /^HTTP\/1\.1 413 [\s\S]*at most 17179869184 bytes/, "and not asked for");
+    t.match(answer, /^HTTP\/1\.1 413 [\s\S]*the limit is 17179869184 bytes/, "and not asked for");
   }
   t.match(await raw(`${head}${BIG.length}\r\n\r\n`), /^HTTP\/1\.1 100 Continue\r\n\r\n$/, "what fits is asked for");
   t.match(await raw("PUT /v1/files/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1x\r\n\r\n"), /^HTTP\/1\.1 400 /);
   const longer = await raw("PUT /v1/files/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3\r\n\r\nabcdef");
   t.match(longer, /^HTTP\/1\.1 (200|400) /, "what comes after the declared length is no part of it");
-  await http.refused(t, await http.send("/v1/files/huge"), 404, /no file/);
+  await http.refused(t, await http.send("/v1/files/huge"), 404, /file ".*" does not exist/);
 });
 
 t.test("other sites and other methods are kept out", async (t) => {
   const origin = "https://evil.example";
   const foreign = await http.send("/v1/files/x", { method: "PUT", headers: { origin }, body: "x" });
-  await http.refused(t, foreign, 403, /may not ask/);
+  await http.refused(t, foreign, 403, /cross-site requests are not allowed/);
   const staged = await http.send("/v1/contents", { method: "POST", headers: { origin }, body: "x" });
-  await http.refused(t, staged, 403, /may not ask/);
+  await http.refused(t, staged, 403, /cross-site requests are not allowed/);
   await http.refused(t, await http.send("/v1/files/x", { method: "PATCH" }), 405, /PATCH/);
-  await http.refused(t, await http.send("/v1/contents"), 405, /GET is not served/);
+  await http.refused(t, await http.send("/v1/contents"), 405, /the method GET is not allowed/);
   nothingStaged(t);
 });

@@ -101,7 +101,7 @@ t.test("so many uploads at once and no more", async (t) => {
     }),
   );
   const put = () => http.send("/v1/files/many/more", { method: "PUT", body: "x" });
-  await http.refused(t, await put(), 503, /128 uploads are under way/);
+  await http.refused(t, await put(), 503, /limit of 128 concurrent uploads/);
   for (const socket of sockets) socket.destroy();
   await until(async () => (await put()).status === 200);
   t.same((await http.cluster.files.list({ prefix: "many/" })).files.length, 1);
@@ -155,7 +155,7 @@ t.test("what is damaged everywhere is never answered as if it were whole", async
   const whole = await http.raw("/v1/files/damaged", { headers: { range: `bytes=0-${2 * MIB - 1}` } });
   t.ok(whole.bytes.equals(body.subarray(0, 2 * MIB)), "what is whole is answered");
   damage(0);
-  await http.refused(t, await http.send("/v1/files/damaged"), 503, /no replica has this file whole/);
+  await http.refused(t, await http.send("/v1/files/damaged"), 503, /no replica has an intact copy of/);
 });
 
 function descriptors(digest: string): number {

@@ -92,7 +92,7 @@ t.test("ranges", async (t) => {
   t.ok([431, "ECONNRESET", "EPIPE"].includes(ended.status ?? 0), "10,000 ranges are more than a header may have");
   for (const range of [`bytes=${length}-`, "bytes=-0", "bytes=99999999999999999999-"]) {
     const reply = await http.send(at("range"), { headers: { range } });
-    await http.refused(t, reply, 416, /behind the end/);
+    await http.refused(t, reply, 416, /beyond the end/);
     t.equal(reply.headers["content-range"], `bytes */${length}`);
   }
   t.match(await put("empty", ""), { status: 200 });
@@ -122,9 +122,9 @@ t.test("readers' preconditions", async (t) => {
   t.match(await get("known", { "if-match": etag }), { status: 200 });
   for (const headers of [{ "if-match": '"x"' }, { "if-match": `W/${etag}` }, { "if-unmodified-since": before }]) {
     const reply = await http.send(at("known"), { headers: headers as Record<string, string> });
-    await http.refused(t, reply, 412, /does not hold/);
+    await http.refused(t, reply, 412, /^if-[a-z-]+ failed: /);
   }
-  await http.refused(t, await http.send(at("known"), { headers: { "if-match": "abc" } }), 400, /in quotes/);
+  await http.refused(t, await http.send(at("known"), { headers: { "if-match": "abc" } }), 400, /quoted ETags/);
 });
 
 t.test("an older file that was renamed onto the path is another file", async (t) => {
@@ -139,7 +139,7 @@ t.test("an older file that was renamed onto the path is another file", async (t)
   const read = await get("moved/here", { "if-modified-since": since });
   t.match([read.status, String(read.bytes)], [200, "older"], "a reader gets what he has not seen");
   const written = await put("moved/here", "mine", { "if-unmodified-since": since });
-  await http.refused(t, written, 412, /last-modified of the file is Wed, 01 Jan 2020/);
+  await http.refused(t, written, 412, /the file was last modified on Wed, 01 Jan 2020/);
   t.equal(await (await files.read("moved/here")).text(), "older", "and nobody overwrites it");
 });
 
@@ -151,13 +151,13 @@ t.test("writers' preconditions", async (t) => {
   await http.refused(t, stale, 412, /if-match/);
   t.match(stale.headers, { etag: tag(Buffer.from("2")) });
   t.match(await put("p", "3", { "if-match": "*" }), { status: 200 });
-  await http.refused(t, await put("q", "3", { "if-match": "*" }), 412, /no such file/);
+  await http.refused(t, await put("q", "3", { "if-match": "*" }), 412, /the file does not exist/);
   await http.refused(t, await put("p", "4", { "if-none-match": tag(Buffer.from("3")) }), 412, /if-none-match/);
   t.match(await put("p", "4", { "if-none-match": '"x"' }), { status: 200 });
   const drop = (headers: Record<string, string>) => http.send(at("p"), { method: "DELETE", headers });
   await http.refused(t, await drop({ "if-match": '"x"' }), 412, /if-match/);
   t.match(await drop({ "if-match": tag(Buffer.from("4")) }), { status: 200, body: { outcome: "committed" } });
-  await http.refused(t, await drop({}), 404, /no file "p"/);
+  await http.refused(t, await drop({}), 404, /file "p" does not exist/);
 });
 
 t.test("files are listed in pages", async (t) => {

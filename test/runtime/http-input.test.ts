@@ -13,15 +13,15 @@ t.test("the id and the deadline of a single write stand in the query", async (t)
   await http.refused(t, await http.put("q?id=", "1"), 400, /must not be empty/);
   await http.refused(t, await http.put("q?deadlineMs=0", "1"), 400, /from 1 to 600000/);
   await http.refused(t, await http.put("q?deadlineMs=soon", "1"), 400, /not "soon"/);
-  await http.refused(t, await http.put("q?protocol=9pc", "1"), 400, /known: 2pc/);
+  await http.refused(t, await http.put("q?protocol=9pc", "1"), 400, /Expected one of: 2pc/);
   await http.refused(
     t,
     await http.put("q?ttl=9", "1"),
     400,
-    /unknown parameter "ttl"; known: id, protocol, deadlineMs/,
+    /unknown parameter "ttl"\. This route accepts id, protocol, deadlineMs/,
   );
-  await http.refused(t, await http.put("q?id=a&id=b", "1"), 400, /occurs twice/);
-  await http.refused(t, await http.send("/v1/keys/a?read=dirty"), 400, /known: linearizable, committed/);
+  await http.refused(t, await http.put("q?id=a&id=b", "1"), 400, /is given more than once/);
+  await http.refused(t, await http.send("/v1/keys/a?read=dirty"), 400, /must be one of linearizable, committed/);
   await http.refused(t, await http.send("/v1/keys/a?replica=n9"), 404, /./);
 });
 
@@ -30,14 +30,14 @@ t.test("bad values", async (t) => {
     await http.refused(t, await http.put("bad", body), 400, /the body is/);
   }
   await http.refused(t, await http.put("bad", Buffer.from([0x22, 0xff, 0x22])), 400, /not UTF-8/);
-  await http.refused(t, await http.put("bad", "1e999"), 400, /^1e999 cannot be held exactly/);
+  await http.refused(t, await http.put("bad", "1e999"), 400, /^1e999 cannot be represented exactly/);
   await http.refused(
     t,
     await http.put("bad", "[12345678901234567891]"),
     400,
-    /12345678901234567891 cannot be held exactly/,
+    /12345678901234567891 cannot be represented exactly/,
   );
-  await http.refused(t, await http.put("bad", "9".repeat(100_000)), 400, /cannot be held exactly/);
+  await http.refused(t, await http.put("bad", "9".repeat(100_000)), 400, /cannot be represented exactly/);
   await http.refused(t, await http.put("bad", '"\\ud800"'), 400, /lone surrogate/);
   await http.refused(t, await http.put("bad", "[".repeat(100_000) + "]".repeat(100_000)), 400, /deeper than 256/);
   await http.refused(
@@ -69,10 +69,10 @@ t.test("bad transactions", async (t) => {
   const one = (operation: unknown) => ({ operations: [operation] });
   const many = Array.from({ length: 10_001 }, (_, index) => ({ op: "del", key: `k${index}` }));
   const bad: [unknown, number, RegExp][] = [
-    ["not json", 400, /not JSON/],
+    ["not json", 400, /not valid JSON/],
     ["[]", 400, /must be an object, not an array/],
     ["null", 400, /must be an object/],
-    [{}, 400, /no operations and no checks/],
+    [{}, 400, /must have operations or checks/],
     [{ operations: {} }, 400, /operations must be an array/],
     [{ operations: null }, 400, /operations must be an array/],
     [{ operation: [] }, 400, /unknown field "operation"/],
@@ -80,17 +80,17 @@ t.test("bad transactions", async (t) => {
     [{ operations: many.slice(0, 1), checks: many }, 413, /10001 checks/],
     [one({ op: "put", key: "", value: 1 }), 400, /operations\[0\]\.key must not be empty/],
     [one({ op: "put", key: "x".repeat(1025), value: 1 }), 413, /1025 bytes/],
-    [one({ op: "inc", key: "a" }), 400, /known: put, del, add/],
-    [one({ op: "add", key: "a", delta: 1.5 }), 400, /delta must be an integer/],
+    [one({ op: "inc", key: "a" }), 400, /must be one of put, del, add/],
+    [one({ op: "add", key: "a", delta: 1.5 }), 400, /delta must be a safe integer/],
     [one({ op: "put", key: "a" }), 400, /value is undefined/],
     [one({ op: "put", key: "a", value: 1, when: 1 }), 400, /unknown field "when"/],
-    [{ operations: [many[0], many[0]] }, 400, /both have this key/],
+    [{ operations: [many[0], many[0]] }, 400, /both write the same key/],
     [{ ...one(many[0]), id: "" }, 400, /must not be empty/],
     [{ ...one(many[0]), id: 7 }, 400, /id must be a string/],
     [{ ...one(many[0]), id: "x".repeat(129) }, 413, /128/],
     [{ ...one(many[0]), deadlineMs: "1" }, 400, /deadlineMs/],
     [{ ...one(many[0]), protocol: "1pc" }, 400, /2pc/],
-    [{ ...one(many[0]), checks: [{ key: "a", is: "odd" }] }, 400, /known: exists/],
+    [{ ...one(many[0]), checks: [{ key: "a", is: "odd" }] }, 400, /must be one of exists/],
     ['{"operations":[{"op":"put","key":"\\ud800","value":1}]}', 400, /lone surrogate/],
     [`{"operations":[{"op":"put","key":"a","value":${"[".repeat(100_000)}${"]".repeat(100_000)}}]}`, 400, /deeper/],
     ["[".repeat(100_000) + "]".repeat(100_000), 400, /deeper than 256/],
@@ -125,7 +125,12 @@ t.test("other sites are kept out", async (t) => {
     "127.0.0.1.evil.example",
     "10.0.0.1",
   ]) {
-    await http.refused(t, await http.send("/v1/status", { headers: { host } }), 403, /does not answer as/);
+    await http.refused(
+      t,
+      await http.send("/v1/status", { headers: { host } }),
+      403,
+      /does not accept requests for the host/,
+    );
   }
   for (const host of ["localhost", "LOCALHOST:1", "127.0.0.1", "[::1]:7411"]) {
     t.match(await http.send("/v1/status", { headers: { host } }), { status: 200 }, host);
@@ -135,7 +140,7 @@ t.test("other sites are kept out", async (t) => {
     return http.send("/v1/keys/a", { method: "PUT", body: "1", headers: { origin, ...meant } });
   };
   for (const origin of ["https://evil.example", "null", "http://localhost:1"]) {
-    await http.refused(t, await foreign(origin), 403, /another site/);
+    await http.refused(t, await foreign(origin), 403, /cross-site requests are not allowed/);
   }
   t.match(await foreign(http.serving.url), { status: 200 });
 });

@@ -46,12 +46,18 @@ function isRefusal(t: Test, answer: string, status: number, code: string, says: 
 t.test("the first line and the headers", async (t) => {
   const ask = (text: string) => all(dial(http.serving, text));
   const many = Array.from({ length: 100 }, (_, index) => `x-${index}: 1\r\n`).join("");
-  isRefusal(t, await ask(`${STATUS}${many}\r\n`), 431, "too-large", /there are 101 headers; the limit is 100/);
-  isRefusal(t, await ask(`${STATUS}x: ${"y".repeat(17_000)}\r\n\r\n`), 431, "too-large", /over 16384 bytes/);
+  isRefusal(t, await ask(`${STATUS}${many}\r\n`), 431, "too-large", /has 101 headers, but the limit is 100/);
+  isRefusal(
+    t,
+    await ask(`${STATUS}x: ${"y".repeat(17_000)}\r\n\r\n`),
+    431,
+    "too-large",
+    /exceed the limit of 16384 bytes/,
+  );
   const long = (length: number) => ask(`GET /v1/keys/${"k".repeat(length)} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
   isRefusal(t, await long(9000), 414, "too-large", /the limit is 8192/);
-  isRefusal(t, await long(20_000), 431, "too-large", /over 16384 bytes/);
-  isRefusal(t, await ask("nonsense\r\n\r\n"), 400, "invalid", /no HTTP request/);
+  isRefusal(t, await long(20_000), 431, "too-large", /exceed the limit of 16384 bytes/);
+  isRefusal(t, await ask("nonsense\r\n\r\n"), 400, "invalid", /not valid HTTP/);
   const upgrade = `GET /v1/link HTTP/1.1\r\nHost: localhost\r\nConnection: upgrade\r\nUpgrade: ayes\r\n${many}\r\n`;
   isRefusal(t, await ask(upgrade), 431, "too-large", /headers/);
 });
@@ -66,7 +72,7 @@ t.test("a compressed body is refused, not unpacked", async (t) => {
   const bomb = gzipSync(Buffer.alloc(8 * MIB, "1"));
   for (const coding of ["gzip", "br", "GZIP, identity"]) {
     const refused = await http.put("bomb", bomb, { "content-encoding": coding });
-    await http.refused(t, refused, 415, /compressed; send it without content-encoding/);
+    await http.refused(t, refused, 415, /compressed request bodies are not supported/);
   }
   t.match(await http.put("plain", "1", { "content-encoding": "identity" }), { status: 200 });
   t.equal((await http.cluster.get("bomb")).value, undefined);
@@ -88,7 +94,7 @@ t.test("a body in chunks of one byte costs no more than its bytes", async (t) =>
 
 t.test("heads and bodies that do not end", async (t) => {
   const hurried = await served(t, { patienceMs: 300 });
-  const slow = /came too slowly/;
+  const slow = /arrived too slowly/;
   isRefusal(t, await all(dial(hurried, STATUS)), 408, "invalid", slow);
   isRefusal(t, await all(dial(hurried)), 408, "invalid", slow);
   const dripping = dial(hurried, STATUS);
@@ -123,12 +129,12 @@ t.test("so many connections at once", async (t) => {
   const open = [dial(small), dial(small), dial(small)];
   await Promise.all(open.map((socket) => once(socket, "connect")));
   const beyond = await all(dial(small, `${STATUS}\r\n`));
-  isRefusal(t, beyond, 503, "overloaded", /3 connections are open/);
+  isRefusal(t, beyond, 503, "overloaded", /the server has reached its limit of 3 connections/);
   t.match(beyond, /retry-after: 1\r\n/i);
   const probe = "GET /healthz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
   t.match(await all(dial(small, probe)), /^HTTP\/1.1 200 /, "it is full, not sick");
   const upgrade = "GET /v1/link HTTP/1.1\r\nHost: localhost\r\nConnection: upgrade\r\nUpgrade: ayes\r\n\r\n";
-  isRefusal(t, await all(dial(small, upgrade)), 503, "overloaded", /3 connections are open/);
+  isRefusal(t, await all(dial(small, upgrade)), 503, "overloaded", /the server has reached its limit of 3 connections/);
   const write = "PUT /v1/keys/beyond HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n1";
   isRefusal(t, await all(dial(small, write)), 503, "overloaded", /./);
   t.equal((await http.cluster.get("beyond")).value, undefined, "what was refused was not done");
@@ -149,7 +155,13 @@ t.test(
     const fair = await served(t, { limits: { connectionsPerSource: 2 } });
     const open = [dial(fair), dial(fair)];
     await Promise.all(open.map((socket) => once(socket, "connect")));
-    isRefusal(t, await all(dial(fair, `${STATUS}\r\n`)), 503, "overloaded", /2 connections come from there/);
+    isRefusal(
+      t,
+      await all(dial(fair, `${STATUS}\r\n`)),
+      503,
+      "overloaded",
+      /this address has reached its limit of 2 connections/,
+    );
     const other = dial(fair, `${STATUS}Connection: close\r\n\r\n`, "127.0.0.2");
     t.match(await all(other), /^HTTP\/1\.1 200 /, "another one is served");
     for (const socket of open) socket.destroy();
@@ -167,7 +179,7 @@ t.test("so many requests of one source whose body is still coming", async (t) =>
   };
   const begun = await begin();
   await begin();
-  isRefusal(t, await all(dial(fair, head)), 503, "overloaded", /2 requests from there have not been sent to their end/);
+  isRefusal(t, await all(dial(fair, head)), 503, "overloaded", /limit of 2 requests with an incomplete body/);
   t.match(
     await all(dial(fair, `${STATUS}Connection: close\r\n\r\n`)),
     /^HTTP\/1\.1 200 /,
@@ -184,7 +196,7 @@ t.test("so many streams at once", async (t) => {
   const watch = () => dial(few, "GET /v1/watch HTTP/1.1\r\nHost: localhost\r\n\r\n");
   const open = [watch(), dial(few, "GET /v1/live HTTP/1.1\r\nHost: localhost\r\n\r\n")];
   await Promise.all(open.map((socket) => once(socket, "data")));
-  isRefusal(t, await all(watch()), 503, "overloaded", /2 streams are open/);
+  isRefusal(t, await all(watch()), 503, "overloaded", /limit of 2 open streams/);
   open[0]?.destroy();
   const next = async () => (await once(watch(), "data")).toString();
   await until("there is room again", async () => (await next()).startsWith("HTTP/1.1 200"));
@@ -211,9 +223,9 @@ t.test("what clients make the server hold, all together", async (t) => {
 t.test("more than an answer may hold at once", async (t) => {
   const [keys, deadlineMs] = [Array<string>(33).fill("large/1"), 60_000];
   const refused = await http.post("/v1/snapshot", { keys, deadlineMs });
-  await http.refused(t, refused, 413, /more than 32 MiB at once; read it in parts/);
+  await http.refused(t, refused, 413, /would return more than 32 MiB/);
   const scans = Array.from({ length: 10 }, () => ({ prefix: "large/" }));
-  await http.refused(t, await http.post("/v1/snapshot", { scans, deadlineMs }), 413, /read it in parts/);
+  await http.refused(t, await http.post("/v1/snapshot", { scans, deadlineMs }), 413, /would return more than 32 MiB/);
   t.match(await http.post("/v1/snapshot", { keys: keys.slice(0, 8), deadlineMs }), { status: 200 });
 });
 

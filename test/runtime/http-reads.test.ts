@@ -49,7 +49,7 @@ t.test("keys alone, and all of them deleted", async (t) => {
   t.match(await remove("/v1/keys/gone/a?existed=true"), { body: { outcome: "committed", existed: true } });
   t.match(await remove("/v1/keys/gone/a?existed=true"), { body: { outcome: "committed", existed: false } });
   t.match(await remove("/v1/scan?prefix=gone/&deadlineMs=9000"), { status: 200, body: { deleted: 2 } });
-  await http.refused(t, await remove("/v1/scan"), 400, /name a prefix, a start or an end/);
+  await http.refused(t, await remove("/v1/scan"), 400, /requires a prefix, a start or an end/);
   await http.refused(t, await remove("/v1/scan?prefix=a&values=false"), 400, /unknown parameter "values"/);
 });
 
@@ -65,7 +65,7 @@ t.test("keys and ranges at one moment, if what was read before still holds", asy
   });
   await http.cluster.put("list/00", 0);
   const reply = await http.post("/v1/snapshot", { keys: ["list/3"], held });
-  await http.refused(t, reply, 409, /a key in the range has come, gone or changed/);
+  await http.refused(t, reply, 409, /a key in the range was added, deleted or changed/);
   t.match(reply.body, { error: { range: { start: "list/", end: "list/1\u0000" } } });
   t.match(await http.post("/v1/transactions", { operations: [{ op: "put", key: "w", value: 2 }], checks: held }), {
     status: 409,
@@ -79,13 +79,13 @@ t.test("what is no question is refused", async (t) => {
     ["limit=10001", /limit must be an integer/],
     ["limit=x", /limit must be an integer/],
     ["reverse=yes", /reverse must be true or false/],
-    ["prefix=a&start=b", /one or the other/],
+    ["prefix=a&start=b", /has both a prefix and start or end/],
     ["start=b&end=a", /ends before it starts/],
     ["from=a", /unknown parameter "from"/],
   ];
   for (const [query, says] of scans) await http.refused(t, await http.send(`/v1/scan?${query}`), 400, says);
   const bodies: [object, number, RegExp][] = [
-    [{}, 400, /nothing to read/],
+    [{}, 400, /must have keys or scans/],
     [{ keys: "a" }, 400, /keys must be an array/],
     [{ keys: [""] }, 400, /keys\[0\] must not be empty/],
     [{ keys: Array(1001).fill("a") }, 413, /the limit is 1000/],
@@ -94,7 +94,7 @@ t.test("what is no question is refused", async (t) => {
     [
       { keys: ["a"], held: [{ is: "rangeUnchanged", range: {}, version: "new" }] },
       400,
-      /version must be that of a page/,
+      /version must be the version of a page/,
     ],
     [{ keys: ["a"], also: 1 }, 400, /unknown field "also"/],
   ];

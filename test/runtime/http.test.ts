@@ -16,7 +16,7 @@ t.test("keys", async (t) => {
   await http.refused(t, await http.put("a?ttlMs=0", "1"), 400, /ttlMs must be an integer/);
   t.match(await http.send("/v1/keys/a", { method: "HEAD" }), { status: 200, body: {} });
   t.match(await http.send("/v1/keys/a", { method: "DELETE" }), { status: 200, body: { outcome: "committed" } });
-  await http.refused(t, await http.send("/v1/keys/a"), 404, /no such key/);
+  await http.refused(t, await http.send("/v1/keys/a"), 404, /the key does not exist/);
 });
 
 t.test("keys are decoded exactly once", async (t) => {
@@ -70,20 +70,20 @@ t.test("composite keys stand as JSON in the query, and as arrays in bodies", asy
   t.match(again, { status: 409, body: { why: { key: ["accounts", 5] }, error: { key: ["accounts", 5] } } });
   t.match(await http.send(`${at('["accounts",6,true]')}&id=once`, { method: "DELETE" }), { body: { txn: "once" } });
   const gone = await http.send(at('["accounts",6,true]'));
-  await http.refused(t, gone, 404, /no such key/);
+  await http.refused(t, gone, 404, /the key does not exist/);
   t.match(gone.body, { key: ["accounts", 6, true] });
   const bad: [string, RegExp][] = [
     ["/v1/keys", /the parameter key is missing/],
     ["/v1/keys?key=", /the parameter key is empty/],
-    ["/v1/keys?key=a", /the parameter key is not JSON/],
+    ["/v1/keys?key=a", /the parameter key is not valid JSON/],
     [at("5"), /must be a string or an array, not 5/],
     [at("[]"), /has 0 parts/],
     [at('["a",null]'), /the key\[1\] must be .* not null/],
-    [at('["a",12345678901234567890]'), /cannot be held exactly/],
-    [`${at('["a"]')}&key=1`, /occurs twice/],
+    [at('["a",12345678901234567890]'), /cannot be represented exactly/],
+    [`${at('["a"]')}&key=1`, /is given more than once/],
     ["/v1/keys/a?key=1", /unknown parameter/],
     ["/v1/keys/%01sa%00", /begins with U\+0001/],
-    ["/v1/keys/%00members", /the cluster's own keys/],
+    ["/v1/keys/%00members", /reserved for the internal keys of Ayes/],
   ];
   for (const [path, says] of bad) await http.refused(t, await http.send(path), 400, says);
 });
@@ -105,7 +105,7 @@ t.test("bytes", async (t) => {
     await http.refused(t, await http.post("/v1/transactions", body), 400, /operations\[0\]\.bytes .*base64/);
   }
   const both = { operations: [{ op: "put", key: "k", bytes: "AA==", value: 1 }] };
-  await http.refused(t, await http.post("/v1/transactions", both), 400, /both value and bytes/);
+  await http.refused(t, await http.post("/v1/transactions", both), 400, /either value or bytes, not both/);
 });
 
 t.test("transactions", async (t) => {
@@ -137,7 +137,7 @@ t.test("transactions", async (t) => {
   t.match(failing.body, { outcome: "aborted", txn: "order 2", why: { code: "check-failed", key: "t:a", node: /^n/ } });
   await http.refused(t, failing, 409, /./);
   t.match(await http.send("/v1/transactions/order%202"), { status: 200, body: { outcome: "aborted", why: {} } });
-  await http.refused(t, await http.send("/v1/transactions/never"), 404, /no transaction/);
+  await http.refused(t, await http.send("/v1/transactions/never"), 404, /no record of a transaction/);
   t.match(await http.send("/v1/transactions/never"), { body: { outcome: "not-found", txn: "never" } });
   const checksOnly = { checks: [{ key: "t:a", is: "exists" }], operations: [] };
   t.match(await http.post("/v1/transactions", checksOnly), { status: 200, body: { outcome: "committed" } });
@@ -216,7 +216,7 @@ t.test("status, pages and methods", async (t) => {
     t.match(reply.body, { error: { code: String, next: String } });
   }
   const wrong = await http.send("/v1/keys/a", { method: "PATCH" });
-  await http.refused(t, wrong, 405, /PATCH is not served/);
+  await http.refused(t, wrong, 405, /the method PATCH is not allowed/);
   t.equal(wrong.headers.allow, "GET, HEAD, PUT, DELETE");
   // A stream that went on without a reader would keep this process from ending.
   for (const path of ["/v1/live", "/v1/watch"])
@@ -233,18 +233,23 @@ t.test("validators", async (t) => {
   const rule = { rule: "minimum", keys: "accounts/*", least: 0 };
   t.match(await put(rule), { status: 200, body: { node: "n2", validator: rule } });
   t.match(await http.send(path), { status: 200, body: { validator: rule } });
-  const detail = "minimum accounts/* 0: it would become -5";
+  const detail = "minimum accounts/* 0: the value would be -5";
   t.match(await http.put("accounts/a", "-5"), {
     status: 409,
     body: { outcome: "aborted", why: { code: "vetoed", node: "n2", key: "accounts/a", detail } },
   });
-  await http.refused(t, await put({ rule: "sometimes" }), 400, /"sometimes"; known: always, no-next/);
+  await http.refused(t, await put({ rule: "sometimes" }), 400, /must be one of always, no-next.*, not "sometimes"/);
   await http.refused(t, await put({ ...rule, least: "0" }), 400, /least must be a number/);
   await http.refused(t, await put({ ...rule, most: 1 }), 400, /unknown field "most"/);
   await http.refused(t, await put([]), 400, /must be an object/);
   await http.refused(t, await http.send(path, { method: "PUT" }), 400, /body is empty/);
-  await http.refused(t, await put(rule, "/v1/nodes/n9/validator"), 404, /no node n9 that votes/);
-  await http.refused(t, await put(rule, "/v1/nodes/c1/validator"), 400, /c1 never votes; n1, n2, n3 do/);
+  await http.refused(t, await put(rule, "/v1/nodes/n9/validator"), 404, /no node n9\. The voting nodes are/);
+  await http.refused(
+    t,
+    await put(rule, "/v1/nodes/c1/validator"),
+    400,
+    /c1 is a coordinator and does not vote\. The voting nodes are n1, n2, n3/,
+  );
   await http.refused(t, await http.send("/v1/nodes/n9/validator"), 404, /no node n9/);
   await http.refused(t, await http.post(path, rule), 405, /POST/);
   t.match(await http.send(path), { body: { validator: rule } }, "nothing has changed");
@@ -258,19 +263,19 @@ t.test("validators", async (t) => {
 t.test("faults need --chaos, their type and their header", async (t) => {
   const path = "/v1/nodes/n1/crash";
   const closed = await http.send(path, { method: "POST", headers: CHAOS, body: "{}" }, http.quiet.port);
-  await http.refused(t, closed, 404, /not allowed here/);
+  await http.refused(t, closed, 404, /fault injection is disabled/);
   t.match(closed.body, { error: { code: "no-chaos" } });
   await http.refused(t, await http.post(path, {}, { "x-ayes": "chaos" }), 415, /JSON/);
-  await http.refused(t, await http.post(path, {}), 403, /meant/);
+  await http.refused(t, await http.post(path, {}), 403, /requires the header x-ayes/);
   await http.refused(t, await http.post(path, "", CHAOS), 400, /empty/);
-  await http.refused(t, await http.post(path, { at: "tea" }, CHAOS), 400, /known: partial-vote-request/);
+  await http.refused(t, await http.post(path, { at: "tea" }, CHAOS), 400, /must be one of partial-vote-request/);
   await http.refused(t, await http.post(path, { when: 1 }, CHAOS), 400, /unknown field/);
   await http.refused(t, await http.post(path, { at: "after-vote", hit: 0 }, CHAOS), 400, /hit/);
   await http.refused(
     t,
     await http.post(path, { at: "after-vote", targets: ["n1"] }, CHAOS),
     400,
-    /targets go with partial-vote-request/,
+    /targets can be used only with the crash points partial-vote-request/,
   );
   await http.refused(t, await http.post("/v1/nodes/n77/crash", {}, CHAOS), 404, /./);
   await http.refused(t, await http.post("/v1/nodes/n1/restart", { at: 1 }, CHAOS), 400, /unknown field/);
@@ -295,7 +300,7 @@ t.test("a crashed node makes writes unavailable, by name, until it is restarted"
 t.test("listening", async (t) => {
   await t.rejects(serve(http.cluster, { port: http.serving.port, chaos: false }), {
     code: "port-taken",
-    message: /taken/,
+    message: /already in use/,
   });
   await t.rejects(serve(http.cluster, { port: 0, host: "0.0.0.0", chaos: false }), {
     code: "invalid",

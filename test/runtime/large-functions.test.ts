@@ -31,7 +31,7 @@ t.test("a function that reads too many single keys hears what to do", async (t) 
     await tx.read(keys);
     await tx.get("one more");
   });
-  await t.rejects(read, { code: "too-large", message: /may read 1,000 keys and pages; .* t\.scan/ });
+  await t.rejects(read, { code: "too-large", message: /can read at most 1,000 keys and pages\. .* t\.scan/ });
   await cluster.transaction(async (tx) => {
     await tx.read(keys);
     tx.put("sum", 1);

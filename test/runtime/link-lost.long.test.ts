@@ -72,9 +72,9 @@ t.test("another cluster behind the same address is not taken for the one that wa
   await watch.started;
   port = otherServing.port;
   wire.cut();
-  await t.rejects(watch.next(), { code: "no-cluster", message: /now answers there/ }, "also who only listens is told");
+  await t.rejects(watch.next(), { code: "no-cluster", message: /now runs cluster/ }, "also who only listens is told");
   t.match(await watch.next(), { done: true });
-  await t.rejects(link.put("a", 1, { deadlineMs: 500 }), { code: "no-cluster", message: /now answers there/ });
+  await t.rejects(link.put("a", 1, { deadlineMs: 500 }), { code: "no-cluster", message: /now runs cluster/ });
   await otherServing.close();
   await other.close();
 });

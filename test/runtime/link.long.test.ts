@@ -103,7 +103,7 @@ t.test("bad calls are refused one by one", async (t) => {
     ["close", [], "invalid", /unknown method "close"/],
     ["__proto__", [], "invalid", /unknown method/],
     ["snapshot", [], "invalid", /query must be an object/],
-    ["snapshot", [{}], "invalid", /nothing to read/],
+    ["snapshot", [{}], "invalid", /must have keys or scans/],
     ["snapshot", [{ keys: [""] }], "invalid", /must not be empty/],
     ["snapshot", [{ keys: "a" }], "invalid", /must be an array/],
     ["snapshot", [{ keys: ["a"] }, 1], "invalid", /options must be an object/],
@@ -119,9 +119,9 @@ t.test("bad calls are refused one by one", async (t) => {
     ["outcome", [7], "invalid", /id must be a string/],
     ["keys", ["", -1], "invalid", /limit/],
     ["log", [{}], "invalid", /name of a node/],
-    ["crash", ["n1", { at: "never" }], "invalid", /known: partial-vote-request/],
+    ["crash", ["n1", { at: "never" }], "invalid", /must be one of partial-vote-request/],
     ["validate", ["n1", "always"], "invalid", /validator must be an object/],
-    ["validate", ["n1", { rule: "outside" }], "invalid", /known: always/],
+    ["validate", ["n1", { rule: "outside" }], "invalid", /must be one of always/],
     ["validator", ["n9"], "no-such-node", /no node n9 that votes/],
   ];
   for (const [id, [method, args, code, says]] of bad.entries()) {
@@ -194,16 +194,16 @@ t.test("rules cross a link, functions do not", async (t) => {
     code: "vetoed",
     node: "n1",
     key: "log/1",
-    detail: "create-only log/*: it would become 2, and the key exists",
+    detail: "create-only log/*: the value would be 2, but the key already exists",
   };
   t.match(await link.put("log/1", 2), { outcome: "aborted", why });
-  const detail = /a function can only judge in the program that opened the cluster/;
+  const detail = /a validator function can only be set by the process that opened the cluster/;
   await t.rejects(
     link.validate("n1", () => true),
     { code: "invalid", message: detail },
   );
   await t.rejects(link.validate("n1", { rule: "max-value-bytes", bytes: -1 }), { code: "invalid" });
-  await t.rejects(link.validate("c1", rule), { code: "invalid", message: /c1 never votes/ });
+  await t.rejects(link.validate("c1", rule), { code: "invalid", message: /c1 is a coordinator and does not vote/ });
   t.same(await link.validator("n1"), rule);
   t.same(await link.validate("n1", { rule: "always" }), { rule: "always" });
 });

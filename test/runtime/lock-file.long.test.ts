@@ -57,13 +57,16 @@ t.test("of many that start at once one has the folder; killed, it has let go", a
     t.same(said, ["in-use", "in-use", "in-use", "in-use", "in-use", "taken"], `round ${round}`);
     const owner = programs.find(({ said }) => said === "taken");
     t.same(ownerOf(folder), { pid: owner?.child.pid, isHere: true });
-    t.throws(() => requireFree(folder), { code: "in-use", message: /by process \d+; .*`ayes repl URL`.*`connect/ });
+    t.throws(() => requireFree(folder), {
+      code: "in-use",
+      message: /by process \d+\. .*`connect\(URL\)`.*`ayes repl URL`/,
+    });
     await Promise.all(programs.map(({ kill }) => kill()));
     t.ok(existsSync(join(folder, "lock")), "its note is left");
     t.equal(ownerOf(folder), undefined);
   }
   const release = lockFolder(folder);
-  t.throws(() => lockFolder(folder), { code: "in-use", message: /already open in this program; .*globalThis/ });
+  t.throws(() => lockFolder(folder), { code: "in-use", message: /already open in this process\. .*globalThis/ });
   release();
   t.notOk(existsSync(join(folder, "lock")));
 });
@@ -93,7 +96,7 @@ t.test("an owner in another container is seen from here, and one here from there
   const folder = temporaryFolder(t);
   const inside = await start(t, TAKER, folder, CONTAINER);
   t.equal(inside.said, "taken");
-  t.throws(() => lockFolder(folder), { code: "in-use", message: /process 1 of another container/ });
+  t.throws(() => lockFolder(folder), { code: "in-use", message: /process 1 in another container/ });
   t.equal((await start(t, TAKER, folder, CONTAINER)).said, "in-use", "with the same number, too");
   await inside.kill();
   const release = lockFolder(folder);
@@ -165,7 +168,7 @@ t.test("a copy of a folder that is in use is refused; one that was moved or copi
   mkdirSync(folder);
   const owner = await start(t, TAKER, folder);
   execFileSync("cp", ["-a", folder, copy]);
-  t.throws(() => lockFolder(copy), { message: /copy that was made while its cluster ran; use `ayes backup`/ });
+  t.throws(() => lockFolder(copy), { message: /was copied while its cluster was running.*`ayes backup`/ });
   await owner.kill();
   cpSync(folder, late, { recursive: true });
   renameSync(folder, moved);

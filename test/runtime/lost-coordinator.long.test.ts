@@ -48,7 +48,7 @@ t.test("without its coordinator a cluster reads, and a new log answers for what 
   const told = await first.put("a", 1);
   await first.put("a", 2, { id: "mine" });
   await first.transact([{ op: "put", key: "a", value: 3 }], { id: "refused", checks: [{ key: "a", is: "absent" }] });
-  await t.rejects(first.repair("c1"), { code: "invalid", message: /whole, and it is up/ });
+  await t.rejects(first.repair("c1"), { code: "invalid", message: /is intact and the node is up/ });
   const { epoch = 0 } = nodeOf(await first.status(), "c1");
   await first.crash("c1", { restart: false });
   await t.rejects(first.repair("c1"), { code: "invalid", message: /ayes restart c1/ }, "its log is there");
@@ -62,7 +62,10 @@ t.test("without its coordinator a cluster reads, and a new log answers for what 
     why: { code: "unavailable", node: "c1" },
   });
   await cluster.crash("n2", { restart: false });
-  await t.rejects(cluster.repair("c1"), { code: "unavailable", message: /n2 is held: start or repair n2 first/ });
+  await t.rejects(cluster.repair("c1"), {
+    code: "unavailable",
+    message: /n2 is not up \(its state is held\)\. Start or repair n2 first/,
+  });
   await cluster.restart("n2");
   t.match(await cluster.repair("c1"), { node: "c1", logRecords: 2, kept: undefined });
   t.ok((nodeOf(await cluster.status(), "c1").epoch ?? 0) > epoch, "it begins above all that it has done");
@@ -140,7 +143,10 @@ t.test("what databases have promised is decided one by one, and they are told", 
   t.match(await putting, { outcome: "unknown" });
   lose(data);
   const cluster = await opened(t, data);
-  const refused = { code: "in-doubt", message: /\(with databases\).*choose what these have done/ };
+  const refused = {
+    code: "in-doubt",
+    message: /\(includes databases\).*choose the outcome that it had in those databases/,
+  };
   await t.rejects(cluster.repair("c1", { force: true }), refused, "the database may have promised nothing");
   await cluster.doubt.resolve(txn, "commit", { reason: "the database has promised" });
   t.match(await cluster.repair("c1"), { node: "c1" });

@@ -96,10 +96,13 @@ t.test("what is in doubt is named, and nothing has changed", async (t) => {
 t.test("what cannot be is refused, and changes nothing", async (t) => {
   const { nodes } = cluster;
   const before = readFileSync(join(data, "cluster.json"), "utf8");
-  await t.rejects(nodes.remove("c1"), { code: "invalid", message: /the log of a coordinator exists once/ });
+  await t.rejects(nodes.remove("c1"), {
+    code: "invalid",
+    message: /it is a coordinator, and its log is the only record/,
+  });
   await t.rejects(nodes.replace("c1"), { code: "invalid" });
-  await t.rejects(nodes.remove("n9"), { code: "no-such-node", message: /there are c1, n2, n4, n3/ });
-  await t.rejects(nodes.add("n2"), { code: "invalid", message: /there is a node n2 already/ });
+  await t.rejects(nodes.remove("n9"), { code: "no-such-node", message: /The nodes are c1, n2, n4, n3/ });
+  await t.rejects(nodes.add("n2"), { code: "invalid", message: /a node named n2 already exists/ });
   for (const name of ["", "../n5", "N5", "n.5", "gateway", "constructor", "a".repeat(17), 5]) {
     await t.rejects(nodes.add(name as string), { code: "invalid" }, String(name));
   }
@@ -119,8 +122,14 @@ t.test("the last replica stays, and those that are opened again are the members"
   const folder = temporaryFolder(t);
   const small = await open({ data: folder, replicas: 1 });
   await small.put("a", 1);
-  await t.rejects(small.nodes.remove("n1"), { code: "invalid", message: /n1 is the last replica/ });
-  await t.rejects(small.nodes.replace("n1"), { code: "unavailable", message: /nobody else holds the data/ });
+  await t.rejects(small.nodes.remove("n1"), {
+    code: "invalid",
+    message: /n1 cannot be removed, because it is the last replica/,
+  });
+  await t.rejects(small.nodes.replace("n1"), {
+    code: "unavailable",
+    message: /no running replica other than n1 has all the data/,
+  });
   await small.nodes.add();
   await small.nodes.remove("n1");
   await small.close();

@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import t from "tap";
 import { open } from "../../runtime/client.js";
 
-const NESTED = { code: "invalid", message: /must not begin another one/ };
+const NESTED = { code: "invalid", message: /transactions cannot be nested/ };
 
 /** Node 20 and 22 name a promise as the running resource only while they call hooks for promises. */
 async function hasPromiseHooks(): Promise<boolean> {

@@ -45,6 +45,9 @@ t.test("what an older server does not know is left out, or named", async (t) => 
   t.teardown(() => program.close());
   t.match(await program.put("a", 1), { outcome: "committed" });
   t.match(await program.put("a", 1, { retry: false }), { outcome: "committed" });
-  await t.rejects(program.count(), { code: "other-version", message: /server is older .* `count`: upgrade it/ });
-  await t.rejects(program.send("mails", 1), { code: "other-version", message: /does not know jobs/ });
+  await t.rejects(program.count(), {
+    code: "other-version",
+    message: /server runs an older release .* `count`\. Upgrade the server/,
+  });
+  await t.rejects(program.send("mails", 1), { code: "other-version", message: /does not support jobs/ });
 });

@@ -17,7 +17,7 @@ t.test("a node that dies and comes back, and one that is kept down", async (t) =
   t.same(eventsOf("n1").slice(2), ["node-down", "node-starting", "node-restarted"]);
   await cluster.crash("n2", { restart: false });
   await until("it is told", () => eventsOf("n2").includes("node-held"));
-  t.match(told.at(-1), { level: "warn", says: /n2 is held down: .*stay down/ });
+  t.match(told.at(-1), { level: "warn", says: /n2 is down and will not be restarted automatically: .*stay down/ });
 });
 
 t.test("a transaction that stays in doubt, and an outcome that was forced and is wrong", async (t) => {
@@ -30,7 +30,7 @@ t.test("a transaction that stays in doubt, and an outcome that was forced and is
   diary.note({ nodes: [], inDoubt: [doubt(100)] });
   t.same(told, [], "it is on its way");
   for (const ageMs of [11_000, 16_000]) diary.note({ nodes: [], inDoubt: [doubt(ageMs)] });
-  t.match(told, [{ event: "in-doubt", level: "warn", says: /t1 has been in doubt for 11 s and waits for c1/ }]);
+  t.match(told, [{ event: "in-doubt", level: "warn", says: /t1 has been in doubt for 11 s and is waiting for c1/ }]);
   t.notMatch(JSON.stringify(told), /secret/, "its keys are nobody's business");
   diary.note({ nodes: [], inDoubt: [] });
   const forced = { node: "n1", outcome: "aborted", reason: "why", by: "ann", at: 1, txn: "t1" } as const;
@@ -53,7 +53,7 @@ t.test("a node that runs and does not answer", async (t) => {
   );
   await cluster.pause("n1");
   for (let look = 0; look < 2; look += 1) diary.note(await cluster.status());
-  t.match(told, [{ event: "node-silent", level: "warn", node: "n1", says: /n1 runs and does not answer/ }]);
+  t.match(told, [{ event: "node-silent", level: "warn", node: "n1", says: /n1 is not responding/ }]);
   t.equal(told.length, 1, "once");
   await cluster.resume("n1");
   diary.note(await cluster.status());

@@ -24,15 +24,17 @@ t.test("one warning names all of them, with the nearest name or what is allowed"
   t.same(saidOf({ data: "./shop", hosts: "processes", chaos: false, settings: { retainedOutcomes: 9 } }), []);
   t.same(saidOf({ data: undefined, replica: undefined, log: null }), [], "absent ones");
   t.same(saidOf({ replica: 1, hosts: "process" }), [
-    'open: there is no option replica; did you mean replicas?; hosts is "threads" or "processes", not "process"',
+    'open: unknown option replica (did you mean replicas?); hosts must be "threads" or "processes", not "process"',
   ]);
   t.same(saidOf({ settings: { retainedOutcome: 1, inquireAfterMs: "1s" }, trace: "yes" }), [
-    "open: there is no option settings.retainedOutcome; did you mean settings.retainedOutcomes?; " +
-      'settings.inquireAfterMs is a number, 0 or more, not "1s"; trace is true or false, not "yes"',
+    "open: unknown option settings.retainedOutcome (did you mean settings.retainedOutcomes?); " +
+      'settings.inquireAfterMs must be a number of at least 0, not "1s"; trace must be true or false, not "yes"',
   ]);
-  t.match(saidOf({ settings: 3 }), [/settings is an object, not 3/]);
-  t.match(saidOf(Object.assign({}, [..."./shop"])), [/its options are an object, not a text/]);
-  t.match(saidOf({ constructor: 1, unlike: 1 }), [/no option constructor .*no option unlike \(known: data, /s]);
+  t.match(saidOf({ settings: 3 }), [/settings must be an object, not 3/]);
+  t.match(saidOf(Object.assign({}, [..."./shop"])), [/the options must be an object, not a string/]);
+  t.match(saidOf({ constructor: 1, unlike: 1 }), [
+    /unknown option constructor .*unknown option unlike \(expected one of: data, /s,
+  ]);
 });
 
 t.test("the program goes on, and hears it in its log, or once as a process warning", async (t) => {
@@ -50,7 +52,7 @@ t.test("the program goes on, and hears it in its log, or once as a process warni
     log.filter(({ event }) => event === "wrong-option"),
     [{ level: "warn", says: /^open: .*did you mean trace\?/ }],
   );
-  t.match(said, [/^open: there is no option traces; did you mean trace\?$/]);
+  t.match(said, [/^open: unknown option traces \(did you mean trace\?\)$/]);
 });
 
 t.test("so do connect, join and the stores", async (t) => {
@@ -62,10 +64,10 @@ t.test("so do connect, join and the stores", async (t) => {
     t.throws(() => postgres({} as never, { decides: "yes" } as object));
   });
   t.match(said, [
-    /^connect: there is no option tokn; did you mean token\?$/,
-    /^join: there is no option abort; did you mean aborts\?$/,
-    /^pglite: there is no option decide; did you mean decides\?$/,
-    /^postgres: decides is true or false, not "yes"$/,
+    /^connect: unknown option tokn \(did you mean token\?\)$/,
+    /^join: unknown option abort \(did you mean aborts\?\)$/,
+    /^pglite: unknown option decide \(did you mean decides\?\)$/,
+    /^postgres: decides must be true or false, not "yes"$/,
   ]);
 });
 
@@ -85,10 +87,10 @@ t.test("so do files and collections, inside of a function and outside", async (t
     t.match(entries, [{ id: "1", value: "tea" }], "the calls go on");
   });
   t.same(said, [
-    "files.stage: there is no option digset; did you mean digest?",
-    "collection.scan: there is no option limits; did you mean limit?",
-    "t.files.write: there is no option types; did you mean type?",
-    "t.files.read: there is no option rang; did you mean range?",
-    "collection.scan: there is no option revers; did you mean reverse?",
+    "files.stage: unknown option digset (did you mean digest?)",
+    "collection.scan: unknown option limits (did you mean limit?)",
+    "t.files.write: unknown option types (did you mean type?)",
+    "t.files.read: unknown option rang (did you mean range?)",
+    "collection.scan: unknown option revers (did you mean reverse?)",
   ]);
 });

@@ -192,7 +192,7 @@ t.test("a crash in the middle of transactions, a replica that is behind, damage,
     history.past.inDoubt.find(({ txn }) => txn === last.txn),
     {
       keys: ["last"],
-      logs: { c1: /committed/, n1: "committed", n3: "promised" },
+      logs: { c1: /committed/, n1: "committed", n3: "prepared" },
     },
   );
   t.match(history.past.nodes.at(-1), { id: "n3", locks: 1, lacks: 1 }, "it has not heard of the last commit");
@@ -215,7 +215,7 @@ t.test("a crash in the middle of transactions, a replica that is behind, damage,
   );
   truncateSync(join(data, "nodes", "n1", "lmdb", "data.mdb"), 100);
   const damaged = await historyOfFolder(data);
-  t.match(damaged.past.nodes[1], { id: "n1", state: "unreadable", problems: [/was cut/] });
+  t.match(damaged.past.nodes[1], { id: "n1", state: "unreadable", problems: [/was truncated/] });
   const rest = present(damaged.at({ step: damaged.past.steps }).values);
   t.same(rest.map(([key]) => key).sort(), ["behind", "fine", "last"]);
   await t.rejects(historyOfFolder(join(root, "nowhere")), { code: "no-cluster" });

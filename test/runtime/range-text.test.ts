@@ -44,7 +44,7 @@ t.test("an abort names the range as it was asked for", async (t) => {
   const result = await cluster.transact([{ op: "put", key: "x", value: 1 }], { checks });
   t.match(result, { outcome: "aborted", why: { code: "check-failed", range } });
   const why = "why" in result ? result.why : undefined;
-  t.match(why && explain(why), /come, gone or changed \(keys that begin with \["guests",true\], at n1\)/);
+  t.match(why && explain(why), /added, deleted or changed \(keys that begin with \["guests",true\], at n1\)/);
   const held = await cluster.snapshot({ keys: ["x"], held: checks }).catch((error: unknown) => error);
   t.match(held, { name: AyesError.name, code: "check-failed", why: { range, node: "n1" } });
   const parts: Range = { start: "\u0001no parts" };

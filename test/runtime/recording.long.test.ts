@@ -67,13 +67,13 @@ t.test("from the start, through crashes at points and at any moment", async (t) 
   const [promise = ""] = turns;
   t.match(
     altered(promise, (text) => text.replace(/"room":\d+/, '"room":0')),
-    { what: /^records\[0\] was .* is nothing/ },
+    { what: /^records\[0\] was .* is nothing in the replay/ },
   );
   t.match(
     altered(promise, (text) => text.replace('"kind":"prepared"', '"kind":"other"')),
     { what: /^records\[0\] was/ },
   );
   t.match(rerun(lines.filter((line) => line !== promise)), { what: /is not in the recording/ });
-  t.throws(() => new Rerun(undefined), /begin/);
+  t.throws(() => new Rerun(undefined), /no recording header/);
   t.throws(() => new Rerun({ ...(entryIn(lines[0] ?? "") as object), format: 2 } as never), /format 2/);
 });

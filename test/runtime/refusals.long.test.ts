@@ -60,7 +60,7 @@ async function opensWithout(t: Test, options: OpenOptions, away: readonly string
 t.test("a node's folder that is gone, in processes", async (t) => {
   const data = closedCluster(t);
   renameSync(join(data, "nodes", "n2"), join(data, "aside"));
-  await opensWithout(t, { data, hosts: "processes" }, ["n2"], /n2.*put its folder back/);
+  await opensWithout(t, { data, hosts: "processes" }, ["n2"], /n2.*Put the node's folder back/);
   renameSync(join(data, "aside"), join(data, "nodes", "n2"));
   await serves(t, data);
 });
@@ -68,7 +68,7 @@ t.test("a node's folder that is gone, in processes", async (t) => {
 t.test("two nodes' folders that changed places, in threads", async (t) => {
   const data = closedCluster(t);
   swap(join(data, "nodes", "n1"), join(data, "nodes", "n3"), join(data, "aside"));
-  await opensWithout(t, { data }, ["n1", "n3"], /belongs to node n[13] .*put the right folder back/);
+  await opensWithout(t, { data }, ["n1", "n3"], /belongs to node n[13] .*Put the correct folder back/);
   swap(join(data, "nodes", "n1"), join(data, "nodes", "n3"), join(data, "aside"));
   await serves(t, data);
 });
@@ -76,23 +76,23 @@ t.test("two nodes' folders that changed places, in threads", async (t) => {
 t.test("two nodes' environments that changed places", async (t) => {
   const data = closedCluster(t);
   swap(join(data, "nodes", "c1", "lmdb"), join(data, "nodes", "n1", "lmdb"), join(data, "aside"));
-  await opensWithout(t, { data }, ["c1", "n1"], /holds the data of node (c1|n1)|cut|older/);
+  await opensWithout(t, { data }, ["c1", "n1"], /holds the data of node (c1|n1)|truncated|older/);
 });
 
 t.test("an emptied store of one node, and the coordinator's too", async (t) => {
   const data = closedCluster(t);
   truncateSync(join(data, "nodes", "n1", "lmdb", "data.mdb"), 0);
-  await opensWithout(t, { data }, ["n1"], /put its data back/);
+  await opensWithout(t, { data }, ["n1"], /Put the node's data back/);
   truncateSync(join(data, "nodes", "c1", "lmdb", "data.mdb"), 0);
-  await opensWithout(t, { data }, ["c1", "n1"], /put its data back/);
+  await opensWithout(t, { data }, ["c1", "n1"], /Put the node's data back/);
 });
 
 t.test("a service does not begin an empty cluster where its disk is not mounted", async (t) => {
   const data = join(temporaryFolder(t), "mount", "ayes");
-  await refused(t, { data, mustExist: true }, "no-cluster", /its disk may not be mounted/);
+  await refused(t, { data, mustExist: true }, "no-cluster", /Check that the disk is mounted/);
   t.notOk(existsSync(data), "nothing is made");
   const up = await runAyes(template, ["up", "--data", data, "--port", "0", "--must-exist"]);
-  t.match(up, { code: 3, out: "", err: /its disk may not be mounted/ });
+  t.match(up, { code: 3, out: "", err: /Check that the disk is mounted/ });
   await serves(t, data);
   await (await open({ data, mustExist: true })).close();
 });
@@ -100,7 +100,7 @@ t.test("a service does not begin an empty cluster where its disk is not mounted"
 t.test("no replica is left", async (t) => {
   const data = closedCluster(t);
   for (const node of ["n1", "n2", "n3"]) truncateSync(join(data, "nodes", node, "lmdb", "data.mdb"), 0);
-  await refused(t, { data }, "empty-store", /put its data back/);
+  await refused(t, { data }, "empty-store", /Put the node's data back/);
 });
 
 t.test("a store of another version", async (t) => {
@@ -133,7 +133,7 @@ t.test("a folder that an open cluster has", async (t) => {
   const data = temporaryFolder(t);
   const cluster = await open({ data });
   t.teardown(() => cluster.close());
-  await refused(t, { data }, "in-use", /already open in this program; .*globalThis/);
+  await refused(t, { data }, "in-use", /already open in this process\. .*globalThis/);
   t.match(await cluster.put("a", 1), { outcome: "committed" }, "the first one goes on");
   await cluster.close();
   await serves(t, data);
@@ -168,7 +168,7 @@ t.test("a folder with a cluster of another shape", async (t) => {
   const data = closedCluster(t);
   await refused(t, { data, replicas: 5 }, "wrong-cluster", /3 replicas, not 5/);
   await refused(t, { data, coordinators: 2 }, "wrong-cluster", /1 coordinators?, not 2/);
-  await refused(t, { data, replicas: 0 }, "invalid", /replicas must be a whole number from 1 to 9/);
+  await refused(t, { data, replicas: 0 }, "invalid", /replicas must be an integer from 1 to 9/);
   await serves(t, data);
 });
 
@@ -178,17 +178,22 @@ t.test("a damaged or newer description of the cluster", async (t) => {
   const text = readFileSync(path, "utf8");
   for (const damaged of ["", "{", "null", "[]", "{}", '{"format":1}', text.slice(0, -20)]) {
     writeFileSync(path, damaged);
-    await refused(t, { data }, "damaged-store", /cluster.json is damaged; put a copy of it back/);
+    await refused(t, { data }, "damaged-store", /cluster.json is damaged\. Restore the file from a copy/);
   }
   writeFileSync(path, text.replace('"format": 1', '"format": 99'));
   await refused(t, { data }, "other-version", /format 99/);
   writeFileSync(path, text.replace(/"version": "[^"]*"/, '"version": "9.1.0"'));
   const rules = join(data, "validators.json");
   writeFileSync(rules, sealText(JSON.stringify({ format: 99, rules: {} })));
-  await refused(t, { data }, "other-version", /validators\.json has format 99.*; use ayes 9\.1\.0/);
+  await refused(t, { data }, "other-version", /validators\.json has format 99.*\. Use ayes 9\.1\.0/);
   rmSync(rules);
   rmSync(path);
-  await refused(t, { data }, "damaged-store", /cluster.json is missing, but there are nodes beside it; put it back/);
+  await refused(
+    t,
+    { data },
+    "damaged-store",
+    /cluster.json is missing, but the folder contains node data\. Restore the file/,
+  );
   writeFileSync(path, text);
   await serves(t, data);
 });
@@ -224,11 +229,13 @@ t.test("a crash point that a node's role never reaches is refused", async (t) =>
   t.teardown(() => cluster.close());
   await t.rejects(cluster.crash("c1", { at: "before-vote" }), {
     code: "invalid",
-    message: /it comes to .*before-decision/,
+    message: /Its crash points are .*before-decision/,
   });
   await t.rejects(cluster.crash("c1", { at: "after-ack" }), { code: "invalid" });
   await t.rejects(cluster.crash("n9", { at: "after-vote" }), { code: "no-such-node" });
   await t.rejects(cluster.crash("c1", { at: "partial-precommit", targets: ["n1", "n9"] }), { code: "no-such-node" });
-  await t.rejects(cluster.crash("n1", { at: "after-precommit-ack", targets: ["c1"] }), { message: /targets go with/ });
+  await t.rejects(cluster.crash("n1", { at: "after-precommit-ack", targets: ["c1"] }), {
+    message: /targets can be used only with/,
+  });
   t.match(await cluster.put("a", 1), { outcome: "committed" });
 });

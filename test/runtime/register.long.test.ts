@@ -95,7 +95,10 @@ t.test("while etcd is away transactions wait, and entries go in the end", { skip
 t.test("a cluster is opened with its own register only", { skip: NO_ETCD }, async (t) => {
   const data = `${folder}/with`;
   await (await open({ data, register })).close();
-  await t.rejects(open({ data }), { code: "wrong-cluster", message: /are in a register; say where: `--register/ });
+  await t.rejects(open({ data }), {
+    code: "wrong-cluster",
+    message: /uses an external decision log \(register\)\. Pass its address with `--register/,
+  });
   t.match(await runAyes(folder, ["backup", data, "saved", "--register", register]), { code: 0 });
   t.match(await runAyes(folder, ["export", data], { AYES_REGISTER: register }), { code: 0, out: /"end"/ });
   const lost = await open({ data, register: etcd?.url("other") });
@@ -110,14 +113,14 @@ t.test("a cluster is opened with its own register only", { skip: NO_ETCD }, asyn
   t.match(await cluster.put("a", 1), { outcome: "committed" });
   await cluster.close();
   await (await open({ data: `${folder}/without` })).close();
-  await t.rejects(open({ data: `${folder}/without`, register }), { message: /only a new one can have it/ });
+  await t.rejects(open({ data: `${folder}/without`, register }), { message: /can be set only for a new cluster/ });
 });
 
 t.test("what can have no register is refused before anything is made", async (t) => {
   for (const [options, message] of [
-    [{ register: "etcd" }, /no address of an etcd cluster/],
-    [{ register: "etcd://127.0.0.1:1", protocol: "3pc" }, /three-phase commit asks none/],
-    [{ register: "etcd://127.0.0.1:1", membership: "up-set" }, /three-phase commit asks none/],
+    [{ register: "etcd" }, /the etcd URL is not valid/],
+    [{ register: "etcd://127.0.0.1:1", protocol: "3pc" }, /works only with two-phase commit/],
+    [{ register: "etcd://127.0.0.1:1", membership: "up-set" }, /works only with two-phase commit/],
   ] as const) {
     await t.rejects(open({ data: `${folder}/none`, ...options }), { code: "invalid", message });
   }

@@ -33,10 +33,13 @@ t.test("a node that runs with a damaged row needs no force, and is no source", a
 
 t.test("what cannot be repaired says why, and stays as it was", async (t) => {
   const { data, cluster } = await opened(t, template);
-  await t.rejects(cluster.repair("c1"), { code: "invalid", message: /the log of c1 is whole, and it is up/ });
-  await t.rejects(cluster.repair("n9"), { code: "no-such-node", message: /there are c1, n1, n2, n3/ });
+  await t.rejects(cluster.repair("c1"), { code: "invalid", message: /the log of c1 is intact and the node is up/ });
+  await t.rejects(cluster.repair("n9"), { code: "no-such-node", message: /The nodes are c1, n1, n2, n3/ });
   for (const node of ["n1", "n2", "n3"]) await cluster.crash(node, { restart: false });
-  await t.rejects(cluster.repair("n2"), { code: "unavailable", message: /no other replica is up/ });
+  await t.rejects(cluster.repair("n2"), {
+    code: "unavailable",
+    message: /no running replica other than n2 has all the data/,
+  });
   await cluster.restart("n1");
   flip(fileOf(data, "n1"), "value-007");
   // The value stands in the data, and among the changes.
@@ -49,8 +52,11 @@ t.test("what cannot be repaired says why, and stays as it was", async (t) => {
 t.test("nobody else starts a node that is being repaired", async (t) => {
   const { cluster } = await opened(t, template);
   const repair = cluster.repair("n2", { force: true });
-  await t.rejects(cluster.repair("n2", { force: true }), { code: "unavailable", message: /being repaired already/ });
-  await t.rejects(cluster.restart("n2"), { code: "unavailable", message: /n2 is being repaired/ });
+  await t.rejects(cluster.repair("n2", { force: true }), { code: "unavailable", message: /is already being repaired/ });
+  await t.rejects(cluster.restart("n2"), {
+    code: "unavailable",
+    message: /n2 cannot be restarted while it is being repaired/,
+  });
   await repair;
   t.same(await wrongAt(cluster, "n2"), []);
 });

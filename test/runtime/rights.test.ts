@@ -62,7 +62,7 @@ t.test("a folder that others may look into is told about", { skip: process.platf
   const told: LogEntry[] = [];
   const cluster = await open({ data, log: (entry) => told.push(entry) });
   await cluster.close();
-  const says = /others may look into .* \(its rights are 755\); chmod 700/;
+  const says = /other users can access the data folder .* \(mode 755\)\. Restrict it with `chmod 700`/;
   t.match(
     told.find(({ event }) => event === "folder-open-to-others"),
     { level: "warn", says },

@@ -67,7 +67,11 @@ t.test("a wrong key opens nothing, and many are slowed down", async (t) => {
 t.test("it opens in private networks only", async (t) => {
   // These addresses are nobody's, so that even a mistake opens no port to others.
   for (const host of ["203.0.113.7", "2001:db8::1"]) {
-    await t.rejects(openDoor({ target, host, port: 0 }), { code: "invalid", message: /no address in a private/ }, host);
+    await t.rejects(
+      openDoor({ target, host, port: 0 }),
+      { code: "invalid", message: /needs an address in a private network/ },
+      host,
+    );
   }
   const inside = ["127.0.0.1", "10.1.2.3", "172.16.0.1", "192.168.178.20", "::1", "fd00::1"];
   t.same(inside.filter(isPrivate), inside);

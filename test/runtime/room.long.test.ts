@@ -67,7 +67,7 @@ t.test("one no aborts, and so does a missing vote", async (t) => {
   t.match(await ann.sees("aborted", "a pool"), { sentence: "Global abort: bob voted abort." });
   await cara.post("proposals", { text: "a garden", seconds: 1 });
   const { sentence } = await ann.sees("aborted", "a garden");
-  t.equal(sentence, "Global abort: the votes of ann and bob did not come in time.");
+  t.equal(sentence, "Global abort: the votes of ann and bob did not arrive in time.");
   t.equal(await fileOf("ann"), "tea at five\n");
 });
 
@@ -79,16 +79,17 @@ t.test("the coordinator's node dies before all have voted", async (t) => {
   );
   t.equal((await ann.post("crash", { at: "now" })).status, 403);
   await cluster.crash("c1", { restart: false });
-  t.match(await bob.sees("aborted"), { sentence: "Global abort: c1 went down before the vote of bob came." });
+  t.match(await bob.sees("aborted"), { sentence: "Global abort: c1 went down before the vote of bob arrived." });
   // From n2 itself, or from n3, which may have asked it first.
   const told =
-    /^(n2 \(bob\) told n1 \(ann\) that it|n3 told n1 \(ann\) that it is aborted, because n2 \(bob\)) had not voted/;
+    /^(n2 \(bob\) told n1 \(ann\) that it|n3 told n1 \(ann\) that the transaction is aborted, because n2 \(bob\)) had not voted/;
   await until("ann reads what her node has learned", () => {
     return ann.scene?.round?.learned.some((one) => told.test(one)) === true;
   });
   await until("bob reads what his node did", () => {
     return (
-      bob.scene?.round?.learned[1] === "n2 (bob) had not voted yet, and votes no: without its yes nobody can commit."
+      bob.scene?.round?.learned[1] ===
+      "n2 (bob) had not voted yet, so it votes no. The transaction cannot commit without its yes."
     );
   });
   await cluster.restart("c1");
@@ -99,11 +100,13 @@ t.test("it dies when all have voted: who has merely voted knows nothing", async 
   const txn = await propose("a roof");
   await cluster.crash("c1", { at: "after-decision", txn, restart: false });
   for (const one of [ann, bob]) await one.post("votes", { vote: "commit" });
-  const merely = /n2 \(bob\).* told n1 \(ann\) that .* merely voted, too: that is no information/;
+  const merely = /n2 \(bob\).* told n1 \(ann\) that .* also voted yes, which does not reveal the outcome/;
   await until("ann reads that nobody knows", () => {
     const { state, learned = [] } = ann.scene?.round ?? {};
     return (
-      state === "waiting" && merely.test(learned.join(" ")) && /all wait for c1 \(cara\)/.test(learned.at(-1) ?? "")
+      state === "waiting" &&
+      merely.test(learned.join(" ")) &&
+      /all participants wait for c1 \(cara\)/.test(learned.at(-1) ?? "")
     );
   });
   await cluster.restart("c1");
@@ -116,14 +119,16 @@ t.test("the coordinator's page closes, and another one comes", async (t) => {
   await ann.post("votes", { vote: "commit" });
   cara.close();
   t.match(await ann.sees("aborted", "a tree"), {
-    sentence: "Global abort: cara left before the vote of bob came.",
-    learned: [/cara/, /You had voted commit/, "bob had not voted, so n2 votes no.", /nobody can have committed/],
+    sentence: "Global abort: cara left before the vote of bob arrived.",
+    learned: [/cara/, /You had voted commit/, "bob had not voted, so n2 votes no.", /No node can have committed/],
   });
   await bob.hears("Client (cara) disconnected");
   const dan = await Guest.enter(url, "dan", "coordinator");
   t.equal(dan.scene?.me.node, "c1");
   await until("dan's file was read", () => dan.scene?.file === "");
-  t.match((await ann.post("people", { name: "eve", part: "coordinator" })).body, { error: { message: /dan is the/ } });
+  t.match((await ann.post("people", { name: "eve", part: "coordinator" })).body, {
+    error: { message: /dan is already the/ },
+  });
   dan.close();
   await ann.hears("Client (dan) disconnected");
   const again = await Guest.enter(url, "cara");
@@ -162,9 +167,9 @@ t.test("a node that votes by a rule of its own keeps it", async (t) => {
   await cluster.validate("n2", { rule: "max-value-bytes", bytes: 100 });
   const eve = await Guest.enter(url, "eve", "coordinator");
   const { status, body } = await eve.post("proposals", { text: "x" });
-  t.match({ status, body }, { status: 400, body: { error: { message: /n2 votes by the rule max-value-bytes/ } } });
+  t.match({ status, body }, { status: 400, body: { error: { message: /n2 has the validator max-value-bytes/ } } });
   t.match(await cluster.validator("n2"), { rule: "max-value-bytes" });
-  t.match((await ann.post("lead", {})).body, { error: { message: /eve is the coordinator/ } });
+  t.match((await ann.post("lead", {})).body, { error: { message: /eve is already the coordinator/ } });
   eve.close();
   await ann.hears("Client (eve) disconnected");
 });
@@ -172,5 +177,5 @@ t.test("a node that votes by a rule of its own keeps it", async (t) => {
 t.test("a participant becomes the coordinator when there is none", async (t) => {
   t.equal((await ann.post("lead", {})).status, 200);
   await until("ann coordinates", () => ann.scene?.me.part === "coordinator" && ann.scene.me.node === "c1");
-  t.match((await bob.post("lead", {})).body, { error: { message: /ann is the coordinator/ } });
+  t.match((await bob.post("lead", {})).body, { error: { message: /ann is already the coordinator/ } });
 });

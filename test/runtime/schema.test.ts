@@ -30,27 +30,32 @@ t.test("a schema that can be judged is kept as its text", async (t) => {
 
 t.test("what cannot be judged is refused, with the reason", async (t) => {
   for (const schema of [undefined, null, true, 3, "{}", []]) refuses(t, schema, "invalid", /must be a JSON Schema/);
-  refuses(t, { type: "nope" }, "invalid", /shape is no schema to judge by: .*must be equal to one of/);
-  refuses(t, { typo: 1 }, "invalid", /unknown keyword: "typo"; did you mean type\?/);
-  refuses(t, { properties: { a: { minLenght: 1 } } }, "invalid", /"minLenght"; did you mean minLength\?/);
-  refuses(t, { type: "string", length: 1 }, "invalid", /"length"; a note of your own begins with x-/);
+  refuses(t, { type: "nope" }, "invalid", /shape is not a usable JSON Schema: .*must be equal to one of/);
+  refuses(t, { typo: 1 }, "invalid", /unknown keyword "typo"\. Did you mean type\?/);
+  refuses(t, { properties: { a: { minLenght: 1 } } }, "invalid", /"minLenght"\. Did you mean minLength\?/);
+  refuses(t, { type: "string", length: 1 }, "invalid", /"length"\. Custom annotations must start with x-/);
   refuses(t, { if: { type: "string" } }, "invalid", /"if" without "then"/);
-  refuses(t, { $ref: "http://example.org/x" }, "invalid", /can't resolve reference .*only references into itself/);
+  refuses(
+    t,
+    { $ref: "http://example.org/x" },
+    "invalid",
+    /can't resolve reference .*Only references within the schema/,
+  );
   refuses(t, { $ref: "#/$defs/none" }, "invalid", /can't resolve/);
-  refuses(t, { type: "string", format: "email" }, "invalid", /format is not judged/);
+  refuses(t, { type: "string", format: "email" }, "invalid", /"format" is not supported/);
   refuses(t, { pattern: "(" }, "invalid", /Invalid regular expression/);
   refuses(t, { $async: true }, "invalid", /\$async/);
   refuses(
     t,
     { $schema: "http://json-schema.org/draft-04/schema#" },
     "invalid",
-    /not 2020-12 or draft-07; take that line/,
+    /must be 2020-12 or draft-07\. Remove \$schema/,
   );
   refuses(t, { const: "x".repeat(70_000) }, "too-large", /64 KiB/);
   refuses(t, { const: 1n }, "invalid", /bigint/);
   const loop: Record<string, unknown> = {};
   loop.not = loop;
-  refuses(t, loop, "invalid", /contains itself/);
+  refuses(t, loop, "invalid", /contains a circular reference/);
 });
 
 t.test("notes change nothing", async (t) => {
@@ -69,12 +74,12 @@ t.test("draft-07 is taken where it means the same, and else refused with the dif
   t.equal(misfit(text, '{"name":"Ann"}'), undefined);
   t.match(misfit(text, '{"name":"A"}'), /must NOT have fewer than 2/);
   const differs: [object, RegExp][] = [
-    [{ items: [name] }, /prefixItems in 2020-12/],
-    [{ properties: { a: { items: [name], additionalItems: false } } }, /prefixItems in 2020-12/],
+    [{ items: [name] }, /in 2020-12\. Use prefixItems/],
+    [{ properties: { a: { items: [name], additionalItems: false } } }, /in 2020-12\. Use prefixItems/],
     [{ dependencies: { a: ["b"] } }, /dependentRequired or dependentSchemas/],
-    [{ properties: { a: { dependentRequired: { a: ["b"] } } } }, /draft-07 does not know dependentRequired/],
-    [{ definitions: { name }, $ref: "#/definitions/name", maxLength: 3 }, /beside a \$ref.*allOf/],
-    [{ properties: { a: { $id: "#/properties/a" } } }, /an \$id has no #/],
+    [{ properties: { a: { dependentRequired: { a: ["b"] } } } }, /dependentRequired is not a draft-07 keyword/],
+    [{ definitions: { name }, $ref: "#/definitions/name", maxLength: 3 }, /next to \$ref.*allOf/],
+    [{ properties: { a: { $id: "#/properties/a" } } }, /\$id must not contain #/],
   ];
   for (const [schema, says] of differs) refuses(t, { $schema, ...schema }, "invalid", says);
   t.ok(checkSchema({ dependencies: { a: ["b"] } }, "shape"), "without that line it judges");
@@ -91,8 +96,8 @@ t.test("a value fits or says where it does not", async (t) => {
 });
 
 t.test("a schema that refers to itself without end fits nothing, and does no harm", async (t) => {
-  t.match(misfit(checkSchema({ $ref: "#" }, "shape"), "1"), /cannot be judged/);
-  t.match(misfit("no schema", "1"), /cannot be judged/);
+  t.match(misfit(checkSchema({ $ref: "#" }, "shape"), "1"), /cannot be validated/);
+  t.match(misfit("no schema", "1"), /cannot be validated/);
 });
 
 t.test("more schemas than are kept are judged all the same", async (t) => {

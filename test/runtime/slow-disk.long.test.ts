@@ -74,7 +74,7 @@ t.test("slow disks", typeof disk === "string" ? { skip: disk } : {}, async (t) =
       seen = nodeOf(await cluster.status(), "n2");
       return seen.reason !== undefined;
     });
-    t.match(seen, { state: "up", reason: /its disk (has taken|took) \d+\.\d s for a flush/ });
+    t.match(seen, { state: "up", reason: /(has been flushing to disk for|last flush to disk took) \d+\.\d s/ });
     for (const node of NODES) afflict(data, node, "none");
     t.match(await writing, { outcome: "committed" });
   });

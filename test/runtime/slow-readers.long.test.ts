@@ -66,6 +66,6 @@ t.test("who records is given up when he is slower than the cluster, and told so"
   );
   const value = "x".repeat(1024 * 1024 - 2);
   for (let index = 0; index < 50; index += 1) await cluster.put("recorded", value);
-  t.match(await readUntil(socket, /"given-up","reason":"[^"]*"/), /slower than the cluster/);
+  t.match(await readUntil(socket, /"given-up","reason":"[^"]*"/), /did not read the recording fast enough/);
   socket.destroy();
 });

@@ -38,14 +38,20 @@ t.test("what goes first, and what is no number", async (t) => {
   await holds(cluster, "c1: begin t1", "c1: begin t2");
   const [first, second] = (await cluster.held()).held;
   t.equal(second?.after, first?.id);
-  t.match(await reasonOf(cluster.release(second?.id ?? 0)), /^not-waiting: 1 has to go before 2: .*\(gateway to c1\)/);
+  t.match(
+    await reasonOf(cluster.release(second?.id ?? 0)),
+    /^not-waiting: step 1 must be released before step 2: messages from gateway to c1/,
+  );
   await letGo(cluster, "c1: begin t1", "c1: begin t2", "n1: prepare t1");
-  t.match(await reasonOf(cluster.release((await idOf(cluster, "n1: prepare t2")) ?? 0)), /n1 is in a turn, about to/);
+  t.match(
+    await reasonOf(cluster.release((await idOf(cluster, "n1: prepare t2")) ?? 0)),
+    /n1 must first finish its current step \(about to/,
+  );
   for (const id of [0, -1, 1.5, "1", "all", {}, undefined]) {
-    t.match(await reasonOf(cluster.release(id as number)), /^invalid: what to release/);
+    t.match(await reasonOf(cluster.release(id as number)), /^invalid: the step to release/);
   }
-  t.match(await reasonOf(cluster.release(999)), /^not-waiting: nothing with the number 999/);
-  t.match(await reasonOf(cluster.release(first?.id ?? 0)), /^not-waiting: nothing with the number 1 /);
+  t.match(await reasonOf(cluster.release(999)), /^not-waiting: step 999 is not being held/);
+  t.match(await reasonOf(cluster.release(first?.id ?? 0)), /^not-waiting: step 1 is not being held/);
   for (const plan of ["on", undefined, null, { txn: "" }, { txn: 5 }, { node: "n1" }, []]) {
     t.match(await reasonOf(cluster.step(plan as object)), /^invalid: /);
   }

@@ -50,13 +50,18 @@ t.test("over HTTP", async (t) => {
   await oneIsHeld();
   const { body } = await http.send("/v1/step");
   t.match(body, { held: [{ id: Number, node: "c1", txn: "h", source: "gateway", says: "begin h" }] });
-  await http.refused(t, await send("PUT", { on: false }, { "content-type": "application/json" }), 403, /meant/);
+  await http.refused(
+    t,
+    await send("PUT", { on: false }, { "content-type": "application/json" }),
+    403,
+    /requires the header x-ayes/,
+  );
   await http.refused(t, await send("POST", { release: "next" }, { "x-ayes": "chaos" }), 415, /JSON/);
   await http.refused(t, await send("PUT", {}), 400, /on must be true or false/);
   await http.refused(t, await send("PUT", { on: false, txn: "h" }), 400, /unknown field "txn"/);
   await http.refused(t, await send("PUT", { on: true, node: "h" }), 400, /unknown field "node"/);
-  await http.refused(t, await send("POST", { release: "all" }), 400, /a number of at least 1, or "next"/);
-  await http.refused(t, await send("POST", { release: 999 }), 409, /nothing with the number 999/);
+  await http.refused(t, await send("POST", { release: "all" }), 400, /a positive integer or "next"/);
+  await http.refused(t, await send("POST", { release: 999 }), 409, /step 999 is not being held/);
   await http.refused(t, await http.send("/v1/step?a=1"), 400, /unknown parameter/);
   await http.refused(t, await http.send("/v1/step", { method: "DELETE" }), 405, /DELETE/);
   for (const method of ["GET", "PUT", "POST"]) {

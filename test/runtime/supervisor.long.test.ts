@@ -57,7 +57,7 @@ t.test("a node that does not stay up is restarted later and later, up to a limit
   const supervisor = new Supervisor({ start, peer: () => t.fail("it never served"), router: "gateway" });
   await t.rejects(supervisor.start([SPEC]), {
     code: "unavailable",
-    message: /failed 11 times in \d+ s, last: it fell over/,
+    message: /failed 11 times in \d+ s\. Last failure: it fell over/,
   });
   t.equal(starts.length, 11, "the first start and ten more");
   const gaps = starts.slice(1).map((at, index) => at - (starts[index] ?? 0));
@@ -80,13 +80,17 @@ t.test("a node whose store was emptied while it was down gives up and says so, u
     const { data, cluster } = await clusterOf(t, hosts);
     await cluster.put("a", 1);
     await cluster.crash("n2", { restart: false });
-    t.match(await state(cluster, "n2"), { state: "held", reason: /asked to stay down/ });
+    t.match(await state(cluster, "n2"), { state: "held", reason: /told to stay down/ });
     const folder = join(data, "nodes", "n2", "lmdb");
     const aside = join(temporaryFolder(t), "aside");
     cpSync(folder, aside, { recursive: true });
     truncateSync(join(folder, "data.mdb"), 0);
-    await t.rejects(cluster.restart("n2"), { name: "AyesError", code: "empty-store", message: /put its data back/ });
-    t.match(await state(cluster, "n2"), { state: "gave-up", reason: /held data and is empty now/ });
+    await t.rejects(cluster.restart("n2"), {
+      name: "AyesError",
+      code: "empty-store",
+      message: /Put the node's data back/,
+    });
+    t.match(await state(cluster, "n2"), { state: "gave-up", reason: /is empty, but it held data before/ });
     t.match(await cluster.put("a", 2), { outcome: "aborted", why: { code: "unavailable", node: "n2" } });
     t.match(await cluster.get("a"), { value: 1 }, "reads go on");
     rmSync(folder, { recursive: true });
@@ -105,7 +109,7 @@ t.test("a node whose folder is gone is not made anew, also where the cluster was
     renameSync(folder, `${folder}.aside`);
     await cluster.crash("n1");
     await until("n1 gives up", async () => (await state(cluster, "n1")).state === "gave-up");
-    t.match(await state(cluster, "n1"), { reason: /store/ });
+    t.match(await state(cluster, "n1"), { reason: /storage/ });
     t.notOk(existsSync(folder), "nothing was made");
     t.match(await cluster.get("a"), { value: 1 });
     renameSync(`${folder}.aside`, folder);
@@ -134,8 +138,11 @@ t.test("calls on a node that is down are refused with its name", async (t) => {
   const { cluster } = await clusterOf(t);
   await cluster.crash("c1", { restart: false });
   await t.rejects(cluster.log("c1"), { code: "unavailable", message: /c1/ });
-  await t.rejects(cluster.crash("c1"), { code: "unavailable", message: /c1 is held already/ });
-  await t.rejects(cluster.crash("n9"), { code: "no-such-node", message: /there are c1, n1, n2, n3/ });
+  await t.rejects(cluster.crash("c1"), {
+    code: "unavailable",
+    message: /c1 cannot be crashed, because it is not up \(its state is held\)/,
+  });
+  await t.rejects(cluster.crash("n9"), { code: "no-such-node", message: /The nodes are c1, n1, n2, n3/ });
   await t.rejects(cluster.restart("n9"), { code: "no-such-node" });
   t.match(await cluster.put("a", 1), { outcome: "aborted", why: { code: "unavailable", node: "c1" } });
   await cluster.restart("c1");

@@ -67,9 +67,9 @@ t.test("lines of an old Mac are told before the file ends", async (t) => {
 
 t.test("what is no text is refused by its line, and the other lines are kept", async (t) => {
   const bytes = Buffer.from("one\r\ntwo\r\nM\xfcller\r\nfour", "latin1");
-  t.throws(() => decode(bytes), { message: /it is not UTF-8; .*iconv/, where: { line: 3 } });
-  t.match(await linesOf(bytes), ["one", "two", /^! it is not UTF-8/, "four"]);
-  t.match(await linesOf(Buffer.concat([utf16("a\n", "le"), Buffer.from([0])])), ["a", /begins as UTF-16/]);
+  t.throws(() => decode(bytes), { message: /the input is not UTF-8\. .*iconv/, where: { line: 3 } });
+  t.match(await linesOf(bytes), ["one", "two", /^! the input is not UTF-8/, "four"]);
+  t.match(await linesOf(Buffer.concat([utf16("a\n", "le"), Buffer.from([0])])), ["a", /has a UTF-16 byte-order mark/]);
   const begins: [number[], RegExp][] = [
     [[0x1f, 0x8b, 8, 0, 0xff], /compressed with gzip.*gunzip/],
     [[0xfd, 0x37, 0x7a, 0x58, 0x5a, 0], /compressed with xz/],
@@ -92,7 +92,7 @@ t.test("a line without an end is refused before it fills the memory", async (t) 
   }
   const found: Line[] = [];
   for await (const line of lines(endless(), 1024 * 1024)) found.push(line);
-  t.match(found.at(-1), { number: 1501, flaw: /too long: over 1 MiB without a line end/ });
+  t.match(found.at(-1), { number: 1501, flaw: /the line is longer than 1 MiB/ });
   t.ok(read < 1100, `${read} kB were read`);
 });
 
@@ -111,7 +111,11 @@ t.test("a number is kept or refused", async (t) => {
     "9007199254740993": '9007199254740993 "9007199254740993',
   });
   for (const text of ["9007199254740993", "[[1,9007199254740993]]", '{"a":{"b":-9007199254740993}}', '["\\"",1e400]']) {
-    t.throws(() => parseJson(text), { message: /^(-?9007199254740993|1e400) cannot be held exactly; quote it/ }, text);
+    t.throws(
+      () => parseJson(text),
+      { message: /^(-?9007199254740993|1e400) cannot be represented exactly as a number\. Put it in quotes/ },
+      text,
+    );
   }
 });
 
@@ -134,31 +138,33 @@ t.test("where data moves, a fraction is not rounded either", async (t) => {
   ];
   for (const number of [...rounded, "9007199254740993"]) {
     t.notOk(isExact(number), number);
-    t.throws(() => parseExactly(`{"a":[${number}]}`), { message: /cannot be held exactly; quote it/ });
+    t.throws(() => parseExactly(`{"a":[${number}]}`), {
+      message: /cannot be represented exactly as a number\. Put it in quotes/,
+    });
   }
   t.equal(parseJson("0.1234567890123456789"), 0.12345678901234568);
 });
 
 /** A text, where its mistake is, and what is said of it. */
 const MISTAKES: [string, string, RegExp][] = [
-  ['{"a":1,}', "line 1, column 8", /a comma stands before }; take it out/],
-  ['{\r\n"a":[1,\r\n]}', "line 3, column 1", /a comma stands before ]/],
-  ['{"a":1} // one', "line 1, column 9", /no comments/],
-  ['# one\n{"a":1}', "line 1, column 1", /no comments/],
-  ["{'a':1}", "line 1, column 2", /"'a'" is unknown here; names and texts stand in double quotes/],
+  ['{"a":1,}', "line 1, column 8", /a trailing comma before } is not allowed/],
+  ['{\r\n"a":[1,\r\n]}', "line 3, column 1", /a trailing comma before ]/],
+  ['{"a":1} // one', "line 1, column 9", /comments are not allowed/],
+  ['# one\n{"a":1}', "line 1, column 1", /comments are not allowed/],
+  ["{'a':1}", "line 1, column 2", /unexpected "'a'"\. Names and strings need double quotes/],
   ["{“a”:1}", "line 1, column 2", /double quotes/],
-  ['{"a":NaN}', "line 1, column 6", /"NaN" is unknown here/],
+  ['{"a":NaN}', "line 1, column 6", /unexpected "NaN"/],
   ['{"a":1 "b":2}', "line 1, column 8", /a comma is missing/],
   ['{"a" 1}', "line 1, column 6", /a colon is missing/],
-  ['{"a":[1', "line 1, column 8", /ends before all brackets are closed/],
-  ['{"a":1}\n{"a":2}', "line 2, column 1", /something follows/],
-  ['{"a":"C:\\data"}', "line 1, column 6", /a backslash in a text is written \\\\/],
-  ['{"a":"x\ty"}', "line 1, column 6", /written \\t/],
+  ['{"a":[1', "line 1, column 8", /a closing bracket is missing/],
+  ['{"a":1}\n{"a":2}', "line 2, column 1", /unexpected text after the value/],
+  ['{"a":"C:\\data"}', "line 1, column 6", /a backslash in a string must be written as \\\\/],
+  ['{"a":"x\ty"}', "line 1, column 6", /written as \\t/],
   ["```json\n{}\n```", "line 1", /Markdown code fence/],
   [utf16('{"a":1}', "le", false).toString(), "line 1", /UTF-16 without a byte-order mark/],
   [utf16('{"a":1}', "be", false).toString(), "line 1", /UTF-16 without a byte-order mark/],
   [" \n", "line 1", /^it is empty/],
-  ["[".repeat(100_000), "line 1", /not JSON/],
+  ["[".repeat(100_000), "line 1", /not valid JSON/],
 ];
 
 t.test("a mistake in JSON has its place, its cause and its remedy", async (t) => {

@@ -58,7 +58,7 @@ t.test("callbacks of the application can throw anything", async (t) => {
       throw make();
     };
     t.match(await cluster.transaction((t) => t.afterCommit(throwIt)), { outcome: "committed" }, name);
-    t.match(await takeWarning("after it failed"), shows, `${name}, after a commit`);
+    t.match(await takeWarning("afterCommit callback failed"), shows, `${name}, after a commit`);
     await cluster.validate("n1", throwIt);
     t.match(await cluster.put("a", 1), { why: { code: "vetoed", detail: shows } }, `${name}, in a validator`);
   }
@@ -66,5 +66,5 @@ t.test("callbacks of the application can throw anything", async (t) => {
 
   void cluster.put(7n as never, 1);
   await cluster.close();
-  t.match(await takeWarning("nothing awaits it"), /^put has failed/, "a call whose key is not JSON");
+  t.match(await takeWarning("was never awaited"), /^put failed/, "a call whose key is not JSON");
 });

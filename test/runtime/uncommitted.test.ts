@@ -39,7 +39,7 @@ async function throws(t: Test, client: ThrowingCluster, nodes: Pick<Cluster, "cr
   await client.constrain("stock", { min: 0 });
   const refused = await thrown(client.transact([{ op: "add", key: "stock", delta: -2 }]));
   t.match(refused, { kind: "rule", code: "constraint", definite: true, outcome: "aborted", txn: String });
-  t.match(refused.message, /^nothing was written: .*min 0/);
+  t.match(refused.message, /min 0.*\. Nothing was written\./);
   const changed = await thrown(client.transact([], { checks: [{ key: "a", is: "absent" }] }));
   t.match(changed, { kind: "conflict", code: "check-failed", definite: true });
   t.match(await thrown(client.put("", 1)), { kind: "request", code: "invalid", definite: true, txn: undefined });
@@ -67,7 +67,7 @@ async function throws(t: Test, client: ThrowingCluster, nodes: Pick<Cluster, "cr
     definite: false,
     outcome: "unknown",
     txn: "lost",
-    message: /lost has committed/,
+    message: /The outcome of transaction lost is unknown/,
   });
   await nodes.restart("c1");
 }
@@ -144,7 +144,7 @@ t.test("what fails after a commit is told, and changes neither the result nor wh
   });
   t.match([result.outcome, isDone], ["committed", true]);
   await setImmediate();
-  t.match(told.splice(0), [{ code: "AYES_AFTER_COMMIT", message: /has committed.*no mail server/ }]);
+  t.match(told.splice(0), [{ code: "AYES_AFTER_COMMIT", message: /the transaction committed.*no mail server/ }]);
 });
 
 t.test("one that nobody looks at is told once, when it is collected or the cluster closed", async (t) => {
@@ -154,7 +154,7 @@ t.test("one that nobody looks at is told once, when it is collected or the clust
     collect();
     return told.length > 0;
   });
-  const says = /^put \["orders",7\] did not happen: a node .* n2 .*aborts: "throw"/;
+  const says = /^put \["orders",7\] was aborted: .*n2.*aborts: "throw"/;
   t.match(told, [{ name: "AyesWarning", code: "AYES_OVERLOOKED", message: says }]);
   await collected.put("again", 1);
   await collected.close();
@@ -167,7 +167,7 @@ t.test("one that nobody looks at is told once, when it is collected or the clust
   await closed.close();
   t.match(await late, { outcome: /aborted|unknown/ }, "who waits for the end may look afterwards");
   await setImmediate();
-  t.match(told.splice(0), [{ message: /^transaction did not happen/ }]);
+  t.match(told.splice(0), [{ message: /^transaction was aborted/ }]);
   t.equal(kept.outcome, "aborted");
 
   const dropped = await open({ temporary: true, replicas: 1, aborts: "throw" });
@@ -175,5 +175,5 @@ t.test("one that nobody looks at is told once, when it is collected or the clust
   await setImmediate();
   await dropped.close();
   await setImmediate();
-  t.match(told.splice(0), [{ message: /^put "a" has failed, and nothing awaits it: .*value is undefined/ }]);
+  t.match(told.splice(0), [{ message: /^put "a" failed, and its promise was never awaited: .*value is undefined/ }]);
 });

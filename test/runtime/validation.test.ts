@@ -58,8 +58,9 @@ t.test("keys", async (t) => {
   for (const key of [undefined, null, 1, {}]) {
     refuses(t, () => checkKey(key), "invalid", /must be a string or an array/);
   }
-  for (const key of ["\0", "\0members"]) refuses(t, () => checkKey(key), "invalid", /the cluster's own keys/);
-  refuses(t, () => checkKey("\u0001sa\0"), "invalid", /begins with U\+0001.*write one as an array/);
+  for (const key of ["\0", "\0members"])
+    refuses(t, () => checkKey(key), "invalid", /reserved for the internal keys of Ayes/);
+  refuses(t, () => checkKey("\u0001sa\0"), "invalid", /begins with U\+0001.*Pass a composite key as an array/);
 });
 
 t.test("ids and deadlines", async (t) => {
@@ -112,8 +113,8 @@ t.test("what is not JSON is refused by name", async (t) => {
     [{ at: new Date() }, /the value\.at is an instance of Date/],
     [new Map(), /an instance of Map/],
     [new Account(), /an instance of Account/],
-    [new Uint16Array(2), /an instance of Uint16Array.*write bytes as a Uint8Array/],
-    [{ a: new ArrayBuffer(2) }, /the value\.a is an instance of ArrayBuffer.*write bytes as a Uint8Array/],
+    [new Uint16Array(2), /an instance of Uint16Array.*Pass bytes as a Uint8Array/],
+    [{ a: new ArrayBuffer(2) }, /the value\.a is an instance of ArrayBuffer.*Pass bytes as a Uint8Array/],
     ["\ud800", /lone surrogate/],
     [{ "\udc00": 1 }, /lone surrogate/],
     [["a", "\ud83d"], /the value\[1\] contains a lone surrogate/],
@@ -126,7 +127,7 @@ t.test("nesting, cycles and endless graphs end in a sentence", async (t) => {
   refuses(t, () => encodeValue(nest(100_000)), "invalid", /nested deeper than 256/);
   const cycle: Record<string, unknown> = {};
   cycle.a = [{ b: cycle }];
-  refuses(t, () => encodeValue(cycle), "invalid", /contains itself/);
+  refuses(t, () => encodeValue(cycle), "invalid", /contains a circular reference/);
   let shared: unknown = [];
   for (let level = 0; level < 200; level += 1) shared = [shared, shared];
   refuses(t, () => encodeValue(shared), "too-large", /1 MiB/);
@@ -183,12 +184,12 @@ t.test("operations", async (t) => {
     [{ 0: 1 }, /operations must be an array/],
     [[null], /operations\[0\] must be an object/],
     [new Array(1), /operations\[0\] must be an object/],
-    [[{ op: "increment", key: "a" }], /operations\[0\]\.op is "increment"; known: put, del, add/],
-    [[{ op: "__proto__", key: "a" }], /known: put, del, add/],
-    [[{ key: "a" }], /op is undefined; known/],
+    [[{ op: "increment", key: "a" }], /operations\[0\]\.op must be one of put, del, add.*, not "increment"/],
+    [[{ op: "__proto__", key: "a" }], /must be one of put, del, add/],
+    [[{ key: "a" }], /op must be one of .*, not undefined/],
     [[{ op: "put", key: "a" }], /operations\[0\]\.value is undefined/],
     [[{ op: "put", key: "", value: 1 }], /operations\[0\]\.key must not be empty/],
-    [[{ op: "put", key: "a", value: 1, ttl: 3 }], /unknown field "ttl"; did you mean ttlMs\?/],
+    [[{ op: "put", key: "a", value: 1, ttl: 3 }], /unknown field "ttl" in operations\[0\]\. Did you mean ttlMs\?/],
     [[JSON.parse('{"op":"del","key":"a","__proto__":1}')], /unknown field "__proto__"/],
     [
       [
@@ -214,7 +215,7 @@ t.test("checks", async (t) => {
   t.strictSame(checkChecks(undefined), []);
   const bad: [unknown, RegExp][] = [
     [{}, /checks must be an array/],
-    [[{ key: "a", is: "missing" }], /known: exists, absent, equals, version/],
+    [[{ key: "a", is: "missing" }], /must be one of exists, absent, equals, version/],
     [[{ key: "a", is: "exists", value: 1 }], /unknown field "value"/],
     [[{ key: "a", is: "equals" }], /checks\[0\]\.value is undefined/],
     [[{ key: "a", is: "version" }], /checks\[0\]\.version must be a string/],
@@ -228,13 +229,18 @@ t.test("a transaction as a whole", async (t) => {
   t.equal(checkTransaction(many.slice(1)).operations.length, 10_000);
   refuses(t, () => checkTransaction(many), "too-large", /there are 10001 operations; the limit is 10000/);
   const heavy = many.slice(1).map(({ key }) => put(key, "x".repeat(1000)));
-  refuses(t, () => checkTransaction(heavy), "too-large", /of which 9216000 are for operations beyond 1000/);
+  refuses(
+    t,
+    () => checkTransaction(heavy),
+    "too-large",
+    /including 9216000 bytes of overhead for the operations after the first 1000/,
+  );
   t.equal(checkTransaction(heavy.slice(0, 5000)).operations.length, 5000);
   const checks = many.slice(0, 1001).map(({ key }) => ({ key, is: "exists" }));
-  refuses(t, () => checkTransaction([], { checks }), "too-large", /1001 checks or keys that were read; .* t\.scan/);
+  refuses(t, () => checkTransaction([], { checks }), "too-large", /1001 checks or keys that it has read; .* t\.scan/);
   t.match(checkTransaction([]), { operations: [], checks: [] });
   refuses(t, () => checkTransaction([put("a", 1)], { deadline: 5 }), "invalid", /unknown field "deadline"/);
-  refuses(t, () => checkTransaction([put("a", 1)], { protocol: "4pc" }), "invalid", /"4pc"; known: 2pc/);
+  refuses(t, () => checkTransaction([put("a", 1)], { protocol: "4pc" }), "invalid", /"4pc"\. Expected one of: 2pc/);
   refuses(t, () => checkTransaction([put("a", 1)], null), "invalid", /options must be an object/);
   t.match(checkTransaction([], { checks: checks.slice(1), id: "x" }), {
     id: "x",
@@ -255,16 +261,16 @@ t.test("other requests", async (t) => {
     deadlineMs: 5000,
     replica: "n1",
   });
-  refuses(t, () => checkReadOptions({ read: "dirty" }), "invalid", /known: linearizable, committed/);
+  refuses(t, () => checkReadOptions({ read: "dirty" }), "invalid", /must be one of linearizable, committed/);
   refuses(t, () => checkReadOptions({ reed: "committed" }), "invalid", /unknown field/);
   t.equal(checkLimit(undefined), 100);
   for (const limit of [0, 10_001, 1.5, "3"]) refuses(t, () => checkLimit(limit), "invalid", /from 1 to 10000/);
   refuses(t, () => checkPrefix("\ud800"), "invalid", /surrogate/);
   refuses(t, () => checkPrefix("x".repeat(1025)), "too-large", /1025 bytes; the limit is 1024/);
   t.strictSame(checkPlan({ at: "after-vote", hit: 2, txn: "t" }), { at: "after-vote", hit: 2, txn: "t" });
-  refuses(t, () => checkPlan({ at: "after-lunch" }), "invalid", /known: partial-vote-request, before-vote/);
-  refuses(t, () => checkPlan({ targets: ["n1"] }), "invalid", /targets go with .*partial-decision only/);
-  refuses(t, () => checkPlan({ hit: 2 }), "invalid", /need at/);
+  refuses(t, () => checkPlan({ at: "after-lunch" }), "invalid", /must be one of partial-vote-request, before-vote/);
+  refuses(t, () => checkPlan({ targets: ["n1"] }), "invalid", /targets can be used only with .*partial-decision/);
+  refuses(t, () => checkPlan({ hit: 2 }), "invalid", /require a crash point/);
   refuses(t, () => checkPlan({ at: "after-vote", hit: 0 }), "invalid", /hit must be/);
   refuses(t, () => checkPlan([]), "invalid", /must be an object, not an array/);
 });

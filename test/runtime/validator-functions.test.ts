@@ -24,7 +24,7 @@ for (const hosts of sample(["threads", "processes"] as const)) {
     t.same(seen, [{ txn: "first", node: "n1", operations: [{ op: "put", key: "k1", value: bytes }], checks }]);
     t.match(await cluster.put("k2", "throws"), vetoed("n1", { detail: "not this one" }));
     t.match(await cluster.put("k3", "text"), vetoed("n1", { detail: "no text" }));
-    t.match(await cluster.put("k4", "false"), vetoed("n1", { detail: "its function answered false" }));
+    t.match(await cluster.put("k4", "false"), vetoed("n1", { detail: "the validator function of n1 returned false" }));
     t.match(await cluster.put("k5", 1, { checks: [{ key: "b", is: "exists" }] }), { why: { code: "check-failed" } });
     t.equal(seen.length, 4, "what fails anyway is asked of nobody");
     await cluster.crash("n1");
@@ -42,7 +42,7 @@ for (const hosts of sample(["threads", "processes"] as const)) {
     const cluster = await opened(t, { temporary: true, hosts });
     let answer: (yes: boolean) => void = () => undefined;
     await cluster.validate("n2", () => new Promise((resolve) => (answer = resolve)));
-    const why = { code: "unavailable", node: "n2", detail: /no vote in time/ };
+    const why = { code: "unavailable", node: "n2", detail: /n2 did not vote in time/ };
     t.match(await cluster.put("a", 1, { deadlineMs: 400 }), { outcome: "aborted", why });
     await until("n2 has given it up, too", async () => (await considering(cluster)) === 0);
     answer(true);
@@ -56,7 +56,7 @@ for (const hosts of sample(["threads", "processes"] as const)) {
     await until("n2 says that it considers nothing", async () => (await considering(cluster)) === 0);
     for (const wrong of [undefined, 1, null, {}] as unknown as boolean[]) {
       await cluster.validate("n2", () => wrong);
-      t.match(await cluster.put("k10", 3), vetoed("n2", { detail: /its function answered / }));
+      t.match(await cluster.put("k10", 3), vetoed("n2", { detail: /the validator function of n2 returned / }));
     }
     await cluster.validate("n2", () => Promise.reject("a text"));
     t.match(await cluster.put("k11", 3), vetoed("n2", { detail: /a text/ }));

@@ -16,20 +16,19 @@ t.test("what is refused changes nothing", async (t) => {
   const refused = async (node: unknown, validator: unknown, about: object) => {
     await t.rejects(cluster.validate(node as string, validator as Rule), { name: "AyesError", ...about });
   };
-  await refused("n9", rule, { code: "no-such-node", message: "there is no node n9 that votes; n1, n2 do" });
-  await refused("c1", rule, { code: "invalid", message: "c1 never votes; n1, n2 do" });
+  await refused("n9", rule, { code: "no-such-node", message: "there is no node n9. The voting nodes are n1, n2" });
+  await refused("c1", rule, {
+    code: "invalid",
+    message: "c1 is a coordinator and does not vote. The voting nodes are n1, n2",
+  });
   await refused(7, rule, { code: "invalid" });
   await t.rejects(cluster.validator("c1"), { code: "invalid" });
-  const known = /known: always, no-next, max-value-bytes, create-only, must-exist, minimum/;
+  const known = /must be one of always, no-next, max-value-bytes, create-only, must-exist, minimum/;
   for (const name of ["never", "outside", "verdict", "toString", 1, undefined]) {
     await refused("n1", { rule: name }, { code: "invalid", message: known });
   }
   for (const bytes of [-1, 1.5, "3", Number.NaN, 2 ** 60, undefined]) {
-    await refused(
-      "n1",
-      { rule: "max-value-bytes", bytes },
-      { code: "invalid", message: /bytes must be a whole number/ },
-    );
+    await refused("n1", { rule: "max-value-bytes", bytes }, { code: "invalid", message: /bytes must be an integer/ });
   }
   for (const least of ["0", Number.NaN, Number.POSITIVE_INFINITY, undefined]) {
     await refused("n1", { rule: "minimum", keys: "a", least }, { message: /least must be a number/ });
@@ -51,7 +50,10 @@ t.test("what is refused changes nothing", async (t) => {
 
 t.test("vote-no is refused where it makes no sense", async (t) => {
   const cluster = await opened(t, { temporary: true });
-  await t.rejects(cluster.crash("c1", { at: "vote-no" }), { code: "invalid", message: /c1 never comes to vote-no/ });
+  await t.rejects(cluster.crash("c1", { at: "vote-no" }), {
+    code: "invalid",
+    message: /c1 never reaches the crash point vote-no/,
+  });
   for (const more of [{ txn: "t" }, { hit: 2 }, { restart: false }, { targets: ["n1"] }]) {
     await t.rejects(cluster.crash("n1", { at: "vote-no", ...more }), { code: "invalid" });
   }
@@ -67,7 +69,7 @@ t.test("rules that are not what was written are refused, and without the file no
   await cluster.close();
   const file = join(data, "validators.json");
   const text = readFileSync(file, "utf8");
-  const damaged = { code: "damaged-store", message: /validators.json is damaged; put a copy of it back/ };
+  const damaged = { code: "damaged-store", message: /validators.json is damaged\. Restore the file from a copy/ };
   for (const wrong of ["", "{", text.replace('"bytes":3', '"bytes":9'), text.slice(0, -3)]) {
     writeFileSync(file, wrong);
     await t.rejects(open({ data }), damaged, JSON.stringify(wrong));

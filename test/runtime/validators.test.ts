@@ -17,7 +17,7 @@ for (const hosts of sample(["threads", "processes"] as const, { first: 1 })) {
     const rule: Rule = { rule: "minimum", keys: "accounts/*", least: 0 };
     t.same(await cluster.validator("n2"), { rule: "always" });
     t.same(await cluster.validate("n2", rule), rule);
-    const refused = vetoed("n2", { key: "accounts/ann", detail: "minimum accounts/* 0: it would become -1" });
+    const refused = vetoed("n2", { key: "accounts/ann", detail: "minimum accounts/* 0: the value would be -1" });
     const spend = (where: Cluster) => where.transact([{ op: "add", key: "accounts/ann", delta: -1 }]);
     t.match(await spend(cluster), refused);
     await cluster.crash("n2", { restart: false });

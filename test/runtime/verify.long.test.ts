@@ -54,7 +54,11 @@ t.test("replicas that differ, whose rows are all right", async (t) => {
   const running = await cluster.verify();
   t.match(running, expected, "the same of the running cluster");
   t.equal(running.differences.length, 2);
-  t.match(nodeOf(await cluster.status(), "n3"), { state: "up", reason: /holds other data/, next: /repair n3 force/ });
+  t.match(nodeOf(await cluster.status(), "n3"), {
+    state: "up",
+    reason: /has data that differs/,
+    next: /repair n3 force/,
+  });
   await t.rejects(cluster.repair("n3"), { code: "invalid" }, "no row is damaged");
   await cluster.repair("n3", { force: true });
   t.equal(nodeOf(await cluster.status(), "n3").reason, undefined);
@@ -75,7 +79,7 @@ t.test("what was committed last is right, also where most replicas hold somethin
   const wrong = (node: string) => ({
     node,
     whole: false,
-    next: `\`ayes repair ${node} force\` copies one that holds what was committed last`,
+    next: `run \`ayes repair ${node} force\` to copy a replica that has the latest committed values`,
   });
   t.match(await cluster.verify(), {
     whole: false,
@@ -93,7 +97,7 @@ t.test("several damaged rows are all named", async (t) => {
   const { nodes } = await verifyFolder(data, task());
   const said = nodes.find(({ node }) => node === "n2")?.damages.map(({ message }) => message);
   // Each value stands in the data and among the changes.
-  const changes = Array(3).fill(/row \d+ of the changes is damaged/);
+  const changes = Array(3).fill(/row \d+ of the change history is damaged/);
   t.match(said, [...changes, /key-007/, /key-050/, /key-111/]);
 });
 

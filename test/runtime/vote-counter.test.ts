@@ -64,7 +64,7 @@ t.test("a silence and a replica that goes down", async (t) => {
   late.counter.look(999);
   t.same(late.gaveUp, []);
   late.counter.look(1000);
-  t.match(late.gaveUp, [{ code: "unavailable", node: "n2", detail: "no vote in time from n2" }]);
+  t.match(late.gaveUp, [{ code: "unavailable", node: "n2", detail: "n2 did not vote in time" }]);
   late.vote("n2");
   late.answer();
   t.match(late.ends, [{ standing: { state: "aborted" } }], "a vote after it has given up does not count");

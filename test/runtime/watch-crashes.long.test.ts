@@ -58,7 +58,7 @@ t.test("positions stay good over a restart; what is too old says what to do", as
   // Changes go when the journal is taken over.
   await commits(after, 300, "c");
   const late = after.watch({ since: first?.position });
-  await t.rejects(take(late, 1), { code: "watch-too-old", next: /read again/ });
+  await t.rejects(take(late, 1), { code: "watch-too-old", next: /read the data again/ });
   const kept = await take(after.watch({ since: "begin" }), 20);
   t.equal(kept.length, 20, "the newest are kept");
 });

@@ -22,24 +22,28 @@ t.test("embedded, over a connection, over HTTP and from the shell", async (t) =>
   for (const replica of REPLICAS) await outlive(cluster, position, replica);
   const link = await linked(t, serving.url);
   for (const place of [cluster, link]) {
-    await t.rejects(take(place.watch({ since: position }), 1), { code: "watch-too-old", next: /read again/ });
+    await t.rejects(take(place.watch({ since: position }), 1), { code: "watch-too-old", next: /read the data again/ });
   }
   const ask = (since: string) => fetch(`${serving.url}/v1/watch?since=${encodeURIComponent(since)}`);
   const answer = await ask(position);
   t.equal(answer.status, 410);
-  t.match(await answer.json(), { error: { code: "watch-too-old", next: /read again/ } });
+  t.match(await answer.json(), { error: { code: "watch-too-old", next: /read the data again/ } });
   const shell = (since: string) => {
     const words = [MAIN, "watch", "--since", since, "--url", serving.url];
     return promisify(execFile)(process.execPath, words).catch(({ code, stdout, stderr }) => ({ code, stdout, stderr }));
   };
-  t.match(await shell(position), { code: 1, stdout: "", stderr: /^error: changes since .* not kept.*; read again/ });
+  t.match(await shell(position), {
+    code: 1,
+    stdout: "",
+    stderr: /^error: the changes since .* no longer retained.*\. Read the data again/,
+  });
 
   for (const bad of ["yesterday", "", " ", "0123456789abcdef.1", position.replace(/\d+$/, "-1"), "x".repeat(300)]) {
     await t.rejects(link.changes({ since: bad }), { code: "invalid" }, `a link: ${bad}`);
     await t.rejects(async () => take(link.watch({ since: bad }), 1), { code: "invalid" }, `a watch on a link: ${bad}`);
     t.equal((await ask(bad)).status, 400, `HTTP: ${bad}`);
   }
-  t.match(await shell("0123456789abcdef.1"), { code: 2, stderr: /^error: .* of cluster 0123456789abcdef/ });
+  t.match(await shell("0123456789abcdef.1"), { code: 2, stderr: /^error: .* belongs to cluster 0123456789abcdef/ });
   const { position: there = "" } = await cluster.get("later/0");
   await cluster.put("last", 1);
   t.match(await take(link.watch({ since: there }), 1), [{ changes: [{ key: "last" }] }], "what it says to do works");
@@ -64,6 +68,6 @@ t.test("a consumer that does not read: little waits for it, and when it reads it
     end = (end + chunk).slice(-1000);
     if (end.includes("event: error")) break;
   }
-  t.match(end, /event: error\ndata: .*"code":"watch-too-old".*read again/);
+  t.match(end, /event: error\ndata: .*"code":"watch-too-old".*read the data again/);
   t.ok(read < (COMMITS * BYTES) / 2, `${read} bytes had left for it`);
 });

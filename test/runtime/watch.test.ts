@@ -85,7 +85,7 @@ t.test("what is no position of this cluster is refused", async (t) => {
   await cluster.put("a", 1);
   await t.rejects(take(cluster.watch({ since: "0123456789abcdef.1" }), 1), {
     code: "invalid",
-    message: /of cluster 0123/,
+    message: /belongs to cluster 0123/,
   });
   for (const since of ["", "x", "5", ".5", "x.-1", "x.1e3", "x.01"]) {
     await t.rejects(cluster.changes({ since }), { code: "invalid" }, JSON.stringify(since));
