@@ -1,6 +1,7 @@
 /** Failures as text and as JSON: mistakes of the person, and refusals of the cluster. */
 
 import { compact } from "../../runtime/api/compact.js";
+import { ERRORS } from "../../runtime/api/error-table.js";
 import { explain } from "../../runtime/api/errors.js";
 import type { Failure } from "../terminal/exit.js";
 import { Problem, pointAt } from "../terminal/problem.js";
@@ -40,5 +41,5 @@ export function failureFacts(error: Failure): object {
     return { error: { code: "invalid", message, ...compact({ position }) } };
   }
   const { detail, ...why } = error.why;
-  return { error: { ...why, message: detail ?? error.message, next: error.next } };
+  return { error: { ...why, message: detail ?? ERRORS[error.code].says, next: error.next } };
 }

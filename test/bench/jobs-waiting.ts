@@ -71,7 +71,7 @@ async function rateOf(shop: Store, queue: "few" | "many"): Promise<number> {
         tookMs = performance.now() - start;
         void worker.close().then(resolve);
       },
-      { atOnce: 1 },
+      { concurrency: 1 },
     );
   });
   return (TURN * 1000) / tookMs;

@@ -80,7 +80,7 @@ async function inPostgres(libraries: Others, rounds: number): Promise<Row[]> {
   const courses = [
     await Course.begin("ours", async (done) => {
       const shop = await join({ orders: postgres(pool) }, { aborts: "throw" });
-      shop.work("mails", done, { atOnce: 64 });
+      shop.work("mails", done, { concurrency: 64 });
       const send = (number: number) =>
         shop.transaction(async (t) => {
           await (await t.join("orders")).query(INSERT, [number]);
@@ -106,7 +106,7 @@ async function inCluster(libraries: Others, rounds: number): Promise<Row[]> {
     const courses = [
       await Course.begin("ours", async (done) => {
         const shop = await open({ temporary: true, aborts: "throw", replicas });
-        shop.work("mails", done, { atOnce: 64 });
+        shop.work("mails", done, { concurrency: 64 });
         return { send: (number) => shop.send("mails", { order: number }), close: () => shop.close() };
       }),
       await Course.begin("BullMQ", (done) => bullMq(libraries, server, done)),

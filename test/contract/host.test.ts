@@ -101,7 +101,7 @@ t.test("a killed process is reported as killed, whatever was being said to it", 
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, WHILE_MS);
   await t.rejects(host.control.call((control) => control.inspect()));
   await until("it is gone", () => exits.length > 0);
-  t.same(exits, [{ code: undefined, reason: "its process was ended by SIGKILL" }]);
+  t.same(exits, [{ code: undefined, reason: "its process was killed by SIGKILL" }]);
 });
 
 t.test("a process that the system does not make is reported as an exit", async (t) => {

@@ -103,7 +103,7 @@ async function cannotStart(t: Test, kind: HostKind): Promise<void> {
   await until("it gave up", () => exits.length > 0);
   await sleep(50);
   t.same(epochs, []);
-  t.match(exits, [{ code: "no-store", reason: /holds no store of n1; put its folder back/ }]);
+  t.match(exits, [{ code: "no-store", reason: /does not contain the storage of node n1/ }]);
   t.equal(exits.length, 1);
 }
 
@@ -134,7 +134,7 @@ async function crashed(t: Test, kind: HostKind): Promise<void> {
   await until("it is gone", () => exits.length > 0);
   await sleep(50);
   t.equal(exits.length, 1);
-  t.match(exits[0]?.reason, /its (thread ended with code|process was ended by SIGKILL)/);
+  t.match(exits[0]?.reason, /its (thread exited with code|process was killed by SIGKILL)/);
 }
 
 async function callToTheDead(t: Test, kind: HostKind): Promise<void> {

@@ -57,7 +57,10 @@ const PROMISES: Record<string, Subtest> = {
     t.match(await store.clear({ start: "many/010", end: "many/012" }), { value: 2 });
     t.match(await store.clear({ prefix: "many/" }), { outcome: "committed", value: 135 });
     t.match(await store.clear({ prefix: "many/" }), { outcome: "committed", value: 0 });
-    await t.rejects(store.clear({ prefix: undefined }), { code: "invalid", message: /stands for all keys/ });
+    await t.rejects(store.clear({ prefix: undefined }), {
+      code: "invalid",
+      message: /Use \{ prefix: "" \} to delete all keys/,
+    });
     await t.rejects(store.clear({ prefix: "a", limit: 0 }), { code: "invalid" });
     const [orders, lines] = [store.collection<number>(["orders"]), ["orders", 7, "lines"]];
     for (const id of [1, 2, 7]) await orders.put(id, id);

@@ -71,14 +71,14 @@ t.test("whoever dials without the right certificate is refused, with the reason,
   const says = Buffer.concat([hello, encodeFrame(envelope("peer", "n1", 1, undefined, 3))]);
   const liars: Record<string, [Partial<Credentials> | undefined, RegExp]> = {
     "no TLS at all": [undefined, /./],
-    "no certificate": [{}, /no certificate of our authority/],
+    "no certificate": [{}, /no certificate signed by --tls-ca/],
     "a certificate of another authority": [
       await credentialsOf(CLUSTER, "peer", stranger),
-      /no certificate of our authority/,
+      /no certificate signed by --tls-ca/,
     ],
-    "one of another cluster": [await credentialsOf("xyz", "peer", authority), /ayes:\/\/xyz\/peer.*not for/],
-    "one of another node": [await credentialsOf(CLUSTER, "x", authority), /ayes:\/\/abc\/x.*not for/],
-    "one for several nodes": [await signedFor(both, authority), /ayes:\/\/abc\/x.*alone/],
+    "one of another cluster": [await credentialsOf("xyz", "peer", authority), /ayes:\/\/xyz\/peer.*but must be for/],
+    "one of another node": [await credentialsOf(CLUSTER, "x", authority), /ayes:\/\/abc\/x.*but must be for/],
+    "one for several nodes": [await signedFor(both, authority), /ayes:\/\/abc\/x.*peer only/],
     "one that is over": [await signedFor(both.slice(0, 1), authority, Date.now() - 1000), /CERT_HAS_EXPIRED/],
   };
   for (const [lie, [credentials, reason]] of Object.entries(liars)) {
@@ -108,8 +108,8 @@ t.test("whoever listens where a peer should be, and cannot prove to be it, is no
   const real = await listener(t, "n1", ports, await credentialsOf(CLUSTER, "n1", authority));
   const other = await credentialsOf(CLUSTER, "x", authority);
   const pretender = await listener(t, "peer", ports, other);
-  await until("the one that dials finds out", () => real.refused.some((why) => /not for/.test(why)));
-  t.match(real.refused.join(), 'a certificate is for "URI:ayes://abc/x", not for URI:ayes://abc/peer alone');
+  await until("the one that dials finds out", () => real.refused.some((why) => /but must be for/.test(why)));
+  t.match(real.refused.join(), 'the certificate is for "URI:ayes://abc/x", but must be for URI:ayes://abc/peer only');
   t.same([real.heard, pretender.heard], [[], []]);
 });
 

@@ -44,6 +44,6 @@ t.test("a newer format is refused, with the version to use, and nothing is chang
   const shape = JSON.parse(readFileSync(path, "utf8")) as object;
   const newer = JSON.stringify({ ...shape, format: 3, version: "9.1.0" });
   writeFileSync(path, newer);
-  await t.rejects(open({ data }), { code: "other-version", message: /has format 3.*use ayes 9\.1\.0/ });
+  await t.rejects(open({ data }), { code: "other-version", message: /has data format 3.*Use ayes 9\.1\.0/ });
   t.equal(readFileSync(path, "utf8"), newer);
 });

@@ -35,7 +35,7 @@ export async function fill(data: string, backup: string): Promise<void> {
   await cluster.files.write("docs/small", "small", { type: "text/x-small" });
   await cluster.files.write("docs/large", LARGE);
   await cluster.validate("n1", { rule: "max-value-bytes", bytes: 100_000 });
-  await writeBackup(cluster.keeping.backup(), backup);
+  await writeBackup(cluster.backup(), backup);
   // Decided, and nobody was told: a replica finds out after it is opened.
   await cluster.crash("c1", { at: "after-decision", restart: false });
   await cluster.put("late", "decided", { id: "late", deadlineMs: 500 });

@@ -72,11 +72,11 @@ t.test("ids that tell their time, mistakes, and exports", async (t) => {
 
   const wrong: [object, unknown, RegExp][] = [
     [{ id: "" }, () => 1, /id must not be empty/],
-    [{ id: "a", keepMs: 5 }, () => 1, /keepMs must be .* a day/],
-    [{ keepMs: DAY_MS }, () => 1, /give an id/],
-    [{ id: "a" }, 5, /a function is needed/],
-    [{ id: "a" }, () => ({ at: new Date() }), /what a function with an id returns.*at/],
-    [{ id: "a" }, () => shop.transaction(() => 1, { id: "b" }), /must not begin another/],
+    [{ id: "a", keepMs: 5 }, () => 1, /keepMs must be .* \(one day\)/],
+    [{ keepMs: DAY_MS }, () => 1, /keepMs requires the id option/],
+    [{ id: "a" }, 5, /expects a function/],
+    [{ id: "a" }, () => ({ at: new Date() }), /the return value of a transaction function with an id.*at/],
+    [{ id: "a" }, () => shop.transaction(() => 1, { id: "b" }), /cannot be nested/],
   ];
   for (const [options, work, says] of wrong) {
     await t.rejects(shop.transaction(work as () => number, options), { code: "invalid", message: says }, String(says));
@@ -84,7 +84,7 @@ t.test("ids that tell their time, mistakes, and exports", async (t) => {
 
   const exporter = new Exporter();
   const lines: string[] = [];
-  for await (const entry of readBackup(shop.keeping.backup())) {
+  for await (const entry of readBackup(shop.backup())) {
     for (const line of exporter.take(entry)) lines.push(JSON.stringify(line));
   }
   const asked = lines.map((text, index) => askedBy({ text, end: "", number: index + 1 }));

@@ -21,7 +21,7 @@ everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t
   const commits = new Set([...sent, await named, await elsewhere].map(({ txn }) => txn));
   t.equal(commits.size, 5, "three for the burst, one for another queue, one for an id");
   const seen: unknown[] = [];
-  other.work("mails", ({ id, data }) => void seen.push([id, data]), { atOnce: TOGETHER });
+  other.work("mails", ({ id, data }) => void seen.push([id, data]), { concurrency: TOGETHER });
   await until("all came", () => seen.length === numbers.length);
   t.same(
     seen,
@@ -34,7 +34,7 @@ everywhere(t, "a worker with quick handlers takes jobs in full batches", async (
   const watch = shop.watch({ prefix: hiddenKey(["running"]) });
   await watch.started;
   const batches: number[] = [];
-  shop.work("mails", () => undefined, { atOnce: 64 });
+  shop.work("mails", () => undefined, { concurrency: 64 });
   for await (const { changes } of watch) {
     if (changes[0]?.value !== undefined) batches.push(changes.length);
     if (batches.reduce((sum, size) => sum + size, 0) === 400) break;
@@ -57,7 +57,7 @@ t.test("a function cannot send beside its transaction, also where a burst is ope
   const outside = shop.send("mails", 1);
   await t.rejects(
     shop.transaction(() => shop.send("mails", 2)),
-    { code: "invalid", message: /belongs to `t`/ },
+    { code: "invalid", message: /use the methods of its argument `t`/ },
   );
   t.equal((await outside).outcome, "committed");
 });

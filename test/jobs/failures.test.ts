@@ -42,12 +42,12 @@ const unawaitedPromises: Tried = async (t, [shop]) => {
       attempts = job.attempt;
       if (job.attempt === 1) void job.transaction(refuse);
     },
-    { pauseMs: refuse as never },
+    { backoffMs: refuse as never },
   );
   await shop.send("unawaited", 1);
   await until("the job is retried", () => attempts === 2);
   await worker.close();
-  t.match(await takeWarning("of queue unawaited"), /job.transaction has not committed/);
+  t.match(await takeWarning("of queue unawaited"), /job.transaction\(\) did not commit/);
 };
 
 const unchangedJobData: Tried = async (t, [shop]) => {
@@ -61,7 +61,7 @@ const unchangedJobData: Tried = async (t, [shop]) => {
       data.bytes.fill(0);
       if (attempt === 1) throw new Error("the bank is busy");
     },
-    { pauseMs: 0 },
+    { backoffMs: 0 },
   );
   await shop.send("payouts", { amounts: [12], bytes: new Uint8Array([7]) });
   await until("the job is retried", () => seen.length === 2);

@@ -73,7 +73,7 @@ everywhere(t, "a job.transaction and the end of its job are one", async (t, [sho
     if (attempt > 2) t.match(ended, { outcome: "committed", value: "billed" });
     if (attempt > 2) t.match(await transaction((t) => t.add("bills", data)), { outcome: "aborted" }, "it is done");
   };
-  const workers = [shop, other].map((store) => store.work<number>("bills", bill, { pauseMs: 10 }));
+  const workers = [shop, other].map((store) => store.work<number>("bills", bill, { backoffMs: 10 }));
   await shop.send("bills", 5);
   const { seen, worker } = noting(shop, "bills-sent");
   await until("it is billed", () => seen.length > 0);
@@ -92,7 +92,7 @@ everywhere(t, "one after the other in a group, all at once without", async (t, [
     await until("all run", () => isOpen || order.length > 3);
     order.push(data);
   };
-  const options = { pauseMs: 20, maxAttempts: 3, atOnce: 4 };
+  const options = { backoffMs: 20, maxAttempts: 3, concurrency: 4 };
   for (const [data, group] of Object.entries({ poison: "c", c1: "c", b1: "b", b2: "b", b3: "b", a1: undefined })) {
     await (data === "b2" ? other : shop).send("work", data, { group });
   }
@@ -117,7 +117,7 @@ everywhere(t, "a handler that takes too long loses its job", async (t, [shop, ot
     ended.push(`${attempt} ${outcome}`);
     isOver = true;
   };
-  const workers = [shop, other].map((store) => store.work("slow", work, { deadlineMs: 2000, pauseMs: 0 }));
+  const workers = [shop, other].map((store) => store.work("slow", work, { deadlineMs: 2000, backoffMs: 0 }));
   await shop.send("slow", 1);
   await until("both have ended", () => ended.length === 2);
   t.same(ended, ["2 committed", "1 aborted"]);
@@ -130,12 +130,12 @@ t.test("mistakes", async (t) => {
   const shop = await open({ temporary: true, replicas: 1, aborts: "throw" });
   t.teardown(() => shop.close());
   const job = () => undefined;
-  t.throws(() => shop.work("a", { atOnce: 2 } as never, job as never), {
+  t.throws(() => shop.work("a", { concurrency: 2 } as never, job as never), {
     code: "invalid",
-    message: /handler is second/,
+    message: /handler must be a function.*work\(queue, handler, options\)/,
   });
   t.throws(() => shop.work("a b", job), { code: "invalid", message: /name of a queue/ });
-  t.throws(() => shop.work("a", job, { atOnce: 0 }), { code: "invalid", message: /atOnce/ });
+  t.throws(() => shop.work("a", job, { concurrency: 0 }), { code: "invalid", message: /concurrency/ });
   t.throws(() => shop.work("a", job, { retries: 3 } as never), { code: "invalid", message: /retries/ });
   await t.rejects(shop.send("a", new Date() as never), { code: "invalid", message: /data of a job/ });
   await t.rejects(shop.send("a", 1, { delayMs: 1, at: 1 }), { code: "invalid", message: /one of them/ });

@@ -63,7 +63,7 @@ t.test("claims that are refused cause one warning, and back off", { skip: NO_POS
   const startedAt = performance.now();
   await sleep(2000);
   t.ok(requests / (performance.now() - startedAt) < 0.05, `${requests} requests are fewer than 50 a second`);
-  t.match(warningsWith("permission denied"), { length: 1, 0: /^no job of queue \w+ can be worked: .*ayes_keys/ });
+  t.match(warningsWith("permission denied"), { length: 1, 0: /^jobs of queue \w+ cannot be claimed: .*ayes_keys/ });
   await admin.query(`grant all on ayes_keys to shop${databases}`);
   await until("the workers recover", () => done === queues.length);
 });
@@ -89,7 +89,7 @@ t.test("a completion that is refused is reported and retried", { skip: NO_POSTGR
   await shop.send("mails", 1);
   let runs = 0;
   shop.work("mails", () => (runs += 1));
-  t.match(await takeWarning("no completions"), /^the end of a job of queue mails cannot be recorded/);
+  t.match(await takeWarning("no completions"), /^the result of a job of queue mails cannot be recorded/);
   await admin.query("drop trigger refuse on ayes_keys");
   await until("the job is done", async () => (await queuesOf(shop)).length === 0);
   t.equal(runs, 1);
@@ -106,7 +106,7 @@ t.test("a failure is recorded although the database refuses its text", { skip: N
   for (const { queue, thrown, stored } of cases) {
     shop.work(queue, () => Promise.reject(thrown), { maxAttempts: 1 });
     await shop.send(queue, 1);
-    t.match(await takeWarning(`of queue ${queue} has failed`), thrown, "the warning has the original text");
+    t.match(await takeWarning(`of queue ${queue} failed`), thrown, "the warning has the original text");
     t.match(await jobsOf(shop, queue, 1), [{ state: "failed", error: stored }]);
   }
 });

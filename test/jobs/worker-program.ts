@@ -32,7 +32,7 @@ async function write(t: StoreTransaction<typeof stores>, table: string, order: s
   for (const [store] of places) await (await t.join(store)).query(`insert into ${table} values ($1)`, [order]);
 }
 
-shop.work<string>("mails", ({ id, data }) => tell("mailed", data, id), { pauseMs: 50 });
+shop.work<string>("mails", ({ id, data }) => tell("mailed", data, id), { backoffMs: 50 });
 shop.work<string>(
   "bills",
   async ({ id, data, transaction }) => {
@@ -43,9 +43,9 @@ shop.work<string>(
     });
     if (outcome === "committed") tell("billed", data, id);
   },
-  { pauseMs: 50 },
+  { backoffMs: 50 },
 );
-shop.work<string>("receipts", ({ id, data }) => tell("receipted", data, id), { pauseMs: 50 });
+shop.work<string>("receipts", ({ id, data }) => tell("receipted", data, id), { backoffMs: 50 });
 
 for (let count = 0; name !== ""; count += 1) {
   const order = `${name}-${count}`;

@@ -19,7 +19,7 @@ t.teardown(() => Promise.all(Object.values(links).map((link) => link.close())));
 
 t.test("without the right token there is no link", async (t) => {
   await t.rejects(connect(serving.url), { code: "unauthenticated", message: /no token was sent/ });
-  await t.rejects(connect(serving.url, { token: "ayes_wrong" }), { code: "unauthenticated", message: /not known/ });
+  await t.rejects(connect(serving.url, { token: "ayes_wrong" }), { code: "unauthenticated", message: /not valid/ });
 });
 
 t.test("each role may do what the table says, and no more", async (t) => {

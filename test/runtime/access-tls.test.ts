@@ -49,13 +49,13 @@ t.test("another address than this computer's own needs TLS and a token, and noth
   const refused = (place: object, message: RegExp) => {
     t.throws(() => checkPlace({ port: 0, host: "0.0.0.0", ...place }, nowhere), { code: "invalid", message });
   };
-  refused({}, /certificate: add --tls-cert FILE --tls-key FILE; and a token: type `ayes token add/);
-  refused({ tls }, /Missing: a token/);
-  refused({ tls: { ...tls, key: tls.cert } }, /no certificate and key in PEM/);
+  refused({}, /Add --tls-cert FILE --tls-key FILE, and create a token with `ayes token add/);
+  refused({ tls }, /\. Create a token/);
+  refused({ tls: { ...tls, key: tls.cert } }, /must be a certificate and a private key in PEM/);
   refused({ tls: { cert: join(folder, "none"), key: tls.key } }, /certificate cannot be read: ENOENT/);
   refused({ host: "" }, /host must be an address/);
   t.notOk(existsSync(nowhere));
-  t.match(tooEarly, { status: "rejected", reason: { code: "invalid", message: /Missing: a token/ } });
+  t.match(tooEarly, { status: "rejected", reason: { code: "invalid", message: /\. Create a token/ } });
 });
 
 /** The answer to a request for this host name. */
@@ -84,10 +84,16 @@ t.test("clients that trust the issuer of the certificate are served", async (t) 
   await t.rejects(connect(url, { token }), { code: "no-cluster", message: /--ca FILE/ });
   await t.rejects(connect(url, { ca }), { code: "unauthenticated" });
   const unnamed = `https://localhost:${serving.port}`;
-  await t.rejects(connect(unnamed, { token, ca }), { code: "no-cluster", message: /by a name that it has/ });
+  await t.rejects(connect(unnamed, { token, ca }), {
+    code: "no-cluster",
+    message: /a host name that the server's certificate lists/,
+  });
   const plain = `http://127.0.0.1:${serving.port}`;
-  await t.rejects(connect(plain, { token }), { code: "no-cluster", message: /perhaps it speaks https/ });
-  await t.rejects(connect("http://db.example:1", { token }), { code: "invalid", message: /https:\/\/ only/ });
+  await t.rejects(connect(plain, { token }), { code: "no-cluster", message: /may accept only https/ });
+  await t.rejects(connect("http://db.example:1", { token }), {
+    code: "invalid",
+    message: /unencrypted.*Connect with https:/,
+  });
   await t.rejects(connect(url, { token, ca: "no PEM" }), { code: "no-cluster" });
 });
 

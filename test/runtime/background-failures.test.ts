@@ -32,5 +32,5 @@ t.test("an empty path for the data folder is reported", async (t) => {
   await cluster.close();
   process.chdir(before);
   rmSync(folder, { recursive: true });
-  t.match(entries[0], { event: "wrong-option", says: 'open: data is a path that is not empty, not ""' });
+  t.match(entries[0], { event: "wrong-option", says: 'open: data must be a non-empty path, not ""' });
 });

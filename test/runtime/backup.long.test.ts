@@ -26,7 +26,7 @@ await cluster.validate("n2", { rule: "max-value-bytes", bytes: 100_000 });
 await cluster.files.write("docs/large", LARGE, { type: "text/x-large" });
 await cluster.files.write("docs/small", "small");
 const file = join(folder, "whole.ayes");
-await writeBackup(cluster.keeping.backup(), file);
+await writeBackup(cluster.backup(), file);
 
 t.test("all of it is there again, in another cluster that goes on by itself", async (t) => {
   const target = join(folder, "restored");
@@ -51,7 +51,7 @@ t.test("all of it is there again, in another cluster that goes on by itself", as
   t.match(await restored.put("plain", "x".repeat(200_000)), { why: { code: "vetoed", node: "n2" } });
   t.match(await restored.put("more", "new"), { outcome: "committed" });
   const { position } = await cluster.get("plain");
-  await t.rejects(restored.changes({ since: position as string }), { code: "invalid", message: /is of cluster/ });
+  await t.rejects(restored.changes({ since: position as string }), { code: "invalid", message: /belongs to cluster/ });
 });
 
 t.test("from one membership to the other and back", async (t) => {
@@ -61,7 +61,7 @@ t.test("from one membership to the other and back", async (t) => {
   await t.rejects(open({ data: upSet, membership: "all" }), {
     code: "wrong-cluster",
     message:
-      /holds a cluster of membership up-set, not all; to change that, back it up, and restore .*--membership all/,
+      /holds a cluster with membership "up-set", not "all"\. To change the membership, back up the cluster and restore .*--membership all/,
   });
   const first = await open({ data: upSet, chaos: true, membership: "up-set" });
   t.match(await first.status(), { membership: "up-set", protocol: "3pc" });
@@ -76,7 +76,7 @@ t.test("from one membership to the other and back", async (t) => {
   await first.restart("n1");
   t.match(await first.verify(), { whole: true });
   const back = join(folder, "back.ayes");
-  await writeBackup(first.keeping.backup(), back);
+  await writeBackup(first.backup(), back);
   await first.close();
   const all = join(folder, "all");
   await restore(back, all, { membership: "all" }, TASK);
@@ -113,7 +113,7 @@ t.test("what was acknowledged is in it, also when the copied replica has merely 
     return held.length === 2 && held.every((one) => one.kind === "message" && one.body.kind === "decide");
   });
   const place = join(folder, "promised.ayes");
-  const backup = writeBackup(cluster.keeping.backup(), place);
+  const backup = writeBackup(cluster.backup(), place);
   await until("it is under way", async () => (await cluster.status()).tasks?.[0]?.what === "backup");
   await new Promise((resolve) => setTimeout(resolve, 500));
   t.notOk(existsSync(place), "it waits for the end of what was promised");
@@ -131,13 +131,13 @@ t.test("a backup crosses a connection, and one that is given up leaves nothing b
   const serving = await serve(cluster, { port: 0, chaos: false });
   const link = await connect(serving.url);
   const place = join(folder, "linked.ayes");
-  const { bytes } = await writeBackup(link.keeping.backup(), place);
-  for await (const piece of link.keeping.backup()) {
+  const { bytes } = await writeBackup(link.backup(), place);
+  for await (const piece of link.backup()) {
     t.ok(piece.length > 0);
     break;
   }
   await until("its moment is let go of", async () => (await cluster.status()).tasks === undefined);
-  await t.rejects(writeBackup(link.keeping.backup(), place), { code: "invalid", message: /exists/ });
+  await t.rejects(writeBackup(link.backup(), place), { code: "invalid", message: /exists/ });
   async function* failing() {
     yield Buffer.from("begun");
     throw new Error("the connection was lost");
@@ -157,7 +157,7 @@ t.test("a backup crosses a connection, and one that is given up leaves nothing b
 
 t.test("a file that is replaced while two backups are taken is in both as it was", async (t) => {
   await cluster.files.write("changing", LARGE);
-  const [first, second] = [1, 2].map(() => cluster.keeping.backup()[Symbol.asyncIterator]());
+  const [first, second] = [1, 2].map(() => cluster.backup()[Symbol.asyncIterator]());
   const begun = [await first?.next(), await second?.next()];
   await cluster.files.write("changing", "another one");
   await cluster.files.delete("docs/large");
@@ -185,9 +185,9 @@ t.test("what is not whole is refused before anything is made", async (t) => {
   for (const part of [0.001, 0.3, 0.6, 0.999]) {
     await refused(`flipped-${part}`, (bytes) => flipped(bytes, Math.floor(bytes.length * part)), /damaged|changed/);
   }
-  await refused("digest", (bytes) => flipped(bytes, bytes.length - 1), /a byte has changed/);
-  await refused("cut", (bytes) => bytes.subarray(0, 500_000), /ends too early/);
-  await refused("other", () => Buffer.from("some other file, which is longer"), /no backup of ayes/);
+  await refused("digest", (bytes) => flipped(bytes, bytes.length - 1), /checksum does not match/);
+  await refused("cut", (bytes) => bytes.subarray(0, 500_000), /is incomplete/);
+  await refused("other", () => Buffer.from("some other file, which is longer"), /not an Ayes backup/);
   await t.rejects(restore(join(folder, "none"), target, {}, TASK), { code: "not-found" });
   await t.rejects(restore(file, folder, {}, TASK), { code: "invalid", message: /not empty/ });
 });
@@ -198,7 +198,7 @@ t.test("a restore that was interrupted is no cluster, and can be run again", asy
   // As it is until its last step.
   writeFileSync(join(target, "restoring.json"), readFileSync(join(target, "cluster.json")));
   rmSync(join(target, "cluster.json"));
-  await t.rejects(open({ data: target }), { message: /was interrupted; run `ayes restore` again/ });
+  await t.rejects(open({ data: target }), { message: /was interrupted\. Run `ayes restore` again/ });
   await restore(file, target, { replicas: 1 }, TASK);
   const restored = await open({ data: target });
   t.match(await restored.get("plain"), { version: "mine" });

@@ -30,8 +30,8 @@ t.test("an answer without a reason says what it is", async (t) => {
     box.cast(txn, "n1", yes);
   }
   t.match(told, [
-    { txn: "t1", yes: true, detail: "the person at n1 said yes" },
-    { txn: "t2", yes: false, detail: "the person at n1 said no" },
+    { txn: "t1", yes: true, detail: "the person at n1 voted yes" },
+    { txn: "t2", yes: false, detail: "the person at n1 voted no" },
   ]);
   box.close();
 });

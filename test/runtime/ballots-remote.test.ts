@@ -47,7 +47,7 @@ t.test("over a link", async (t) => {
   await t.rejects(link.castVote("l", "n1", true), { code: "not-waiting" });
   t.same(await link.castVote("l", "n2", false, "not now"), { txn: "l", node: "n2", vote: "abort", reason: "not now" });
   t.match(await proposed, vetoed("n2", { detail: "not now" }));
-  await t.rejects(link.castVote("l", "n2", false), { code: "not-waiting", message: /answered abort already/ });
+  await t.rejects(link.castVote("l", "n2", false), { code: "not-waiting", message: /has already voted abort/ });
 });
 
 t.test("over HTTP", async (t) => {
@@ -66,7 +66,7 @@ t.test("over HTTP", async (t) => {
   await http.refused(t, await http.send("/v1/ballots?nod=n2"), 400, /unknown parameter/);
   await http.refused(t, await send(vote, { "content-type": "application/json" }), 403, /meant/);
   await http.refused(t, await send(vote, { "x-ayes": "vote" }), 415, /JSON/);
-  await http.refused(t, await send({ ...vote, vote: "maybe" }), 400, /known: commit, abort/);
+  await http.refused(t, await send({ ...vote, vote: "maybe" }), 400, /must be one of commit, abort/);
   await http.refused(t, await send({ ...vote, more: 1 }), 400, /unknown field/);
   await http.refused(t, await send({ ...vote, node: ["n2"] }), 400, /name of a node/);
   await http.refused(t, await send({ ...vote, node: "n1" }), 409, /n1 asks nobody/);
@@ -93,9 +93,9 @@ t.test("at the prompt", async (t) => {
   const what = 'put "proposals/1" "a new roof", check "p" absent';
   t.match(ballotsText(plain, reply.ballots).result, new RegExp(`^node\t.*\nn2\tp\t\\d+ s\t${what}$`));
   t.match(JSON.parse(jsonLine(jsonLines(reply)[0])), { txn: "p", operations: [{ op: "put", value: "a new roof" }] });
-  t.match(await run('vote n2 p abort "not this year"'), { kind: "done", text: "n2 says abort to p" });
+  t.match(await run('vote n2 p abort "not this year"'), { kind: "done", text: "n2 voted abort on p" });
   t.match(await proposed, { kind: "result", result: vetoed("n2", { detail: "not this year" }) });
   t.match(await run("vote n2 p commit"), { kind: "failed", error: { code: "not-waiting" } });
-  t.throws(() => parse("vote n2 p perhaps"), { message: /the vote is one of commit, abort/ });
-  t.throws(() => parse("vote n2"), { message: /the id of the transaction is missing/ });
+  t.throws(() => parse("vote n2 p perhaps"), { message: /the vote must be one of commit, abort/ });
+  t.throws(() => parse("vote n2"), { message: /the transaction id is missing/ });
 });

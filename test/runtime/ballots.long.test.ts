@@ -30,7 +30,7 @@ for (const protocol of sample(["2pc", "3pc"] as const)) {
     await cluster.castVote("pool", "n3", false, "too expensive");
     t.match(await refused, vetoed("n3", { detail: "too expensive" }));
     t.same(await cluster.ballots(), [], "what has ended waits for nobody");
-    t.match(await reasonOf(cluster.castVote("pool", "n1", true)), /it has ended without this vote/);
+    t.match(await reasonOf(cluster.castVote("pool", "n1", true)), /the transaction ended without this vote/);
     t.match(await cluster.put("proposals/1", 1, { checks: [{ key: "proposals/1", is: "absent" }] }), {
       why: { code: "check-failed" },
     });
@@ -67,7 +67,10 @@ t.test("two requests at once, and a rule that changes meanwhile", async (t) => {
   t.match(await cluster.put("c", 1), COMMITTED, "later votes are ruled otherwise");
   await cluster.castVote("first", "n1", true);
   t.match(await first, COMMITTED, "but what waits still waits");
-  t.match(await reasonOf(cluster.castVote("third", "n1", true)), /n1 asks nobody: it votes by always/);
+  t.match(
+    await reasonOf(cluster.castVote("third", "n1", true)),
+    /n1 does not take manual votes: its validator is always/,
+  );
 });
 
 t.test("input from outside", async (t) => {
@@ -78,14 +81,14 @@ t.test("input from outside", async (t) => {
   const vote = (...said: unknown[]) => cluster.castVote(...(said as [string, string, boolean, string]));
   for (const [said, refusal] of [
     [["t", "n9", true], /^no-such-node: /],
-    [["t", "c1", true], /^invalid: c1 never votes/],
-    [["t", "n2", true], /^not-waiting: n2 asks nobody/],
-    [["nothing", "n1", true], /^not-waiting: nothing does not wait for n1/],
+    [["t", "c1", true], /^invalid: c1 is a coordinator and does not vote/],
+    [["t", "n2", true], /^not-waiting: n2 does not take manual votes/],
+    [["nothing", "n1", true], /^not-waiting: transaction nothing is not waiting for a vote from n1/],
     [["", "n1", true], /^invalid: txn/],
     [["x".repeat(1000), "n1", true], /^(invalid|too-large): /],
     [["t", {}, true], /^invalid: the node/],
     [["t", "n1", "yes"], /^invalid: yes must be true or false/],
-    [["t", "n1", false, 5], /^invalid: the reason must be a text/],
+    [["t", "n1", false, 5], /^invalid: the reason must be a string/],
     [["t", "n1", false, "\ud800"], /^invalid: the reason/],
     [["t", "n1", false, "x".repeat(1001)], /^too-large: the reason has 1001/],
   ] as const) {
@@ -94,7 +97,7 @@ t.test("input from outside", async (t) => {
   t.match(await reasonOf(cluster.ballots("n9")), /^no-such-node: /);
   t.equal((await cluster.ballots("n1")).length, 1, "none of it was an answer");
   await vote("t", "n1", false, "");
-  t.match(await waits, vetoed("n1", { detail: "the person at n1 said no" }));
+  t.match(await waits, vetoed("n1", { detail: "the person at n1 voted no" }));
 });
 
 t.test("no more wait than there is room for", async (t) => {
@@ -102,7 +105,7 @@ t.test("no more wait than there is room for", async (t) => {
   await withPeople(cluster, "n1");
   const proposed = Array.from({ length: 1000 }, (_, number) => cluster.put(`k${number}`, number, LONG));
   await waiting(cluster, 1000);
-  t.match(await cluster.put("one more", 1), vetoed("n1", { detail: /too much waits for people/ }));
+  t.match(await cluster.put("one more", 1), vetoed("n1", { detail: /too many votes are already pending/ }));
   for (const { txn } of await cluster.ballots()) await cluster.castVote(txn, "n1", true);
   t.ok((await Promise.all(proposed)).every(({ outcome }) => outcome === "committed"));
 });

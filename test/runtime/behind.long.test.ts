@@ -30,26 +30,26 @@ async function onlyOneComplete(t: Test): Promise<{ data: string; cluster: Cluste
 
 /** Nothing is copied from n1, whatever is asked for. */
 async function refusesAll(t: Test, cluster: Cluster): Promise<void> {
-  const refused = { code: "unavailable", message: /n1 is catching up: it waits for n2/ };
+  const refused = { code: "unavailable", message: /n1 is catching up: it is waiting for n2/ };
   await t.rejects(cluster.repair("n2"), refused);
   await t.rejects(cluster.repair("n2", { force: true }), refused);
   await t.rejects(cluster.nodes.replace("n2"), refused);
   await t.rejects(cluster.nodes.remove("n2"), refused);
   await t.rejects(cluster.nodes.add(), refused);
-  await t.rejects(cluster.keeping.backup()[Symbol.asyncIterator]().next(), refused);
-  await t.rejects(cluster.repair("n1"), { code: "invalid", message: /n1 is catching up: it waits for n2/ });
+  await t.rejects(cluster.backup()[Symbol.asyncIterator]().next(), refused);
+  await t.rejects(cluster.repair("n1"), { code: "invalid", message: /n1 is catching up: it is waiting for n2/ });
 }
 
 t.test("the only complete replica is down: it is not overwritten, and nobody is told to", async (t) => {
   const { data, cluster } = await onlyOneComplete(t);
   const status = await cluster.status();
-  t.match(nodeOf(status, "n1"), { state: "catching-up", reason: /waits for n2/, next: "restart n2" });
+  t.match(nodeOf(status, "n1"), { state: "catching-up", reason: /is waiting for n2/, next: "restart n2" });
   t.equal(nodeOf(status, "n2").next, undefined);
   t.match(await cluster.verify(), {
     whole: true,
     differences: [],
     nodes: [
-      { node: "n1", whole: false, behind: "it waits for n2", damages: [], next: undefined },
+      { node: "n1", whole: false, behind: "it is waiting for n2", damages: [], next: undefined },
       { node: "n2", whole: true, behind: undefined },
     ],
   });
@@ -60,7 +60,7 @@ t.test("the only complete replica is down: it is not overwritten, and nobody is 
   t.match(await cluster.verify(), { whole: true, nodes: [{ whole: true }, { whole: true }] });
   await cluster.crash("n1", { restart: false });
   t.match(await cluster.put("e", 1), { outcome: "committed" });
-  const behind = { whole: true, nodes: [{ behind: "it catches up when it starts" }, { whole: true }] };
+  const behind = { whole: true, nodes: [{ behind: "it will catch up when it starts" }, { whole: true }] };
   t.match(await cluster.verify(), behind, "while the other one serves");
   await cluster.close();
   t.match(await verifyFolder(data, task()), behind, "and when none runs");
@@ -68,15 +68,17 @@ t.test("the only complete replica is down: it is not overwritten, and nobody is 
 
 t.test("whoever writes or reads meanwhile hears for whom it waits, and that nothing was begun", async (t) => {
   const { cluster } = await onlyOneComplete(t);
-  const why = { code: "unavailable", node: "n1", detail: "n1 waits for n2" };
+  const why = { code: "unavailable", node: "n1", detail: "n1 is waiting for n2" };
   const soon = { deadlineMs: 300 };
   t.match(await cluster.put("a", 2, soon), { outcome: "aborted", why });
   t.match(await cluster.put("a", 2, { ...soon, id: "the-one" }), { outcome: "unknown", why }, "it may have run before");
-  await t.rejects(cluster.get("a", soon), { code: "unavailable", message: "n1 waits for n2" });
+  await t.rejects(cluster.get("a", soon), { code: "unavailable", message: "n1 is waiting for n2" });
   t.match(await cluster.get("a", { read: "committed" }), { value: 1 });
   const session = new Session(embedded(cluster), fileReader(undefined));
   const say = (text: string) => session.run(parse(text)[0] as Request);
-  t.match(await say("restart n1"), { text: /^n1 runs and does not serve yet: it waits for n2.*; restart n2$/ });
+  t.match(await say("restart n1"), {
+    text: /^n1 is running but not serving requests yet: it is waiting for n2.*; restart n2$/,
+  });
   const answer = cluster.put("a", 3, { deadlineMs: 120_000 });
   t.match(await say("restart n2"), { text: "n2 is up" });
   t.match(await answer, { outcome: "committed" }, "one that still waits is served");
@@ -86,14 +88,14 @@ t.test("the same when the journal of the only complete replica is damaged", asyn
   const { data, cluster } = await onlyOneComplete(t);
   flip(journalOf(data, "n2"), LAST);
   await t.rejects(cluster.restart("n2"), { code: "damaged-store" });
-  const advice = /^no other replica has all data: put back what is missing in the folder of n2/;
+  const advice = /^no other replica has all the data, so put the missing files back into the folder of n2/;
   t.match(nodeOf(await cluster.status(), "n2"), { state: "gave-up", next: advice });
   const { whole, nodes } = await cluster.verify();
   t.equal(whole, false);
-  t.match(nodes, [{ behind: "it waits for n2" }, { damages: [{ code: "damaged-store" }], next: advice }]);
+  t.match(nodes, [{ behind: "it is waiting for n2" }, { damages: [{ code: "damaged-store" }], next: advice }]);
   await refusesAll(t, cluster);
   await cluster.close();
-  t.match((await verifyFolder(data, task())).nodes, [{ behind: "it waits for n2" }, { next: advice }]);
+  t.match((await verifyFolder(data, task())).nodes, [{ behind: "it is waiting for n2" }, { next: advice }]);
 });
 
 t.test("a replica is copied from one that is complete, though another one is up before it", async (t) => {

@@ -123,7 +123,7 @@ t.test("a schema checks what is written and read, and may change it", async (t) 
   t.equal(unit, "piece", "what the schema makes of it is kept");
   await t.rejects(products.put("tea", { price: -1 }), {
     code: "invalid",
-    message: /the value of "products\/tea" does not fit the schema: price: /,
+    message: /the value of "products\/tea" does not match the schema: price: /,
   });
   await t.rejects(
     products.update("tea", () => ({ price: -1 })),
@@ -145,7 +145,7 @@ t.test("a schema checks what is written and read, and may change it", async (t) 
   t.equal((await cluster.get("slow/a")).value, 4);
   await t.rejects(
     cluster.transaction(async (t) => t.collection("slow", slow).put("a", 3)),
-    { code: "invalid", message: /use `update`/ },
+    { code: "invalid", message: /Use `update`/ },
   );
 });
 

@@ -25,7 +25,7 @@ await cluster.put("small", 1, { id: "first" });
 
 t.test("one node after the other, while the cluster is open", async (t) => {
   const sizes = () => ["c1", "n1", "n2"].map((node) => statSync(join(data, "nodes", node, "lmdb", "data.mdb")).size);
-  const found = await cluster.keeping.compact();
+  const found = await cluster.compact();
   t.same(
     found.map(({ node }) => node),
     ["c1", "n1", "n2"],
@@ -43,18 +43,14 @@ t.test("one node after the other, while the cluster is open", async (t) => {
   t.match(await cluster.get("small"), { value: 1, version: "first" });
   t.match(await cluster.put("small", 2, { id: "first" }), { outcome: "aborted" }, "what was remembered still is");
   t.match(await cluster.verify(), { whole: true });
-  await cluster.keeping.compact();
+  await cluster.compact();
   const { nodes } = await cluster.status();
-  t.match(
-    await cluster.keeping.compact(),
-    Array(3).fill({ awayMs: 0 }),
-    "where nothing can be gained no node goes away",
-  );
+  t.match(await cluster.compact(), Array(3).fill({ awayMs: 0 }), "where nothing can be gained no node goes away");
   t.same(
     (await cluster.status()).nodes.map(({ epoch }) => epoch),
     nodes.map(({ epoch }) => epoch),
   );
-  await t.rejects(cluster.keeping.compact("n9"), { code: "no-such-node" });
+  await t.rejects(cluster.compact("n9"), { code: "no-such-node" });
 });
 
 t.test("a folder that nobody has open", async (t) => {
@@ -75,12 +71,12 @@ t.test("without room for another copy nothing is begun", { skip: noDisk(disk) },
   for (const key of KEYS.slice(0, 40)) await cluster.put(key, LARGE);
   for (const key of KEYS.slice(0, 20)) await cluster.del(key);
   const giveBack = fillUp(disk ?? "");
-  await t.rejects(cluster.keeping.compact("n1"), {
+  await t.rejects(cluster.compact("n1"), {
     code: "disk-full",
-    message: /a copy needs \d+ bytes; there is room for \d+/,
+    message: /a copy of the node's storage needs \d+ bytes, but only \d+ bytes/,
   });
   t.match(nodeOf(await cluster.status(), "n1"), { state: "up", restarts: 0 });
   t.match(await cluster.get(KEYS[30] ?? ""), { value: LARGE });
   giveBack();
-  t.match(await cluster.keeping.compact("n1"), [{ node: "n1" }]);
+  t.match(await cluster.compact("n1"), [{ node: "n1" }]);
 });

@@ -6,7 +6,7 @@ import type { Damage } from "../../storage/scrub.js";
 
 const NODES = ["n1", "n2", "n3"];
 const STOPPED: UpSet = { founders: NODES, running: [], serving: [] };
-const WHEN_IT_STARTS = "it catches up when it starts";
+const WHEN_IT_STARTS = "it will catch up when it starts";
 
 /** `2:n1+n3` is what a store says: the number of its view, and who of it had not failed. */
 function looked(said: string, index: number) {
@@ -30,7 +30,7 @@ t.test("of stores alone", async (t) => {
 });
 
 t.test("nobody is complete for certain while one that may have failed last cannot be read", async (t) => {
-  const waits = "it waits for n3";
+  const waits = "it is waiting for n3";
   t.same(behind(["1:n1+n2+n3", "1:n2+n3", "gone"]), { n1: waits, n2: waits });
   t.same(behind(["1:n1+n2+n3", "1:n2+n3", "1:n2+n3 corrupt-log"]), { n1: waits, n2: waits }, "nor its log");
   t.same(behind(["1:n1+n2+n3", "1:n2+n3", "1:n3 corrupt-data"]), { n1: waits, n2: waits }, "nor all of its data");
@@ -45,7 +45,7 @@ t.test("of a cluster that runs", async (t) => {
     "while one serves",
   );
   t.same(behind(stores, { founders: NODES, running: ["n1"], serving: [] }), {
-    n1: "it waits for n3",
+    n1: "it is waiting for n3",
     n2: WHEN_IT_STARTS,
   });
   const late = ["2:n1+n3", "1:n1+n2+n3", "1:n3"];

@@ -117,7 +117,7 @@ for (const [name, side] of SIDES) {
     await t.rejects(side.get(["b", Number.NaN]), { code: "invalid", message: /the key\[1\].*NaN/ });
     await t.rejects(side.keys([]), { code: "invalid", message: /the prefix has 0 parts/ });
     await t.rejects(side.put(checkKey(["b"]), 1), { code: "invalid", message: /U\+0001/ });
-    await t.rejects(side.keys("\u0000"), { code: "invalid", message: /the cluster's own keys/ });
+    await t.rejects(side.keys("\u0000"), { code: "invalid", message: /reserved for the internal keys/ });
     const twice = [["b"], ["b"]].map((key) => ({ op: "del", key }) as const);
     await t.rejects(side.transact(twice), { code: "invalid", why: { key: ["b"] } });
   });

@@ -193,12 +193,12 @@ t.test("what cannot be a part is refused, and the message says which it is", asy
     refuses(() => checkOperations([{ op: "del", key: ["a", 1, part] }]), /^operations\[0\]\.key\[2\] /);
   }
   refuses(() => checkKey(new Array(2)), /the key\[0\] .* not undefined/);
-  refuses(() => checkKey([]), /has 0 parts; it must have 1 to 32/);
+  refuses(() => checkKey([]), /has 0 parts, but must have 1 to 32/);
   refuses(() => checkPrefix([]), /the prefix has 0 parts/);
   refuses(() => checkKey(Array(33).fill(1)), /has 33 parts/);
   refuses(() => checkKey(["x".repeat(1022)]), /1025 bytes; the limit is 1024/, "too-large");
   refuses(() => checkKey(["\0".repeat(512)]), /limit is 1024/, "too-large");
-  refuses(() => checkOperations([["a"], ["a"]].map((key) => ({ op: "del", key }))), /both have this key/);
+  refuses(() => checkOperations([["a"], ["a"]].map((key) => ({ op: "del", key }))), /both write the same key/);
 });
 
 t.test("what is no encoding stands for nothing", async (t) => {

@@ -18,7 +18,7 @@ t.test("over a link and HTTP it is the same", async (t) => {
   t.match(await link.constrain("users/", { shape, maxBytes: 50 }), COMMITTED);
   t.match(
     await link.put("users/1", {}),
-    violated("users/1", "shape on users/", "it would become {}: it must have required property 'name'"),
+    violated("users/1", "shape on users/", "the value would be {}: the value must have required property 'name'"),
   );
   t.match(await cluster.put("users/1", { name: "x".repeat(50) }), violated("users/1", "max-bytes 50 on users/"));
   const url = `${serving.url}/v1/constraints`;
@@ -34,7 +34,10 @@ t.test("over a link and HTTP it is the same", async (t) => {
   t.same(await http("GET"), { status: 200, body: { constraints } });
   t.same(await link.constraints(), constraints);
   await link.put("log/1", 1);
-  t.match(await link.del("log/1"), violated("log/1", "create-only on log/", "it would be deleted, and the key exists"));
+  t.match(
+    await link.del("log/1"),
+    violated("log/1", "create-only on log/", "the value would be deleted, and the key exists"),
+  );
   const refused = await fetch(`${serving.url}/v1/keys/log/1`, { method: "PUT", body: "2" });
   t.equal(refused.status, 409);
   const error = { code: "constraint", key: "log/1", constraint: "create-only on log/" };
@@ -72,21 +75,21 @@ t.test("a validator has no say about constraints, and constraints come before it
 t.test("what is there already is named, and what is bad input changes nothing", async (t) => {
   const cluster = await opened(t, { temporary: true });
   await cluster.transact([1, 2, 3, 4, 5, 6, 7].map((index) => ({ op: "put", key: `a/${index}`, value: -index })));
-  const detail = 'it does not hold for "a/1", "a/2", "a/3", "a/4", "a/5" and 2 more';
+  const detail = 'existing data violates the constraint: "a/1", "a/2", "a/3", "a/4", "a/5" and 2 more';
   t.match(await cluster.constrain("", { min: 0 }), violated("a/1", "min 0 on all keys", detail));
   const bad: [unknown, unknown, RegExp][] = [
-    ["a/", {}, /the rules demand nothing/],
+    ["a/", {}, /the rules must contain at least one of/],
     ["a/", undefined, /the rules must be an object/],
     ["a/", { min: Number.NaN }, /min must be a number/],
-    ["a/", { min: 2, max: 1 }, /no number is at least 2 and at most 1/],
-    ["a/", { type: "text" }, /the type is "text"; known: string/],
+    ["a/", { min: 2, max: 1 }, /min \(2\) must not be greater than max \(1\)/],
+    ["a/", { type: "text" }, /the type must be one of string.*, not "text"/],
     ["a/", { createOnly: false }, /createOnly must be true, not false/],
-    ["a/", { maxBytes: -1 }, /maxBytes must be a whole number/],
-    ["a/", { shape: { $ref: "http://example.org/" } }, /only references into itself/],
+    ["a/", { maxBytes: -1 }, /maxBytes must be an integer/],
+    ["a/", { shape: { $ref: "http://example.org/" } }, /Only references within the schema/],
     ["a/", { minimum: 0 }, /unknown field "minimum"/],
     [undefined, { min: 0 }, /the prefix is missing/],
     [3, { min: 0 }, /the prefix must be a string/],
-    ["\u0000", { min: 0 }, /as only the cluster.s own keys/],
+    ["\u0000", { min: 0 }, /reserved for the internal keys/],
     ["a\ud800", { min: 0 }, /lone surrogate/],
   ];
   for (const [prefix, rules, message] of bad) {

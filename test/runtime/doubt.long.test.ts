@@ -98,13 +98,20 @@ t.test("a commit that the coordinator confirms is over without a trace", async (
 t.test("a contradiction is told until somebody has seen it, also after crashes", async (t) => {
   await block("t3", { at: "after-decision" });
   await doubt.resolve("t3", "abort", { reason: "c1 burnt down", nodes: ["n1"] });
-  t.match(await only(), { state: "undecided", objections: { commit: /n1 was forced/ } }, "others wait on");
-  await t.rejects(doubt.resolve("t3", "commit", { reason: "no" }), { code: "contradicted", message: /n1 was forced/ });
+  t.match(
+    await only(),
+    { state: "undecided", objections: { commit: /n1 has already aborted by a heuristic decision/ } },
+    "others wait on",
+  );
+  await t.rejects(doubt.resolve("t3", "commit", { reason: "no" }), {
+    code: "contradicted",
+    message: /n1 has already aborted by a heuristic decision/,
+  });
   t.equal((await cluster.get("a", { replica: "n1" })).value, "t2", "its key is free");
   await cluster.crash("n1", { restart: false });
   await cluster.restart("n1");
   t.match((await only()).forced, [{ node: "n1", outcome: "aborted", reason: "c1 burnt down" }]);
-  await t.rejects(doubt.forget("t3"), { code: "contradicted", message: /nobody knows yet/ });
+  await t.rejects(doubt.forget("t3"), { code: "contradicted", message: /real outcome is not known yet/ });
   await cluster.restart("c1");
   await until("it is known", async () => (await only()).state === "mismatch");
   await cluster.crash("n1", { restart: false });
@@ -113,7 +120,7 @@ t.test("a contradiction is told until somebody has seen it, also after crashes",
   t.match(await only(), {
     state: "mismatch",
     forced: [wrong],
-    objections: { abort: /promised it and waits/ },
+    objections: { abort: /not in doubt at any running node/ },
   });
   t.match((await cluster.status()).forced, [wrong]);
   t.match((await cluster.log("n1")).at(-1), { kind: "mismatched", real: { outcome: "committed" } });
@@ -167,7 +174,7 @@ t.test("while its coordinator is up it is nobody else's to decide", async (t) =>
   await cluster.cut("c1", "n1");
   const put = cluster.put("a", 1, { id: "t7", deadlineMs: 3000 });
   await until("others have voted", async () => (await doubt.list()).length === 1);
-  const refused = { code: "contradicted", message: /c1 coordinates it and is up/ };
+  const refused = { code: "contradicted", message: /coordinator c1 is up/ };
   await t.rejects(doubt.resolve("t7", "abort", { reason: "hurry" }), refused);
   await cluster.cut("c1", "n1", false);
   t.match(await put, { outcome: "aborted" });
@@ -199,13 +206,16 @@ t.test("over a link, over HTTP, and at the prompt", async (t) => {
   await t.rejects(link.doubt.resolve("t/8", "commit", { reason: "no" }), { code: "contradicted" });
   t.match(await say('doubt resolve t/8 abort --reason "nor there"'), {
     kind: "done",
-    text: /n1, n2, n3 aborted by force/,
+    text: /forced n1, n2, n3 to abort/,
   });
   await cluster.restart("c1");
   await until("it is known", async () => (await only()).forced.every(({ real }) => real === "committed"));
   const shown = await say("doubt --older-than 1000");
   t.equal(exitCode(shown), 1, "a mismatch is never too young");
-  t.match(shownText(shown), /HEURISTIC MISMATCH n3: aborted by force of .*: nor there; it really is committed/);
+  t.match(
+    shownText(shown),
+    /HEURISTIC MISMATCH n3: aborted by a heuristic decision of .*: nor there\. The real outcome is committed/,
+  );
   t.match(await send("/v1/doubt/t%2F8", { order: "forget" }), { status: 200, body: { nodes: ["n1", "n2", "n3"] } });
   t.equal(exitCode(await say("doubt")), 0);
 });

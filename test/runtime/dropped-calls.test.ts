@@ -18,7 +18,7 @@ let overlooked = 0;
 process.removeAllListeners("warning").on("warning", (warning: NodeJS.ErrnoException) => {
   if (warning.code === "AYES_OVERLOOKED") overlooked += 1;
   // A worker reports that its server is unreachable once that has lasted for five seconds.
-  else if (warning.code !== "AYES_JOB" || !warning.message.includes("no cluster answers there")) heard.push(warning);
+  else if (warning.code !== "AYES_JOB" || !warning.message.includes("cannot connect to")) heard.push(warning);
 });
 process.on("unhandledRejection", (reason) => heard.push(reason));
 

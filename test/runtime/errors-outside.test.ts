@@ -39,7 +39,7 @@ t.test("a mistake in our own program", async (t) => {
   for (const path of ["/v1/error", "/v1/text"]) {
     const { status, body } = await http.send(path, {}, serving.port);
     t.equal(status, 503);
-    t.match(body.error, { code: "assertion", next: /^look up [0-9A-Z]{26} in the log of the server/ });
+    t.match(body.error, { code: "assertion", next: /^search the server's log for [0-9A-Z]{26}/ });
     isTold(t, body.error as object, /the reason is/);
   }
   t.match(
@@ -59,12 +59,12 @@ t.test("a disk that refuses", async (t) => {
   const answer = await http.send("/v1/files/a", { method: "PUT", body }, serving.port);
   t.equal(answer.status, 503);
   t.match(answer.body.error, { code: "storage-failed" });
-  isTold(t, answer.body.error as object, /cannot be staged: .*\/staged/);
+  isTold(t, answer.body.error as object, /could not be staged: .*\/staged/);
   const error = await link.files.write("a", body).then(() => asAyesError("it was written"), asAyesError);
   t.equal(error.code, "storage-failed");
-  isTold(t, error.why, /cannot be staged/);
+  isTold(t, error.why, /could not be staged/);
   const view = { json: false, quiet: false, terminal: true, colour: false, prefix: "" };
-  t.match(failureText(view, error), /^error: the disk refused .*; look up [0-9A-Z]{26} in the log of the server/);
+  t.match(failureText(view, error), /^error: a disk read or write failed.*\. Search the server's log for [0-9A-Z]{26}/);
 });
 
 t.test("what was asked wrongly is told as it is", async (t) => {

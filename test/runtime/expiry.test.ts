@@ -123,5 +123,5 @@ t.test("times to live are checked", async (t) => {
     await t.rejects(cluster.put("k", 1, { ttlMs } as never), { code: "invalid", message: /ttlMs must be an integer/ });
   }
   const expire = [{ op: "expire", key: "k", at: 1 }];
-  await t.rejects(cluster.transact(expire as never), { code: "invalid", message: /known: put, del, add/ });
+  await t.rejects(cluster.transact(expire as never), { code: "invalid", message: /must be one of put, del, add/ });
 });
