@@ -29,7 +29,7 @@ t.test("pages of other sites are refused, whatever they ask", async (t) => {
   ];
   for (const headers of foreign) {
     for (const path of ["/", "/v1/status", "/v1/openapi.json", "/v1/session", "/v1/keys/a", "/nothing"]) {
-      await http.refused(t, await http.send(path, { headers }), 403, /another site/);
+      await http.refused(t, await http.send(path, { headers }), 403, /cross-site requests are not allowed/);
     }
     t.equal(await written({ ...JSON_TYPE, "x-ayes": "page", ...headers }), 403);
   }

@@ -52,7 +52,7 @@ t.test("another address than this computer's own needs TLS and a token, and noth
   refused({}, /Add --tls-cert FILE --tls-key FILE, and create a token with `ayes token add/);
   refused({ tls }, /\. Create a token/);
   refused({ tls: { ...tls, key: tls.cert } }, /must be a certificate and a private key in PEM/);
-  refused({ tls: { cert: join(folder, "none"), key: tls.key } }, /certificate cannot be read: ENOENT/);
+  refused({ tls: { cert: join(folder, "none"), key: tls.key } }, /cannot read the TLS certificate file: ENOENT/);
   refused({ host: "" }, /host must be an address/);
   t.notOk(existsSync(nowhere));
   t.match(tooEarly, { status: "rejected", reason: { code: "invalid", message: /\. Create a token/ } });

@@ -18,7 +18,7 @@ for (const protocol of sample(["2pc", "3pc"] as const)) {
     t.ok(ballot && ballot.leftMs > 200_000 && ballot.deadlineAt > ballot.askedAt);
     t.same(await cluster.locks(), [], "nothing is locked while people think");
     t.same(await cluster.castVote("roof", "n1", true), { txn: "roof", node: "n1", vote: "commit" });
-    t.match(await reasonOf(cluster.castVote("roof", "n1", false)), /^not-waiting: .*n1 has answered commit already/);
+    t.match(await reasonOf(cluster.castVote("roof", "n1", false)), /^not-waiting: .*n1 has already voted commit/);
     await cluster.castVote("roof", "n2", true, "at last");
     t.equal((await cluster.ballots()).length, 1);
     await cluster.castVote("roof", "n3", true);

@@ -36,7 +36,7 @@ t.test("over a link and HTTP it is the same", async (t) => {
   await link.put("log/1", 1);
   t.match(
     await link.del("log/1"),
-    violated("log/1", "create-only on log/", "the value would be deleted, and the key exists"),
+    violated("log/1", "create-only on log/", "the value would be deleted, but the key already exists"),
   );
   const refused = await fetch(`${serving.url}/v1/keys/log/1`, { method: "PUT", body: "2" });
   t.equal(refused.status, 409);
