@@ -107,10 +107,10 @@ t.test("bad calls are refused one by one", async (t) => {
     ["snapshot", [{ keys: [""] }], "invalid", /must not be empty/],
     ["snapshot", [{ keys: "a" }], "invalid", /must be an array/],
     ["snapshot", [{ keys: ["a"] }, 1], "invalid", /options must be an object/],
-    ["snapshot", [{ keys: ["a"], held: [{ is: "equals", key: "a", value: "?" }] }], "invalid", /is not JSON/],
+    ["snapshot", [{ keys: ["a"], held: [{ is: "equals", key: "a", value: "?" }] }], "invalid", /is not valid JSON/],
     ["snapshot", [{ scans: [{ limit: 0 }] }], "invalid", /limit must be an integer from 1 to 10000/],
     ["transact", [[put(1)]], "invalid", /JSON text or bytes/],
-    ["transact", [[put("{")]], "invalid", /is not JSON/],
+    ["transact", [[put("{")]], "invalid", /is not valid JSON/],
     ["transact", [[put("[".repeat(100_000) + "]".repeat(100_000))]], "invalid", /deeper than 256/],
     ["transact", [[put(`"${"x".repeat(1024 * 1024)}"`)]], "too-large", /1 MiB/],
     ["transact", [[put("1")], { ttl: 1 }], "invalid", /unknown field "ttl"/],
@@ -122,7 +122,7 @@ t.test("bad calls are refused one by one", async (t) => {
     ["crash", ["n1", { at: "never" }], "invalid", /must be one of partial-vote-request/],
     ["validate", ["n1", "always"], "invalid", /validator must be an object/],
     ["validate", ["n1", { rule: "outside" }], "invalid", /must be one of always/],
-    ["validator", ["n9"], "no-such-node", /no node n9 that votes/],
+    ["validator", ["n9"], "no-such-node", /no node n9\. The voting nodes are/],
   ];
   for (const [id, [method, args, code, says]] of bad.entries()) {
     socket.write(encodeFrame([{ id, method, args }]));

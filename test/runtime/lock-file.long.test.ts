@@ -168,7 +168,7 @@ t.test("a copy of a folder that is in use is refused; one that was moved or copi
   mkdirSync(folder);
   const owner = await start(t, TAKER, folder);
   execFileSync("cp", ["-a", folder, copy]);
-  t.throws(() => lockFolder(copy), { message: /was copied while its cluster was running.*`ayes backup`/ });
+  t.throws(() => lockFolder(copy), { message: /was copied while its cluster was running/, next: /`ayes backup`/ });
   await owner.kill();
   cpSync(folder, late, { recursive: true });
   renameSync(folder, moved);

@@ -60,7 +60,7 @@ async function opensWithout(t: Test, options: OpenOptions, away: readonly string
 t.test("a node's folder that is gone, in processes", async (t) => {
   const data = closedCluster(t);
   renameSync(join(data, "nodes", "n2"), join(data, "aside"));
-  await opensWithout(t, { data, hosts: "processes" }, ["n2"], /n2.*Put the node's folder back/);
+  await opensWithout(t, { data, hosts: "processes" }, ["n2"], /does not contain the storage of node n2/);
   renameSync(join(data, "aside"), join(data, "nodes", "n2"));
   await serves(t, data);
 });
@@ -68,7 +68,7 @@ t.test("a node's folder that is gone, in processes", async (t) => {
 t.test("two nodes' folders that changed places, in threads", async (t) => {
   const data = closedCluster(t);
   swap(join(data, "nodes", "n1"), join(data, "nodes", "n3"), join(data, "aside"));
-  await opensWithout(t, { data }, ["n1", "n3"], /belongs to node n[13] .*Put the correct folder back/);
+  await opensWithout(t, { data }, ["n1", "n3"], /belongs to node n[13] of cluster \w+, not to node n[13]/);
   swap(join(data, "nodes", "n1"), join(data, "nodes", "n3"), join(data, "aside"));
   await serves(t, data);
 });
@@ -82,9 +82,9 @@ t.test("two nodes' environments that changed places", async (t) => {
 t.test("an emptied store of one node, and the coordinator's too", async (t) => {
   const data = closedCluster(t);
   truncateSync(join(data, "nodes", "n1", "lmdb", "data.mdb"), 0);
-  await opensWithout(t, { data }, ["n1"], /Put the node's data back/);
+  await opensWithout(t, { data }, ["n1"], /is empty, but it held data before/);
   truncateSync(join(data, "nodes", "c1", "lmdb", "data.mdb"), 0);
-  await opensWithout(t, { data }, ["c1", "n1"], /Put the node's data back/);
+  await opensWithout(t, { data }, ["c1", "n1"], /is empty, but it held data before/);
 });
 
 t.test("a service does not begin an empty cluster where its disk is not mounted", async (t) => {

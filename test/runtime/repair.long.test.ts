@@ -43,7 +43,7 @@ t.test("what cannot be repaired says why, and stays as it was", async (t) => {
   await cluster.restart("n1");
   flip(fileOf(data, "n1"), "value-007");
   // The value stands in the data, and among the changes.
-  await t.rejects(cluster.repair("n2"), { code: /^corrupt-/, message: /copying n1.*damaged/, why: { node: "n1" } });
+  await t.rejects(cluster.repair("n2"), { code: /^corrupt-/, message: /cannot copy n1.*damaged/, why: { node: "n1" } });
   t.match(nodeOf(await cluster.status(), "n2"), { state: "held" });
   await cluster.restart("n2");
   t.same(await wrongAt(cluster, "n2"), [], "its own store was not touched");
