@@ -57,7 +57,7 @@ const VALUE_FLAWS: { [K in ValueKind]: ValueFlaw<K> } = {
   type: (value, type) => (typeOf(value) === type ? undefined : ofType(value)),
   maxBytes: (value, most) => {
     const bytes = byteLength(value);
-    return bytes > most ? `, which is ${bytes} bytes long` : undefined;
+    return bytes > most ? `, which is ${bytes} ${bytes === 1 ? "byte" : "bytes"} long` : undefined;
   },
   shape: (value, schema, sight) => {
     const misfit = typeof value === "string" ? sight.misfit(schema, value) : "the value is not JSON";

@@ -51,7 +51,7 @@ function understood(
     return { statements: parse(text) };
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
-    const cause = causeIn(text.slice(0, 8), "it");
+    const cause = causeIn(text.slice(0, 8), "the input");
     return { problem: cause === undefined ? error : new Problem(cause) };
   }
 }

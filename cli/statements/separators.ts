@@ -60,8 +60,10 @@ function separate(tokens: readonly Token[], isValid: IsValid): { statements: Tok
 function separatorBefore(token: Token, current: readonly Token[]): Gap["separator"] | undefined {
   const name = commandOf(token);
   if (name === undefined) return undefined;
-  if (!describe(name).step || !takesOperations(current[0]?.text ?? "")) return ";";
-  return current.at(-1)?.kind === "comma" ? undefined : ",";
+  if (!takesOperations(current[0]?.text ?? "")) return ";";
+  // After a comma an operation was meant, and the parser's own error lists the operations.
+  if (current.at(-1)?.kind === "comma") return undefined;
+  return describe(name).step ? "," : ";";
 }
 
 function commandOf(token: Token | undefined): CommandName | undefined {
