@@ -84,11 +84,11 @@ t.test("numbers have a least and a most value, and nothing else is one", async (
     code: "constraint",
     key: "a/x",
     constraint: "min 0 on a/",
-    detail: "it would become -1",
+    detail: "the value would be -1",
   });
-  t.equal(scene.said("a/x", "10"), "max 9.5 on a/: it would become 10");
-  t.equal(scene.said("a/x", '"1"'), 'min 0 on a/: it would become "1", of type string');
-  t.equal(scene.said("a/x", new Uint8Array(3)), "min 0 on a/: it would become 3 bytes, of type bytes");
+  t.equal(scene.said("a/x", "10"), "max 9.5 on a/: the value would be 10");
+  t.equal(scene.said("a/x", '"1"'), 'min 0 on a/: the value would be "1", which has type string');
+  t.equal(scene.said("a/x", new Uint8Array(3)), "min 0 on a/: the value would be 3 bytes, which has type bytes");
   t.notOk(scene.objection("a/x", undefined), "it may be deleted");
   for (const key of ["a", "b/x", "A/x"]) t.notOk(scene.objection(key, "-1"), `${key} has another prefix`);
   t.ok(scene.objection("a/", "-1"), "a key begins with itself");
@@ -109,7 +109,7 @@ t.test("types are those of JSON, and bytes", async (t) => {
     for (const [value, own] of values) {
       const said = scene.said("k", value);
       if (own === type) t.equal(said, undefined, `${own} is ${type}`);
-      else t.match(said, new RegExp(`^type ${type} on all keys: .*of type ${own}$`));
+      else t.match(said, new RegExp(`^type ${type} on all keys: .*which has type ${own}$`));
     }
   }
 });
@@ -118,10 +118,13 @@ t.test("keys may be new only, or old only", async (t) => {
   const scene = new Scene().write("log/1", "1").write("set/1", "1");
   scene.demand({ kind: "createOnly", prefix: "log/", limit: true });
   scene.demand({ kind: "mustExist", prefix: "set/", limit: true });
-  t.equal(scene.said("log/1", "2"), "create-only on log/: it would become 2, and the key exists");
-  t.equal(scene.said("log/1", undefined), "create-only on log/: it would be deleted, and the key exists");
+  t.equal(scene.said("log/1", "2"), "create-only on log/: the value would be 2, but the key already exists");
+  t.equal(
+    scene.said("log/1", undefined),
+    "create-only on log/: the value would be deleted, but the key already exists",
+  );
   t.notOk(scene.objection("log/2", "2"));
-  t.equal(scene.said("set/2", "2"), "must-exist on set/: it would become 2, and the key does not exist");
+  t.equal(scene.said("set/2", "2"), "must-exist on set/: the value would be 2, but the key does not exist");
   t.notOk(scene.objection("set/1", "2"));
   t.notOk(scene.objection("set/1", undefined));
 });
@@ -131,34 +134,37 @@ t.test("sizes and shapes", async (t) => {
   const scene = new Scene().demand({ kind: "maxBytes", prefix: "s/", limit: 6 });
   scene.demand({ kind: "shape", prefix: "u/", limit: JSON.stringify(schema) });
   t.notOk(scene.objection("s/1", '"é"'));
-  t.equal(scene.said("s/1", '"€€"'), 'max-bytes 6 on s/: it would become "€€", of 8 bytes');
+  t.equal(scene.said("s/1", '"€€"'), 'max-bytes 6 on s/: the value would be "€€", which is 8 bytes long');
   t.notOk(scene.objection("u/1", '{"name":"Ann"}'));
-  t.equal(scene.said("u/1", '{"name":1}'), 'shape on u/: it would become {"name":1}: /name must be string');
-  t.equal(scene.said("u/1", "3"), "shape on u/: it would become 3: it must be object");
-  t.equal(scene.said("u/1", new Uint8Array(2)), "shape on u/: it would become 2 bytes: it is no JSON");
+  t.equal(scene.said("u/1", '{"name":1}'), 'shape on u/: the value would be {"name":1}: /name must be string');
+  t.equal(scene.said("u/1", "3"), "shape on u/: the value would be 3: the value must be object");
+  t.equal(scene.said("u/1", new Uint8Array(2)), "shape on u/: the value would be 2 bytes: the value is not JSON");
 });
 
 t.test("of a long value the start is told, never half a character", async (t) => {
   const scene = new Scene().demand({ kind: "maxBytes", prefix: "", limit: 1 });
   const long = JSON.stringify(`${"x".repeat(58)}😀y`);
-  t.equal(scene.said("k", long), `max-bytes 1 on all keys: it would become "${"x".repeat(58)}…, of 65 bytes`);
+  t.equal(
+    scene.said("k", long),
+    `max-bytes 1 on all keys: the value would be "${"x".repeat(58)}…, which is 65 bytes long`,
+  );
 });
 
 t.test("all that bind a key are judged, and the cluster's own keys never", async (t) => {
   const scene = new Scene().demand({ kind: "type", prefix: "", limit: "number" });
   scene.demand({ kind: "min", prefix: "a", limit: 0 }).demand({ kind: "max", prefix: "a/b", limit: 9 });
-  t.equal(scene.said("z", "[]"), "type number on all keys: it would become [], of type array");
-  t.equal(scene.said("a/b", "-1"), "min 0 on a: it would become -1");
-  t.equal(scene.said("a/bc", "10"), "max 9 on a/b: it would become 10");
+  t.equal(scene.said("z", "[]"), "type number on all keys: the value would be [], which has type array");
+  t.equal(scene.said("a/b", "-1"), "min 0 on a: the value would be -1");
+  t.equal(scene.said("a/bc", "10"), "max 9 on a/b: the value would be 10");
   t.notOk(scene.objection("a/c", "10"));
   t.notOk(scene.objection("\u0000members", "{}"));
-  t.equal(scene.said("\u0001[1]", "{}"), "type number on all keys: it would become {}, of type object");
+  t.equal(scene.said("\u0001[1]", "{}"), "type number on all keys: the value would be {}, which has type object");
 });
 
 t.test("what is in force follows the writes, and is found again without them", async (t) => {
   const scene = new Scene().demand({ kind: "min", prefix: "a/", limit: 0 });
   scene.demand({ kind: "min", prefix: "a/", limit: 5 });
-  t.equal(scene.said("a/x", "4"), "min 5 on a/: it would become 4", "the last one of its kind");
+  t.equal(scene.said("a/x", "4"), "min 5 on a/: the value would be 4", "the last one of its kind");
   const other = new Constraints();
   t.match(other.objectionTo([{ key: "a/x", value: "4", version: "t" }], scene.data), { constraint: "min 5 on a/" });
   scene.write(constraintKey("min", "a/"), undefined);
@@ -176,7 +182,7 @@ t.test("a new one that rests on a look is compared with what was written since",
   scene.write("b/new", "1").write("a/gone", "1").write("a/gone", undefined);
   t.notOk(changed(), "what was there then is not looked at again");
   scene.write("a/new", "4");
-  t.match(changed(), { key: "a/new", detail: 'it does not hold for "a/new"' });
+  t.match(changed(), { key: "a/new", detail: 'existing keys violate it: "a/new"' });
   scene.write("a/new", "6");
   t.notOk(changed());
   scene.data.forgotten = scene.data.written.length;
@@ -192,12 +198,12 @@ t.test("a new one must hold for what is committed: the first keys that violate i
     code: "constraint",
     key: "a/101",
     constraint: "min 0 on a/",
-    detail: 'it does not hold for "a/101", "a/102", "a/103", "a/104", "a/105" and 95 more',
+    detail: 'existing keys violate it: "a/101", "a/102", "a/103", "a/104", "a/105" and 95 more',
   });
   t.notOk(scene.objection(...rowOf({ kind: "min", prefix: "a/", limit: -100 })));
   t.notOk(scene.objection(...rowOf({ kind: "createOnly", prefix: "a/", limit: true })));
   t.match(scene.objection(...rowOf({ kind: "type", prefix: "", limit: "number" })), {
-    detail: 'it does not hold for "a", "b"',
+    detail: 'existing keys violate it: "a", "b"',
   });
   t.notOk(scene.objection(key, undefined), "to give one up is never refused");
 });
@@ -205,7 +211,10 @@ t.test("a new one must hold for what is committed: the first keys that violate i
 t.test("there is an end to how many there can be", async (t) => {
   const scene = new Scene();
   for (let index = 0; index < 1000; index += 1) scene.demand({ kind: "min", prefix: `p${index}/`, limit: 0 });
-  t.match(scene.said(...rowOf({ kind: "max", prefix: "p1/", limit: 0 })), /^max 0 on p1\/: there are 1000 constraints/);
+  t.match(
+    scene.said(...rowOf({ kind: "max", prefix: "p1/", limit: 0 })),
+    /^max 0 on p1\/: the cluster has reached the limit of 1000 constraints/,
+  );
   t.notOk(scene.objection(...rowOf({ kind: "min", prefix: "p1/", limit: 5 })), "one takes the place of another");
   scene.write(constraintKey("min", "p7/"), undefined);
   t.notOk(scene.objection(...rowOf({ kind: "max", prefix: "p1/", limit: 0 })));

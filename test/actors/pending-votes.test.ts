@@ -103,7 +103,7 @@ t.test("a peer that asks while somebody is asked learns nothing, and later does 
   const late: Message = { kind: "inquire", txn: "t2", attempt: 1, role: "participant" };
   t.same(hear(node, [late], 1000), ["decide t2 c1"], "nobody waits for its vote any more: CT2");
   t.same(hear(node, [prepare("t2"), verdict("t2")], 1000).slice(1), [
-    "no t2 a participant that had not voted was asked first",
+    "no t2 a participant was asked for the outcome before it had voted, so it aborted",
   ]);
 });
 
@@ -111,7 +111,7 @@ t.test("as many may wait as there is room for", async (t) => {
   const node = newNode(OUTSIDE);
   const many = Array.from({ length: 10_000 }, (_, index) => prepare(`t${index}`));
   t.equal(hear(node, many).length, 10_000);
-  t.same(hear(node, [prepare("more")]), ["no more nobody could be asked: too many wait for a verdict"]);
+  t.same(hear(node, [prepare("more")]), ["no more too many transactions are already waiting for the validator"]);
   t.same(
     hear(node, [verdict("t7"), prepare("more", 2)]),
     ["yes t7", "consider more judge"],
@@ -125,7 +125,7 @@ t.test("a veto for once is over within the turn", async (t) => {
   t.same(hear(node, [prepare("t1"), prepare("t2")]), [
     "no t1 no-next",
     "lapsed judge",
-    "no t2 max-value-bytes 0: it would become 1, of 1 bytes",
+    "no t2 max-value-bytes 0: the value would be 1, which is 1 byte long",
   ]);
 });
 

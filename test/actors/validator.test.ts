@@ -38,7 +38,7 @@ t.test("bytes are those of the JSON text in UTF-8, or those of the value", async
   for (const text of ['""', '"abc"', '"é"', '"€"', '"😀"', '{"a":["é€😀"]}']) {
     const bytes = Buffer.byteLength(text);
     t.notOk(objection({ rule: "max-value-bytes", bytes }, "k", text), text);
-    const detail = `max-value-bytes ${bytes - 1}: it would become ${text}, of ${bytes} bytes`;
+    const detail = `max-value-bytes ${bytes - 1}: the value would be ${text}, which is ${bytes} bytes long`;
     t.same(objection({ rule: "max-value-bytes", bytes: bytes - 1 }, "k", text), { key: "k", detail });
   }
   t.notOk(objection({ rule: "max-value-bytes", bytes: 3 }, "k", new Uint8Array(3)));
@@ -48,16 +48,16 @@ t.test("bytes are those of the JSON text in UTF-8, or those of the value", async
 t.test("a minimum is for numbers", async (t) => {
   const rule: Validator = { rule: "minimum", keys: "k", least: -0.5 };
   for (const value of ["-0.5", "0", "1e300"]) t.notOk(objection(rule, "k", value), value);
-  t.match(objection(rule, "k", "-0.51"), { key: "k", detail: "minimum k -0.5: it would become -0.51" });
+  t.match(objection(rule, "k", "-0.51"), { key: "k", detail: "minimum k -0.5: the value would be -0.51" });
   const others: [Value, string][] = [
-    ['"1"', '"1", of type string'],
-    ["null", "null, of type null"],
-    ["[1]", "[1], of type array"],
-    ["true", "true, of type boolean"],
-    [new Uint8Array(1), "1 bytes, of type bytes"],
+    ['"1"', '"1", which has type string'],
+    ["null", "null, which has type null"],
+    ["[1]", "[1], which has type array"],
+    ["true", "true, which has type boolean"],
+    [new Uint8Array(1), "1 bytes, which has type bytes"],
   ];
   for (const [value, said] of others) {
-    t.match(objection(rule, "k", value), { detail: `minimum k -0.5: it would become ${said}` });
+    t.match(objection(rule, "k", value), { detail: `minimum k -0.5: the value would be ${said}` });
   }
   t.notOk(objection(rule, "k", undefined), "it may be deleted");
 });

@@ -131,7 +131,7 @@ if (browser) {
   });
 
   t.test("the prompt warns of a point that a node cannot come to", async (t) => {
-    t.match(await stage.run("crash n1 at after-decision; restart n1"), "in 2pc a replica never comes there");
+    t.match(await stage.run("crash n1 at after-decision; restart n1"), "In 2pc, a replica never reaches that point");
   });
 
   t.test("the last one plays, with buttons that are in sight, stay, and keep the focus", async (t) => {

@@ -62,7 +62,7 @@ if (browser) {
     await picture(t, cara, "invitation");
     await enter(ann, "ann");
     await enter(bob, "cara");
-    await bob.see("[role=alert]", "cara is here already");
+    await bob.see("[role=alert]", "the name cara is already taken");
     await enter(bob, hostile);
     for (const visit of visits) await visit.see(".came", `Client (${hostile}) connected`);
   });
@@ -116,7 +116,7 @@ if (browser) {
     await bob.press("Commit");
     await bob.see(".chosen");
     await window.page.close();
-    await ann.see(".outcome", "Global abort: cara left before the vote of ann came.");
+    await ann.see(".outcome", "Global abort: cara left before the vote of ann arrived.");
     await ann.see(".learned li", "You had not voted, so n1 votes no.");
     await picture(t, bob, "left");
   });

@@ -32,7 +32,7 @@ if (browser) {
     await visit.see("h1", "Sign in");
     t.equal(await page.locator("nav a").count(), 0);
     await signIn("ayes_wrong");
-    await visit.see("[role=alert]", /not known here/);
+    await visit.see("[role=alert]", /this token is not valid/);
   });
 
   t.test("a reader sees all, and no button that he may not press", async (t) => {

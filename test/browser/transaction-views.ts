@@ -143,12 +143,12 @@ export async function listIsFiltered(t: Test, visit: Visit, stage: Stage): Promi
   await visit.see(".head", "2 transactions");
   await visit.page.getByRole("combobox", { name: "Outcome" }).selectOption("aborted");
   await visit.see(".head", "1 transaction");
-  await visit.see(".row", "the key exists");
+  await visit.see(".row", "the key already exists");
   t.match(await visit.page.evaluate("location.hash"), /key=needle&outcome=aborted|outcome=aborted&key=needle/);
   await visit.page.reload();
   await visit.see(".head", "1 transaction");
   await visit.page.locator(".row").click();
-  await visit.see("[data-outcome=aborted]", "the key exists");
+  await visit.see("[data-outcome=aborted]", "the key already exists");
 }
 
 const MANY = 5000;

@@ -94,13 +94,13 @@ t.test("values: JSON, quoted text, files, and everything else as text", async (t
 });
 
 t.test("values that would be stored as something else are refused", async (t) => {
-  t.match(problemOf("put a 1e999").message, /cannot be held exactly/);
-  t.match(problemOf("put a 9007199254740993").message, /cannot be held exactly/);
+  t.match(problemOf("put a 1e999").message, /would lose precision as a number/);
+  t.match(problemOf("put a 9007199254740993").message, /would lose precision as a number/);
   t.equal(problemOf('put a {"x": 9007199254740993}').position, 12);
   t.doesNotThrow(() => parse('put a {"9007199254740993": "9007199254740993"}'));
-  t.match(problemOf("put a {x}").message, /not JSON: "x" is unknown here/);
+  t.match(problemOf("put a {x}").message, /not valid JSON: unexpected "x"/);
   t.equal(problemOf("put a [1,}]").position, 9);
-  t.match(problemOf('put a {"x":1}y').message, /a space must follow/);
+  t.match(problemOf('put a {"x":1}y').message, /expected a space after the bracket/);
   t.match(problemOf('put a "\\uZZ"').message, /hexadecimal/);
 });
 
@@ -167,7 +167,10 @@ t.test("tx: operations between commas, options anywhere", async (t) => {
   t.same(parse(`tx --id o7 --protocol 2pc ${list}`), expected);
   t.same(parse(`tx ${list} --id=o7 --protocol 2PC`), expected);
   t.same(parse(`tx put a {"x": [1,2]},put b 'two, words',add c 1, check d absent --id o7 --protocol 2pc`), expected);
-  t.match(problemOf("tx put a 1, get b").message, /made of put, del, add, check, write, rm, mv, cp, not "get"/);
+  t.match(
+    problemOf("tx put a 1, get b").message,
+    /an operation must be one of put, del, add, check, write, rm, mv, cp, not "get"/,
+  );
   t.match(problemOf("tx").message, /an operation is missing/);
   t.match(problemOf("tx put a 1, , put b 1").message, /an operation is missing/);
   t.match(problemOf("tx put a 1 2, put b 1").message, /unexpected "2"/);
@@ -181,7 +184,7 @@ t.test("crash plans", async (t) => {
   const full = { at: "partial-decision", targets: ["n1", "n2"], txn: "T", hit: 2, restart: false };
   t.same(plan("crash c1 at partial-decision targets n1,n2 txn T hit 2 stay"), full);
   t.same(plan("crash c1 at PARTIAL-DECISION targets n1, n2 stay txn T hit 2"), full);
-  t.match(problemOf("crash n1 at after-vot").message, /did you mean after-vote\?/);
+  t.match(problemOf("crash n1 at after-vot").message, /Did you mean after-vote\?/);
   t.match(problemOf("crash n1 at after-vote hit 0").message, /at least 1/);
   t.match(problemOf("crash n1 targets n2").message, /at, stay/);
 });
@@ -197,8 +200,8 @@ t.test("nodes that pause, and links that are cut or slow", async (t) => {
     { kind: "link", between, state: "whole" },
     { kind: "link", between, state: { delayMs: 2000 } },
   ]);
-  t.match(problemOf("cut n1").message, /the other node/);
-  t.match(problemOf("delay n1 c1 soon").message, /the time is a number of milliseconds/);
+  t.match(problemOf("cut n1").message, /the second node is missing/);
+  t.match(problemOf("delay n1 c1 soon").message, /the time must be a number of milliseconds/);
 });
 
 t.test("words from a shell", async (t) => {
@@ -209,7 +212,7 @@ t.test("words from a shell", async (t) => {
   t.same(parseWords(["tx", "put a 1, del b"]), parse("tx put a 1, del b")[0]);
   t.same(parseWords(["tx", "--id", "x y", "put a 1,", "del b"]), parse("tx --id 'x y' put a 1, del b")[0]);
   t.same(parseWords(["tx", "put", "a", "put it down"]), parse("tx put a 'put it down'")[0]);
-  t.throws(() => parseWords(["put", "a", "1", "--josn"], ["--json"]), { message: /did you mean --json\?/ });
+  t.throws(() => parseWords(["put", "a", "1", "--josn"], ["--json"]), { message: /Did you mean --json\?/ });
 });
 
 t.test("behind -- in a shell every word is one, also what looks like an option", async (t) => {
@@ -217,8 +220,10 @@ t.test("behind -- in a shell every word is one, also what looks like an option",
   t.same(parseWords(["put", "--ttl", "5s", "--", "--ttl", "-1"]), parse("put '--ttl' -1 --ttl 5s")[0]);
   t.same(parseWords(["put", "--", "a", "5"]), parse("put a 5")[0], "numbers stay numbers");
   t.same(parseWords(["tx", "put", "a", "1,", "put", "--", "b", "--x"]), parse("tx put a 1, put b '--x'")[0]);
-  t.throws(() => parseWords(["put", "note", "--hello"]), { message: /unknown option --hello; write -- before it/ });
-  t.match(problemOf("put note --hello").message, /unknown option --hello; quote it if it is text/);
+  t.throws(() => parseWords(["put", "note", "--hello"]), {
+    message: /unknown option --hello\. If it is text, write -- before it/,
+  });
+  t.match(problemOf("put note --hello").message, /unknown option --hello\. If it is text, put it in quotes/);
 });
 
 t.test("a number that is stored in another spelling is told apart", async (t) => {
@@ -238,7 +243,7 @@ t.test("several keys or files, and all keys with a prefix, are deleted by one wo
   t.same(parse("del a/ --prefix"), [{ kind: "deletePrefix", prefix: "a/", sure: false }]);
   t.same(parse("del --prefix a/ --yes"), [{ kind: "deletePrefix", prefix: "a/", sure: true }]);
   t.match(problemOf("del a/ b/ --prefix").message, /unexpected "b\/"/);
-  t.match(problemOf("tx del a/ --prefix, put b 1").message, /a statement of its own/);
+  t.match(problemOf("tx del a/ --prefix, put b 1").message, /Run it as a separate statement/);
 });
 
 t.test("words of textbooks are understood, or lead to ours", async (t) => {
@@ -250,9 +255,9 @@ t.test("words of textbooks are understood, or lead to ours", async (t) => {
   t.same(parse(`put(a, 1); PUT('x, y',{"n": [1, 2]}); get( a , b ); del(["a",5]); add("hits",-1)`), plain);
   t.same(parse("tx put(a,1),del(b), add c 1"), parse("tx put a 1, del b, add c 1"));
   t.same(parse("put(a, 1) --ttl 5s; status(); get (a)"), parse("put a 1 --ttl 5s; status; get '(a)'"));
-  t.match(problemOf("put(a, 1").message, /bracket is never closed/);
-  t.match(problemOf("put(a, f(x))").message, /quotes around a text that has brackets/);
-  t.match(problemOf("put (a, 1)").message, /directly behind the command: put\(/);
+  t.match(problemOf("put(a, 1").message, /parenthesis is never closed/);
+  t.match(problemOf("put(a, f(x))").message, /Quote text that contains parentheses/);
+  t.match(problemOf("put (a, 1)").message, /remove the space before the parenthesis: put\(/);
   t.match(problemOf("participant").message, /`ayes up` starts the participants/);
   t.match(problemOf("PREPARE TX1").message, /unknown command "PREPARE": `tx`/);
 });
@@ -260,7 +265,7 @@ t.test("words of textbooks are understood, or lead to ours", async (t) => {
 t.test("what was copied from a page or a chat is understood", async (t) => {
   t.same(parse("ayes put a 1; ayes> get a"), parse("put a 1; get a"));
   t.match(problemOf("ayes").message, /unknown command "ayes"/);
-  t.match(problemOf("ayes backup x").message, /"backup" is no command of the prompt; in a shell/);
+  t.match(problemOf("ayes backup x").message, /"backup" is not a statement of this prompt\. Try it in a shell/);
   const typed = (text: string) => [valueIn(text), respelled(parse(`put k ${text}`)[0] as Statement)];
   t.match(typed("“two words”"), [{ literal: "two words" }, ["“two words”"]]);
   t.match(typed("‘it’s’"), [{ literal: "it’s" }, ["‘it’s’"]]);
@@ -270,18 +275,18 @@ t.test("what was copied from a page or a chat is understood", async (t) => {
 });
 
 t.test("mistakes name the place and the nearest word", async (t) => {
-  t.match(problemOf("gett a").message, /unknown command "gett"; did you mean get\?/);
-  t.match(problemOf("xyzzy").message, /type help/);
-  t.match(problemOf("get a --raed committed").message, /did you mean --read\?/);
-  t.match(problemOf("get a --read comitted").message, /did you mean committed\?/);
+  t.match(problemOf("gett a").message, /unknown command "gett"\. Did you mean get\?/);
+  t.match(problemOf("xyzzy").message, /Type `help`/);
+  t.match(problemOf("get a --raed committed").message, /Did you mean --read\?/);
+  t.match(problemOf("get a --read comitted").message, /Did you mean committed\?/);
   t.match(problemOf("get a --read").message, /--read needs a value/);
   t.match(problemOf("get a --read committed --read committed").message, /given twice/);
   t.match(problemOf("put a").message, /the value is missing \(usage: put KEY VALUE \[--ttl TIME\]\)/);
-  t.match(problemOf("put a two words").message, /unexpected "words"; quote text that has spaces/);
-  t.match(problemOf("put {} 1").message, /the key is text/);
-  t.match(problemOf("add a 1.5").message, /a whole number/);
-  t.match(problemOf("add a 9007199254740993").message, /a whole number/);
-  t.match(problemOf("watch 0 status").message, /at least 0.1/);
+  t.match(problemOf("put a two words").message, /unexpected "words"\. Quote text that contains spaces/);
+  t.match(problemOf("put {} 1").message, /the key must be a string/);
+  t.match(problemOf("add a 1.5").message, /must be an integer/);
+  t.match(problemOf("add a 9007199254740993").message, /must be an integer/);
+  t.match(problemOf("watch 0 status").message, /between 0\.1 and 86400 seconds/);
   t.match(problemOf("watch 1").message, /the statement to repeat is missing/);
   t.match(problemOf("watch 1 watch 1 status").message, /watch cannot be repeated/);
   t.equal(problemOf("put a 1; gett a").position, 9);
@@ -299,8 +304,8 @@ t.test("a transaction as laboratories write it", async (t) => {
   const [two] = parse("tx --id T --protocol 3pc --deadline 9 put x 5, add y -1, put z put");
   t.same(parse("START T 3pc --deadline 9 SET x 5, ADD y -1,\n SET z put")[0], two);
   t.same(parse("start T 3PC --deadline 9 SET x 5 ADD y -1 SET z put")[0], two);
-  t.match(problemOf("start").message, /the id of the transaction is missing \(usage: start ID 2pc\|3pc/);
-  t.match(problemOf("start TX1 SET a 1").message, /the protocol is one of 2pc, 3pc, not "SET"/);
+  t.match(problemOf("start").message, /the transaction id is missing \(usage: start ID 2pc\|3pc/);
+  t.match(problemOf("start TX1 SET a 1").message, /the protocol must be one of 2pc, 3pc, not "SET"/);
   t.match(problemOf("start TX1 2PC").message, /an operation is missing/);
   t.match(problemOf("start TX1 2PC SET a 1 2").message, /unexpected "2"/);
 });
@@ -316,7 +321,9 @@ t.test("help shows every command, and its examples are understood", async (t) =>
   const overview = helpText();
   for (const name of COMMAND_NAMES) {
     t.match(overview, name);
-    t.match(helpText(name), describe(name).usage);
+    const [usage = ""] = helpText(name).split(`\n  ${describe(name).says}`);
+    t.equal(usage.replaceAll("\n    ", " ").replaceAll("\n", " | "), describe(name).usage);
+    for (const line of usage.split("\n")) t.ok(line.length <= 80, line);
     for (const example of describe(name).examples) t.doesNotThrow(() => parse(example), example);
   }
   t.equal(commandNamed("toString"), undefined);

@@ -42,9 +42,9 @@ const UNKNOWN: Reply = { kind: "result", result: { outcome: "unknown", txn: "T3"
 t.test("a pipe gets fixed fields and raw values; people's words go to stderr", async (t) => {
   t.same(show(PIPE, COMMITTED), { out: "committed T1\n", err: "" });
   t.equal(show(PIPE, CONFLICT).out, "aborted T2 conflict\n");
-  t.match(show(PIPE, CONFLICT).err, /held by transaction T1.*\n {2}the winner: ayes outcome T1/);
+  t.match(show(PIPE, CONFLICT).err, /held by transaction T1.*\n {2}check the other transaction with: ayes outcome T1/);
   t.equal(show(PIPE, UNKNOWN).out, "unknown T3 timeout\n");
-  t.match(show(PIPE, UNKNOWN).err, /ask again: ayes outcome T3/);
+  t.match(show(PIPE, UNKNOWN).err, /check the outcome with: ayes outcome T3/);
   t.same(show(PIPE, read("hello")), { out: "hello\n", err: "" });
   t.same(show(PIPE, read({ x: [1, "y"] })), { out: '{"x":[1,"y"]}\n', err: "" });
   t.same(show(PIPE, read(undefined)), { out: "", err: 'not found: "a"\n' });
@@ -64,7 +64,7 @@ t.test("a terminal gets values as JSON, hints, and times when asked for", async 
   t.match(show(TERMINAL, { kind: "keys", keys, more: false }), { out: '["a",5,true]\n"[\\"a\\"]"\n' });
   t.match(show(PIPE, { kind: "keys", keys, more: false }), { out: '["a",5,true]\n["a"]\n' });
   t.match(show(TERMINAL, { kind: "keys", keys: ["a", "b c"], more: true }), { out: 'a\n"b c"\n', err: /more/ });
-  t.match(show(TERMINAL, UNKNOWN).err, /ask again: outcome T3/);
+  t.match(show(TERMINAL, UNKNOWN).err, /check the outcome with: outcome T3/);
 });
 
 t.test("JSON: one object a line, the same names as over HTTP", async (t) => {
@@ -180,7 +180,7 @@ t.test("advice names commands as the prompt has them", async (t) => {
 
 t.test("a filter that finds nothing does not deny that there are transactions", async (t) => {
   t.equal(show(TERMINAL, { kind: "traces", traces: [], isFiltered: true }).err, "no transaction matches\n");
-  t.match(show(TERMINAL, { kind: "traces", traces: [] }).err, /no transaction was looked at yet/);
+  t.match(show(TERMINAL, { kind: "traces", traces: [] }).err, /no transaction has been traced yet/);
 });
 
 t.test("a person is told of a key, and not where it is in a request", async (t) => {

@@ -41,11 +41,15 @@ t.test("line ends and NULs within quotes are part of the text", async (t) => {
 
 t.test("a line that is no text is refused, and the others are understood", async (t) => {
   const found = await understood(Buffer.from('put a 1\nput t "Gr\xfcn"\nput b 2\n', "latin1"));
-  t.match(found, [put("a", 1), /^2: it is not UTF-8; save it as UTF-8/, put("b", 2)]);
+  t.match(found, [put("a", 1), /^2: the input is not UTF-8\. Save it as UTF-8/, put("b", 2)]);
   t.match(await understood(Buffer.from("put a 1\n", "utf16le")), [
-    /^1: it is UTF-16 without a byte-order mark/,
+    /^1: the input is UTF-16 without a byte-order mark/,
     /^2: /,
   ]);
-  t.match(await understood("```sh\nput a 1\n```\n"), [/^1: it begins with a Markdown code fence/, put("a", 1), /^3: /]);
-  t.match(await understood(Buffer.from([0x1f, 0x8b, 8, 0, 0xff])), [/^1: it is compressed with gzip/]);
+  t.match(await understood("```sh\nput a 1\n```\n"), [
+    /^1: the input begins with a Markdown code fence/,
+    put("a", 1),
+    /^3: /,
+  ]);
+  t.match(await understood(Buffer.from([0x1f, 0x8b, 8, 0, 0xff])), [/^1: the input is compressed with gzip/]);
 });

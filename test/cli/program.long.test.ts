@@ -75,7 +75,7 @@ t.test("a pipe into `ayes`: results only, and the exit code", async (t) => {
   t.match(await ayes([], "gett a"), {
     code: 2,
     out: "",
-    err: /stdin:1: error: unknown command "gett"; did you mean get\?/,
+    err: /stdin:1: error: unknown command "gett"\. Did you mean get\?/,
   });
   t.match(await ayes(["-e", "get a", "-e", "get a"]), { code: 0, out: "1\n1\n" });
   t.match(await ayes([], "crash n1"), { code: 2, err: /start the cluster with --chaos/ });
@@ -84,21 +84,21 @@ t.test("a pipe into `ayes`: results only, and the exit code", async (t) => {
 
 t.test("usage mistakes: exit code 2, the nearest word, no stack trace", async (t) => {
   const mistakes: [string[], RegExp][] = [
-    [["gett", "a"], /unknown command "gett"; did you mean get\?/],
-    [["stauts"], /did you mean status\?/],
-    [["hlep"], /did you mean help\?/],
-    [["restore", "a.ayes", "--data", "x"], /unknown option '--data'\n\(usage: ayes restore .*<file> \[folder\]/],
-    [["prepare"], /unknown command "prepare": `tx` runs all phases/],
-    [["--url", CLOSED_URL, "status"], /unknown option "--url"\n\(options of a command come after its name/],
-    [["up", "--prot", "1"], /unknown option '--prot'\n\(Did you mean --port\?\)/],
-    [["--chaoss"], /did you mean --chaos\?/],
-    [["get", "a", "--josn"], /unknown option --josn; did you mean --json\?/],
+    [["gett", "a"], /unknown command "gett"\. Did you mean get\?/],
+    [["stauts"], /Did you mean status\?/],
+    [["hlep"], /Did you mean help\?/],
+    [["restore", "a.ayes", "--data", "x"], /unknown option '--data'.*\nUsage: ayes restore .*<file> \[folder\]/],
+    [["prepare"], /unknown command "prepare": `tx` runs both phases/],
+    [["--url", CLOSED_URL, "status"], /unknown option "--url"\. Put it after the name of the command/],
+    [["up", "--prot", "1"], /unknown option '--prot'\. Did you mean --port\?/],
+    [["--chaoss"], /Did you mean --chaos\?/],
+    [["get", "a", "--josn"], /unknown option --josn\. Did you mean --json\?/],
     [["put", "a"], /the value is missing \(usage: put KEY VALUE \[--ttl TIME\]\)/],
     [["up", "--replicas", "x"], /a whole number of at least 1/],
     [["up", "--hosts", "clouds"], /threads, processes/],
-    [["exec"], /nothing to run/],
-    [["run", "nowhere"], /cannot read the file "nowhere": there is no such file/],
-    [["get", "a", "--url", "nowhere"], /not a URL of a cluster/],
+    [["exec"], /no statements to run/],
+    [["run", "nowhere"], /cannot read the file "nowhere": no such file/],
+    [["get", "a", "--url", "nowhere"], /invalid cluster URL "nowhere"/],
     [["bench", "--reads", "2"], /a number from 0 to 1/],
     [["completion", "csh"], /bash, zsh and fish/],
   ];
@@ -113,7 +113,7 @@ t.test("usage mistakes: exit code 2, the nearest word, no stack trace", async (t
 t.test("help and version", async (t) => {
   t.match(await ayes(["--version"]), { code: 0, out: /^\d+\.\d+\.\d+\n$/ });
   const run = repeater(t, folder);
-  t.match(await run(["--help"]), { code: 0, out: /up .*\n.*repl/ });
+  t.match(await run(["--help"]), { code: 0, out: /Run a cluster +up repl/ });
   for (const command of ["up", "repl", "exec", "run", "status", "bench", "put", "tx", "crash", "completion"]) {
     t.match(await run(["help", command]), { code: 0, out: /Examples\n {2}\$ / }, command);
   }
@@ -127,18 +127,17 @@ const COMMANDS = `up participant coordinator config doctor token cert node repl 
 
 t.test("every command is there", async (t) => {
   const { out } = await ayes(["--help"]);
-  t.notMatch(out, "Commands:", "each has a group");
-  const found = [...out.slice(out.indexOf("A cluster and its prompt:")).matchAll(/^ {2}([a-z][a-z-]*)/gm)].map(
-    ([, name]) => name,
-  );
+  const groups = /^Commands\n((?: {2}.*\n)+)/m.exec(out)?.[1] ?? "";
+  const found = [...groups.matchAll(/^ {2}\S.*? {2,}(.*)$/gm)].flatMap(([, names = ""]) => names.split(" "));
   t.same(found.sort(), COMMANDS.split(/\s+/).sort());
+  t.notMatch((await ayes(["help", "--all"])).out, "Commands:", "each has a group");
 });
 
 t.test("no cluster to talk to: exit code 3", async (t) => {
   const url = await silentUrl();
   const nobody = { AYES_URL: url };
   const ran = await ayes(["get", "a"], "", nobody);
-  t.match(ran, { code: 3, out: "", err: /no cluster answers there.*ayes up/ });
+  t.match(ran, { code: 3, out: "", err: /cannot connect to .*ayes up/ });
   t.notMatch(ran.err, NO_TRACE);
   const run = repeater(t, folder, nobody);
   t.match(await run(["exec", url, "get a"]), { code: 3, out: "" });
@@ -166,7 +165,7 @@ t.test("up, and every client command against it", async (t) => {
   t.match(await run(["outcome", "once"]), { code: 0, out: "committed once\n" });
   t.match(await run(["outcome", "never"]), { code: 1, out: "not-found never\n" });
   t.match(await run(["exec", url, "put b 5; get b"]), { code: 0, out: /\n5\n$/ });
-  t.match(await run(["exec", "get zz; get b"]), { code: 1, out: "", err: /stopped: 1 more/ });
+  t.match(await run(["exec", "get zz; get b"]), { code: 1, out: "", err: /skipped the remaining statement on/ });
   t.match(await run(["exec", "--continue", "get zz; get b"]), { code: 1, out: "5\n" });
   writeFileSync(join(folder, "script"), "# numbers\nput d 1\nadd d 1\nget d\n");
   t.match(await run(["run", "script"]), { code: 0, out: /\n2\n$/ });
@@ -181,20 +180,20 @@ t.test("up, and every client command against it", async (t) => {
   });
   t.match(await run(["log", "n1", "1"]), { code: 0, out: /^\{"kind":"concluded"/ });
   t.match(await run(["locks"]), { code: 0, out: "" });
-  t.match(await run(["crash", "n1", "stay"]), { code: 0, out: /n1 crashed; it stays down until: restart n1/ });
+  t.match(await run(["crash", "n1", "stay"]), { code: 0, out: /n1 crashed\. It stays down until you run: restart n1/ });
   t.match(await run(["put", "a", "2"]), { code: 1, out: /unavailable/, err: /n1/ });
   t.match(await run(["restart", "n1"]), { code: 0, out: "n1 is up\n" });
   t.match(await run(["put", "a", "2"]), { code: 0 });
   t.match(await run(["validator", "n1", "minimum", "accounts/*", "0"]), { code: 0, out: "n1: minimum accounts/* 0\n" });
-  t.match(await run(["put", "accounts/a", "-1"]), { code: 1, out: /vetoed/, err: /it would become -1 .*at n1/ });
+  t.match(await run(["put", "accounts/a", "-1"]), { code: 1, out: /vetoed/, err: /the value would be -1 .*at n1/ });
   t.match(JSON.parse((await run(["validator", "n1", "always", "--json"])).out), { validator: { rule: "always" } });
   t.match(await run(["constraint", "add", "accounts/", "--min", "-1"]), { code: 0, out: /^committed / });
-  t.match(await run(["put", "accounts/ann", "-2"]), { code: 1, err: /min -1 on accounts\/: it would become -2/ });
+  t.match(await run(["put", "accounts/ann", "-2"]), { code: 1, err: /min -1 on accounts\/: the value would be -2/ });
   t.match(await run(["constraint", "list"]), { code: 0, out: 'prefix\tconstraints\n"accounts/"\tmin -1\n' });
   t.same(JSON.parse((await run(["constraint", "list", "--json"])).out), { prefix: "accounts/", min: -1 });
   t.match(await run(["constraint", "remove", "accounts/", "--max"]), { code: 1, err: /no such constraint/ });
   t.match(await run(["constraint", "remove", "accounts/", "--min"]), { code: 0, out: /^committed / });
-  t.match(await run(["validator", "c1", "always"]), { code: 2, err: /c1 never votes/ });
+  t.match(await run(["validator", "c1", "always"]), { code: 2, err: /c1 is a coordinator and does not vote/ });
   t.match(await run(["log", "n9"]), { code: 2, err: /no node n9/ });
   writeFileSync(join(folder, ".ayesrc"), `url = ${url}\n`);
   t.match(await ayes(["get", "a"], "", { AYES_URL: "" }), { code: 0, out: "2\n" }, "the place is in a file");
@@ -202,7 +201,10 @@ t.test("up, and every client command against it", async (t) => {
   t.match(await run(["put(a, 4)", "get(a)"]), { code: 0, out: /^committed \w+\n4\n$/ }, "brackets");
   t.match(await ayes(["up", "--data", join(folder, "served")]), { code: 3, err: /in use/ });
   const { port } = new URL(url);
-  t.match(await ayes(["up", "--data", join(folder, "other"), "--port", port]), { code: 3, err: /port.*taken/ });
+  t.match(await ayes(["up", "--data", join(folder, "other"), "--port", port]), {
+    code: 3,
+    err: /port \d+ on .* is already in use/,
+  });
   const stopping = ended(child);
   child.kill("SIGTERM");
   t.match(await stopping, { code: 0, err: /"event":"stopped".*\n$/ }, "its log ends in order");
@@ -220,7 +222,11 @@ t.test(
       ["token add ann --role admin --data full", 4],
     ] as const) {
       const child = spawn("/bin/sh", ["-c", `"${process.execPath}" "${MAIN}" ${words} > /dev/full`], { cwd: folder });
-      t.match(await ended(child), { code, err: /(^|\n)error: the output cannot be written: ENOSPC[^\n]*\n$/ }, words);
+      t.match(
+        await ended(child),
+        { code, err: /(^|\n)error: cannot write to standard output: ENOSPC[^\n]*\n$/ },
+        words,
+      );
     }
   },
 );

@@ -8,7 +8,7 @@ import { exitCode, type Reply } from "../../cli/statements/reply.js";
 import type { Account } from "../../cli/statements/transaction.js";
 import type { View } from "../../cli/terminal/view.js";
 import { ERRORS } from "../../runtime/api/error-table.js";
-import { explain, type Why } from "../../runtime/api/errors.js";
+import { AyesError, explain, type Why } from "../../runtime/api/errors.js";
 import type { Entry, ReadResult, ScanPage } from "../../runtime/api/reading-api.js";
 
 const PIPE: View = { json: false, quiet: false, terminal: false, colour: false, prefix: "ayes " };
@@ -80,7 +80,7 @@ t.test("a scan: entries, then what they are all of", async (t) => {
   t.same(show(PIPE, full), { out: 'a\t1\nb\t"x"\n', err: "" });
   t.same(show(TERMINAL, full), {
     out: 'a  1\nb  "x"  (not committed yet)\n',
-    err: "(more: use --limit, a longer prefix, or --start and --end)\n(n1 waited for an undecided write)\n",
+    err: "(more keys exist: raise --limit, or use a longer prefix or --start and --end)\n(n1 waited for an undecided write)\n",
   });
   const about = { range: { start: "a" }, version: "2.x", replica: "n1", read: "linearizable" };
   t.same(lines(full), [
@@ -128,15 +128,17 @@ t.test("every abort names what it is about, and says what to do", async (t) => {
     { code: "abandoned", node: "n1", detail: "its coordinator restarted" },
   ];
   for (const why of about) {
-    const text = explain(why);
+    const { message: text } = AyesError.ofResult({ outcome: "aborted", txn: "T2", why });
+    t.match(text, ". Nothing was written. ");
     const reply: Reply = { kind: "result", result: { outcome: "aborted", txn: "T2", why } };
     const { out, err } = show(PIPE, reply);
     t.equal(out, `aborted T2 ${why.code}\n`);
     t.equal(err.startsWith(`  ${text}\n`), true, "the same words everywhere");
-    t.equal(err.includes("the winner: ayes outcome T9"), why.winner !== undefined);
+    t.equal(err.includes("check the other transaction with: ayes outcome T9"), why.winner !== undefined);
     t.match(lines(reply), [{ outcome: "aborted", txn: "T2", why }]);
     const { key, node, winner, constraint, detail } = why;
-    const names = [key && JSON.stringify(key), node, winner, constraint, detail, ERRORS[why.code].next];
+    const next = ERRORS[why.code].next.replace(/^./, (letter) => letter.toUpperCase());
+    const names = [key && JSON.stringify(key), node, winner, constraint, detail, next];
     for (const name of names) if (name !== undefined) t.ok(text.includes(name), `${text}: names ${name}`);
     t.notMatch(text, /(\bn1\b.*){2}/, "and nothing twice");
   }

@@ -13,15 +13,15 @@ t.test("get: one key, or several", async (t) => {
   const options = { read: "committed", replica: "n2", deadlineMs: 50 };
   t.same(only("GET a --read committed --replica n2 b --deadline 50"), { kind: "read", keys: ["a", "b"], options });
   t.same(parseWords(["get", "a", '["b",1]']), only('get a ["b",1]'));
-  t.throws(() => parse("get"), { message: /^which key\? \(usage: get KEY \[KEY/ });
-  t.throws(() => parse("get a {}"), { message: /the key is text, or a list/, position: 6 });
+  t.throws(() => parse("get"), { message: /^a key is required \(usage: get KEY \[KEY/ });
+  t.throws(() => parse("get a {}"), { message: /the key must be a string, or an array/, position: 6 });
 });
 
 t.test("read: a file, but several words are keys, as before there were files", async (t) => {
   t.same(only('read a ["b",1] c'), { kind: "read", keys: ["a", ["b", 1], "c"], options: {} });
   t.same(only('read ["b",1]'), { kind: "read", keys: [["b", 1]], options: {} });
   t.same(only("read a --read committed b"), { kind: "read", keys: ["a", "b"], options: { read: "committed" } });
-  t.throws(() => parse("read a {}"), { message: /the key is text, or a list/, position: 7 });
+  t.throws(() => parse("read a {}"), { message: /the key must be a string, or an array/, position: 7 });
   t.same(only("read a --replica n2"), { kind: "readFile", path: "a", options: { replica: "n2" } });
   t.same(only("read(A)"), { kind: "readFile", path: "A", options: {} });
   t.same(only("read (two words)"), { kind: "readFile", path: "two words", options: {} });
@@ -30,7 +30,7 @@ t.test("read: a file, but several words are keys, as before there were files", a
     t.same(only(text), { kind: "readFile", path: "a", target: "b.txt", options: {} }, text);
   }
   t.throws(() => parse("read"), { message: /the path is missing \(usage: read PATH/ });
-  t.throws(() => parse("read a >"), { message: /must follow the >/ });
+  t.throws(() => parse("read a >"), { message: /expected the name of a local file after >/ });
   t.throws(() => parse("read a > b c"), { message: /unexpected "c"/, position: 11 });
 });
 
@@ -53,10 +53,10 @@ t.test("scan: a prefix or bounds", async (t) => {
   });
   const mistakes: [string, RegExp][] = [
     ["scan a b", /unexpected "b"/],
-    ["scan --limit 0", /--limit is a whole number of at least 1/],
+    ["scan --limit 0", /--limit must be an integer of at least 1/],
     ["scan --start", /--start needs a value/],
     ["scan --start --end a", /--start needs a value/],
-    ["scan --start {}", /--start is text, or a list/],
+    ["scan --start {}", /--start must be a string, or an array/],
     ["scan --reverse=yes", /--reverse takes no value/],
     ["scan --reverse --reverse", /--reverse is given twice/],
     ["scan --from a", /unknown option --from/],
@@ -90,8 +90,12 @@ t.test("put: how long it lasts, alone and within a transaction", async (t) => {
   t.same(parseWords(["tx", "put", "a", "1", "--ttl", "5s,", "del", "b"]), only("tx put a 1 --ttl 5s, del b"));
   t.same(parseWords(["put", "a", "1", "--ttl", "5s"]), only("put a 1 --ttl 5s"));
   for (const time of ["0", "0s", "-1", "1.5s", "5w", "soon", "s"]) {
-    t.throws(() => parse(`put a 1 --ttl ${time}`), { message: /--ttl is a number of milliseconds, or a time/ }, time);
+    t.throws(
+      () => parse(`put a 1 --ttl ${time}`),
+      { message: /--ttl must be a number of milliseconds or a duration/ },
+      time,
+    );
   }
   t.throws(() => parse("tx del a --ttl 5s"), { message: /unknown option --ttl/ });
-  t.throws(() => parse("put a 1 --tl 5s"), { message: /did you mean --ttl\?/ });
+  t.throws(() => parse("put a 1 --tl 5s"), { message: /Did you mean --ttl\?/ });
 });

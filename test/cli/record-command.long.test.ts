@@ -34,7 +34,7 @@ t.test("a run from its start, killed, and one from its middle", async (t) => {
   // Waits until it serves: on a busy machine that takes longer than a put waits.
   await shell.run(["restart", "n2"]);
   t.match(await shell.run(["put", "a", "2"]), { code: 0 });
-  t.match(await shell.run(["record", file("other"), first]), { code: 2, err: /is under way already/ });
+  t.match(await shell.run(["record", file("other"), first]), { code: 2, err: /a recording is already in progress/ });
   await kill();
   appendFileSync(file("start"), '{"kind":"turn","line":{"no');
   t.equal(statSync(file("start")).mode & 0o777, 0o600, "it is nobody else's business");
@@ -76,18 +76,21 @@ t.test("a run from its start, killed, and one from its middle", async (t) => {
   );
   t.match(await shell.run(["replay", file("forged")]), {
     code: 1,
-    out: /^not the same: n\d, incarnation \d+, turn \d+/,
+    out: /^the replay differs at n\d, incarnation \d+, turn \d+/,
   });
-  t.match(await shell.run(["record", file("middle"), second]), { code: 2, err: /exists already/ });
-  t.match(await shell.run(["up", "--record", file("middle"), "--port", "0"]), { code: 2, err: /exists already/ });
+  t.match(await shell.run(["record", file("middle"), second]), { code: 2, err: /already exists/ });
+  t.match(await shell.run(["up", "--record", file("middle"), "--port", "0"]), { code: 2, err: /already exists/ });
 });
 
 t.test("what is no recording", async (t) => {
   const shell = new Shell(t, folder);
   writeFileSync(file("empty"), "");
-  t.match(await shell.run(["replay", file("empty")]), { code: 2, err: /is no recording: it does not begin/ });
+  t.match(await shell.run(["replay", file("empty")]), {
+    code: 2,
+    err: /is not a recording: it has no recording header/,
+  });
   writeFileSync(file("text"), "hello\n");
   t.match(await shell.run(["replay", file("text")]), { code: 2, err: /line 1 of .* is damaged/ });
-  t.match(await shell.run(["replay", file("nowhere")]), { code: 2, err: /does not exist/ });
-  t.match(await shell.run(["record", file("new"), await silentUrl()]), { code: 3, err: /nothing answers/ });
+  t.match(await shell.run(["replay", file("nowhere")]), { code: 2, err: /nowhere": no such file or folder/ });
+  t.match(await shell.run(["record", file("new"), await silentUrl()]), { code: 3, err: /cannot connect to/ });
 });

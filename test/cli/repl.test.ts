@@ -188,9 +188,9 @@ t.test("a person at a terminal", { skip: noPty }, async (t) => {
   first.type("\u0003");
   await first.see(/\^C\r\n.*ayes> /s);
   first.type(".exit\r");
-  await first.see(/unknown command "\.exit"; did you mean exit\?/);
+  await first.see(/unknown command "\.exit"\. Did you mean exit\?/);
   first.type("put release 1.10\r");
-  await first.see(/1\.10 is stored as the number 1\.1; quote it to keep the text/);
+  await first.see(/1\.10 is stored as the number 1\.1\. Quote it to store it exactly as typed/);
   first.type("put old/1 x; del old/ --prefix\r");
   await first.see(/Delete 1 key with the prefix "old\/"\? \[y\/N\] /);
   first.type("\u0003");
@@ -253,16 +253,16 @@ t.test("two people, one of whom changes what the other one has read", { skip: no
   ann.type("commit\r");
   await ann.see(/aborted {2}\w+ {2}check-failed\r\n.*keys that begin with "user\/", at n\d/);
   await ann.see(/read "b", which does not exist/);
-  await ann.see(/read keys that begin with "user\/": 1 of them; it has changed since/);
-  await ann.see(/meant to write "c"[\s\S]*ayes> /);
+  await ann.see(/read keys that begin with "user\/": 1 of them \(changed since then\)/);
+  await ann.see(/did not write "c"[\s\S]*ayes> /);
   ann.type("begin; get a\r");
   await ann.see(/1\r\n[\s\S]*ayes\(tx: 1 read\)> /);
   bob.type("put a 2\r");
   await bob.see(/committed/);
   ann.type("get b\r");
-  await ann.see(/error: .*another version, so commit will abort \(key "a", at n\d\)/);
+  await ann.see(/error: .*the expected version, so the transaction will abort when you commit \(key "a", at n\d\)/);
   ann.type("rollback; begin; get a; commit\r");
-  await ann.see(/committed {2}-[\s\S]*read "a", version \w+[\s\S]*all that was read was true together/);
+  await ann.see(/committed {2}-[\s\S]*read "a", version \w+[\s\S]*all reads came from one consistent snapshot/);
   for (const person of [bob, ann]) {
     const ended = person.ended();
     person.type("quit\r");

@@ -36,14 +36,17 @@ t.test("constraints", async (t) => {
   t.same(parse("constraint remove a/ min --create-only"), [
     { kind: "unconstrain", prefix: "a/", kinds: ["min", "createOnly"] },
   ]);
-  t.match(problemOf("constraint").message, /what to do is missing/);
-  t.match(problemOf("constraint ad a/ min 0").message, /what to do is one of list, add, remove.*did you mean add\?/);
+  t.match(problemOf("constraint").message, /the action is missing/);
+  t.match(
+    problemOf("constraint ad a/ min 0").message,
+    /the action must be one of list, add, remove.*Did you mean add\?/,
+  );
   t.match(problemOf("constraint add").message, /the prefix is missing/);
   t.match(problemOf("constraint add a/").message, /a constraint is missing/);
-  t.match(problemOf("constraint add a/ --mim 0").message, /a constraint is one of min, .* did you mean min\?/);
+  t.match(problemOf("constraint add a/ --mim 0").message, /a constraint must be one of min, .* Did you mean min\?/);
   t.match(problemOf("constraint add a/ min").message, /the number after min is missing/);
-  t.match(problemOf("constraint add a/ min x").message, /min is a number, not "x"/);
-  t.match(problemOf("constraint add a/ type text").message, /the type is one of string,/);
+  t.match(problemOf("constraint add a/ min x").message, /min must be a number, not "x"/);
+  t.match(problemOf("constraint add a/ type text").message, /the type must be one of string,/);
   t.match(problemOf("constraint add a/ min 0 min 1").message, /min is given twice/);
   t.match(problemOf("constraint list a/").message, /unexpected "a\/"/);
 });
@@ -51,7 +54,7 @@ t.test("constraints", async (t) => {
 t.test("a limit that cannot be held exactly is refused", async (t) => {
   for (const kind of ["min", "max"]) {
     const { message } = problemOf(`constraint add lim/ ${kind} 9007199254740993`);
-    t.match(message, /^9007199254740993 cannot be held exactly/);
+    t.match(message, /represents exactly, not 9007199254740993$/);
   }
   t.match(parse("constraint add lim/ max 9007199254740992"), [{ rules: { max: 2 ** 53 } }]);
 });
@@ -70,13 +73,13 @@ t.test("validators", async (t) => {
     parse("validator n2 minimum accounts/* -1")[0],
   );
   t.match(problemOf("validator").message, /the node is missing/);
-  t.match(problemOf("validator n2 mininum a 0").message, /the rule is one of always, .* did you mean minimum\?/);
+  t.match(problemOf("validator n2 mininum a 0").message, /the rule must be one of always, .* Did you mean minimum\?/);
   t.match(problemOf("validator n2 max-value-bytes").message, /the number of bytes is missing/);
-  t.match(problemOf("validator n2 max-value-bytes -1").message, /a whole number of at least 0, not "-1"/);
-  t.match(problemOf("validator n2 max-value-bytes 1.5").message, /a whole number/);
-  t.match(problemOf("validator n2 minimum 0").message, /the least value is missing/);
+  t.match(problemOf("validator n2 max-value-bytes -1").message, /must be an integer of at least 0, not "-1"/);
+  t.match(problemOf("validator n2 max-value-bytes 1.5").message, /must be an integer/);
+  t.match(problemOf("validator n2 minimum 0").message, /the minimum is missing/);
   for (const text of ["x", "1e999", "NaN", "9007199254740993", '""']) {
-    t.match(problemOf(`validator n2 minimum a ${text}`).message, /the least value is a number/);
+    t.match(problemOf(`validator n2 minimum a ${text}`).message, /the minimum must be a number/);
   }
   t.match(problemOf("validator n2 always 1").message, /unexpected "1"/);
 });

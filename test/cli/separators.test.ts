@@ -37,7 +37,6 @@ t.test("any operation or statement can follow another, and the corrected line pa
     "tx del a put b 2 --ttl 5s": "tx del a, put b 2 --ttl 5s",
     'tx put put put SET ["b",1] {"x": 1}': 'tx put put put, SET ["b",1] {"x": 1}',
     "tx put a 1 put b 2 get a": "tx put a 1, put b 2; get a",
-    "tx put a 1, get a": "tx put a 1; get a",
     "start T1 2pc SET a 1 SET b 2 status": "start T1 2pc SET a 1, SET b 2; status",
     "start T1 2pc SET a 1 start T2 2pc SET a 2": "start T1 2pc SET a 1; start T2 2pc SET a 2",
     "begin put a 1 commit": "begin; put a 1; commit",

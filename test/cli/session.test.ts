@@ -69,9 +69,12 @@ t.test("a file that is called like a key is named where the key was meant to be 
     return reply && textOf({ json: false, quiet: false, terminal: false, colour: false, prefix: "ayes " }, reply);
   };
   await run(session, "write named.txt --text x; put other.txt 1");
-  t.match(await shown("delete named.txt"), { result: /^committed/, remark: /still there: ayes rm named\.txt/ });
+  t.match(await shown("delete named.txt"), {
+    result: /^committed/,
+    remark: /still exists\. Delete it with: ayes rm named\.txt/,
+  });
   t.match(await shown("get named.txt"), {
-    remark: /^not found: "named\.txt"; a file has this name: ayes read named\.txt/,
+    remark: /^not found: "named\.txt"\. A file with this name exists: ayes read named\.txt/,
   });
   t.match(await shown("del other.txt"), { result: /^committed/, remark: undefined });
   t.same(await shown("get other.txt"), { remark: 'not found: "other.txt"' });
@@ -105,14 +108,19 @@ t.test("keys are deleted together, and all with a prefix after a question", asyn
 
   await run(session, "put stays/1 1; constraint add stays/ create-only");
   t.match(await last(session, "del stays/ --prefix --yes"), {
-    error: { code: "constraint", message: /^it would be deleted, [^;]*; 0 keys deleted; the others are still there$/ },
+    error: {
+      code: "constraint",
+      message: /^the value would be deleted, [^.]*\. Deleted 0 keys, and the remaining keys still exist$/,
+    },
   });
   await run(session, "constraint remove stays/; del stays/1");
 });
 
 t.test("the status of one node", async (t) => {
   t.match(await last(newSession(), "status n1"), { kind: "status", status: { nodes: [{ id: "n1" }] } });
-  t.match(await last(newSession(), "status n9"), { error: { message: 'there is no node "n9", but c1, n1, n2' } });
+  t.match(await last(newSession(), "status n9"), {
+    error: { message: 'there is no node "n9". The nodes are c1, n1, n2' },
+  });
 });
 
 t.test("a transaction is collected, shown to its own reads, and sent at commit", async (t) => {
@@ -124,7 +132,7 @@ t.test("a transaction is collected, shown to its own reads, and sent at commit",
   t.equal((await cluster.get("t2")).value, undefined, "nothing was sent");
   // A replica may hear of the put after its client.
   await until("nothing is locked", async () => (await cluster.locks()).length === 0);
-  t.match(await last(session, "begin"), { kind: "failed", error: { message: /open already/ } });
+  t.match(await last(session, "begin"), { kind: "failed", error: { message: /already open/ } });
   t.match(await last(session, "tx put t9 1"), { kind: "failed" });
   t.match(await last(session, "commit"), { result: { outcome: "committed" } });
   t.equal(session.pending, undefined);
@@ -154,7 +162,7 @@ t.test("constraints are shown and changed, alone and from a file", async (t) => 
   t.match(await last(session, "constraint list"), { kind: "constraints", constraints: [] });
   t.match(await last(session, "constraint add c/ min 0 max 9"), { result: COMMITTED });
   t.match(await last(session, `constraint add u/ shape '${join(folder, "user.json")}'`), { result: COMMITTED });
-  const why = { code: "constraint", key: "c/1", constraint: "max 9 on c/", detail: "it would become 10" };
+  const why = { code: "constraint", key: "c/1", constraint: "max 9 on c/", detail: "the value would be 10" };
   t.match(await run(session, "put c/1 9; add c/1 1"), [{ result: COMMITTED }, { result: { outcome: "aborted", why } }]);
   t.match(await last(session, "put u/1 {}"), { result: { why: { constraint: "shape on u/" } } });
   t.match(await last(session, "constraint list"), {
@@ -170,7 +178,7 @@ t.test("constraints are shown and changed, alone and from a file", async (t) => 
   ]);
   t.match(await run(session, "begin; constraint add c/ min 0; rollback"), [
     {},
-    { kind: "failed", error: { message: /a transaction is open already/ } },
+    { kind: "failed", error: { message: /a transaction is already open/ } },
     {},
   ]);
 });
@@ -181,7 +189,12 @@ t.test("validators are shown and set, and what they refuse says why", async (t) 
   const set = await last(session, "validator n2 max-value-bytes 3");
   const validator = { rule: "max-value-bytes", bytes: 3 };
   t.match(set, { text: "n2: max-value-bytes 3", facts: { node: "n2", validator } });
-  const why = { code: "vetoed", key: "v1", node: "n2", detail: "max-value-bytes 3: it would become 1234, of 4 bytes" };
+  const why = {
+    code: "vetoed",
+    key: "v1",
+    node: "n2",
+    detail: "max-value-bytes 3: the value would be 1234, which is 4 bytes long",
+  };
   t.match(await last(session, "put v1 1234"), { result: { outcome: "aborted", why } });
   t.match(await last(session, "validator n2 no-next"), { text: "n2: no-next, then max-value-bytes 3" });
   t.match(await run(session, "put v2 1; put v3 1"), [
@@ -190,10 +203,10 @@ t.test("validators are shown and set, and what they refuse says why", async (t) 
   ]);
   t.match(await last(session, "validator n2"), { text: "n2: max-value-bytes 3" });
   t.match(await last(session, "status"), { status: { nodes: [{}, {}, { id: "n2", validator }] } });
-  t.match(await last(session, "cut n1 c1"), { text: "the link between n1 and c1 is cut, until: mend n1 c1" });
+  t.match(await last(session, "cut n1 c1"), { text: "the link between n1 and c1 is cut. To undo, run: mend n1 c1" });
   t.match(await last(session, "tx --deadline 300 put a 1"), { kind: "result", result: { outcome: "aborted" } });
-  t.match(await last(session, "delay n1 c1 5"), { text: /slower by 5 ms/ });
-  t.match(await last(session, "mend n1 c1"), { text: "the link between n1 and c1 is whole" });
+  t.match(await last(session, "delay n1 c1 5"), { text: /delayed by 5 ms/ });
+  t.match(await last(session, "mend n1 c1"), { text: "the link between n1 and c1 is restored" });
   t.same((await cluster.status()).links ?? [], []);
   t.match(await last(session, "pause n1"), { kind: "failed", error: { code: "invalid" } }, "a thread");
   t.match(await last(session, "crash n2 at vote-no"), { text: "n2 will vote no once" });
@@ -202,7 +215,10 @@ t.test("validators are shown and set, and what they refuse says why", async (t) 
   t.match(await last(session, "restart n2"), { text: "n2 will not crash at after-vote" });
   t.match(await run(session, "put v4 1; put v5 1"), [{ result: { why: { code: "vetoed" } } }, { result: COMMITTED }]);
   t.match(await last(session, "validator n9 always"), { kind: "failed", error: { code: "no-such-node" } });
-  t.match(await last(session, "validator c1 always"), { kind: "failed", error: { message: /c1 never votes/ } });
+  t.match(await last(session, "validator c1 always"), {
+    kind: "failed",
+    error: { message: /c1 is a coordinator and does not vote/ },
+  });
   t.match(await last(session, "validator n2 always"), { text: "n2: always" });
 });
 
@@ -210,9 +226,12 @@ t.test("rollback, refusals, and what is left of a transaction after them", async
   const session = newSession();
   await run(session, "begin; put u1 1; rollback");
   t.equal(session.pending, undefined);
-  t.match(await last(session, "rollback"), { kind: "failed", error: { message: /type begin first/ } });
+  t.match(await last(session, "rollback"), { kind: "failed", error: { message: /Type `begin` first/ } });
   t.match(await last(session, "begin; commit"), { kind: "failed", error: { message: /empty/ } });
-  t.match(await last(session, "put u1 text; add u1 1"), { kind: "failed", error: { message: /add needs a number/ } });
+  t.match(await last(session, "put u1 text; add u1 1"), {
+    kind: "failed",
+    error: { message: /cannot add to a value that is not a number/ },
+  });
   t.match(await run(session, "put '' 1; check '' exists; put u1 1 --ttl 9999d"), [
     { kind: "failed", error: { code: "invalid" } },
     { kind: "failed", error: { code: "invalid" } },
@@ -237,9 +256,12 @@ t.test("values of files", async (t) => {
   t.match(await put("value.json"), { read: { value: { x: [1] } } });
   t.match(await put("text"), { read: { value: "two\nlines\n" } });
   t.same(((await put("bytes")) as { read: { value: unknown } }).read.value, new Uint8Array([255, 0, 1]));
-  t.match((await run(session, "put f @nowhere"))[0], { kind: "failed", error: { message: /there is no such file/ } });
+  t.match((await run(session, "put f @nowhere"))[0], { kind: "failed", error: { message: /"nowhere": no such file/ } });
   t.match((await run(session, `put f @${folder}`))[0], { kind: "failed", error: { message: /it is a folder/ } });
-  t.match((await run(session, "put f @-"))[0], { kind: "failed", error: { message: /holds the statements/ } });
+  t.match((await run(session, "put f @-"))[0], {
+    kind: "failed",
+    error: { message: /because the statements come from there/ },
+  });
   t.equal(meaning(Buffer.from("")), "");
 });
 
@@ -269,8 +291,11 @@ t.test("scripts: lines from any chunks, the first failure stops, mistakes have a
     err: /x:2: error: unknown command/,
   });
   t.match(await script(["get r2"]), { code: 1 }, "a line is understood as a whole before any of it runs");
-  t.match(await script(["put r3 1\n\nput r3 'x\ny\n"]), { code: 2, err: /x:3: error: the input ends here/ });
-  t.match(await script(["begin\nput r4 1\n"]), { code: 2, err: /nothing of it was sent/ });
+  t.match(await script(["put r3 1\n\nput r3 'x\ny\n"]), {
+    code: 2,
+    err: /x:3: error: the input ended before this statement was complete/,
+  });
+  t.match(await script(["begin\nput r4 1\n"]), { code: 2, err: /inside an open transaction, which was rolled back/ });
   t.match(await script(["get r1\nquit\nget r1"]), { code: 0, out: '{"x":1}\n' });
   t.match(await script([]), { code: 0, out: "" });
 });
@@ -314,8 +339,8 @@ t.test("watch shows changes under a prefix as they come, and what is refused", a
     if (json) t.match(JSON.parse(second), { changes: [{ key: "true/1", deleted: true }] });
     else t.match(second, /false\/1 deleted$/);
   }
-  t.match(await script(["watch --since 0123456789abcdef.1"]), { code: 2, err: /of cluster 0123456789abcdef/ });
-  t.match(await script(["watch --since yesterday"]), { code: 2, err: /is no position/ });
+  t.match(await script(["watch --since 0123456789abcdef.1"]), { code: 2, err: /belongs to cluster 0123456789abcdef/ });
+  t.match(await script(["watch --since yesterday"]), { code: 2, err: /is not a valid position/ });
 });
 
 t.test("a connection is made when needed, again after it was lost, and says so", async (t) => {
@@ -361,5 +386,5 @@ t.test("a person hears why a read takes long", async (t) => {
   }
   const session = new Slow(embedded(cluster), fileReader(undefined));
   await new Runner(session, new Printer(view, out, err)).run({ text: "get slow" });
-  t.match(said, /^\(no answer yet: an undecided write may hold the key/);
+  t.match(said, /^\(still waiting: an undecided transaction may have locked the key/);
 });

@@ -23,7 +23,7 @@ t.test("a PostgreSQL is a place for keys", { skip: NO_POSTGRES }, async (t) => {
   for (const command of ["export", "jobs", "get a", "scan", "keys", "watch"]) {
     t.match(
       await type(...command.split(" ")),
-      { code: 2, out: /^$/, err: /keeps no keys/ },
+      { code: 2, out: /^$/, err: /holds no Ayes keys or jobs/ },
       `${command} makes no tables`,
     );
   }

@@ -101,12 +101,12 @@ t.test("types make numbers, dates and others, and never guess", async (t) => {
   ]);
   t.same((await cluster.collection(["typed"]).get(8)).value, { id: 8 });
   const refused: [string, string, RegExp][] = [
-    ["1.234", "number", /^line 2: in the column "n", "1.234" may be .*--types n:point for 1,234.56, or n:comma/],
+    ["1.234", "number", /^line 2: in column "n", "1.234" is ambiguous: .*--types n:point for 1,234.56, or n:comma/],
     ['"1,5"', "number", /n:comma/],
-    ["01/02/2024", "date", /^line 2: .*"01\/02\/2024" may begin .*n:dmy .*n:mdy/],
+    ["01/02/2024", "date", /^line 2: .*"01\/02\/2024" is ambiguous: .*n:dmy .*n:mdy/],
     ["1.5", "comma", /^line 2: .*"1.5" is not a number such as 1.234,56/],
     ["31/02/2024", "dmy", /is not a date/],
-    ["9007199254740993", "number", /cannot be held exactly/],
+    ["9007199254740993", "number", /cannot be represented exactly/],
     ["yes", "boolean", /neither true nor false/],
     ["1", "day", /types are number, point/],
   ];
@@ -129,36 +129,36 @@ t.test("records in JSON, in an array or one a line", async (t) => {
 
 /** A table or records, and what is said of it with the key `no/{id}`. */
 const REFUSED: [string | Uint8Array, RegExp][] = [
-  ["ids,name\n1,a\n", /^line 1: there is no column "id" among ids, name; did you mean ids\?/],
-  ["a,b\n1,2\nid,name\n1,a\n", /^line 1: it stands above the header in line 3 and is no title; take it out/],
-  ["\nid,name,name\n", /^line 2: two columns are called "name"; rename one/],
-  ["```\nid,name\n1,a\n```\n", /^line 1: it begins with a Markdown code fence/],
+  ["ids,name\n1,a\n", /^line 1: --key names the column "id", but the columns are ids, name\. Did you mean ids\?/],
+  ["a,b\n1,2\nid,name\n1,a\n", /^line 1: this row has data but comes before the header on line 3\. Remove the row/],
+  ["\nid,name,name\n", /^line 2: two columns are named "name"\. Rename one/],
+  ["```\nid,name\n1,a\n```\n", /^line 1: the input begins with a Markdown code fence/],
   ["id,,name\n", /^line 1: column 2 has no name/],
-  ['id,name\n1,"a\nb"\n2,b,c\n', /^line 4: the row has 3 fields, and the header 2; quote/],
-  ["id,name\n1\n", /^line 2: the row has 1 fields, and the header 2; add/],
+  ['id,name\n1,"a\nb"\n2,b,c\n', /^line 4: the row has 3 fields, but the header has 2\. Put quotes/],
+  ["id,name\n1\n", /^line 2: the row has 1 fields, but the header has 2\. Add/],
   ["id\n1;2\n", /^line 2: the row has 2 fields/],
-  ["id,name\n1,a\n ,b\n", /^line 3: "id" is empty, and the key is made of it/],
-  ["id,name\n1,a\n2,b\n1,c\n", /^line 4: the key "no\/1" is that of line 2 too/],
-  ['id,name\n1,5" pipe\n2,6" pipe\n', /^line 2: a quote stands within a field; double it/],
-  ['id,name\n1,"a\n2,b\n', /^line 2: a quoted field begins in this row and does not end/],
-  [Buffer.from("id,name\n1,M\xfcller\n", "latin1"), /^line 2: it is not UTF-8/],
+  ["id,name\n1,a\n ,b\n", /^line 3: the field "id" is empty, but --key needs it/],
+  ["id,name\n1,a\n2,b\n1,c\n", /^line 4: duplicate key "no\/1", first used on line 2/],
+  ['id,name\n1,5" pipe\n2,6" pipe\n', /^line 2: a field contains a stray quote\. Double the quote/],
+  ['id,name\n1,"a\n2,b\n', /^line 2: a quoted field in this row is never closed/],
+  [Buffer.from("id,name\n1,M\xfcller\n", "latin1"), /^line 2: the input is not UTF-8/],
   ["", /^the table is empty/],
-  ['[{"id":1},\n{"name":"x"}]', /^line 2: "id" is empty/],
-  ['{"id":1}\n{"id":1}\n', /^line 2: the key "no\/1" is that of line 1 too/],
-  ['{"id":1}\n{"id":[1]}\n', /^line 2: "id" is a list/],
+  ['[{"id":1},\n{"name":"x"}]', /^line 2: the field "id" is empty/],
+  ['{"id":1}\n{"id":1}\n', /^line 2: duplicate key "no\/1", first used on line 1/],
+  ['{"id":1}\n{"id":[1]}\n', /^line 2: the field "id" is an array or an object/],
   ['// users\n[{"id":1}]', /^line 1: .*comments/],
-  ['{"id":1}\n{"id":2,}\n', /^line 2: it is not JSON: a comma/],
+  ['{"id":1}\n{"id":2,}\n', /^line 2: it is not valid JSON: a trailing comma/],
 ];
 
 t.test("a refusal names the line and what to do", async (t) => {
   for (const [text, message] of REFUSED) {
     await t.rejects(importing(text, "no/{id}"), { name: "Problem", message }, String(text));
   }
-  await t.rejects(importing("id\n1\n", "no/id"), { message: /names no field/ });
+  await t.rejects(importing("id\n1\n", "no/id"), { message: /--key contains no field/ });
   t.same(await valuesOf("no/"), []);
   const many = Array.from({ length: 1100 }, (_, index) => `${index},x`);
   const table = ["id,name", ...many, "1,twice", "last,x"].join("\n");
-  await t.rejects(importing(table, "many/{id}"), { message: /^line 1102: .*go on with --skip 1001$/ });
+  await t.rejects(importing(table, "many/{id}"), { message: /^line 1102: .*Resume with --skip 1001$/ });
   t.match(await importing(table, "many/{id}", undefined, 1102), { keys: 1 }, "without the wrong line");
 });
 
@@ -213,7 +213,7 @@ t.test("a field is found in another case, unless that is ambiguous", async (t) =
   t.strictSame(await valuesOf("upper/"), records, "the fields keep the spelling of the file");
   await importing("SKU\nsku,Sku\n1,2\n", "exact/{sku}");
   t.same(await entriesOf("exact/"), [{ key: "exact/1", value: { sku: "1", Sku: "2" } }], "a title is no header");
-  await t.rejects(importing("SKU,Sku\n1,2\n", "either/{sku}"), /there is no column "sku"/);
+  await t.rejects(importing("SKU,Sku\n1,2\n", "either/{sku}"), /--key names the column "sku", but/);
 });
 
 t.test("a date may have the name of its month", async (t) => {

@@ -33,37 +33,43 @@ t.test("tokens are made before there is a cluster, and their secrets are shown o
 
 t.test("what makes no sense is refused, and changes nothing", async (t) => {
   const bad: [string[], RegExp][] = [
-    [["add", "ann", "--role", "reader"], /there is a token ann already/],
+    [["add", "ann", "--role", "reader"], /a token named ann already exists/],
     [["add", "a b", "--role", "reader"], /letters, digits/],
-    [["add", "x", "--role", "admin", "--prefix", "a"], /concerns all keys/],
-    [["add", "x", "--role", "reader", "--prefix", "[1"], /it is not JSON: it ends before/],
-    [["add", "x", "--role", "reader", "--prefix", "[9007199254740993]"], /cannot be held exactly/],
+    [["add", "x", "--role", "admin", "--prefix", "a"], /an admin token cannot be limited to prefixes/],
+    [["add", "x", "--role", "reader", "--prefix", "[1"], /is not valid JSON: a closing bracket is missing/],
+    [["add", "x", "--role", "reader", "--prefix", "[9007199254740993]"], /cannot be represented exactly/],
     [["add", "x", "--role", "reader", "--expires", "soon"], /90m, 12h or 30d/],
     [["add", "x"], /--role/],
   ];
   const ran = await Promise.all(bad.map(([words]) => token(...words)));
   for (const [index, { code, err }] of ran.entries()) t.match({ code, err }, { code: 2, err: bad[index]?.[1] });
   t.match(await token("remove", "nobody"), { code: 1, err: /there is no token "nobody"/ });
-  t.match(await shell.run(["token", "list", "--data", "nowhere"]), { code: 1, err: /there is no folder .*nowhere/ });
+  t.match(await shell.run(["token", "list", "--data", "nowhere"]), {
+    code: 1,
+    err: /the folder .*nowhere does not exist/,
+  });
   t.equal((await token("list")).out.toString().trim().split("\n").length, 3);
 });
 
 t.test("a cluster with tokens wants one of everybody, however it is told", async (t) => {
   const url = await shell.up("--replicas", "1");
-  t.match(await shell.run(["put", "a", "1"]), { code: 2, err: /only those who have a token: no token was sent/ });
+  t.match(await shell.run(["put", "a", "1"]), { code: 2, err: /no token was sent\. .*--token-file/ });
   t.match(await shell.run(["put", "a", "1", "--token-file", "ann.token"]), { code: 0 });
   const recorded = await shell.run(["record", "run.ayes", "--seconds", "0.2", "--token-file", "ann.token"]);
   t.match(recorded, { code: 0, out: /recorded/ });
   t.match(await shell.run(["record", "no.ayes", "--token-file", "shop.token"]), { code: 2, err: /role admin/ });
-  t.match(await shell.run(["get", "a", "--token-file", "shop.token"]), { code: 2, err: /begins with/ });
-  t.match(await shell.run(["get", "a", "--token-file", "none"]), { code: 2, err: /cannot read the token in "none"/ });
+  t.match(await shell.run(["get", "a", "--token-file", "shop.token"]), {
+    code: 2,
+    err: /keys and files that begin with/,
+  });
+  t.match(await shell.run(["get", "a", "--token-file", "none"]), { code: 2, err: /cannot read the token file "none"/ });
   const secret = (await token("add", "filed", "--role", "reader")).out.toString().trim();
   const around: [string, RegExp][] = [
-    [`"${secret}"`, /around\.token is no token: there are quotes/],
-    [`# of ann\n${secret}\n`, /there is a comment/],
-    [`token = ${secret}`, /there is a word before the token/],
-    [`{"name":"ann","token":"${secret}"}`, /it is JSON, as `ayes token add --json` prints it/],
-    ["\n", /there is nothing in it/],
+    [`"${secret}"`, /around\.token is not a valid token: it contains quotes/],
+    [`# of ann\n${secret}\n`, /it contains a comment/],
+    [`token = ${secret}`, /it has a word before the token/],
+    [`{"name":"ann","token":"${secret}"}`, /it contains JSON, like the output of `ayes token add --json`/],
+    ["\n", /it is empty/],
   ];
   for (const [text, err] of around) {
     writeFileSync(join(folder, "around.token"), text);
@@ -77,8 +83,8 @@ t.test("a cluster with tokens wants one of everybody, however it is told", async
   t.match(await shell.run(["get", "a"]), { code: 2, err: /no token was sent/ }, "it is for the cluster of its file");
   writeFileSync(join(folder, ".ayesrc"), `url = ${url}\ntoken = ${secret}\n`);
   t.match(await shell.run(["get", "a"]), { code: 0 });
-  t.match(await token("remove", "filed"), { code: 0, out: /nobody is let in with it/ });
-  t.match(await shell.run(["get", "a"]), { code: 2, err: /not known here/ });
+  t.match(await token("remove", "filed"), { code: 0, out: /no longer grants access/ });
+  t.match(await shell.run(["get", "a"]), { code: 2, err: /this token is not valid/ });
   writeFileSync(join(folder, ".ayesrc"), "");
   await shell.stop();
 });
@@ -87,11 +93,11 @@ t.test("what cannot be served safely is not begun, and nothing is made", async (
   const open = await shell.run(["up", "--host", "0.0.0.0", "--port", "0", "--data", join(folder, "new")]);
   t.match(open, { code: 2, err: /--tls-cert FILE --tls-key FILE.*ayes token add/ });
   t.notOk(existsSync(join(folder, "new")));
-  t.match(await shell.run(["up", "--tls-cert", "x"]), { code: 2, err: /go together/ });
+  t.match(await shell.run(["up", "--tls-cert", "x"]), { code: 2, err: /must be used together/ });
   mkdirSync(join(folder, "wide"), { mode: 0o700 });
   writeFileSync(join(folder, "wide", "tokens.json"), '{"format":1,"tokens":[]}');
   chmodSync(join(folder, "wide", "tokens.json"), 0o644);
   const wide = await shell.run(["up", "--port", "0", "--data", join(folder, "wide")]);
-  t.match(wide, { code: 2, err: /others may read .*chmod 600/ });
+  t.match(wide, { code: 2, err: /other users can access the token file .*chmod 600/ });
   t.notOk(existsSync(join(folder, "wide", "nodes")));
 });

@@ -90,7 +90,7 @@ t.test("a commit that was acknowledged and is nowhere, and one whose receipt is 
   const lost = audit(run.data, new Map([...told, ["lost", "committed"]]), run.transfers);
   t.same(
     lost,
-    ["c1", ...REPLICAS].map((node) => `${node} has no record of committed lost`),
+    ["c1", ...REPLICAS].map((node) => `${node} has no record of these committed transactions: lost`),
   );
   const receipt = run.receipts[7] ?? "";
   plant(run, REPLICAS, [{ key: receipt, value: undefined, version: "thief" }]);
@@ -114,5 +114,7 @@ t.test("two logs that disagree, a log that disagrees with the client, and one th
   t.match(audit(run.data, denied, run.transfers), [/^split is committed at n1, but aborted elsewhere/]);
   const endless = Array.from({ length: 30_000 }, (_, index) => concluded(`old-${index}`, "aborted"));
   plant(run, ["n1"], [], endless);
-  t.match(audit(run.data, denied, run.transfers), { 1: /^the log of n1 has \d+ records, at most 26000$/ });
+  t.match(audit(run.data, denied, run.transfers), {
+    1: /^the log of n1 has \d+ records, more than the limit of 26000$/,
+  });
 });

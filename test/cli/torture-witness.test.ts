@@ -39,13 +39,15 @@ t.test("a gap, a copy, another order, what was aborted, and the end of the watch
   t.same(found(events), []);
   const [one, two, three, ...rest] = events;
   if (!one || !two || !three) throw new Error("there are seven events");
-  t.match(found([one, three, ...rest]), [`the watch did not tell of committed ${two.txn}`]);
-  t.match(found([one, two, two, three, ...rest]), [`the watch told of ${two.txn} twice`]);
-  t.match(found([two, one, three, ...rest]), [/ after .*, behind it$/]);
-  t.match(found(events, new Map([[one.txn, "aborted"]])), [`the watch told of aborted ${one.txn}`]);
+  t.match(found([one, three, ...rest]), [`the watch did not report these committed transactions: ${two.txn}`]);
+  t.match(found([one, two, two, three, ...rest]), [`the watch reported ${two.txn} twice`]);
+  t.match(found([two, one, three, ...rest]), [/^the watch reported \w+ out of order, after \w+$/]);
+  t.match(found(events, new Map([[one.txn, "aborted"]])), [
+    `the watch reported these aborted transactions: ${one.txn}`,
+  ]);
   const without = found(events.filter(({ txn }) => txn !== last));
-  t.equal(without[0], `the watch did not tell of committed ${last}`);
-  t.match(without.slice(1), [/^n1 holds other data than the watch told of: key\/1 is absent and/, /^n2 /, /^n3 /]);
+  t.equal(without[0], `the watch did not report these committed transactions: ${last}`);
+  t.match(without.slice(1), [/^n1 holds different data than the watch reported: key\/1 is absent and/, /^n2 /, /^n3 /]);
 
   const ended = new Testimony();
   ended.ended("why");

@@ -58,8 +58,8 @@ t.test("some seconds of it", async (t) => {
 });
 
 t.test("Ctrl-C ends it early, with all checks and nothing left behind", async (t) => {
-  const { code, out } = await torture(["--minutes", "30", "--seed", "12"], "well after");
-  t.match(out, /^nothing was broken in .* seed 12\n/);
+  const { code, out } = await torture(["--minutes", "30", "--seed", "12"], "recovered after");
+  t.match(out, /^no violations in .* seed 12\n/);
   t.equal(code, 130);
   t.same(leftBehind(), []);
 });

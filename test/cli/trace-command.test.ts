@@ -56,17 +56,17 @@ t.test("on a cluster", async (t) => {
   t.match((await run(undefined, { outcome: "aborted", json: true })).out, /^\{"txn":.*"code":"vetoed".*\}\n$/);
   t.equal((await run(undefined, { key: "nothing", quiet: true })).out, "");
   const file = join(t.testdir(), "order.svg");
-  t.match(await run(txn, { svg: file }), { code: 0, out: `drawn in ${file}\n` });
+  t.match(await run(txn, { svg: file }), { code: 0, out: `saved to ${file}\n` });
   const svg = readFileSync(file, "utf8");
   t.match(svg, /^<svg xmlns/);
   t.match(svg, "order &amp; &lt;7&gt;");
   t.notMatch(svg, "<img");
   t.notMatch(svg, /href|url\((?!#)/, "nothing is loaded from anywhere");
-  t.match(await run("nope", {}), { code: 1, err: /nothing is known of a transaction nope/ });
+  t.match(await run("nope", {}), { code: 1, err: /there is no trace or log record of transaction nope/ });
   const credentials: TraceFlags & object = { json: false, ...{ tokenFile: "token", ca: "ca.pem" } };
   t.match(await run(txn, credentials), { code: 0 }, "credentials are no filter");
-  t.match(await run(txn, { limit: 3 }), { code: 2, err: /leave the id out/ });
-  t.match(await run(undefined, { svg: file }), { code: 2, err: /name its id/ });
+  t.match(await run(txn, { limit: 3 }), { code: 2, err: /Remove the filter or the transaction id/ });
+  t.match(await run(undefined, { svg: file }), { code: 2, err: /--svg requires a transaction id/ });
   t.match(await run(txn, { svg: "/no/such/folder/x.svg" }), { code: 2, err: /cannot write/ });
   const gone = await serve(cluster, { port: 0, chaos: false });
   await gone.close();
@@ -94,7 +94,7 @@ t.test("a message that nobody took, a crash and its end are drawn", async (t) =>
   const text = textOf(diagram, 90);
   t.match(text, /✖ (held|down)/);
   t.match(text, /● up again/);
-  t.match(text, /learned from n2|asked how it ended/, "what they told each other");
+  t.match(text, /learned from n2|asked for the outcome/, "what they told each other");
   t.ok(
     text
       .split("\n")

@@ -97,7 +97,7 @@ for (const [name, side] of [
     t.equal(reply && exitCode(reply), 1);
     t.match(
       shown(reply),
-      /read "a3", version \w+; it has changed since\n {2}read "b3", version \w+\n {2}meant to write/,
+      /read "a3", version \w+ \(changed since then\)\n {2}read "b3", version \w+\n {2}did not write/,
     );
     t.equal(session.pending, undefined);
     t.equal((await side.get("b3")).value, 1);
@@ -108,9 +108,12 @@ for (const [name, side] of [
     await run(session, "put a4 1; del b4; begin; get a4");
     await cluster.put("a4", 2);
     const told = await last(session, "get b4");
-    const detail = /another version, so commit will abort/;
+    const detail = /the expected version, so the transaction will abort when you commit/;
     t.match(told, { kind: "failed", error: { code: "check-failed", why: { key: "a4", detail } } });
-    t.match(shown(told), /error: what was read or required does not hold: the key has another version, so commit will/);
+    t.match(
+      shown(told),
+      /error: a precondition failed: the key does not have the expected version, so the transaction will/,
+    );
     t.match(await last(session, "get a4"), { read: { value: 1 } }, "what was read stays as it was");
     t.match(await last(session, "put b4 1; commit"), { result: { outcome: "aborted", why: { key: "a4" } } });
     t.match(await last(session, "commit"), { kind: "failed", error: { message: /no transaction is open/ } });
@@ -129,7 +132,7 @@ for (const [name, side] of [
     await cluster.put(["g", "eve"], 1);
     const reply = await last(session, "commit");
     t.match(reply, { result: { outcome: "aborted", why: { code: "check-failed", range: { start: ["g"] } } } });
-    t.match(shown(reply), /read keys that begin with \["g"\]: 0 of them; it has changed since/);
+    t.match(shown(reply), /read keys that begin with \["g"\]: 0 of them \(changed since then\)/);
     await cluster.del(["g", "eve"]);
   });
 
@@ -140,7 +143,7 @@ for (const [name, side] of [
     const reply = await last(session, "commit");
     t.match(reply, { result: { outcome: "committed", txn: undefined }, account: { read: [{}, {}], written: [] } });
     t.equal(reply && exitCode(reply), 0);
-    t.match(shown(reply), /^committed {2}-\n {2}read "a5", .*\n.*\n {2}all that was read was true together\n/);
+    t.match(shown(reply), /^committed {2}-\n {2}read "a5", .*\n.*\n {2}all reads came from one consistent snapshot\n/);
     await run(session, "begin; get a5");
     await cluster.put("a5", 3);
     t.match(await last(session, "get b5"), { kind: "failed" });
@@ -154,11 +157,15 @@ for (const [name, side] of [
       {},
       { facts: { reads: 1, checks: 1, writes: 0 } },
       { text: "1 read, 1 to check, 1 to write" },
-      { kind: "note", text: "rolled back: 1 read, 1 to check, 1 to write; no write was sent" },
+      { kind: "note", text: "rolled back (1 read, 1 to check, 1 to write). Nothing was written" },
     ]);
     t.match(await last(session, "get a6"), { read: { value: undefined } });
     for (const text of ["get a --replica n1", "read a b --read committed", "scan --deadline 5"]) {
-      t.match(await last(session, `begin; ${text}`), { kind: "failed", error: { message: /of one moment/ } }, text);
+      t.match(
+        await last(session, `begin; ${text}`),
+        { kind: "failed", error: { message: /cannot be used inside a transaction/ } },
+        text,
+      );
       await run(session, "rollback");
     }
     t.match(await last(session, "begin; scan a --start b"), { kind: "failed", error: { code: "invalid" } });

@@ -25,7 +25,7 @@ function ayes(...words: string[]): Promise<Answered> {
 t.test("a folder: whole, damaged, in use, nothing there", async (t) => {
   const cluster = await open({ data });
   await cluster.put("a", 1);
-  t.match(await ayes("verify", data), { code: 2, err: /in use by process \d+; name its URL instead/ });
+  t.match(await ayes("verify", data), { code: 2, err: /in use by process \d+\. Pass the cluster's URL instead/ });
   await cluster.close();
   t.match(await ayes("verify", data), {
     code: 0,
@@ -46,7 +46,7 @@ t.test("a folder: whole, damaged, in use, nothing there", async (t) => {
     { node: "n3", verdict: "whole" },
     { verdict: "damaged", whole: false, differences: [] },
   ]);
-  t.match(await ayes("verify", join(folder, "nowhere")), { code: 3, out: "", err: /holds no cluster/ });
+  t.match(await ayes("verify", join(folder, "nowhere")), { code: 3, out: "", err: /there is no cluster in .*nowhere/ });
 });
 
 t.test("up warns; repair and verify over the link", async (t) => {
@@ -63,23 +63,23 @@ t.test("up warns; repair and verify over the link", async (t) => {
   });
   const events = warning.split("\n").flatMap((line) => (line ? [(JSON.parse(line) as { event: string }).event] : []));
   t.match(events, ["opening", ...events.slice(1, -2), "node-missing", "serving"], "the log is one JSON object a line");
-  t.match(warning, /n2 gave-up: .*is empty now.*; `ayes repair n2`/);
+  t.match(warning, /n2 gave-up: .*is empty, but it held data before.* `ayes repair n2`/);
   t.match(await ayes("verify", url), {
     code: 1,
-    out: /n2\treplica\tdamaged.*n2: empty-store: .*n2: `ayes repair n2`/s,
+    out: /n2\treplica\tdamaged.*n2: empty-store: .*n2: run `ayes repair n2`/s,
   });
-  t.match(await ayes("repair", "c1", "--url", url), { code: 2, err: /the log of c1 is whole, and it is up/ });
+  t.match(await ayes("repair", "c1", "--url", url), { code: 2, err: /the log of c1 is intact and the node is up/ });
   t.match(await ayes("repair", "n2", "--url", url), {
     code: 0,
-    out: /^n2 is up: 1 key and 1 log record copied from n[13]; its old folder is kept as .*n2\.damaged-/,
+    out: /^n2 is up: 1 key and 1 log record copied from n[13]\. Its old data folder was moved to .*n2\.damaged-/,
   });
-  t.match(await ayes("repair", "n2", "--url", url), { code: 2, err: /all of it is right/ });
+  t.match(await ayes("repair", "n2", "--url", url), { code: 2, err: /n2 is up and its data is intact/ });
   t.match(await ayes("repair", "n2", "force", "--json", "--url", url), {
     code: 0,
     out: /^\{"node":"n2","source":"n[13]"/,
   });
   t.match(await ayes("verify", url), { code: 0 });
-  t.match(await ayes("verify", await silentUrl()), { code: 3, err: /no cluster answers there/ });
+  t.match(await ayes("verify", await silentUrl()), { code: 3, err: /cannot connect to http/ });
   const ended = new Promise((resolve) => up.once("exit", resolve));
   up.kill("SIGTERM");
   await ended;

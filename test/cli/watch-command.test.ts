@@ -32,15 +32,15 @@ t.test("it says that it waits, goes on, and ends when it would wait for ever", a
   await until("it shows the first change", () => out.includes('"value":1'));
   await first.close();
   await until("it says that it waits", () => err !== "");
-  t.match(err, /^no connection since \d\d:\d\d; waiting\n$/);
+  t.match(err, /^connection lost at \d\d:\d\d\. Reconnecting\n$/);
   await own.put("a", 2);
   const second = await serve(own, { port, chaos: false });
   await until("it shows what came meanwhile", () => out.includes('"value":2'));
-  t.match(err, /\nconnected again at \d\d:\d\d; no change was missed\n$/);
+  t.match(err, /\nreconnected at \d\d:\d\d\. No change was missed\n$/);
   await second.close();
   const third = await serve(other, { port, chaos: false });
   t.teardown(() => third.close());
   t.same(await ended, [3, null]);
-  t.match(err, /now answers there, not/);
+  t.match(err, /the server at this address now runs cluster \w+, not/);
   t.equal(out.trim().split("\n").length, 2);
 });

@@ -17,7 +17,7 @@ t.test("mistakes", async (t) => {
   for (const [text, says] of [
     ["watch 1 watch a", /^watch cannot be repeated/],
     ["watch a b", /^unexpected "b"/],
-    ["watch a --sinse begin", /^unknown option --sinse; did you mean --since\?/],
+    ["watch a --sinse begin", /^unknown option --sinse\. Did you mean --since\?/],
     ["watch --since", /^--since needs a value/],
     ["watch a --since x.1 --since x.2", /^--since is given twice/],
   ] as const) {

@@ -23,7 +23,7 @@ const SLOW_MS = 1000;
 const TIDY_EVERY = 1000;
 /** What nobody should ever be told for a line. */
 const OURS =
-  /"code":"(assertion|corrupt-|damaged-|storage-failed)|an assumption|TypeError|RangeError|is not a function/;
+  /"code":"(assertion|corrupt-|damaged-|storage-failed)|an unexpected error|TypeError|RangeError|is not a function/;
 
 type Command = { usage: string; examples: readonly string[]; options?: object };
 const commands = Object.entries<Command>(COMMANDS);
