@@ -98,7 +98,7 @@ t.test("a history of transaction functions tells what they read, and is good", a
   const { code, out } = await bench([...SHORT, ...words]);
   t.equal(code, 0);
   const committed = eventsOf(file).filter(({ type, f }) => type === "ok" && f === "txn");
-  t.ok(committed.length > 0 && out.includes("read first"));
+  t.ok(committed.length > 0 && out.includes("each read before it is written"));
   t.ok(committed.every(({ value }) => JSON.stringify(value).match(/"r".*"r".*"w".*"w"/)));
   t.match(checkHistory(eventsOf(file)), { valid: true, exact: true });
   rmSync(file);

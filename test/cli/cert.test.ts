@@ -58,12 +58,12 @@ t.test("a command shows the certificate of its machine, and is told when it shou
   t.teardown(() => server.close());
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const known = await runAyes(folder, ["status", "--url", url, "--cert", join("certs", "A")]);
-  t.match(known, { code: 3, err: /something answers there \(status 200\), but no cluster/ });
+  t.match(known, { code: 3, err: /the server there is not an Ayes cluster \(HTTP status 200\)/ });
   t.same(seen, ["A"]);
   const unknown = await runAyes(folder, ["status", "--url", url, "--ca", join("certs", "A", "ca.pem")]);
-  t.match(unknown, { code: 3, err: /say who you are with --cert FOLDER/ });
+  t.match(unknown, { code: 3, err: /[Pp]ass a client certificate folder with --cert FOLDER/ });
   const wrong = await runAyes(folder, ["status", "--url", url], { AYES_CERT: "certs/Z" });
-  t.match(wrong, { code: 2, err: /there is no .*Z\/ca\.pem/ });
+  t.match(wrong, { code: 2, err: /Z\/ca\.pem does not exist/ });
 });
 
 t.test("a certificate has all addresses of its machine, and only the owner reads the key", async (t) => {
@@ -92,28 +92,28 @@ t.test("run again, it adds machines under the same authority and overwrites noth
   t.equal(readCertificates(join(certs, "C")).ca, readCertificates(join(certs, "A")).ca);
   const names = readdirSync(certs);
   t.throws(() => certifyAll(certs, machinesIn(["D=127.0.0.5", "B=10.9.9.9"])), {
-    message: /B has a certificate that is not for 10\.9\.9\.9\. Nothing was made/,
+    message: /B does not cover 10\.9\.9\.9\. No certificates were created/,
   });
   t.throws(() => certifyAll(certs, machinesIn(["D=127.0.0.5"]), 7301 * DAY_MS), {
-    message: /the authority .* ends on/,
+    message: /the certificate authority .* expires on/,
   });
   t.same(readdirSync(certs), names);
 });
 
 t.test("wrong machines are refused by name", async (t) => {
   const refused: readonly [string[], RegExp][] = [
-    [["B"], /"B" is no machine: write .* B=10\.0\.0\.2/],
-    [["B="], /"B=" is no machine/],
+    [["B"], /invalid machine "B"\. Use .* B=10\.0\.0\.2/],
+    [["B="], /invalid machine "B="/],
     [["b.c=10.0.0.1"], /the id of a node must be/],
     [["B=10.0.0.300"], /"10\.0\.0\.300" is neither an IP address nor a DNS name/],
-    [["B=10.0.0.2:8001"], /"10\.0\.0\.2:8001" is more than an address/],
-    [["B=https://b.example"], /is more than an address/],
-    [["B=0.0.0.0"], /means all addresses/],
+    [["B=10.0.0.2:8001"], /"10\.0\.0\.2:8001" is not a plain address/],
+    [["B=https://b.example"], /is not a plain address/],
+    [["B=0.0.0.0"], /is a wildcard address/],
     [["B=*.example"], /neither/],
-    [["B=10.0.0.2", "b=10.0.0.3"], /two machines are called b/],
+    [["B=10.0.0.2", "b=10.0.0.3"], /two machines are named b/],
   ];
   for (const [words, message] of refused) t.throws(() => machinesIn(words), { message }, words.join(" "));
-  t.throws(() => certifyAll(certs, machinesIn(["Authority=10.0.0.1"])), { message: /no machine can be called/ });
+  t.throws(() => certifyAll(certs, machinesIn(["Authority=10.0.0.1"])), { message: /a machine cannot be named/ });
   const { code, err } = await runAyes(folder, ["cert", "D=127.0.0.5", "--expires", "soon"]);
   t.equal(code, 2);
   t.match(err, /90m, 12h or 30d/);
@@ -121,20 +121,24 @@ t.test("wrong machines are refused by name", async (t) => {
 
 t.test("a folder that is wrong is refused with the file and the reason", async (t) => {
   const spoiled: readonly [string, (path: string) => void, RegExp][] = [
-    ["missing", (path) => rmSync(join(path, "ca.pem")), /there is no .*ca\.pem; `ayes cert` makes/],
-    ["no PEM", (path) => writeFileSync(join(path, "cert.pem"), "B"), /cert\.pem is no certificate in PEM/],
-    ["no key", (path) => writeFileSync(join(path, "key.pem"), "B"), /key\.pem is no key in PEM/],
-    ["of another", (path) => copyFileSync(join(certs, "A", "key.pem"), join(path, "key.pem")), /is not the key of/],
+    ["missing", (path) => rmSync(join(path, "ca.pem")), /ca\.pem does not exist\. Run `ayes cert`/],
+    ["no PEM", (path) => writeFileSync(join(path, "cert.pem"), "B"), /cert\.pem is not a certificate in PEM/],
+    ["no key", (path) => writeFileSync(join(path, "key.pem"), "B"), /key\.pem is not a private key in PEM/],
+    [
+      "of another",
+      (path) => copyFileSync(join(certs, "A", "key.pem"), join(path, "key.pem")),
+      /does not match the certificate/,
+    ],
   ];
   for (const [name, spoil, message] of spoiled) {
     const copy = copyOfB(t);
     spoil(copy);
     t.throws(() => readCertificates(copy), { code: "invalid", message }, name);
   }
-  t.throws(() => readCertificates(join(certs, "B"), "C"), { message: /is for the node B, not for C/ });
+  t.throws(() => readCertificates(join(certs, "B"), "C"), { message: /was issued for node B, not for C/ });
   certifyAll(certs, machinesIn(["Old=127.0.0.6"]), -1);
-  t.throws(() => readCertificates(join(certs, "Old")), { message: /cert\.pem has expired on .* make it again/ });
+  t.throws(() => readCertificates(join(certs, "Old")), { message: /cert\.pem expired on .* create it again/ });
   const copy = copyOfB(t);
   writeFileSync(join(copy, "ca.pem"), (await newAuthority("another")).certificate);
-  t.throws(() => readCertificates(copy), { message: /was signed by another authority than/ });
+  t.throws(() => readCertificates(copy), { message: /was not signed by the certificate authority in/ });
 });

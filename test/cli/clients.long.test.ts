@@ -154,7 +154,7 @@ t.test("a mistake in any file: all are named, and nothing runs", async (t) => {
   for (const place of ["bad:2", "bad:4", "bad:5", "bad:6", "stdin:1"]) t.match(ran.err, `${place}: error: `);
   t.equal(await held("touched"), undefined);
   t.match(await ayesRun(["--clients", "2", good, "nowhere"]), { code: 2, err: /nowhere.*no such file/ });
-  t.match(await ayesRun(["--summary", good]), { code: 2, err: /goes with --clients/ });
+  t.match(await ayesRun(["--summary", good]), { code: 2, err: /requires --clients/ });
   t.match(await ayesRun(["--clients", "0", good]), { code: 2, err: /1 to 1000/ });
   const gone = await serve(cluster, { port: 0, chaos: false });
   await gone.close();
@@ -169,15 +169,15 @@ t.test("for people: one line each, and a summary", async (t) => {
   t.equal(ran.code, 2, "the worst one");
   const rows = ran.out.split("\n").map((line) => line.split("\t"));
   t.match(rows, [
-    ["client 1", "mixed:1", "noted", "-", /nothing is locked or written before commit/],
+    ["client 1", "mixed:1", "noted", "-", /nothing is locked or written until you commit/],
     ["client 1", "mixed:2", "noted"],
     ["client 1", "mixed:3", "committed", /^[0-9A-Z]{26}$/],
     ["client 1", "mixed:4", "read", rows[2]?.[3], "[1]"],
-    ["client 1", "mixed:5", "aborted", /^[0-9A-Z]{26}$/, /add needs a number/],
+    ["client 1", "mixed:5", "aborted", /^[0-9A-Z]{26}$/, /cannot add to a value that is not a number/],
     ["client 1", "mixed:6", "done", "-", '{"key":"x"}'],
     ["client 1", "open:1", "noted"],
     ["client 1", "open:2", "noted"],
-    ["client 1", "open:2", "error", "-", /ends inside a transaction: nothing of it was sent/],
+    ["client 1", "open:2", "error", "-", /ended inside an open transaction, which was rolled back/],
     [/^1 client, 2 files, 8 statements, [\d.]+ s$/],
     ["committed 1, aborted 1 (1 not-a-number), unknown 0, errors 1 (1 invalid), read 1, not found 0, not issued 2"],
     [/^[\d.]+ commits\/s, p50 [\d.]+ ms, p99 [\d.]+ ms$/],

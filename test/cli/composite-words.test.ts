@@ -22,7 +22,7 @@ t.test("a key in brackets is a composite key", async (t) => {
   const prefix = ["accounts"];
   t.match(parse('constraint add ["accounts"] min 0'), [{ kind: "constrain", prefix, rules: { min: 0 } }]);
   for (const key of ["{}", "[1,null]", "[[]]"])
-    t.throws(() => parse(`put ${key} 1`), { message: /the key is text, or a list/ });
-  t.throws(() => parse("get [a]"), { message: /it is not JSON/ });
-  t.throws(() => parse("get [9007199254740993]"), { message: /cannot be held exactly/ });
+    t.throws(() => parse(`put ${key} 1`), { message: /the key must be a string, or an array/ });
+  t.throws(() => parse("get [a]"), { message: /it is not valid JSON/ });
+  t.throws(() => parse("get [9007199254740993]"), { message: /cannot be represented exactly/ });
 });

@@ -68,7 +68,8 @@ t.test("a folder that is named like a value with its comment is not given up in 
   mkdirSync(join(folder, "disk # the big one"));
   writeFileSync(join(folder, "two.conf"), "data = disk # the big one\n");
   const words = ["config", "--config", "two.conf"];
-  const says = /two\.conf:1: data can be "disk" with a comment behind it, or "disk # the big one", which exists/;
+  const says =
+    /two\.conf:1: data is ambiguous: .* "disk" followed by a comment, or the existing path "disk # the big one"/;
   t.match(await runAyes(folder, words, env), { code: 2, err: says });
   writeFileSync(join(folder, "two.conf"), 'data = "disk # the big one"\n');
   t.match((await effective(["--config", "two.conf"])).get("data"), { value: "disk # the big one" });
@@ -78,22 +79,25 @@ t.test("mistakes name their place, and nothing is opened", async (t) => {
   const latin = Buffer.from("port = 1\n# M\xfcller\n", "latin1");
   const mistakes: [string | Buffer, Record<string, string>, RegExp][] = [
     [latin, {}, /wrong\.conf:2: it is not UTF-8; save it as UTF-8/],
-    [Buffer.from("port = 1\n", "utf16le"), {}, /wrong\.conf:1: it is UTF-16 without a byte-order mark/],
+    [Buffer.from("port = 1\n", "utf16le"), {}, /wrong\.conf:1: the file is UTF-16 without a byte-order mark/],
     ["port = # none", {}, /wrong\.conf:1: port has no value/],
     ["port =", {}, /wrong\.conf:1: port has no value/],
-    ["", { AYES_PORT: "x" }, /AYES_PORT: port cannot be "x"\. It is a port, 0 to 65535/],
+    ["", { AYES_PORT: "x" }, /AYES_PORT: invalid value "x" for port\. Expected a port from 0 to 65535/],
     ["replicas = 2\nhosts = clouds", {}, /wrong\.conf:2: hosts cannot be "clouds"\. .*threads, processes/],
-    ["chaos = perhaps", {}, /wrong\.conf:1: chaos cannot be "perhaps"\. It is true or false/],
-    ["prot = 1", {}, /wrong\.conf:1: there is no option "prot"; did you mean port\?/],
-    ["port 1", {}, /wrong\.conf:1: a line has the form: name = value/],
-    ["", { AYES_CONFIG: "nowhere.conf" }, /cannot read the configuration "nowhere\.conf": there is no such file/],
+    ["chaos = perhaps", {}, /wrong\.conf:1: invalid value "perhaps" for chaos\. Expected true or false/],
+    ["prot = 1", {}, /wrong\.conf:1: unknown option "prot"\. Did you mean port\?/],
+    ["port 1", {}, /wrong\.conf:1: expected a line of the form `name = value`/],
+    ["", { AYES_CONFIG: "nowhere.conf" }, /cannot read the configuration file "nowhere\.conf": no such file/],
   ];
   for (const [text, extra, message] of mistakes) {
     writeFileSync(join(folder, "wrong.conf"), text);
     const words = ["up", "--data", join(folder, "never"), ...(text ? ["--config", "wrong.conf"] : [])];
     t.match(await runAyes(folder, words, { ...env, ...extra }), { code: 2, out: "", err: message });
   }
-  t.match(await runAyes(folder, ["get", "a"], { ...env, AYES_URL: "there" }), { code: 2, err: /AYES_URL: not a URL/ });
+  t.match(await runAyes(folder, ["get", "a"], { ...env, AYES_URL: "there" }), {
+    code: 2,
+    err: /AYES_URL: invalid cluster URL/,
+  });
 });
 
 t.test("a cluster is opened as files and variables say", async (t) => {

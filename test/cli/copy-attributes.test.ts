@@ -104,7 +104,7 @@ t.test("a name in another Unicode form is the same name", async (t) => {
   t.same(contentsOf(mac), { [`${decomposed}/${decomposed}.txt`]: "new" }, "no second file, and its spelling stays");
   writeFileSync(join(mac, decomposed, `${composed}.txt`), "a second one");
   await t.rejects(downloadFolder(cluster, "mac/", mac, how()), {
-    message: /two files.*\\u0308.*\\u00fc|two files.*\\u00fc/,
+    message: /the file names .*\\u00fc.* differ only in their Unicode normalization/,
   });
 });
 
@@ -120,7 +120,7 @@ t.test("what belongs to an attached folder is not copied, compared or deleted", 
   t.match(await copyWithin(cluster, "pub/", "pub2/", true), { written: 1, skipped: own });
   t.match(await downloadFolder(cluster, "pub/", site, how({ mirror: true })), { same: 1, deleted: 0, skipped: own });
   t.match(await cluster.folders.undo("attached"), { outcome: "committed" }, "and the folder is whole");
-  const refused = { message: /\.ayes" belongs to an attached folder/ };
+  const refused = { message: /\.ayes" holds the internal files of an attached folder/ };
   await t.rejects(uploadFolder(cluster, join(site, ".ayes"), "x/", how()), refused);
   await t.rejects(downloadFolder(cluster, "pub/", join(site, ".ayes", "kept"), how()), refused);
   const reading = await cluster.files.read("pub/page");
@@ -150,7 +150,10 @@ t.test("a folder that cannot be written is told before anything changes", withMo
   if (isRoot) for (const path of ["", "open", "open/a"]) chownSync(join(target, path), OTHER, OTHER);
   for (const path of ["closed", "same"]) chmodSync(join(target, path), 0o555);
   const ran = await runAsOther("cp", "-r", "ayes:rights/", target);
-  t.match(ran, { status: 2, said: /nothing was changed:\n {2}".*closed": there is no permission to write in it\n$/ });
+  t.match(ran, {
+    status: 2,
+    said: /no local file was changed, because these folders are not writable:\n {2}".*closed": no write permission\n$/,
+  });
   t.same(contentsOf(target), { "open/a": "old", "closed/b": "old", "same/c": "c" });
   for (const path of ["closed", "same"]) chmodSync(join(target, path), 0o755);
 });
@@ -166,7 +169,7 @@ t.test("what fails in the middle of it says how far it came", async (t) => {
   mkdirSync(join(here, "gone"));
   const missing = { waiting: join(here, "nothing"), path: "gone/d" };
   await t.rejects(landing.finish([...arrivals, missing]), {
-    message: /d": it does not exist; 2 of 3 files have changed, the/,
+    message: /d": no such file or folder\. 2 of 3 files were changed, and the/,
   });
   await landing.end();
   t.same(contentsOf(here), { a: "a", "b/c": "b/c" });
@@ -184,7 +187,10 @@ t.test("a folder goes in several transactions when that is asked for", async (t)
   await cluster.files.delete("many/e");
   await cluster.files.write("many/e/in the way", "x");
   const failed = uploadFolder(cluster, many, "many/", how({ filesInPart: 2 }));
-  await t.rejects(failed, { code: "path-taken", message: /; 4 of 5 files have changed, the others are as they were/ });
+  await t.rejects(failed, {
+    code: "path-taken",
+    message: /\. 4 of 5 files were changed, and the others are unchanged/,
+  });
   t.match(await contentsIn(cluster, "many/"), { a: "new", d: "new", "e/in the way": "x" });
 });
 
@@ -198,7 +204,8 @@ t.test("too many files for one transaction are refused before anything is read o
   const outbox = new Outbox(cluster, transfer);
   const about = { place: join(folder, "nowhere"), size: 4096, mode: 0o644, modifiedAt: 0 };
   const files = Array.from({ length: 10_500 }, (_, index) => ({ path: `many/f${index}`, ...about }));
-  const message = /^10500 files are too many for one transaction, which takes about 9000; .*--in-parts$/;
+  const message =
+    /^10500 files are too many for one transaction \(the limit is about 9000\)\. .*--in-parts for a local folder$/;
   await t.rejects(outbox.operations(files, new Map()), { message });
   t.equal(transfer.what, "");
   await outbox.close();

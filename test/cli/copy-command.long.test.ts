@@ -61,13 +61,17 @@ t.test("single files, and the standard streams", async (t) => {
 
 t.test("mistakes have exit codes, and no stack trace", async (t) => {
   const mistakes: [string[], number, RegExp][] = [
-    [["cp", "a", "b"], 2, /one of the two must be in the cluster: ayes:PATH/],
-    [["cp", "web", "ayes:x"], 2, /"web" is a folder: copy it with -r/],
-    [["cp", "--delete", "b.bin", "ayes:x"], 2, /--delete goes with -r/],
+    [["cp", "a", "b"], 2, /the source or the target must be a path in the cluster, written as ayes:PATH/],
+    [["cp", "web", "ayes:x"], 2, /"web" is a folder\. Copy it with -r/],
+    [["cp", "--delete", "b.bin", "ayes:x"], 2, /--delete requires -r/],
     [["cp", "ayes:none", "x"], 1, /there is no file "none"/],
-    [["cp", "-r", "ayes:none", "x"], 1, /there is no file in "ayes:none\/"/],
-    [["cp", "b.bin", "ayes:web/index.html/x"], 1, /a file stands where another one has its folder/],
-    [["write", "x", "not there"], 2, /there is no local file "not there"; a text stands in quotes, or behind --text/],
+    [["cp", "-r", "ayes:none", "x"], 1, /there are no files in "ayes:none\/"/],
+    [["cp", "b.bin", "ayes:web/index.html/x"], 1, /the same path would be both a file and a folder/],
+    [
+      ["write", "x", "not there"],
+      2,
+      /there is no local file "not there"\. To write a string, put it in quotes or use --text/,
+    ],
     [["read", "none"], 1, /there is no file "none"/],
   ];
   const checked = mistakes.map(async ([words, code, message]) => {

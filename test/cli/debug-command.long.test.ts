@@ -20,7 +20,7 @@ t.test("a folder and a recording", async (t) => {
   const { txn: last } = JSON.parse(txn) as { txn: string };
   await shell.run(["put", "a", "1"]);
   const inUse = await shell.run(["debug", data]);
-  t.match(inUse, { code: 2, err: /in use by process \d+; it runs, so look at it there: / });
+  t.match(inUse, { code: 2, err: /in use by process \d+\. Inspect the running cluster at / });
   t.match(inUse.err, url, "it is the cluster that is meant here");
   await until("all is over", async () => (await shell.run(["doubt"])).code === 0);
   await shell.stop();
@@ -29,7 +29,7 @@ t.test("a folder and a recording", async (t) => {
   t.match(summary, { code: 0, err: "" });
   const text = summary.out.toString();
   t.match(text, /^[0-9a-f]{16} {2}2pc {2}all replicas vote {2}.*served\n/);
-  t.match(text, /\d commits, at positions 1 to \d: all there ever were\n/);
+  t.match(text, /\d commits, at positions 1 to \d \(the complete history\)\n/);
   t.match(text, /\nn1\treplica\twhole\t1\t\d+\t0\t\d\t0\n/);
   t.match(text, /no transaction in doubt/);
   t.match(JSON.parse((await shell.run(["debug", data, "--json"])).out.toString()), { source: "logs", complete: true });
@@ -49,9 +49,12 @@ t.test("a folder and a recording", async (t) => {
     /Committed: n1, n2 and n3 voted yes(.*\n)*.*prepare/,
   );
   t.match((await shell.run(["debug", data, "--transactions", "--limit", "2"])).out.toString().split("\n").length, 4);
-  t.match(await shell.run(["debug", data, "--at", "1000"]), { code: 2, err: /have positions 1 to/ });
-  t.match(await shell.run(["debug", data, "--trace", "nope"]), { code: 1, err: /know nothing/ });
-  t.match(await shell.run(["debug", join(folder, "nowhere")]), { code: 3, err: /holds no cluster/ });
+  t.match(await shell.run(["debug", data, "--at", "1000"]), { code: 2, err: /has positions 1 to/ });
+  t.match(await shell.run(["debug", data, "--trace", "nope"]), {
+    code: 1,
+    err: /the logs have no record of transaction nope/,
+  });
+  t.match(await shell.run(["debug", join(folder, "nowhere")]), { code: 3, err: /there is no cluster in/ });
 
   const run = await shell.run(["debug", file]);
   t.match(run, { code: 0, err: "" });
@@ -64,5 +67,5 @@ t.test("a folder and a recording", async (t) => {
 
   truncateSync(join(data, "nodes", "n2", "lmdb", "data.mdb"), 0);
   const damaged = await shell.run(["debug", data]);
-  t.match(damaged, { code: 1, out: /\nn2\treplica\tunreadable\t(.*\n)+ {2}n2: .*held data and is empty now/ });
+  t.match(damaged, { code: 1, out: /\nn2\treplica\tunreadable\t(.*\n)+ {2}n2: .*is empty, but it held data before/ });
 });

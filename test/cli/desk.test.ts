@@ -27,14 +27,16 @@ t.test("results and remarks, in their order", async (t) => {
   t.match(await run("put a 1; get a"), { status: 200, body: { text: /committed[\s\S]*\n1\n/, code: 0 } });
   t.match(await run("get nothing"), { body: { text: /not found/, code: 1 } });
   t.match(await run("begin; put b 2; commit; get b"), { body: { text: /\n2\n/, code: 0 } });
-  t.match(await run("putt a 1"), { body: { text: /did you mean put/, code: 2 } });
+  t.match(await run("putt a 1"), { body: { text: /Did you mean put/, code: 2 } });
   t.match(await run("crash n1"), { body: { text: /chaos/, code: 2 } });
 });
 
 t.test("nothing stays open, and nothing goes on for ever", async (t) => {
-  t.match(await run("begin; put c 3"), { body: { text: /nothing of it was sent/, code: 2 } });
+  t.match(await run("begin; put c 3"), {
+    body: { text: /inside an open transaction, which was rolled back/, code: 2 },
+  });
   t.match(await run("get c"), { body: { code: 1 } });
-  t.match(await run("watch a"), { body: { text: /use a prompt/, code: 2 } });
+  t.match(await run("watch a"), { body: { text: /`watch` is not available here\. Use `ayes repl`/, code: 2 } });
 });
 
 t.test("no file of this computer is read or written", async (t) => {
@@ -50,7 +52,7 @@ t.test("no file of this computer is read or written", async (t) => {
     `read page --output ${target}`,
   ]) {
     const { body } = await run(text);
-    t.match(body, { text: /cannot be named here/, code: 2 }, text);
+    t.match(body, { text: /local files cannot be used here/, code: 2 }, text);
   }
   t.notOk(existsSync(target));
   t.match(await run("get s"), { body: { code: 1 } });

@@ -98,7 +98,7 @@ t.test("who is blocked is seen, and what repeats is folded after its first round
     ["c1", "n1", "n2", "store orders"],
     "a database is a lane like the others",
   );
-  t.match(whole.end, { blocked: true, sentence: /^Blocked: n1, n2 and store orders promised/ });
+  t.match(whole.end, { blocked: true, sentence: /^Blocked: n1, n2 and store orders are prepared/ });
   t.same(
     whole.waits.map(({ lane, missing, isOver }) => [lane, missing, isOver]),
     [

@@ -77,7 +77,11 @@ t.test("why it was aborted, and who won", async (t) => {
   t.equal(outcome, "aborted");
   await until("it is told", async () => (await diagram(cluster, txn)).end.outcome === "aborted");
   const { end, phases, costs } = await diagram(cluster, txn);
-  t.match(end, { outcome: "aborted", why: { code: "vetoed", node: "n2" }, sentence: /a validator voted no/ });
+  t.match(end, {
+    outcome: "aborted",
+    why: { code: "vetoed", node: "n2" },
+    sentence: /a validator rejected the transaction/,
+  });
   t.notOk(phases.some(({ lane, phase }) => lane === "n2" && phase === "prepared"));
   t.equal(costs.formula?.says.messages, "2n + yes");
   const results = await Promise.all([cluster.put("b", 1), cluster.put("b", 2)]);
@@ -95,12 +99,12 @@ t.test("a coordinator that dies with its decision blocks the others, which is to
   const put = cluster.put("a", 1, { id: "stuck", deadlineMs: 120_000 });
   const asked = () =>
     diagram(cluster, "stuck").then(
-      ({ end }) => end.blocked && end.learned.includes("n1, n2 and n3 did not know either."),
+      ({ end }) => end.blocked && end.learned.includes("n1, n2 and n3 did not know the outcome either."),
       () => false,
     );
   await until("they have asked each other", asked);
   const blocked = await diagram(cluster, "stuck");
-  t.match(blocked.end, { blocked: true, sentence: /^Blocked: n1, n2 and n3 promised.*last records say: committed/ });
+  t.match(blocked.end, { blocked: true, sentence: /^Blocked: n1, n2 and n3 are prepared.*its log says: committed/ });
   t.match(blocked.breaks, [{ lane: "c1", up: false }]);
   t.ok(
     blocked.arrows.some(({ target, takenAt }) => target === "c1" && takenAt === undefined),

@@ -75,13 +75,13 @@ t.test("rights: others may look in, files of somebody else, a folder that cannot
   const copy = copyFor(t);
   t.match(await look(rights, { folder: copy }), [{ fix: undefined }]);
   chmodSync(copy, 0o755);
-  t.match(await look(rights, { folder: copy }), [{ says: /others may look .*755/, fix: /chmod -R go-rwx/ }]);
+  t.match(await look(rights, { folder: copy }), [{ says: /other users have access to .*755/, fix: /chmod -R go-rwx/ }]);
   chmodSync(copy, 0o700);
   if (process.getuid?.() === 0) {
     chownSync(join(copy, "epochs.json"), 65_534, 65_534);
     t.match(await look(rights, { folder: copy }), [{ says: /1 file.* another user .*epochs\.json/, fix: /chown -R/ }]);
   } else {
-    t.match(await look(rights, { folder: "/ayes", ground: "/" }), [{ says: /may not write in \// }]);
+    t.match(await look(rights, { folder: "/ayes", ground: "/" }), [{ says: /do not have write permission for \// }]);
   }
 });
 
@@ -89,11 +89,11 @@ t.test("stores: a cut one, one of another version", async (t) => {
   const copy = copyFor(t);
   t.match(await look(stores, { folder: copy }), [{ says: "all 2 can be opened" }]);
   truncateSync(join(copy, "nodes", "n1", "lmdb", "data.mdb"), 4096);
-  t.match(await look(stores, { folder: copy }), [{ says: /^n1: .*was cut/, fix: /ayes repair/ }]);
+  t.match(await look(stores, { folder: copy }), [{ says: /^n1: .*truncated/, fix: /ayes repair/ }]);
   const shape = JSON.parse(readFileSync(join(copy, "cluster.json"), "utf8"));
   writeFileSync(join(copy, "cluster.json"), JSON.stringify({ ...shape, format: 99 }));
   const ran = await runAyes(folder, ["doctor", copy, "--port", "0", "--quiet"]);
-  t.match(ran, { code: 1, out: /^finding\tstores\t.*has format 99, .*\tuse that version\n$/, err: "" });
+  t.match(ran, { code: 1, out: /^finding\tstores\t.*has format 99, .*\tuse a matching version of Ayes\n$/, err: "" });
 });
 
 t.test("clock: behind the data, never set, jumping", async (t) => {
@@ -101,7 +101,7 @@ t.test("clock: behind the data, never set, jumping", async (t) => {
   const copy = copyFor(t);
   const tomorrow = Date.now() / 1000 + 86_400;
   utimesSync(join(copy, "epochs.json"), tomorrow, tomorrow);
-  t.match(await look(clock, { folder: copy }), [{ says: /written 86\d{3} s from now/, fix: /NTP/ }]);
+  t.match(await look(clock, { folder: copy }), [{ says: /written 86\d{3} s in the future/, fix: /NTP/ }]);
   const now = { wall: Date.now(), counted: 5000 };
   t.match(clockVerdict({ wall: 0, counted: 0 }, { wall: 5000, counted: 5000 }, 0), { says: /1970/, fix: /NTP/ });
   t.match(clockVerdict({ wall: now.wall - 65_000, counted: 0 }, now, 0), { says: /jumped by 60000 ms/ });
@@ -110,11 +110,11 @@ t.test("clock: behind the data, never set, jumping", async (t) => {
 
 t.test("flushes: memory that passes for a disk, a library that leaves them out, and one that is slow", async (t) => {
   if (existsSync("/dev/shm")) {
-    t.match(await look(flushes, { folder: "/dev/shm" }), [{ says: /memory file system/, fix: /on a disk/ }]);
+    t.match(await look(flushes, { folder: "/dev/shm" }), [{ says: /file system is in memory/, fix: /on a disk/ }]);
   }
   for (const [body, found] of [
-    ["return 0;", /^finding\tflushes\t.*no disk is that fast.*ignores flushes/],
-    ["usleep(150000); return fsync(file);", /^finding\tflushes\ta flush takes 1\d\d\./],
+    ["return 0;", /^finding\tflushes\t.*too fast for a real disk.*ignores flushes/],
+    ["usleep(150000); return fsync(file);", /^finding\tflushes\ta flush to disk takes at least 1\d\d\./],
   ] as const) {
     const source = join(folder, "flush.c");
     const library = join(folder, "flush.so");
@@ -135,7 +135,7 @@ t.test("a folder of somebody else: what cannot be seen is not said to be missing
     for (const { look } of [lock, stores]) console.log((await look({ folder: ${JSON.stringify(folder)} }))[0].says);
   `;
   const { stdout } = spawnSync(process.execPath, ["--input-type=module", "-e", program], { encoding: "utf8" });
-  t.match(stdout, /^(cannot be told: you may not look into the folder\n){2}$/);
+  t.match(stdout, /^(not checked: you do not have permission to read the data folder\n){2}$/);
 });
 
 t.test("space: a disk that is full; rights: one that is read-only", asRoot, async (t) => {
@@ -146,7 +146,7 @@ t.test("space: a disk that is full; rights: one that is read-only", asRoot, asyn
   t.teardown(() => spawnSync("umount", [small]));
   t.match(await look(space, { folder: small }), [{ says: /8\.0 MiB are free .*less than 1\.0 GiB/, fix: /free some/ }]);
   spawnSync("mount", ["-o", "remount,ro", small]);
-  t.match(await look(rights, { folder: small }), [{ says: /you may not write/ }]);
+  t.match(await look(rights, { folder: small }), [{ says: /you do not have write permission/ }]);
 });
 
 t.test("limits of files, threads and address space", async (t) => {
@@ -170,13 +170,13 @@ t.test("a port that is taken", async (t) => {
   await new Promise<void>((resolve) => other.listen(0, "127.0.0.1", resolve));
   t.teardown(() => other.close());
   const taken = (other.address() as { port: number }).port;
-  t.match(await look(port, { port: taken }), [{ says: /another program/, fix: /--port/ }]);
+  t.match(await look(port, { port: taken }), [{ says: /another process/, fix: /--port/ }]);
   t.match(
     await look(port, { port: taken, owner: { pid: 1, isHere: true } }),
     [{ fix: undefined }],
     "it is the cluster's own",
   );
-  t.match(await look(port, { host: "203.0.113.7" }), [{ says: /nobody can listen/, fix: /--host/ }]);
+  t.match(await look(port, { host: "203.0.113.7" }), [{ says: /cannot listen/, fix: /--host/ }]);
 });
 
 t.test("a certificate that ends soon, has ended, is not there, or has another key", async (t) => {
@@ -192,7 +192,7 @@ t.test("a certificate that ends soon, has ended, is not there, or has another ke
   t.match(await look(certificate, { tlsCert, tlsKey }), [{ says: /valid until/, fix: undefined }]);
   await make(3.5);
   t.match(await look(certificate, { tlsCert }), [{ says: /3 days from now/, fix: /a new one/ }]);
-  t.match(await look(certificate, { tlsCert, tlsKey }), [{ says: /is not the key of/ }]);
+  t.match(await look(certificate, { tlsCert, tlsKey }), [{ says: /is not the private key of/ }]);
   await make(-2);
   t.match(await look(certificate, { tlsCert }), [{ says: /has expired/ }]);
   t.match(await look(certificate, { tlsCert: "/nowhere" }), [{ says: /cannot be read.*no such file/ }]);
@@ -200,9 +200,9 @@ t.test("a certificate that ends soon, has ended, is not there, or has another ke
 
 t.test("tokens: one that ends soon, a file that others may read, and none where others come", async (t) => {
   const copy = copyFor(t);
-  t.match(await look(tokens, { folder: copy }), [{ says: /there are none/, fix: undefined }]);
+  t.match(await look(tokens, { folder: copy }), [{ says: /no tokens exist/, fix: undefined }]);
   const exposed = { folder: copy, host: "0.0.0.0" };
-  t.match(await look(tokens, exposed), [{ says: /others reach 0\.0\.0\.0/, fix: /ayes token add/ }]);
+  t.match(await look(tokens, exposed), [{ says: /other computers can reach 0\.0\.0\.0/, fix: /ayes token add/ }]);
   t.match(await look(certificate, exposed), [{ says: /there is none/, fix: /--tls-cert/ }]);
   t.match(await runAyes(folder, ["token", "add", "ann", "--role", "admin", "--data", copy]), { code: 0 });
   t.match(await look(tokens, exposed), [{ says: /all 1 hold/, fix: undefined }]);
@@ -211,7 +211,7 @@ t.test("tokens: one that ends soon, a file that others may read, and none where 
   t.match(await look(tokens, exposed), [{ says: /the token bob .* days from now/, fix: /ayes token add bob/ }]);
   chmodSync(join(copy, "tokens.json"), 0o644);
   const ran = await runAyes(folder, ["doctor", copy, "--port", "0", "--quiet"]);
-  t.match(ran, { code: 1, out: /^finding\ttokens\tothers may read .*chmod 600/m });
+  t.match(ran, { code: 1, out: /^finding\ttokens\tother users can access .*chmod 600/m });
 });
 
 t.test("an old Node, and little memory", async (t) => {

@@ -38,7 +38,7 @@ t.test("with a register nothing blocks", async (t) => {
   const { code, out } = await explore("--participants", "1", "--crashes", "1", "--register", "--json");
   t.equal(code, 0);
   t.match(JSON.parse(out), { register: true, violation: null, blocking: { states: 0 } });
-  t.match(await explore("--protocol", "3pc", "--register"), { code: 2, err: /--register goes with --protocol 2pc/ });
+  t.match(await explore("--protocol", "3pc", "--register"), { code: 2, err: /--register requires --protocol 2pc/ });
 });
 
 t.test("the shipped core as JSON", async (t) => {
@@ -49,7 +49,7 @@ t.test("the shipped core as JSON", async (t) => {
   const [, data = ""] =
     /<script type="application\/json" id="saved">(.*?)<\/script>/s.exec(readFileSync(page, "utf8")) ?? [];
   const { says, traces } = JSON.parse(data) as Saved;
-  t.equal(says, "Nobody who is up can end this.");
+  t.equal(says, "No running node can resolve this transaction.");
   t.match(diagramOf(traces[0] as Trace).end, { blocked: true, outcome: "undecided" }, "the page plays how it blocks");
   const report = JSON.parse(out.trimEnd().split("\n").at(-1) ?? "");
   t.match(report, { protocol: "2pc", participants: 1, crashes: 1, transactions: 1, violation: null });
@@ -67,7 +67,7 @@ t.test("three-phase commit as JSON, and for people", async (t) => {
   const { code, out } = await explore(...words);
   t.equal(code, 0);
   t.match(out, /3pc, 2 processes, 2 crashes: no violation/);
-  t.match(out, /all that are up come to a decision/);
+  t.match(out, /all running processes reach a decision/);
 });
 
 t.test("for people: what blocks, why, and the conversation to keep", async (t) => {
@@ -85,16 +85,16 @@ t.test("for people: what blocks, why, and the conversation to keep", async (t) =
 t.test("mistakes are explained, with exit code 2", async (t) => {
   for (const [words, says] of [
     [["--participants", "0"], /whole number of at least 1/],
-    [["--participants", "9"], /--participants is at most 5/],
+    [["--participants", "9"], /--participants must be at most 5/],
     [["--crashes", "-1"], /whole number/],
     [["--spec", "three-phase"], /Allowed choices are tcommit, two-phase/],
-    [["--spec", "tcommit", "--crashes", "1"], /takes only --participants/],
+    [["--spec", "tcommit", "--crashes", "1"], /can be combined only with --participants/],
     [["--protocol", "4pc"], /Allowed choices are 2pc, 3pc/],
-    [["--protocol", "3pc", "--participants", "2"], /--protocol 3pc has --processes/],
-    [["--protocol", "3pc", "--processes", "6"], /--processes is at most 5/],
+    [["--protocol", "3pc", "--participants", "2"], /--protocol 3pc\. Use --processes/],
+    [["--protocol", "3pc", "--processes", "6"], /--processes must be at most 5/],
     [["--protocol", "3pc", "--blocking"], /three-phase commit does not block/],
-    [["--protocol", "3pc", "--transactions", "2"], /explores one transaction/],
-    [["--processes", "2"], /go with --protocol 3pc/],
+    [["--protocol", "3pc", "--transactions", "2"], /explored with one transaction/],
+    [["--processes", "2"], /require --protocol 3pc/],
     [["--participants", "1", "--keep", join(folder, "none", "x.txt")], /cannot write/],
   ] as const) {
     const { code, err } = await explore(...words);

@@ -85,8 +85,8 @@ t.test("links are not followed, pipes and sockets not opened", async (t) => {
   ]);
   t.same(await contentsIn(cluster, "odd/"), { a: "a", "in/b": "b" });
   for (const [name, why] of [
-    ["pipe", /is a named pipe, not an ordinary file/],
-    ["link", /is a symbolic link, not an ordinary file/],
+    ["pipe", /is a named pipe, not a regular file/],
+    ["link", /is a symbolic link, not a regular file/],
     ["nothing", /there is no local file/],
   ] as const) {
     await t.rejects(uploadFile(cluster, join(odd, name), "x", how()), { message: why });
@@ -109,7 +109,12 @@ t.test("names that no cluster takes: all are told, and nothing is sent", async (
   const error = await uploadFolder(cluster, bad, "bad/", how()).catch((error: unknown) => error as Error);
   t.ok(error instanceof Error);
   const { message } = error as Error;
-  for (const part of [/nothing was sent/, /not UTF-8/, /normal form/, /1258 bytes; the limit is 1024/])
+  for (const part of [
+    /nothing was copied/,
+    /not valid UTF-8/,
+    /Unicode normalization/,
+    /1258 bytes; the limit is 1024/,
+  ])
     t.match(message, part);
   t.same(await contentsIn(cluster, "bad/"), {});
 });
@@ -136,7 +141,9 @@ t.test("what is in the way on this computer is told, and nothing is changed", as
   t.same(contentsOf(outside), { f: "outside" }, "nothing leaves the folder");
   for (const name of ["d", "a"]) {
     const reading = await cluster.files.read("way/d");
-    await t.rejects(downloadFile(reading, join(target, name), new Transfer()), { message: /where a file is to be/ });
+    await t.rejects(downloadFile(reading, join(target, name), new Transfer()), {
+      message: /but the copy needs a file there/,
+    });
   }
   await t.rejects(downloadFolder(cluster, "nothing/", join(folder, "nn"), mirrored()), { code: "not-found" });
   t.notOk(existsSync(join(folder, "nn")));
@@ -158,7 +165,9 @@ t.test("more small files than fit in the rows of a transaction", async (t) => {
   const elsewhere = await copyWithin(other, "many/", "copies/", false);
   t.match(elsewhere, { ending: COMMITTED, written: 220, bytes: 0 });
   t.match(await copyWithin(other, "many/", "copies/", true), { written: 0, same: 220, deleted: 0 });
-  await t.rejects(copyWithin(other, "many/", "many/in/", false), { message: /one in the other/ });
+  await t.rejects(copyWithin(other, "many/", "many/in/", false), {
+    message: /cannot be copied into itself or its parent/,
+  });
   t.match(await uploadFolder(other, make(join(folder, "none"), {}), "many/", mirrored()), { deleted: 220 });
   t.equal(await (await cluster.files.read("copies/f7")).text(), many.f7, "the bytes are still needed");
 });

@@ -115,11 +115,11 @@ for (const [name, side] of [
     }
     t.match(await last(session, "ls x"), { files: [] });
     const mistakes: [string, RegExp][] = [
-      ["write x nowhere", /there is no local file "nowhere"; a text stands in quotes, or behind --text/],
-      [`write x ${local("folder")}`, /is a folder, not an ordinary file/],
-      [`write x ${local("link")}`, /is a symbolic link, not an ordinary file/],
-      ["write x /dev/zero", /is a device, not an ordinary file/],
-      ["write x -", /the standard input holds the statements/],
+      ["write x nowhere", /there is no local file "nowhere"\. To write a string, put it in quotes or use --text/],
+      [`write x ${local("folder")}`, /is a folder, not a regular file/],
+      [`write x ${local("link")}`, /is a symbolic link, not a regular file/],
+      ["write x /dev/zero", /is a device, not a regular file/],
+      ["write x -", /standard input holds the statements/],
     ];
     for (const [text, message] of mistakes) {
       const reply = await last(session, text);
@@ -134,7 +134,7 @@ for (const [name, side] of [
     await run(session, `begin; get ${name}; add ${name} 1; write ${name}/new ${local("large.bin")}; rm ${name}/old`);
     t.match(await run(session, `stat ${name}/new; read ${name}/new; read ${name}/old`), [
       { stat: { size: LARGE.length, version: "" } },
-      { kind: "failed", error: { message: /can be read when it has committed/ } },
+      { kind: "failed", error: { message: /cannot be read until the transaction has committed/ } },
       { kind: "failed" },
     ]);
     await t.rejects(cluster.files.stat(`${name}/new`), { code: "not-found" }, "nothing is there before commit");
@@ -168,8 +168,11 @@ t.test("what a person sees, and what a program", async (t) => {
     "nothing moves the cursor",
   );
   t.equal(String((await seen(session, "read s/a.txt")).out), "one\ntwo\u001b[2J\n");
-  t.match(await seen(session, "read s/z", terminal), { code: 0, err: "(10 B, no text: read s/z > FILE)\n" });
-  t.match(await seen(session, "read s/large", terminal), { err: /^\(2\.9 MiB, too long for a terminal/ });
+  t.match(await seen(session, "read s/z", terminal), {
+    code: 0,
+    err: "(10 B, binary. Save it with: read s/z > FILE)\n",
+  });
+  t.match(await seen(session, "read s/large", terminal), { err: /^\(2\.9 MiB, too large to show/ });
   t.match(await seen(session, "read s/e", terminal), { err: "(empty)\n" });
   t.same((await seen(session, "read s/z")).out, Buffer.alloc(10));
   const facts = async (text: string) =>

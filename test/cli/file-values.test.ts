@@ -28,14 +28,17 @@ t.test("a file is JSON, else text, else bytes", async (t) => {
 
 t.test("what would be stored as something else is refused with its place", async (t) => {
   const files: [string | Buffer, RegExp][] = [
-    ["1161888007138312193\n", /^"f", line 1, column 1: 1161888007138312193 cannot be held exactly/],
+    ["1161888007138312193\n", /^"f", line 1, column 1: 1161888007138312193 cannot be represented exactly/],
     ['{\n"id":1161888007138312193}', /^"f", line 2, column 6: 1161888007138312193 cannot/],
-    ["1e400", /1e400 cannot be held exactly/],
-    ['{"a":1,}', /line 1, column 8: it is not JSON: a comma stands before }.*to store it as text: jq/],
-    ['// one\n{"a":1}', /JSON has no comments/],
+    ["1e400", /1e400 cannot be represented exactly/],
+    [
+      '{"a":1,}',
+      /line 1, column 8: it is not valid JSON: a trailing comma before } is not allowed.*To store the file as text, run `jq/,
+    ],
+    ['// one\n{"a":1}', /comments are not allowed/],
     ['```json\n{"a":1}\n```', /line 1: it begins with a Markdown code fence/],
-    [Buffer.from('{"a":"Gr\xfcn"}', "latin1"), /line 1: it is not UTF-8/],
-    [utf16('{"a":1,}'), /a comma stands before }/],
+    [Buffer.from('{"a":"Gr\xfcn"}', "latin1"), /line 1: the input is not UTF-8/],
+    [utf16('{"a":1,}'), /a trailing comma before } is not allowed/],
     [Buffer.from('{"a":1}', "utf16le"), /UTF-16 without a byte-order mark/],
   ];
   for (const [content, message] of files) {
@@ -46,7 +49,9 @@ t.test("what would be stored as something else is refused with its place", async
 t.test("the file of a schema holds JSON and nothing else", async (t) => {
   const schemaIn = (content: string | Buffer) => loadJson({ file: "-" }, async () => Buffer.from(content));
   t.same(await schemaIn(utf16('{"type":"string"}')), { type: "string" });
-  await t.rejects(schemaIn("type: string"), { message: /^the standard input, line 1, column 1: it is not JSON/ });
-  await t.rejects(schemaIn(Buffer.from('{"title":"Gr\xfcn"}', "latin1")), { message: /it is not UTF-8/ });
-  await t.rejects(schemaIn('{"maximum":9007199254740993}'), { message: /9007199254740993 cannot be held exactly/ });
+  await t.rejects(schemaIn("type: string"), { message: /^standard input, line 1, column 1: it is not valid JSON/ });
+  await t.rejects(schemaIn(Buffer.from('{"title":"Gr\xfcn"}', "latin1")), { message: /the input is not UTF-8/ });
+  await t.rejects(schemaIn('{"maximum":9007199254740993}'), {
+    message: /9007199254740993 cannot be represented exactly/,
+  });
 });

@@ -50,13 +50,13 @@ t.test("the others, and several in one transaction", async (t) => {
 t.test("mistakes", async (t) => {
   const mistakes: [string, RegExp, number | undefined][] = [
     ["write", /the path is missing/, 5],
-    ["write a", /a file of this computer, or a text in quotes is missing/, 7],
+    ["write a", /a local file or a quoted string is missing/, 7],
     ["write a b c", /unexpected "c"/, 10],
-    ["write a --text x --file y", /exclude each other/, 24],
-    ["write ../a x", /a part "\.\."/, 6],
+    ["write a --text x --file y", /cannot be used together/, 24],
+    ["write ../a x", /must not contain the segment "\.\."/, 6],
     ["rm /a", /must be relative/, 3],
     ["mv a", /the new path is missing/, 4],
-    ["cp a b//c", /an empty part/, 5],
+    ["cp a b//c", /an empty segment/, 5],
     ["stat a b", /unexpected "b"/, 7],
     ["ls a --limit 0", /at least 1/, 13],
     [`rm ${"x".repeat(1025)}`, /1025 bytes/, 3],

@@ -168,7 +168,10 @@ t.test("a killed coordinator plays from the first message to the recovery, and n
   t.equal(saysAt(film, 7).client, "waits for the answer");
   t.equal(saysAt(film, 12).client, "does not know the outcome", "its deadline is over");
   t.match(film.diagram.end.sentence, "to commit. n1, n2 and n3 were blocked for 10 s, until c1 was back.");
-  t.same(film.diagram.end.learned, ["n1, n2 and n3 asked how it ended.", "n1, n2 and n3 did not know either."]);
+  t.same(film.diagram.end.learned, [
+    "n1, n2 and n3 asked for the outcome.",
+    "n1, n2 and n3 did not know the outcome either.",
+  ]);
 });
 
 t.test("what a coordinator had not let go when it died is not on its way while others are blocked", async (t) => {
@@ -193,7 +196,7 @@ t.test("a participant claims nothing about nodes that it does not see", async (t
   const film = filmOf(story.told("c1", "n1", "n2"));
   t.match(captionsOf(film), ["c1 sends prepare to n1", /^n1 gets prepare/, "c1 is out of reach"]);
   t.match(saysAt(film, film.moments.length), { c1: "is out of reach", n2: "what it knows is not seen here" });
-  t.match(film.diagram.end.sentence, /c1, which is out of reach, has decided\. Its keys/);
+  t.match(film.diagram.end.sentence, /because coordinator c1 is unreachable\. Its keys/);
   t.notOk(
     film.diagram.arrows.some(({ isLost }) => isLost),
     "c1 may have taken the vote",

@@ -23,22 +23,31 @@ const TXN = '{"process":2,"type":"invoke","f":"txn","value":[["append","z",1],["
 
 const WRONG: Record<string, [text: string, says: RegExp]> = {
   nothing: ["", /the history is empty/],
-  "no JSON": [`${PUT}\n${DONE}\nhello`, /line 3: it is not JSON/],
-  "an empty line": [`${PUT}\n\n${DONE}`, /line 2: it is empty/],
-  "no object": [`${PUT}\n[1]`, /line 2: it is no JSON object/],
-  "an unknown type": [PUT.replace("invoke", "begin"), /line 1: "type" is one of invoke, ok, fail, info, not "begin"/],
-  "an unknown function": [PUT.replace('"put"', '"cas"'), /line 1: "f" is one of .*, not "cas"/],
-  "no process": [PUT.replace('"process":0,', ""), /line 1: "process" is a whole number, not left out/],
-  "no time": [PUT.replace(',"time":1', ""), /line 1: "time" is a number, not left out/],
-  "no key": [PUT.replace('"key":"x",', ""), /line 1: "key" is a text, not left out/],
+  "no JSON": [`${PUT}\n${DONE}\nhello`, /line 3: it is not valid JSON/],
+  "an empty line": [`${PUT}\n\n${DONE}`, /line 2: the line is empty/],
+  "no object": [`${PUT}\n[1]`, /line 2: the line is not a JSON object/],
+  "an unknown type": [
+    PUT.replace("invoke", "begin"),
+    /line 1: "type" must be one of invoke, ok, fail, info, not "begin"/,
+  ],
+  "an unknown function": [PUT.replace('"put"', '"cas"'), /line 1: "f" must be one of .*, not "cas"/],
+  "no process": [PUT.replace('"process":0,', ""), /line 1: "process" must be an integer, not left out/],
+  "no time": [PUT.replace(',"time":1', ""), /line 1: "time" must be a number, not left out/],
+  "no key": [PUT.replace('"key":"x",', ""), /line 1: "key" must be a string, not left out/],
   "a put without a value": [PUT.replace('"value":1,', ""), /line 1: a put needs a "value"/],
-  "a step that is none": [TXN.replace('"append"', '"add"'), /line 1: a step is/],
-  "an answer to nothing": [DONE, /line 1: process 0 has asked for nothing/],
-  "an answer twice": [`${PUT}\n${DONE}\n${DONE}`, /line 3: process 0 has asked for nothing/],
-  "a second request before the answer": [`${PUT}\n${PUT}`, /line 2: process 0 still waits for the answer to line 1/],
-  "an answer to another request": [`${PUT}\n${DONE.replace('"x"', '"y"')}`, /line 2: it answers another request/],
-  "an answer with another value": [`${PUT}\n${DONE.replace(":1,", ":7,")}`, /line 2: its value does not answer/],
-  "time that goes back": [`${PUT}\n${DONE.replace(":2}", ":0.5}")}`, /line 2: time goes back, from 1 to 0.5/],
+  "a step that is none": [TXN.replace('"append"', '"add"'), /line 1: a step must be/],
+  "an answer to nothing": [DONE, /line 1: process 0 has no pending operation/],
+  "an answer twice": [`${PUT}\n${DONE}\n${DONE}`, /line 3: process 0 has no pending operation/],
+  "a second request before the answer": [
+    `${PUT}\n${PUT}`,
+    /line 2: process 0 has not completed the operation that it invoked on line 1/,
+  ],
+  "an answer to another request": [
+    `${PUT}\n${DONE.replace('"x"', '"y"')}`,
+    /line 2: this completion does not match the operation invoked on line 1/,
+  ],
+  "an answer with another value": [`${PUT}\n${DONE.replace(":1,", ":7,")}`, /line 2: "value" does not match/],
+  "time that goes back": [`${PUT}\n${DONE.replace(":2}", ":0.5}")}`, /line 2: "time" goes backwards, from 1 to 0.5/],
   "a list that is written as a whole": [
     `${PUT}\n${TXN.replace('"z"', '"x"')}`,
     /line 2: key "x" is both written and appended/,
@@ -120,8 +129,8 @@ t.test("for programs: one object", async (t) => {
 
 t.test("bad input: exit code 2, on stderr", async (t) => {
   t.match(check(["-"]), { status: 2, stdout: "", stderr: /the history is empty/ });
-  t.match(check(["-"], "hello"), { status: 2, stderr: /line 1: it is not JSON/ });
-  t.match(check([join(folder, "nowhere")]), { status: 2, stderr: /cannot read the file .*there is no such file/ });
+  t.match(check(["-"], "hello"), { status: 2, stderr: /line 1: it is not valid JSON/ });
+  t.match(check([join(folder, "nowhere")]), { status: 2, stderr: /cannot read the file .*no such file/ });
   t.match(check([folder]), { status: 2, stderr: /it is a folder/ });
   t.match(check([]), { status: 2, stderr: /missing required argument/ });
   t.match(check(["-", "--json"], "hello"), { status: 2, stderr: /^\{"error":/ });

@@ -63,9 +63,9 @@ t.test("every event is a line that says all of its request, and of its answer", 
 
 t.test("a history that could not be judged is not recorded", async (t) => {
   const recorder = new HistoryRecorder(file);
-  t.throws(() => recorder.ok(0), /waits for no answer/);
+  t.throws(() => recorder.ok(0), /has no pending operation/);
   recorder.invoke(0, { f: "get", key: "x" });
-  t.throws(() => recorder.invoke(0, { f: "get", key: "x" }), /already waits/);
+  t.throws(() => recorder.invoke(0, { f: "get", key: "x" }), /already has a pending operation/);
   recorder.close();
   t.equal(lines().length, 1);
 });

@@ -62,31 +62,34 @@ t.test("what a scan prints can be imported, and a cut one is told", async (t) =>
 
 t.test("two keys never become one", async (t) => {
   const big = '{"key":["acct",9007199254740992],"value":1}\n{"key":["acct",9007199254740993],"value":2}\n';
-  await t.rejects(importing(big), { message: /^line 2: 9007199254740993 cannot be held exactly/ });
+  await t.rejects(importing(big), { message: /^line 2: 9007199254740993 cannot be represented exactly/ });
   const latin = Buffer.from('{"key":"cust/M\xfcller","value":1}\n{"key":"cust/M\xf6ller","value":2}\n', "latin1");
-  await t.rejects(importing(latin), { message: /^line 1: it is not UTF-8/ });
+  await t.rejects(importing(latin), { message: /^line 1: the input is not UTF-8/ });
   t.same((await cluster.scan({ prefix: "cust/" })).entries, []);
   t.same((await cluster.scan({ prefix: ["acct"] })).entries, []);
 });
 
 /** A file, and what is said of it. */
 const REFUSED: [string, RegExp][] = [
-  ['{"constraint":{"prefix":"lim/","max":9007199254740993}}', /^line 1: 9007199254740993 cannot be held exactly/],
+  [
+    '{"constraint":{"prefix":"lim/","max":9007199254740993}}',
+    /^line 1: 9007199254740993 cannot be represented exactly/,
+  ],
   ['{"constraint":{"prefix":"lim/","max":"9"}}', /^line 1: max must be a number/],
-  ['{"key":"a","value":1e400}', /^line 1: 1e400 cannot be held exactly/],
+  ['{"key":"a","value":1e400}', /^line 1: 1e400 cannot be represented exactly/],
   ['{"key":"a","value":"\\ud800"}', /^line 1: value contains a lone surrogate/],
-  [`${ANN},\n${BOB},\n`, /^line 1: a comma stands behind the object; take it out: sed/],
-  ["sku,amount\n1,2\n", /^line 1: it looks like a table; .*--key 'stock\/\{sku\}'/],
-  ["sku;amount\n1;2\n", /^line 1: it looks like a table/],
+  [`${ANN},\n${BOB},\n`, /^line 1: the object is followed by a comma\. Remove the commas: sed/],
+  ["sku,amount\n1,2\n", /^line 1: the input looks like CSV\. .*--key 'stock\/\{sku\}'/],
+  ["sku;amount\n1;2\n", /^line 1: the input looks like CSV/],
   [`\`\`\`json\n${ANN}\n\`\`\``, /^line 1: it begins with a Markdown code fence/],
   [Buffer.from(ANN, "utf16le").toString(), /^line 1: it is UTF-16 without a byte-order mark/],
-  ['{"key":"a","value":"x}\n', /^line 1: it is not JSON: a text has no closing quote/],
-  ['{"key":"a",\n"value":{\n', /^line 1: the object that begins here does not end/],
+  ['{"key":"a","value":"x}\n', /^line 1: it is not valid JSON: a string has no closing quote/],
+  ['{"key":"a",\n"value":{\n', /^line 1: the object that starts here is never closed/],
   [`[${ANN}\n${BOB}]`, /^line 2: a comma is missing between two objects/],
-  [`[${ANN},\n]`, /^line 2: ",\\n]" stands outside of the objects/],
-  [`[${ANN}`, /^line 1: the array has no end/],
-  ["[1,2]", /^line 1: "\[1,2]" stands outside/],
-  [`[\n{\n"key":"a",\n"value":1,\n}]`, /^line 5: it is not JSON: a comma stands before }/],
+  [`[${ANN},\n]`, /^line 2: unexpected ",\\n]" outside an object/],
+  [`[${ANN}`, /^line 1: the array is never closed/],
+  ["[1,2]", /^line 1: unexpected "\[1,2]" outside an object/],
+  [`[\n{\n"key":"a",\n"value":1,\n}]`, /^line 5: it is not valid JSON: a trailing comma before } is not allowed/],
   [`[\n{"key":"a",\n"value":9007199254740993\n}]`, /^line 3: 9007199254740993/],
 ];
 
@@ -98,10 +101,10 @@ t.test("a refusal names line, cause and remedy", async (t) => {
 t.test("a refusal says what was imported, and how to go on", async (t) => {
   const many = Array.from({ length: 1200 }, (_, index) => `{"key":"many/${index}","value":${index}}`);
   const lined = [...many, "nonsense"].join("\n");
-  await t.rejects(importing(lined), { message: /1,000 keys .*all up to line 1000 .*go on with --skip 1000$/ });
+  await t.rejects(importing(lined), { message: /1,000 keys .*Everything up to line 1000 .*Resume with --skip 1000$/ });
   t.match(await importing([...many, BOB].join("\n"), 1000), { keys: 201 });
   const array = `[${[...many, '{"key":""}'].join(",")}]`;
-  await t.rejects(importing(array), { message: /1,000 keys .*import all of it again, which changes nothing/ });
+  await t.rejects(importing(array), { message: /1,000 keys .*It is safe to run the whole import again/ });
 });
 
 t.test("of an endless array one object is read after the other", async (t) => {

@@ -77,23 +77,26 @@ t.test("a mistake names its line, and nothing behind it is written", async (t) =
   const refused = async (text: string, message: RegExp) => t.rejects(importing(text), { name: "Problem", message });
   await refused(
     '{"key":"one","value":1}\nnonsense\n',
-    /^line 2: it is not JSON: "nonsense" is unknown here.*; nothing was imported$/,
+    /^line 2: it is not valid JSON: unexpected "nonsense".*\. Nothing was imported$/,
   );
   t.match(await target.get("one"), { value: undefined });
   await refused('{"key":"","value":1}', /^line 1: .*must not be empty/);
-  await refused('{"key":"a"}', /^line 1: a key has a value or bytes/);
+  await refused('{"key":"a"}', /^line 1: a line with "key" must have exactly one of "value" and "bytes"/);
   await refused('{"key":"a","vale":1}', /^line 1: .*unknown field "vale"/);
   await refused('{"key":"a","bytes":"?"}', /base64/);
-  await refused('{"kee":"a"}', /a line has a key, a file or a constraint/);
+  await refused('{"kee":"a"}', /expected a key, a file or a constraint/);
   await refused('{"key":"stock/1","value":-1}', /constraint.*min 0/);
-  await refused('{"more":"AAAA"}', /did not begin/);
-  await refused(`{"file":"f","size":9,"digest":"${"0".repeat(64)}"}\n{"more":"AAAA"}\n`, /end too early/);
+  await refused('{"more":"AAAA"}', /no file starts before it/);
+  await refused(
+    `{"file":"f","size":9,"digest":"${"0".repeat(64)}"}\n{"more":"AAAA"}\n`,
+    /ends before the content of this file is complete/,
+  );
   await refused('{"export":{"format":9}}', /format 9/);
   const large = Array.from({ length: 1200 }, (_, index) => `{"key":"many/${index}","value":${index}}`);
-  await refused([...large, "nonsense"].join("\n"), /^line 1201: .*all up to line 1000 .*--skip 1000/);
+  await refused([...large, "nonsense"].join("\n"), /^line 1201: .*Everything up to line 1000 .*--skip 1000/);
   t.match(await importing([...large, '{"key":"last","value":1}'].join("\n"), 1000), { keys: 201 });
   const cut = (await textOf(source)).split("\n").slice(0, 4).join("\n");
-  await refused(cut, /ended too early/);
+  await refused(cut, /the export is truncated/);
 });
 
 t.test("the commands: a stopped folder, a backup, another folder", async (t) => {
@@ -110,7 +113,7 @@ t.test("the commands: a stopped folder, a backup, another folder", async (t) => 
   ]);
   t.match(JSON.parse(checked.out.toString()), { whole: true, keys: 5, files: 3 });
   t.match(restored.out.toString(), /^restored is cluster [0-9a-f]{16} with 2 replicas: 5 keys and 3 files of /);
-  t.match([none.code, none.err], [3, /holds no cluster/]);
+  t.match([none.code, none.err], [3, /there is no cluster in/]);
   t.notOk(existsSync(join(folder, "nowhere")) || existsSync(join(folder, "none.ayes")), "and makes none");
   const [lined, table, nothing, compacted] = await Promise.all([
     shell.run(["export", "all.ayes"]),
@@ -121,7 +124,7 @@ t.test("the commands: a stopped folder, a backup, another folder", async (t) => 
   t.match(lined.out.toString(), /^\{"export".*\n\{"end":\{"keys":5,"files":3\}\}\n$/s);
   t.equal(table.out.toString(), "\ufeffkey,value\nstock/1,3\n");
   t.match([table.code, table.err], [0, /1 value without fields; .*--key '\{key\}' --types value:number$/ms]);
-  t.match([nothing.code, nothing.out.length, nothing.err], [1, 0, /no key begins with none/]);
+  t.match([nothing.code, nothing.out.length, nothing.err], [1, 0, /no key starts with none/]);
   t.equal(compacted.out.toString().trim().split("\n").length, 3);
   writeFileSync(join(folder, "restored", "note"), "");
   writeFileSync(join(folder, "cut.ayes"), readFileSync(join(folder, "all.ayes")).subarray(0, -100));
@@ -132,8 +135,8 @@ t.test("the commands: a stopped folder, a backup, another folder", async (t) => 
     shell.run(["backup", await silentUrl()]),
     shell.run(["restore", "cut.ayes", "other"]),
   ]);
-  t.match([lost.code, lost.err], [2, /^error: "nowhere\/b\.ayes": it does not exist$/m]);
-  t.match([unnamed.code, unnamed.err], [2, /name the file/]);
-  t.match([cut.code, cut.err], [3, /the backup cannot be used: .*; take another one/]);
+  t.match([lost.code, lost.err], [2, /^error: "nowhere\/b\.ayes": no such file or folder$/m]);
+  t.match([unnamed.code, unnamed.err], [2, /the name of the backup file is missing/]);
+  t.match([cut.code, cut.err], [3, /the backup is incomplete: .*\. Use another backup/]);
   t.notOk(existsSync(join(folder, "other")));
 });

@@ -51,7 +51,7 @@ t.test("two with certificates share what is changed, and one of another cluster 
   const second = await start(1);
   await second.ask("get s\n", /resp u1/);
   await start(2, "others");
-  const refusal = /a link was refused: a certificate is for .*ayes:\/\/others\/p2/;
+  const refusal = /a connection was refused: the certificate is for .*ayes:\/\/others\/p2/;
   await until("who is of another cluster is refused", () => refusal.test(first.complaints()));
   await first.ask("add s u2\n", /ack commit/);
   await second.ask("get s\n", /resp u2/);

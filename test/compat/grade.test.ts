@@ -55,24 +55,20 @@ t.test("what is wrong does not pass, and it is said where", async (t) => {
   const text = "0 start 2 PORT\n0 add s u\n0 get s\n";
   const lonely = `exec ${process.execPath} ${LONELY} "$@"`;
   const wrong: [why: string, text: string, expected: string, more?: Special][] = [
-    ["line 3, 0 get s: expected x, printed u", text, "x\n"],
-    ["line 3, 0 get s: expected u, printed nothing", text, "u\nu\n"],
-    ["line 3, 0 get s: expected nothing, printed u", text, ""],
+    ["line 3, 0 get s: expected x, but got u", text, "x\n"],
+    ["line 3, 0 get s: expected u, but got nothing", text, "u\nu\n"],
+    ["line 3, 0 get s: expected nothing, but got u", text, ""],
     [
-      "line 5, -1 get s: nobody who is alive says that it is the coordinator within 2 s",
+      "line 5, -1 get s: no running process announced itself as the coordinator within 2 s",
       `${text}0 crash\n-1 get s`,
       "u\n",
     ],
     ["line 4, 1 get s: process 1 was never started", `${text}1 get s\n`, "u\n"],
     ["line 1, 0 start 2 ", text, "u\n", { command: "exec sleep 5", startMs: 100 }],
-    ["line 2, 0 add s u: there is no answer within 2 s", text, "u\n", { command: `LONELY_HOLDS=1 ${lonely}` }],
+    ["line 2, 0 add s u: no response arrived within 2 s", text, "u\n", { command: `LONELY_HOLDS=1 ${lonely}` }],
+    ["line 4, 0 add t: expected nothing, but got ['error', 'usage:', 'add', 'SONG', 'URL']", `${text}0 add t\n`, "u\n"],
     [
-      "line 4, 0 add t: expected nothing, printed ['error', 'it', 'is:', 'add', 'SONG', 'URL']",
-      `${text}0 add t\n`,
-      "u\n",
-    ],
-    [
-      "line 2, 0 add s u: there is no answer within 2 s",
+      "line 2, 0 add s u: no response arrived within 2 s",
       text,
       "u\n",
       { framing: "length", command: `AYES_COMPAT_FRAMING=line ${lonely}` },
@@ -113,7 +109,9 @@ t.test("answers are cut anywhere in both framings", async (t) => {
       t.same(answers, ["coordinator 1", "resp ü-1", "ack commit"], `${framing}, in pieces of ${size}`);
     }
   }
-  t.throws(() => [...new AnswerReader("length").push(Buffer.from("ack commit\n1-"))], { message: /no length/ });
+  t.throws(() => [...new AnswerReader("length").push(Buffer.from("ack commit\n1-"))], {
+    message: /not a valid length prefix/,
+  });
 });
 
 t.test("every script of ours is complete: who is spoken to was started, each get has its line", async (t) => {

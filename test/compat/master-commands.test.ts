@@ -32,24 +32,24 @@ t.test("every command of the project is understood", async (t) => {
 
 t.test("a line that is no command says why, in one line", async (t) => {
   const lines: Record<string, string> = {
-    "add song": "it is: add SONG URL",
-    "add song url more": "it is: add SONG URL",
-    add: "it is: add SONG URL",
-    "delete a b": "it is: delete SONG",
-    get: "it is: get SONG",
-    "crash now": "it is: crash",
-    "vote YES": "it is: vote NO",
-    "vote no": "it is: vote NO",
-    "crashAfterVote 1": "it is: crashAfterVote",
-    "crashVoteREQ 3": "3 is no process: ids are 0 to 2",
-    "crashPartialCommit 1 -1": "-1 is no process: ids are 0 to 2",
-    "crashPartialPreCommit 1,2": "1,2 is no process: ids are 0 to 2",
-    "crashPartialPreCommit 99999999999999999999": "99999999999999999999 is no process: ids are 0 to 2",
+    "add song": "usage: add SONG URL",
+    "add song url more": "usage: add SONG URL",
+    add: "usage: add SONG URL",
+    "delete a b": "usage: delete SONG",
+    get: "usage: get SONG",
+    "crash now": "usage: crash",
+    "vote YES": "usage: vote NO",
+    "vote no": "usage: vote NO",
+    "crashAfterVote 1": "usage: crashAfterVote",
+    "crashVoteREQ 3": "3 is not a process id. The ids are 0 to 2",
+    "crashPartialCommit 1 -1": "-1 is not a process id. The ids are 0 to 2",
+    "crashPartialPreCommit 1,2": "1,2 is not a process id. The ids are 0 to 2",
+    "crashPartialPreCommit 99999999999999999999": "99999999999999999999 is not a process id. The ids are 0 to 2",
     "ADD song url": "unknown command ADD",
     toString: "unknown command toString",
     constructor: "unknown command constructor",
     "0 add song url": "unknown command 0",
-    [`get ${"x".repeat(1025)}`]: "a song of 1025 bytes; the limit is 1024",
+    [`get ${"x".repeat(1025)}`]: "the song name has 1025 bytes, but the limit is 1024",
     ["x".repeat(100)]: `unknown command ${"x".repeat(40)}...`,
   };
   for (const [line, why] of Object.entries(lines)) {
@@ -72,10 +72,10 @@ t.test("lines are cut anywhere, come several at once, and are bounded", async (t
   t.same([...reader.push(Buffer.from("x".repeat(LINE_LIMIT_BYTES)))], []);
   t.same([...reader.push(Buffer.from("\n"))], [{ text: "x".repeat(LINE_LIMIT_BYTES) }], "the longest line");
   for (let chunk = 0; chunk < 40; chunk += 1) t.same([...reader.push(Buffer.alloc(LINE_LIMIT_BYTES, "x"))], []);
-  const flaw = `a line of ${40 * LINE_LIMIT_BYTES} bytes; the limit is ${LINE_LIMIT_BYTES}`;
+  const flaw = `the line has ${40 * LINE_LIMIT_BYTES} bytes, but the limit is ${LINE_LIMIT_BYTES}`;
   t.same([...reader.push(Buffer.from("\nget s\n"))], [{ flaw }, { text: "get s" }], "the next line is heard");
   const bytes = Buffer.from([0x67, 0xff, 0x0a]);
-  t.same([...reader.push(bytes)], [{ flaw: "a line that is no UTF-8" }]);
+  t.same([...reader.push(bytes)], [{ flaw: "the line is not valid UTF-8" }]);
 });
 
 t.test("answers in both framings", async (t) => {
@@ -138,8 +138,8 @@ t.test("a coordinator does what the master says, and what is wrong changes nothi
     ...["arm partial-vote-request [1]", "arm after-precommit-ack", "get s", "crash"],
   ]);
   const errors = [
-    ...["error it is: add SONG URL", "ack abort", "error it is: get SONG", "resp NONE"],
-    ...["error unknown command nonsense", "error 7 is no process: ids are 0 to 2"],
+    ...["error usage: add SONG URL", "ack abort", "error usage: get SONG", "resp NONE"],
+    ...["error unknown command nonsense", "error 7 is not a process id. The ids are 0 to 2"],
   ];
   t.same(said().split("\n").slice(-8, -2), errors, "an answer is owed to some lines, however wrong");
   t.equal(complaints.length, 4);
@@ -151,12 +151,12 @@ t.test("another process says who leads, and becomes coordinator when it is time"
   const { socket, said } = await master(t, number);
   socket.write("add s u\ndelete s\ncrashPartialCommit 1\nget s\n");
   await until("it is answered", () => said().endsWith("resp NONE\n"));
-  const why = "error process 0 is not the coordinator: process 2 leads\n";
+  const why = "error process 0 is not the coordinator: the coordinator is process 2\n";
   t.equal(said(), `${why}ack abort\n${why}ack abort\n${why}resp NONE\n`);
   t.same(recorder.asked, ["get s"]);
   recorder.leads = undefined;
   socket.write("add s u\n");
-  await until("it is answered", () => said().includes("nobody leads yet\nack abort\n"));
+  await until("it is answered", () => said().includes("no coordinator has been elected yet\nack abort\n"));
   recorder.lead(0);
   await until("it is announced", () => said().endsWith("coordinator 0\n"));
 });
@@ -200,6 +200,6 @@ t.test("a port in use is a mistake that can be read", async (t) => {
   const taken = createServer().listen(number, "127.0.0.1");
   t.teardown(() => taken.close());
   await until("it is taken", () => taken.listening);
-  const why = `port ${number} for the master is in use; take another one`;
+  const why = `port ${number} for the master is in use. Choose another port`;
   await t.rejects(new MasterPort("line").listen(number), { name: "Problem", message: why });
 });

@@ -40,10 +40,14 @@ t.test("a whole class", { skip }, async (t) => {
   const results = out.split("\n").flatMap((line) => (line === "" ? [] : [JSON.parse(line)]));
   t.match(results, [
     { program: "ann", passed: 1, of: 1, failed: [] },
-    { program: "bob", passed: 0, failed: [{ script, why: /^line 6, asked t1: it does not ask/ }] },
-    { program: "cy", passed: 0, failed: [{ script, why: "line 9, get a -> 1: it has no value" }] },
-    { program: "dan", passed: 0, failed: [{ why: /^line 2, start: it ended with 1; it wrote: .*No module/s }] },
-    { program: "nobody", passed: 0, failed: [{ why: /nobody is no folder/ }] },
+    { program: "bob", passed: 0, failed: [{ script, why: /^line 6, asked t1: the participant did not ask/ }] },
+    { program: "cy", passed: 0, failed: [{ script, why: "line 9, get a -> 1: the participant returned no value" }] },
+    {
+      program: "dan",
+      passed: 0,
+      failed: [{ why: /^line 2, start: the participant exited with code 1\. Its last output was: .*No module/s }],
+    },
+    { program: "nobody", passed: 0, failed: [{ why: /nobody is not a folder/ }] },
   ]);
 });
 
@@ -67,7 +71,7 @@ t.test("the example passes, and what is no program is told", { skip }, async (t)
   const passed = await runAyes(folder, ["grade", "ann", "--start", "20000", "--at-once", "4", ...only]);
   t.match(passed, { code: 0, out: new RegExp(`\\n${only.length / 2} of ${only.length / 2} scripts passed\\n$`) });
   mkdirSync(`${folder}/empty`);
-  t.match(await runAyes(folder, ["grade", "empty"]), { code: 2, err: /neither a program `participant` nor `process`/ });
+  t.match(await runAyes(folder, ["grade", "empty"]), { code: 2, err: /no program named `participant` or `process`/ });
 });
 
 t.test("a line that is no step is refused with its number", async (t) => {

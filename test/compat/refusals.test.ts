@@ -56,16 +56,16 @@ t.test("another machine is refused with the reason, and nothing is made", async 
   const child = run();
   const said = await refusal(child);
   t.equal(child.exitCode, 2);
-  t.match(said, /192\.0\.2\.1 is not of this machine alone\. Three-phase commit .* --accept-unsafe-3pc/s);
+  t.match(said, /192\.0\.2\.1 is not a loopback address\. Three-phase commit .* --accept-unsafe-3pc/s);
   t.notOk(existsSync(join(cwd, "ayes-compat")));
 });
 
 t.test("with the risk accepted it still wants to know who is who", async (t) => {
   const far = ["--hosts", "127.0.0.1,192.0.2.1", "--accept-unsafe-3pc"];
   const missing: [string[], RegExp][] = [
-    [[], /192\.0\.2\.1 can be reached from other machines: say --cluster NAME/],
-    [["--cluster", "songs"], /192\.0\.2\.1 needs all of --tls-cert, --tls-key and --tls-ca/],
-    [["--cluster", "so/ngs"], /--cluster: a name has/],
+    [[], /192\.0\.2\.1 can be reached from other machines\. Pass the same --cluster NAME/],
+    [["--cluster", "songs"], /192\.0\.2\.1 requires --tls-cert, --tls-key and --tls-ca/],
+    [["--cluster", "so/ngs"], /--cluster must be 1 to 64 letters/],
     [["--cluster", "songs", "--tls-cert", "/no", "--tls-key", "/no", "--tls-ca", "/no"], /--tls-cert: ENOENT/],
   ];
   for (const [more, why] of missing) {

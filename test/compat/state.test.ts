@@ -60,11 +60,11 @@ t.test("one that is dead has let go, even when nobody has asked how it ended", a
 t.test("a folder of something else is refused and left alone", async (t) => {
   const data = temporaryFolder(t);
   writeFileSync(join(data, "compat.json"), "{}");
-  t.throws(() => takeState(data, 0, 3), { name: "Problem", message: /not ours/ });
-  t.throws(() => cleanState(data), { name: "Problem", message: /nothing is removed/ });
+  t.throws(() => takeState(data, 0, 3), { name: "Problem", message: /that `ayes compat` did not write/ });
+  t.throws(() => cleanState(data), { name: "Problem", message: /Nothing was removed/ });
   t.ok(existsSync(join(data, "compat.json")));
   writeFileSync(join(data, "file"), "");
-  t.throws(() => takeState(join(data, "file"), 0, 3), { name: "Problem", message: /cannot be written/ });
+  t.throws(() => takeState(join(data, "file"), 0, 3), { name: "Problem", message: /cannot write to the data folder/ });
 });
 
 t.test("clean stops the processes of the folder and nobody else", async (t) => {
@@ -87,7 +87,7 @@ t.test("the scripts work from any folder, through links, and say what is wrong",
   symlinkSync("first", join(cwd, "process"));
   symlinkSync(join(SCRIPTS, "stopall"), join(cwd, "stopall"));
   const wrong: [string[], RegExp][] = [
-    [["3", "3", "10002"], /process 3 is none of 3/],
+    [["3", "3", "10002"], /process id 3 is out of range\. With n = 3/],
     [["x", "3", "10002"], /argument 'id'/],
     [["0", "0", "10002"], /argument 'n'/],
     [["0", "3", "123456"], /argument 'masterPort'/],
@@ -105,6 +105,6 @@ t.test("the scripts work from any folder, through links, and say what is wrong",
   t.match(await run("./process", ["1", "3", "10002"], cwd), { code: 2, err: /n = 2, not 3/ });
   const child = await taker(t, join(temporaryFolder(t), "unused"), 0);
   writeFileSync(join(cwd, "ayes-compat", "process-0", "lock"), JSON.stringify({ pid: child.pid, startedAt: "then" }));
-  t.match(await run("./stopall", [], cwd), { code: 0, err: /is clean; 0 processes were stopped/ });
+  t.match(await run("./stopall", [], cwd), { code: 0, err: /cleaned .* and stopped 0 processes/ });
   t.notOk(existsSync(join(cwd, "ayes-compat")));
 });

@@ -31,7 +31,7 @@ t.test("a no is for what is asked next, and says why", async (t) => {
   voter.vetoNext();
   voter.vetoNext();
   const no = voter.consider(asked(deleting("s")));
-  t.same(no, { kind: "verdict", txn: "t", attempt: 7, yes: false, detail: "the master said so" });
+  t.same(no, { kind: "verdict", txn: "t", attempt: 7, yes: false, detail: "the master ordered a no vote" });
   t.ok(voter.consider(asked(adding("s", "x".repeat(10_000)))).yes);
 });
 
@@ -45,6 +45,8 @@ t.test("processes are on this machine, unless it is said that the risk is known"
   const far = /192\.0\.2\.1 .*Three-phase commit .*decide differently.* --accept-unsafe-3pc$/;
   t.throws(() => checkHosts(["127.0.0.1", "192.0.2.1"], 2, false), { name: "Problem", message: far });
   t.same(checkHosts(["127.0.0.1", "192.0.2.1"], 2, true), ["127.0.0.1", "192.0.2.1"]);
-  t.throws(() => checkHosts(["127.0.0.1"], 2, true), { message: "--hosts names 1 addresses for 2 processes" });
-  t.throws(() => checkHosts(["127.1", "localhost"], 2, true), { message: '--hosts: "127.1" is no IP address' });
+  t.throws(() => checkHosts(["127.0.0.1"], 2, true), {
+    message: "--hosts needs one address for each of the 2 processes, but has 1",
+  });
+  t.throws(() => checkHosts(["127.1", "localhost"], 2, true), { message: '--hosts: "127.1" is not an IP address' });
 });

@@ -37,7 +37,7 @@ t.test("it is cut off, and runs on", async (t) => {
     nodes.find(({ id }) => id === "B"),
     { state: "up", epoch: before?.epoch, restarts: 0 },
   );
-  t.match(lives.filter(({ node }) => node === "B").at(-1), { state: "up", reason: /cut off/ });
+  t.match(lives.filter(({ node }) => node === "B").at(-1), { state: "up", reason: /unreachable, but kept running/ });
   t.notOk(told.some(({ event }) => event === "node-restarted"));
   t.equal((await cluster.put("a", 1)).outcome, "committed");
 });

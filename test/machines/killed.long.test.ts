@@ -153,8 +153,8 @@ t.test("in three-phase commit the participants end without their coordinator wha
 
 t.test("who has no certificate of the authority, or that of another machine, is refused in words", async (t) => {
   const status = await runAyes(folder, ["status", "--url", `https://${places.B}`, "--ca", "certs/B/ca.pem"]);
-  t.match(status, { code: 2, err: /no certificate of its authority was shown/ });
+  t.match(status, { code: 2, err: /did not present a certificate from the cluster's certificate authority/ });
   t.equal((await runAyes(folder, ["cert", "--out", "others", "A=127.0.0.1", "B=127.0.0.1"])).code, 0);
   const impostor = ["participant", "--id", "C", "--listen", "127.0.0.1:0", "--data", "d", "--cert", "certs/B"];
-  t.match(await runAyes(folder, impostor), { code: 2, err: /is for the node B, not for C/ });
+  t.match(await runAyes(folder, impostor), { code: 2, err: /was issued for node B, not for C/ });
 });

@@ -50,5 +50,5 @@ t.test("what is no frame ends the line", async (t) => {
   const [near, far] = await connected(t);
   const ended = new Promise<string>((resolve) => new Line(far, NOTHING).open({ ...ignore, end: resolve }));
   near.write("GET / HTTP/1.1\r\nhost: localhost\r\n\r\n");
-  t.match(await ended, /says what cannot be understood/);
+  t.match(await ended, /sent an invalid message/);
 });

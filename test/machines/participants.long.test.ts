@@ -46,7 +46,7 @@ t.teardown(() => Promise.all([...running.keys()].map(stop)));
 await Promise.all([start("B"), start("C")]);
 
 t.test("they commit, and each tells what it knows", async (t) => {
-  await t.rejects(knownTo("B"), /waits for its coordinator to greet it/);
+  await t.rejects(knownTo("B"), /is waiting for its coordinator to connect/);
   const cluster = await open({ data, participants: places });
   t.match(await cluster.transact([{ op: "put", key: "balance", value: 1000 }], { id: "TX1" }), {
     outcome: "committed",
@@ -116,7 +116,7 @@ t.test("a participant that is away stops writes, and is found again", async (t) 
     why: { code: "unavailable", node: "B" },
   });
   t.match(await cluster.get("balance"), { value: 1000 }, "reads go on");
-  await t.rejects(cluster.verify(), { code: "unavailable", message: /B is away/ });
+  await t.rejects(cluster.verify(), { code: "unavailable", message: /B is unavailable/ });
   await start("B");
   await until("it is back", async () => (await stateOf(cluster, "B")) === "up");
   t.match(await cluster.put("balance", 2), { outcome: "committed" });
@@ -140,7 +140,7 @@ t.test("a participant serves only its own cluster, with its own name and data", 
   await t.rejects(another, { code: "foreign-store", message: /belongs to another cluster/ });
   const misnamed = { B: places.C ?? "", C: places.B ?? "" };
   await t.rejects(open({ data: `${folder}/misnamed`, participants: misnamed }), {
-    message: /participant . is there, not/,
+    message: /the participant at this address is ., not/,
   });
   await t.rejects(open({ data, participants: { ...places, D: places.C ?? "" } }), { code: "wrong-cluster" });
   await stop("B");
@@ -167,10 +167,10 @@ t.test("a participant that has lost its folder gets a copy of another one", asyn
   const cluster = await open({ data, participants: places, log });
   t.teardown(() => cluster.close());
   const [, lost] = (await cluster.status()).nodes;
-  t.match(lost, { id: "B", state: "gave-up", reason: /the data of B are gone/, next: /ayes repair B/ });
+  t.match(lost, { id: "B", state: "gave-up", reason: /participant B has lost its data/, next: /ayes repair B/ });
   await t.rejects(cluster.repair("C"), { code: "invalid", message: /C is up/ });
   t.match(await cluster.repair("B"), { node: "B", source: "C" });
-  t.match(damages, [/the data of B are gone/], "a repair is no damage");
+  t.match(damages, [/participant B has lost its data/], "a repair is no damage");
   t.match(await cluster.get("balance", { replica: "B" }), { value: 2 });
   t.match(await cluster.put("balance", 3), { outcome: "committed" });
   await stop("B");
@@ -183,10 +183,13 @@ t.test("another machine takes the place of one that is lost, and the lost one is
   const cluster = await open({ data, participants: places });
   const before = { ...places };
   const replace = (at?: string) => cluster.nodes.replace("B", { at });
-  await t.rejects(replace("127.0.0.1:1"), { code: "invalid", message: /B is up at .*: stop it there first/ });
+  await t.rejects(replace("127.0.0.1:1"), {
+    code: "invalid",
+    message: /B is still running at .*\. Stop it there permanently/,
+  });
   await stop("B");
   await until("it is missed", async () => (await stateOf(cluster, "B")) === "down");
-  await t.rejects(replace(), { code: "unavailable", message: /nothing listens there.*nothing has changed/ });
+  await t.rejects(replace(), { code: "unavailable", message: /nothing is listening there.*Nothing was changed/ });
   await t.rejects(replace(places.C), { code: "unavailable", message: /participant C is there/ });
   places.B = "127.0.0.1:0";
   await start("B", "another-machine");
@@ -198,9 +201,9 @@ t.test("another machine takes the place of one that is lost, and the lost one is
   const log = ({ event, says }: LogEntry) => said.push(`${event} ${says}`);
   const old = await startParticipant({ id: "B", listen: before.B ?? "", data: `${folder}/emptied`, log });
   t.teardown(() => old.close());
-  await until("C refuses it", () => said.some((line) => /^neighbour-refuses .*C knows B at/.test(line)));
+  await until("C refuses it", () => said.some((line) => /^neighbour-refuses .*C expects B at/.test(line)));
   const again = await open({ data, participants: before, log });
-  t.ok(said.some((line) => line.startsWith("participant-moved B was replaced and is at")));
+  t.ok(said.some((line) => line.startsWith("participant-moved B was replaced and is now at")));
   t.teardown(() => again.close());
   t.match(await again.get("balance", { replica: "B" }), { value: 4 }, "an address that was given up is not used again");
   t.match(await again.put("balance", 5), { outcome: "committed" });
@@ -208,7 +211,7 @@ t.test("another machine takes the place of one that is lost, and the lost one is
   await stop("B");
   await until("it is missed again", async () => (await stateOf(again, "B")) === "down");
   const stale = again.nodes.replace("B", { at: before.B });
-  await t.rejects(stale, { code: "unavailable", message: /participant B has data there already/ });
+  await t.rejects(stale, { code: "unavailable", message: /participant B already has data in/ });
 });
 
 t.test("beyond this computer nothing is reached or served without certificates", async (t) => {

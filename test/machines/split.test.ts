@@ -36,9 +36,9 @@ t.test("a replica that differs is named, and gets a new store as advised", async
   t.teardown(() => cluster.close().then(() => Promise.all(Object.keys(places).map(stop))));
   const { nodes, differences } = await cluster.verify();
   t.same(differences, [{ key: "a", nodes: ["C"] }]);
-  const advice = /stop C, remove its folder, start it, and then `ayes repair C`/;
+  const advice = /stop C, delete its data folder and start it again\. Then run `ayes repair C`/;
   t.match(nodes.find(({ node }) => node === "C")?.next, advice);
-  t.match(nodeOf(await cluster.status(), "C"), { reason: /other data/, next: advice });
+  t.match(nodeOf(await cluster.status(), "C"), { reason: /has data that differs/, next: advice });
   t.match(
     told.find(({ event }) => event === "replica-differs"),
     { node: "C", says: advice },
