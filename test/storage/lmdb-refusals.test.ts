@@ -144,7 +144,7 @@ t.test("a store of another format is refused", async (t) => {
   );
   refused(t, folder, {
     code: "other-version",
-    message: new RegExp(`format ${FORMAT + 1}; this version of ayes reads ${FORMAT}`),
+    message: new RegExp(`format ${FORMAT + 1}, and this version of Ayes reads format ${FORMAT}`),
   });
 });
 

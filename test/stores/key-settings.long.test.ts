@@ -216,7 +216,7 @@ t.test("databases that only speak the protocol cannot hold keys", async (t) => {
       await using shop = await join({ db: database.store({ options: "-c search_path=public,pg_catalog" }) });
       await t.rejects(shop.put("a", 1), {
         code: "invalid",
-        message: new RegExp(`^${name} cannot hold keys or jobs, because`),
+        message: new RegExp(`^database "db": ${name} cannot hold keys or jobs, because`),
       });
       t.same(await database.query("select 1 from pg_tables where tablename = 'ayes_keys'"), []);
     }
