@@ -78,12 +78,12 @@ t.test("a folder that is named like a value with its comment is not given up in 
 t.test("mistakes name their place, and nothing is opened", async (t) => {
   const latin = Buffer.from("port = 1\n# M\xfcller\n", "latin1");
   const mistakes: [string | Buffer, Record<string, string>, RegExp][] = [
-    [latin, {}, /wrong\.conf:2: it is not UTF-8; save it as UTF-8/],
+    [latin, {}, /wrong\.conf:2: the input is not UTF-8\. Save it as UTF-8/],
     [Buffer.from("port = 1\n", "utf16le"), {}, /wrong\.conf:1: the file is UTF-16 without a byte-order mark/],
     ["port = # none", {}, /wrong\.conf:1: port has no value/],
     ["port =", {}, /wrong\.conf:1: port has no value/],
     ["", { AYES_PORT: "x" }, /AYES_PORT: invalid value "x" for port\. Expected a port from 0 to 65535/],
-    ["replicas = 2\nhosts = clouds", {}, /wrong\.conf:2: hosts cannot be "clouds"\. .*threads, processes/],
+    ["replicas = 2\nhosts = clouds", {}, /wrong\.conf:2: invalid value "clouds" for hosts\. .*threads, processes/],
     ["chaos = perhaps", {}, /wrong\.conf:1: invalid value "perhaps" for chaos\. Expected true or false/],
     ["prot = 1", {}, /wrong\.conf:1: unknown option "prot"\. Did you mean port\?/],
     ["port 1", {}, /wrong\.conf:1: expected a line of the form `name = value`/],

@@ -64,7 +64,7 @@ t.test("mistakes have exit codes, and no stack trace", async (t) => {
     [["cp", "a", "b"], 2, /the source or the target must be a path in the cluster, written as ayes:PATH/],
     [["cp", "web", "ayes:x"], 2, /"web" is a folder\. Copy it with -r/],
     [["cp", "--delete", "b.bin", "ayes:x"], 2, /--delete requires -r/],
-    [["cp", "ayes:none", "x"], 1, /there is no file "none"/],
+    [["cp", "ayes:none", "x"], 1, /file "none" does not exist/],
     [["cp", "-r", "ayes:none", "x"], 1, /there are no files in "ayes:none\/"/],
     [["cp", "b.bin", "ayes:web/index.html/x"], 1, /the same path would be both a file and a folder/],
     [
@@ -72,7 +72,7 @@ t.test("mistakes have exit codes, and no stack trace", async (t) => {
       2,
       /there is no local file "not there"\. To write a string, put it in quotes or use --text/,
     ],
-    [["read", "none"], 1, /there is no file "none"/],
+    [["read", "none"], 1, /file "none" does not exist/],
   ];
   const checked = mistakes.map(async ([words, code, message]) => {
     const ran = await shell.run(words);

@@ -79,7 +79,9 @@ t.test("rights: others may look in, files of somebody else, a folder that cannot
   chmodSync(copy, 0o700);
   if (process.getuid?.() === 0) {
     chownSync(join(copy, "epochs.json"), 65_534, 65_534);
-    t.match(await look(rights, { folder: copy }), [{ says: /1 file.* another user .*epochs\.json/, fix: /chown -R/ }]);
+    t.match(await look(rights, { folder: copy }), [
+      { says: /1 file has a different owner .*epochs\.json/, fix: /chown -R/ },
+    ]);
   } else {
     t.match(await look(rights, { folder: "/ayes", ground: "/" }), [{ says: /do not have write permission for \// }]);
   }
@@ -87,13 +89,17 @@ t.test("rights: others may look in, files of somebody else, a folder that cannot
 
 t.test("stores: a cut one, one of another version", async (t) => {
   const copy = copyFor(t);
-  t.match(await look(stores, { folder: copy }), [{ says: "all 2 can be opened" }]);
+  t.match(await look(stores, { folder: copy }), [{ says: "the storage of all 2 nodes can be opened" }]);
   truncateSync(join(copy, "nodes", "n1", "lmdb", "data.mdb"), 4096);
   t.match(await look(stores, { folder: copy }), [{ says: /^n1: .*truncated/, fix: /ayes repair/ }]);
   const shape = JSON.parse(readFileSync(join(copy, "cluster.json"), "utf8"));
   writeFileSync(join(copy, "cluster.json"), JSON.stringify({ ...shape, format: 99 }));
   const ran = await runAyes(folder, ["doctor", copy, "--port", "0", "--quiet"]);
-  t.match(ran, { code: 1, out: /^finding\tstores\t.*has format 99, .*\tuse a matching version of Ayes\n$/, err: "" });
+  t.match(ran, {
+    code: 1,
+    out: /^finding\tstores\t.*has data format 99, .*\tuse a matching version of Ayes\n$/,
+    err: "",
+  });
 });
 
 t.test("clock: behind the data, never set, jumping", async (t) => {
@@ -144,7 +150,9 @@ t.test("space: a disk that is full; rights: one that is read-only", asRoot, asyn
   const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", small]);
   if (mounted.status !== 0) return t.comment("this root may not mount");
   t.teardown(() => spawnSync("umount", [small]));
-  t.match(await look(space, { folder: small }), [{ says: /8\.0 MiB are free .*less than 1\.0 GiB/, fix: /free some/ }]);
+  t.match(await look(space, { folder: small }), [
+    { says: /8\.0 MiB of disk space is free .*less than 1\.0 GiB/, fix: /free some/ },
+  ]);
   spawnSync("mount", ["-o", "remount,ro", small]);
   t.match(await look(rights, { folder: small }), [{ says: /you do not have write permission/ }]);
 });
@@ -159,9 +167,9 @@ t.test("limits of files, threads and address space", async (t) => {
     .split("\n")
     .map((line) => line.split("\t").slice(1));
   t.match(checks, [
-    ["limits", /256 files open/, /ulimit -n/],
+    ["limits", /256 open files/, /ulimit -n/],
     ["limits", /200 threads/, /ulimit -u/],
-    ["limits", /map 38 GiB at most/, /ulimit -v/],
+    ["limits", /limited to 38 GiB of address space/, /ulimit -v/],
   ]);
 });
 
@@ -191,11 +199,11 @@ t.test("a certificate that ends soon, has ended, is not there, or has another ke
   writeFileSync(tlsKey, await make(100));
   t.match(await look(certificate, { tlsCert, tlsKey }), [{ says: /valid until/, fix: undefined }]);
   await make(3.5);
-  t.match(await look(certificate, { tlsCert }), [{ says: /3 days from now/, fix: /a new one/ }]);
+  t.match(await look(certificate, { tlsCert }), [{ says: /3 days from now/, fix: /a new certificate/ }]);
   t.match(await look(certificate, { tlsCert, tlsKey }), [{ says: /is not the private key of/ }]);
   await make(-2);
-  t.match(await look(certificate, { tlsCert }), [{ says: /has expired/ }]);
-  t.match(await look(certificate, { tlsCert: "/nowhere" }), [{ says: /cannot be read.*no such file/ }]);
+  t.match(await look(certificate, { tlsCert }), [{ says: /expired on/ }]);
+  t.match(await look(certificate, { tlsCert: "/nowhere" }), [{ says: /cannot read the certificate.*no such file/ }]);
 });
 
 t.test("tokens: one that ends soon, a file that others may read, and none where others come", async (t) => {
@@ -203,9 +211,9 @@ t.test("tokens: one that ends soon, a file that others may read, and none where 
   t.match(await look(tokens, { folder: copy }), [{ says: /no tokens exist/, fix: undefined }]);
   const exposed = { folder: copy, host: "0.0.0.0" };
   t.match(await look(tokens, exposed), [{ says: /other computers can reach 0\.0\.0\.0/, fix: /ayes token add/ }]);
-  t.match(await look(certificate, exposed), [{ says: /there is none/, fix: /--tls-cert/ }]);
+  t.match(await look(certificate, exposed), [{ says: /no TLS certificate is set/, fix: /--tls-cert/ }]);
   t.match(await runAyes(folder, ["token", "add", "ann", "--role", "admin", "--data", copy]), { code: 0 });
-  t.match(await look(tokens, exposed), [{ says: /all 1 hold/, fix: undefined }]);
+  t.match(await look(tokens, exposed), [{ says: /all tokens \(1\) are valid/, fix: undefined }]);
   const words = ["token", "add", "bob", "--role", "reader", "--expires", "2d", "--data", copy];
   t.match(await runAyes(folder, words), { code: 0 });
   t.match(await look(tokens, exposed), [{ says: /the token bob .* days from now/, fix: /ayes token add bob/ }]);

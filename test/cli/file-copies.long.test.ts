@@ -93,7 +93,7 @@ t.test("links are not followed, pipes and sockets not opened", async (t) => {
   }
   symlinkSync(odd, join(folder, "to-odd"));
   await t.rejects(uploadFolder(cluster, join(folder, "to-odd"), "x/", how()), {
-    message: /is a symbolic link.*to-odd\/" is what/,
+    message: /is a symbolic link.*To follow the link, write .*to-odd\/"/,
   });
   t.match(await uploadFolder(cluster, `${join(folder, "to-odd")}/`, "x/", how()), { written: 2 });
   await t.rejects(uploadFolder(cluster, join(folder, "nowhere"), "x/", how()), { message: /there is no local folder/ });
@@ -130,8 +130,8 @@ t.test("what is in the way on this computer is told, and nothing is changed", as
   const copy = downloadFolder(cluster, "way/", target, how());
   const error = await copy.catch((error: unknown) => error as Error);
   for (const part of [
-    /a" is a folder, where a file/,
-    /b" is a file, where a folder/,
+    /a" is a folder, but the copy needs a file/,
+    /b" is a file, but the copy needs a folder/,
     /d" is a symbolic link/,
     /e" is a symbolic link/,
   ]) {

@@ -112,7 +112,10 @@ t.test("the commands: a stopped folder, a backup, another folder", async (t) => 
     shell.run(["backup", "nowhere", "none.ayes"]),
   ]);
   t.match(JSON.parse(checked.out.toString()), { whole: true, keys: 5, files: 3 });
-  t.match(restored.out.toString(), /^restored is cluster [0-9a-f]{16} with 2 replicas: 5 keys and 3 files of /);
+  t.match(
+    restored.out.toString(),
+    /^restored to restored as cluster [0-9a-f]{16} with 2 replicas: 5 keys and 3 files as of /,
+  );
   t.match([none.code, none.err], [3, /there is no cluster in/]);
   t.notOk(existsSync(join(folder, "nowhere")) || existsSync(join(folder, "none.ayes")), "and makes none");
   const [lined, table, nothing, compacted] = await Promise.all([
@@ -123,7 +126,7 @@ t.test("the commands: a stopped folder, a backup, another folder", async (t) => 
   ]);
   t.match(lined.out.toString(), /^\{"export".*\n\{"end":\{"keys":5,"files":3\}\}\n$/s);
   t.equal(table.out.toString(), "\ufeffkey,value\nstock/1,3\n");
-  t.match([table.code, table.err], [0, /1 value without fields; .*--key '\{key\}' --types value:number$/ms]);
+  t.match([table.code, table.err], [0, /1 value without fields\. .*--key '\{key\}' --types value:number$/ms]);
   t.match([nothing.code, nothing.out.length, nothing.err], [1, 0, /no key starts with none/]);
   t.equal(compacted.out.toString().trim().split("\n").length, 3);
   writeFileSync(join(folder, "restored", "note"), "");

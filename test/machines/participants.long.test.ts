@@ -68,11 +68,11 @@ t.test("they commit, and each tells what it knows", async (t) => {
   t.match(await askAt("C", (link) => link.outcome("TX1")), { outcome: "committed" });
   await t.rejects(
     askAt("C", (link) => link.outcome("TX0")),
-    /c1 coordinates/,
+    /Send the request to the coordinator, c1/,
   );
   await t.rejects(
     askAt("C", (link) => link.transact([{ op: "del", key: "balance" }])),
-    /c1 coordinates/,
+    /Send the request to the coordinator, c1/,
   );
   t.match((await knownTo("C")).nodes, [
     { id: "C", state: "up" },
@@ -156,7 +156,7 @@ t.test("a coordinator that comes back with an older log is refused", async (t) =
   t.match(await newer.put("balance", 2), { outcome: "committed" });
   await newer.close();
   const older = open({ data: `${folder}/copy`, participants: places });
-  await t.rejects(older, { code: "stale-store", message: /the folder of c1 is an older copy/ });
+  await t.rejects(older, { code: "stale-store", message: /the data folder of coordinator c1 is an outdated copy/ });
 });
 
 t.test("a participant that has lost its folder gets a copy of another one", async (t) => {
@@ -190,7 +190,7 @@ t.test("another machine takes the place of one that is lost, and the lost one is
   await stop("B");
   await until("it is missed", async () => (await stateOf(cluster, "B")) === "down");
   await t.rejects(replace(), { code: "unavailable", message: /nothing is listening there.*Nothing was changed/ });
-  await t.rejects(replace(places.C), { code: "unavailable", message: /participant C is there/ });
+  await t.rejects(replace(places.C), { code: "unavailable", message: /the participant at this address is C/ });
   places.B = "127.0.0.1:0";
   await start("B", "another-machine");
   t.match(await replace(places.B), { node: "B", source: "C", keys: 2 });

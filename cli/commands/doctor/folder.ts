@@ -30,7 +30,9 @@ export const rights: Check = {
     const paths = pathsIn(folder);
     const strange = paths.filter((path) => (statSync(path, MAYBE)?.uid ?? uid) !== uid);
     if (strange[0] !== undefined) {
-      const says = `${strange.length} files have a different owner than the data folder, for example ${strange[0]}`;
+      const says =
+        `${strange.length} ${strange.length === 1 ? "file has" : "files have"} a different owner than the data ` +
+        `folder, for example ${strange[0]}`;
       found.push({ says, fix: `chown -R --reference=${folder} ${folder}` });
     }
     return found.length > 0
