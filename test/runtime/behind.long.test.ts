@@ -77,7 +77,7 @@ t.test("whoever writes or reads meanwhile hears for whom it waits, and that noth
   const session = new Session(embedded(cluster), fileReader(undefined));
   const say = (text: string) => session.run(parse(text)[0] as Request);
   t.match(await say("restart n1"), {
-    text: /^n1 is running but not serving requests yet: it is waiting for n2.*; restart n2$/,
+    text: /^n1 is running but not serving requests yet: it is waiting for n2.*\. Restart n2$/,
   });
   const answer = cluster.put("a", 3, { deadlineMs: 120_000 });
   t.match(await say("restart n2"), { text: "n2 is up" });

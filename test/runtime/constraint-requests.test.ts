@@ -75,7 +75,7 @@ t.test("a validator has no say about constraints, and constraints come before it
 t.test("what is there already is named, and what is bad input changes nothing", async (t) => {
   const cluster = await opened(t, { temporary: true });
   await cluster.transact([1, 2, 3, 4, 5, 6, 7].map((index) => ({ op: "put", key: `a/${index}`, value: -index })));
-  const detail = 'existing data violates the constraint: "a/1", "a/2", "a/3", "a/4", "a/5" and 2 more';
+  const detail = 'existing keys violate it: "a/1", "a/2", "a/3", "a/4", "a/5" and 2 more';
   t.match(await cluster.constrain("", { min: 0 }), violated("a/1", "min 0 on all keys", detail));
   const bad: [unknown, unknown, RegExp][] = [
     ["a/", {}, /the rules must contain at least one of/],

@@ -26,7 +26,7 @@ t.test("a rule for many keys", async (t) => {
   })();
   t.match(await cluster.constrain("k/", { min: 6 }), {
     outcome: "aborted",
-    why: { code: "constraint", constraint: "min 6 on k/", detail: /violates the constraint: "k\/0".* and \d+ more/ },
+    why: { code: "constraint", constraint: "min 6 on k/", detail: /existing keys violate it: "k\/0".* and \d+ more/ },
   });
   let result = await cluster.constrain("k/", { min: 5, type: "number" });
   while (result.outcome === "aborted") result = await cluster.constrain("k/", { min: 5, type: "number" });
