@@ -7,8 +7,8 @@ import type { Command } from "../terminal/command.js";
 import { withCluster } from "../terminal/engine.js";
 import { EXIT_CODES, type RemoteFlags, remote } from "../terminal/options.js";
 import { placeOf } from "../terminal/place.js";
-import { table } from "../terminal/table.js";
-import { harmless, type View } from "../terminal/view.js";
+import { harmlessTable } from "../terminal/table.js";
+import type { View } from "../terminal/view.js";
 import { type Actions, act } from "./actions.js";
 
 const ACTIONS: Actions<Cluster> = {
@@ -67,6 +67,6 @@ function shown(view: View, folders: readonly FolderStatus[]): Reply {
     const found = conflicts.length > 0 ? `${conflicts.length} conflicts in ${dir}/.ayes/conflicts` : "";
     return [name, state, dir, undo ? `${undo.files} files` : "-", [reason, found].filter(Boolean).join("; ")];
   });
-  const text = table(view, ["name", "state", "folder", "undo", "about"], rows);
-  return { kind: "done", text: folders.length > 0 ? harmless(text) : "no folder is attached", facts: { folders } };
+  const text = harmlessTable(view, ["name", "state", "folder", "undo", "about"], rows);
+  return { kind: "table", text: folders.length > 0 ? text : "no folder is attached", facts: { folders } };
 }

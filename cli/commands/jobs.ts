@@ -10,8 +10,8 @@ import type { Command } from "../terminal/command.js";
 import { withCluster, withKeptStore } from "../terminal/engine.js";
 import { EXIT_CODES, type RemoteFlags, remote } from "../terminal/options.js";
 import { placeOf } from "../terminal/place.js";
-import { table } from "../terminal/table.js";
-import { harmless, type View } from "../terminal/view.js";
+import { harmlessTable } from "../terminal/table.js";
+import type { View } from "../terminal/view.js";
 import { type Actions, act } from "./actions.js";
 
 type Jobs = Pick<Store, "scanAll" | "snapshot" | "transaction">;
@@ -76,14 +76,14 @@ function queuesShown(view: View, queues: readonly QueueStatus[]): Reply {
   const rows = queues.map(({ queue, waiting, running, failed, oldestMs }) => {
     return [queue, ...[waiting, running, failed].map(String), oldestMs === 0 ? "-" : spanText(oldestMs)];
   });
-  const text = table(view, ["queue", "waiting", "running", "failed", "oldest"], rows);
-  return { kind: "done", text: queues.length > 0 ? text : "there are no jobs", facts: { queues } };
+  const text = harmlessTable(view, ["queue", "waiting", "running", "failed", "oldest"], rows);
+  return { kind: "table", text: queues.length > 0 ? text : "there are no jobs", facts: { queues } };
 }
 
 function jobsShown(view: View, found: readonly JobStatus[]): Reply {
   const rows = found.map(({ id, state, attempt, sentAt, dueAt, group = "-", error = "" }) => {
     return [id, state, String(attempt), new Date(dueAt ?? sentAt).toISOString(), group, error.split("\n", 1)[0] ?? ""];
   });
-  const text = harmless(table(view, ["id", "state", "attempts", "due", "group", "error"], rows));
-  return { kind: "done", text: found.length > 0 ? text : "this queue has no jobs", facts: { jobs: found } };
+  const text = harmlessTable(view, ["id", "state", "attempts", "due", "group", "error"], rows);
+  return { kind: "table", text: found.length > 0 ? text : "this queue has no jobs", facts: { jobs: found } };
 }

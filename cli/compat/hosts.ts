@@ -49,7 +49,7 @@ export function checkProofs(
   if (tlsCert === undefined || tlsKey === undefined || tlsCa === undefined) {
     throw new Problem(
       `${far ?? "TLS"} requires --tls-cert, --tls-key and --tls-ca. Without them, anyone who can reach the port could ` +
-        "impersonate a process. See cli/compat/README.md for how to create them",
+        "impersonate a process. See docs/teaching/playlist-exercise.md for how to create them",
     );
   }
   return {

@@ -42,7 +42,7 @@ export class LabDesk {
       name: "readLabs",
       method: "get",
       path: "/v1/labs",
-      summary: "Guided tours",
+      summary: "List the guided tours",
       word: "lab",
       answer: async () => this.list(),
     },

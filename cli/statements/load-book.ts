@@ -27,7 +27,7 @@ export class LoadBook {
     name: "readLoad",
     method: "get",
     path: "/v1/load",
-    summary: "Counts of the last day, minute by minute",
+    summary: "Get the load of the last day, minute by minute",
     word: "load",
     answer: async () => ({ samples: [...this.#kept(), await this.#sample()] }),
   };

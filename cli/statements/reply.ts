@@ -34,6 +34,8 @@ export type Reply =
 type AnyReply =
   /** A change of the cluster that is no transaction. */
   | { kind: "done"; text: string; facts: object }
+  /** A listing from `harmlessTable`, whose cells are escaped already and whose header may have colours. */
+  | { kind: "table"; text: string; facts: object }
   /** A change of the session alone. */
   | { kind: "note"; text: string; facts: object }
   | { kind: "failed"; error: Failure };
@@ -51,6 +53,7 @@ const OUTPUTS: Outputs<Reply> = {
   ...WATCH.outputs,
   ...HELP.outputs,
   done: { text: (_, { text }) => ({ result: harmless(text) }), json: ({ facts }) => [facts] },
+  table: { text: (_, { text }) => ({ result: text }), json: ({ facts }) => [facts] },
   note: { text: (view, { text }) => ({ remark: paint(view, "dim", text) }), json: ({ facts }) => [facts] },
   failed: {
     text: (view, { error }) => ({ remark: failureText(view, error) }),

@@ -85,6 +85,9 @@ export async function takePictures(t: Test, browser: Browser, stage: Stage): Pro
       await visit.open(view);
       await visit.see(ready);
       await keep(t, visit, name, look);
+      if (name === "transaction" && look === ALL[0]) {
+        await visit.page.locator(".player").screenshot({ path: join(PICTURES, "player.png") });
+      }
     }
   }
   t.same(visit.wrongs, []);

@@ -1,4 +1,4 @@
-/** Limits on connections and streams that an operator can set. `cli/docs/http.md` lists all limits. */
+/** Limits on connections and streams that an operator can set. `docs/reference/limits.md` lists all limits. */
 
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";

@@ -1,4 +1,4 @@
-/** Plays a script as the published master does (see cli/compat/README.md), and ends when that would wait for ever. */
+/** Plays a script as the published master does (see docs/teaching/playlist-exercise.md), and ends when that would wait for ever. */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
