@@ -87,7 +87,7 @@ t.test("what is no recording", async (t) => {
   writeFileSync(file("empty"), "");
   t.match(await shell.run(["replay", file("empty")]), {
     code: 2,
-    err: /is not a recording: it has no recording header/,
+    err: /is not a recording: the file has no recording header/,
   });
   writeFileSync(file("text"), "hello\n");
   t.match(await shell.run(["replay", file("text")]), { code: 2, err: /line 1 of .* is damaged/ });

@@ -13,7 +13,7 @@ const token = (...words: string[]) => shell.run(["token", ...words, "--data", da
 
 t.test("tokens are made before there is a cluster, and their secrets are shown once", async (t) => {
   const made = await token("add", "ann", "--role", "admin");
-  t.match(made, { code: 0, err: /ann has the role admin until it is removed.*not shown again/ });
+  t.match(made, { code: 0, err: /ann has the role admin and is valid until it is removed.*not shown again/ });
   const secret = made.out.toString();
   t.match(secret, /^ayes_[\w-]{43}\n$/, "alone on the standard output");
   writeFileSync(join(folder, "ann.token"), secret);
@@ -43,7 +43,7 @@ t.test("what makes no sense is refused, and changes nothing", async (t) => {
   ];
   const ran = await Promise.all(bad.map(([words]) => token(...words)));
   for (const [index, { code, err }] of ran.entries()) t.match({ code, err }, { code: 2, err: bad[index]?.[1] });
-  t.match(await token("remove", "nobody"), { code: 1, err: /there is no token "nobody"/ });
+  t.match(await token("remove", "nobody"), { code: 1, err: /there is no token named "nobody"/ });
   t.match(await shell.run(["token", "list", "--data", "nowhere"]), {
     code: 1,
     err: /the folder .*nowhere does not exist/,

@@ -104,7 +104,10 @@ t.test("over HTTP both must be meant, and need no chaos", async (t) => {
   t.match(await post("/v1/verify", "chaos"), { status: 403, body: { error: { next: /x-ayes: verify/ } } });
   t.match(await post("/v1/verify", "verify", "text/plain"), { status: 415 });
   t.match(await post("/v1/verify", "verify", "application/json", '{"deep":1}'), { status: 400 });
-  t.match(await post("/v1/nodes/n2/repair", "repair"), { status: 400, body: { error: { message: /right/ } } });
+  t.match(await post("/v1/nodes/n2/repair", "repair"), {
+    status: 400,
+    body: { error: { message: /its data is intact/ } },
+  });
   t.match(await post("/v1/nodes/n2/repair", "", "application/json"), { status: 403 });
   t.match(await post("/v1/nodes/n2/repair", "repair", "application/json", '{"force":"yes"}'), { status: 400 });
   t.match(await post("/v1/nodes/n9/repair", "repair"), { status: 404 });
