@@ -37,7 +37,7 @@ export async function beginnersGetThere(t: Test, visit: Visit): Promise<void> {
   await visit.press("Kill it then", "dialog");
   await visit.see("[data-tone=blocked] h1", /^Blocked: the write to "tea" waits for c1, which is down\.$/);
   await page.locator("[data-tone=blocked]").getByRole("link", { name: "See what happened" }).click();
-  await visit.see(".ending.is-blocked", /^Blocked: n1, n2 and n3 promised/);
+  await visit.see(".ending.is-blocked", /^Blocked: n1, n2 and n3 are prepared/);
   const blocked = page.locator(".picture .name.is-blocked");
   // The picture is drawn after the words above it.
   await blocked.nth(2).waitFor();
