@@ -183,11 +183,12 @@ export function writeBeside(folder: string, name: string, text: string): void {
 
 /** Makes the data folder. Step by step: in some file systems the recursive call of Node never returns. */
 export function makeFolder(folder: string): void {
-  writable(folder, () => {
-    if (existsSync(folder)) return;
-    makeFolder(dirname(folder));
-    mkdirSync(folder, { mode: 0o700 });
-  });
+  const make = (path: string): void => {
+    if (existsSync(path)) return;
+    make(dirname(path));
+    mkdirSync(path, { mode: 0o700 });
+  };
+  writable(folder, () => make(folder));
 }
 
 function parse(path: string): Shape {
