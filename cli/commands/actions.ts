@@ -26,6 +26,7 @@ export async function act<On>(
   open: (use: (on: On) => Promise<number>) => Promise<number>,
 ): Promise<number> {
   const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
+  if (name.includes("://")) throw new Problem(`pass the address as an option: ayes ${command} --url URL`);
   if (!action) throw new Problem(`unknown action ${JSON.stringify(name)}${didYouMean(name, Object.keys(actions))}`);
   const needed = action.words.filter((word) => !word.startsWith("[")).length;
   if (words.length < needed || words.length > action.words.length) {

@@ -77,14 +77,11 @@ export const ERRORS = {
     "a validator rejected the transaction",
     "correct the data, or change the node's validator (see `ayes validator NODE`)",
   ),
-  "store-refused": rule(
-    "a participant rejected the transaction",
-    "fix the problem that the database or participant reported, then try again",
-  ),
+  "store-refused": rule("a participant rejected the transaction", "fix the reported problem, then try again"),
   "store-away": unavailable(
     503,
     "a database or another participant is unavailable",
-    "check that it is reachable and that its pool has a free connection",
+    "check that it is reachable at the configured address, and that its pool has a free connection",
   ),
   declined: rule(
     "the transaction function called t.abort()",
@@ -95,7 +92,7 @@ export const ERRORS = {
   abandoned: unavailable(
     409,
     "the transaction timed out or was interrupted before it could commit",
-    "try again, with a new id if you passed one to put, del or transact",
+    "try again, with a new transaction id if you chose it yourself",
   ),
   "disk-full": unavailable(
     503,
@@ -126,7 +123,7 @@ export const ERRORS = {
     "the cluster has no node with that name",
     "check the name of the node (see `ayes status`)",
   ),
-  "not-found": misfit(404, "the requested item does not exist", "check the name or id"),
+  "not-found": misfit(404, "the requested item does not exist", "check the spelling"),
   "not-waiting": misfit(
     409,
     "no transaction is waiting for that vote or step",

@@ -100,10 +100,16 @@ const INTRODUCTIONS: Partial<Record<ErrorCode, string>> = {
   constraint: ERRORS.constraint.says,
   vetoed: ERRORS.vetoed.says,
   declined: ERRORS.declined.says,
-  "store-refused": ERRORS["store-refused"].says,
   "storage-failed": ERRORS["storage-failed"].says,
   assertion: ERRORS.assertion.says,
 };
+
+const FORCED_NO = "the node was told to vote no once, by the rule no-next or the crash point vote-no";
+
+/** The detail of this vote is the bare name of its rule, which is stored in logs. */
+function isForcedNo({ code, detail }: Why): boolean {
+  return code === "vetoed" && detail === "no-next";
+}
 
 /** Describes an error and says what to do about it. The text starts in lower case and has no final full stop. */
 export function explain(why: Why): string {
@@ -114,7 +120,7 @@ export function explain(why: Why): string {
 export function causeOf(why: Why): string {
   const { code, node, key, file, range, winner, constraint, detail } = why;
   const { says } = ERRORS[code];
-  const reason = [constraint, detail].filter(Boolean).join(": ");
+  const reason = [constraint, isForcedNo(why) ? FORCED_NO : detail].filter(Boolean).join(": ");
   const about = [
     key !== undefined && `key ${JSON.stringify(key)}`,
     file !== undefined && !reason.includes(JSON.stringify(file)) && `file ${JSON.stringify(file)}`,
@@ -150,17 +156,20 @@ function plainMessage({ code, detail = ERRORS[code].says, next }: Why): string {
 function describeResult({ outcome, txn, why }: Uncommitted): string {
   const isUncertain = ERRORS[why.code].class === "unknown";
   const subject = txn === undefined ? "the transaction" : `transaction ${txn}`;
+  // SQL that slips its own COMMIT past an adapter commits what came before it.
+  const effect = why.detail?.includes("may have been committed") ? "the rest was rolled back" : "nothing was written";
   // The standard advice for a code assumes the outcome that the code usually has.
   const rest =
     outcome === "unknown"
       ? [`the outcome of ${subject} is unknown`, isUncertain ? adviceFor(why) : sentences(why.next ?? "", LOOK_UP)]
-      : ["nothing was written", isUncertain ? (why.next ?? "it is safe to try again") : adviceFor(why)];
+      : [effect, isUncertain ? (why.next ?? "it is safe to try again") : adviceFor(why)];
   return withStop(sentences(causeOf(why), ...rest));
 }
 
 /** Returns the advice to print after the cause. A detail that already says how to correct a request needs none. */
 function adviceFor(why: Why): string | undefined {
   const { code, detail, next, errorId } = why;
+  if (isForcedNo(why)) return "the next transaction is not affected";
   if (detail === undefined || next !== undefined || errorId !== undefined) return nextAfter(why);
   const hasOwnAdvice = code === "invalid" || (ERRORS[code].kind === "request" && /[.?] [A-Z]/.test(detail));
   return hasOwnAdvice ? undefined : nextAfter(why);

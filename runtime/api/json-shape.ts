@@ -55,8 +55,12 @@ function visitObject(value: object, survey: Survey, depth: number): Flaw | undef
   if (Array.isArray(value)) return visitElements(value, survey, depth + 1);
   if (isPlain(value)) return visitProperties(value as Record<string, unknown>, survey, depth + 1);
   if (survey.onBytes && isBytes(value)) return visitBytes(value, survey, survey.onBytes);
-  const hint = ArrayBuffer.isView(value) || value instanceof ArrayBuffer ? ". Pass bytes as a Uint8Array" : "";
-  return { path: "", says: `is ${describe(value)}, which is not a JSON value${hint}` };
+  return { path: "", says: `is ${describe(value)}, which is not a JSON value. ${remedyFor(value)}` };
+}
+
+function remedyFor(value: object): string {
+  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return "Pass bytes as a Uint8Array";
+  return value instanceof Date ? "Convert it with toISOString()" : "Convert it to a plain object or an array";
 }
 
 function visitBytes({ length }: Uint8Array, survey: Survey, onBytes: () => void): Flaw | undefined {

@@ -72,7 +72,10 @@ function signOf(bytes: Uint8Array): { [BYTES]: string } {
 
 function refusal({ path, says, tooLarge: isTooLarge }: Flaw, name: string): AyesError {
   if (isTooLarge) return tooLarge(name, "too many bytes");
-  return new AyesError("invalid", `${name}${path.length > 100 ? "" : path} ${says}`);
+  if (path === "" || path.length > 100) return new AyesError("invalid", `${name} ${says}`);
+  // A name is either words or a path itself, such as `operations[0].value`.
+  const subject = name.includes(" ") ? `field ${path.replace(/^\./, "")} of ${name}` : `${name}${path}`;
+  return new AyesError("invalid", `${subject} ${says}`);
 }
 
 function tooLarge(name: string, size: string): AyesError {

@@ -176,8 +176,9 @@ export class Post {
       throw new AyesError("unavailable", `${id} is not a member of that cluster, or has not joined it yet`);
     }
     if (at !== undefined && at !== known.machines[source]) {
-      const detail = `${id} expects ${source} at ${known.machines[source]}, not at ${at}. If ${source} was replaced, delete the data folder on its old machine`;
-      throw new AyesError("stale-store", detail, { node: source });
+      const detail = `${id} expects ${source} at ${known.machines[source]}, not at ${at}`;
+      const next = `if ${source} was replaced, delete the data folder on its old machine`;
+      throw new AyesError("stale-store", detail, { node: source, next });
     }
     if (contents) return this.#keepOffer(line, this.#options.serveContents(line));
     if (examine && this.#child) return this.#keepOffer(line, lendExaminer(line, targetOf(this.#child.spec)));
@@ -277,8 +278,9 @@ export class Post {
     const { since, seen, ...known } = this.#enrolment as Enrolment;
     if (seen && (epoch < seen.epoch || (epoch === seen.epoch && since !== seen.since))) {
       const { id } = this.#options;
-      const detail = `the data folder of coordinator ${node} is an outdated copy: ${id} has seen a later start of ${node}. Put the newer folder back. If it is lost, run \`ayes export\` against ${id} to save the data`;
-      const error = new AyesError("stale-store", detail, { node });
+      const detail = `the data folder of coordinator ${node} is an outdated copy: ${id} has seen a later start of ${node}`;
+      const next = `put the newer folder back. If it is lost, run \`ayes export\` against ${id} to save the data`;
+      const error = new AyesError("stale-store", detail, { node, next });
       line.refuse(error);
       throw error;
     }

@@ -4,6 +4,7 @@ import type { InDoubt } from "../../actors/doubt.js";
 import { ALWAYS } from "../../actors/validator.js";
 import type { InDoubtStatus, NodeStatus, Status } from "../api/api.js";
 import { isIrreplaceable, roleOf, type Shape } from "../api/config.js";
+import { LOST_DATA } from "../api/error-table.js";
 import { shownLocks } from "../api/shown.js";
 import { ANSWER_MS, type NodeReport } from "../node/control.js";
 import type { Host } from "../node/hosts/host.js";
@@ -87,7 +88,9 @@ function nextFor({ spec, state, code }: Child, report: NodeReport | undefined, s
   if (code === "not-writable") return { next: ADVICE_FOR_RIGHTS };
   if (isIrreplaceable(spec.self, shape)) return { next: adviceForCoordinator(spec.self) };
   const complete = children.some((child, index) => isReplica(child) && isServing(reports[index]));
-  return { next: adviceFor(spec.self, { complete, held }) };
+  const advice = adviceFor(spec.self, { complete, held });
+  const isMisplaced = complete && code !== "damaged-store" && LOST_DATA.some((lost) => lost === code);
+  return { next: isMisplaced ? `put the folder of ${spec.self} back if you have it. Otherwise ${advice}` : advice };
 }
 
 /** Joins the reports of all nodes: one entry for each transaction. */

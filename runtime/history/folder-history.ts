@@ -217,7 +217,6 @@ function proven({ node, core, records }: Ended, txn: TxnId, { coordinators, repl
   if (decided && "outcome" in decided) return `decided ${decided.outcome}`;
   const { says, forced } = core.evidenceOf(txn);
   if (forced !== undefined) return `forced ${forced}`;
-  if (says === "promised") return "prepared";
-  if (says !== "unseen" || replicas.includes(node)) return says === "unseen" ? "not prepared" : says;
+  if (says !== "unseen" || replicas.includes(node)) return says === "unseen" ? "no promise" : says;
   return coordinators.includes(node) ? "no decision" : says;
 }

@@ -48,7 +48,7 @@ export function checkSent(queue: unknown, data: unknown = null, options: unknown
   const sentAt = Date.now();
   const dueAt = dueIn(record, sentAt);
   const delayedAt = record.delayMs === undefined ? undefined : sentAt;
-  const stored = encodeValue(data, "the data of a job");
+  const stored = encodeValue(data, "the job's data");
   // Whether an id was sent before is seen by its data, and the row of a group stands in two places.
   const isLight = typeof stored === "string" && stored.length <= LIGHT && id === undefined && group === undefined;
   const held = { data: decodeValue(stored) };
@@ -75,7 +75,7 @@ export function checkSchedule(queue: unknown, pattern: unknown, options: unknown
   if (typeof timeZone !== "string") {
     throw new AyesError("invalid", `timeZone must be a name such as "Europe/Berlin", not ${describe(timeZone)}`);
   }
-  const data = decodeValue(encodeValue(record.data ?? null, "the data of a schedule"));
+  const data = decodeValue(encodeValue(record.data ?? null, "the schedule's data"));
   return { queue: name, pattern, timeZone, data };
 }
 

@@ -2,6 +2,7 @@
 
 import { compact } from "../api/compact.js";
 import { AyesError, asAyesError, sentences } from "../api/errors.js";
+import { describe } from "../api/json-shape.js";
 import type { Log } from "../api/log.js";
 import { checkName } from "../api/names.js";
 import type { AnyParticipant, Decider, Finding, Stores } from "../api/participant-api.js";
@@ -38,7 +39,9 @@ export class Member {
     this.store = store;
     this.participant = "decides" in store ? undefined : store;
     this.decider = "decides" in store ? store : store.decider;
-    this.label = `${this.decider ? "database" : "participant"} ${JSON.stringify(name)}`;
+    const kind = this.decider ? "database" : "participant";
+    // The command line calls its only database "database".
+    this.label = name === kind ? `the ${kind}` : `${kind} ${JSON.stringify(name)}`;
     this.#options = options;
   }
 
@@ -140,10 +143,13 @@ export class Member {
 
 /** Refuses a pool that was not wrapped, and all else that is no store. */
 export function requireStores(stores: Stores): void {
+  if (typeof stores.begin === "function") {
+    throw new AyesError("invalid", "each database needs a name. Pass an object such as { db: postgres(pool) }");
+  }
   for (const [name, store] of Object.entries(stores)) {
     const { begin, check } = Object(store) as Partial<Record<string, unknown>>;
     if (typeof begin !== "function" || typeof check !== "function") {
-      const detail = `${JSON.stringify(name)} in stores is not a participant. Wrap your pool or file with postgres(pool), mysql(pool), pglite(db) or sqlite(path)`;
+      const detail = `${JSON.stringify(name)} is ${describe(store)}, not a database adapter. Wrap your pool or file with postgres(pool), mysql(pool), pglite(db) or sqlite(path)`;
       throw new AyesError("invalid", detail);
     }
     if ("decides" in store || canListPrepared(store)) continue;

@@ -1,6 +1,7 @@
 /** PostgreSQL as a store that takes part in transactions. */
 
 import { AyesError } from "../api/errors.js";
+import { describe } from "../api/json-shape.js";
 import { warnOfOptions } from "../api/option-rules.js";
 import { type DatabaseParticipant, type Decider, STORE_RULES } from "../api/participant-api.js";
 import { CallbackDatabase } from "./postgres/callback.js";
@@ -55,5 +56,6 @@ function databaseOf(db: unknown): Database<object> {
     if (library) return new CallbackDatabase(library);
     if ("totalCount" in db && hasAll(db, ["connect", "query"])) return new PoolDatabase(db as unknown as Pool);
   }
-  throw new AyesError("invalid", WANTED);
+  // A string may be a URL with a password.
+  throw new AyesError("invalid", `${WANTED}, not ${typeof db === "string" ? "a string" : describe(db)}`);
 }

@@ -40,7 +40,7 @@ import type {
   SnapshotQuery,
 } from "../api/reading-api.js";
 import type { Store } from "../api/store-api.js";
-import { asArgument } from "../api/validation.js";
+import { asArgument, OPTION_FIELDS, requireFields } from "../api/validation.js";
 import type { Watch, Watching, WatchOptions } from "../api/watching-api.js";
 import { checkWatcher } from "../api/watching-query.js";
 import { checkScan } from "../cluster/snapshots.js";
@@ -55,6 +55,10 @@ import { requireOutside } from "./nesting.js";
 import { runFunction } from "./run.js";
 import { entriesOf, isQuery, keysOf, pageOf, scanOfOneMoment } from "./scanning.js";
 import { Watcher } from "./watcher.js";
+
+/** `transact` checks the options too, but cannot suggest the one that only `put` or `del` has. */
+const PUT_FIELDS = [...OPTION_FIELDS, "ttlMs"];
+const DEL_FIELDS = [...OPTION_FIELDS, "existed"];
 
 /** The read methods. `Cluster` documents their guarantees. */
 export abstract class ReadingVerbs {
@@ -152,8 +156,9 @@ export abstract class Verbs extends ReadingVerbs {
     return clear((work, how) => this.transaction(work, how), query, options);
   }
 
-  async #write(operation: Operation, options: TransactOptions | undefined): Promise<Result> {
+  async #write(operation: Operation, options: TransactOptions): Promise<Result> {
     try {
+      requireFields(options, operation.op === "put" ? PUT_FIELDS : DEL_FIELDS, "the options");
       return await this.transact([operation], options);
     } catch (error) {
       throw asArgument(error);

@@ -1,3 +1,5 @@
+/** A missing separator between operations or statements is reported with the corrected line. */
+
 import t from "tap";
 import { parse, parseWords } from "../../cli/statements/parse.js";
 import { Problem } from "../../cli/terminal/problem.js";

@@ -64,7 +64,7 @@ t.test("the size limits", async (t) => {
     `operations | ${grouped(LIMITS.operations)} on keys, or ${grouped(LIMITS.fileOperations)} with files`,
     `size | ${inUnits(LIMITS.transactionBytes)}; each operation after the first ${grouped(LIMITS.lightOperations)}`,
     `a snapshot | ${grouped(LIMITS.readKeys)} keys and ${LIMITS.readScans} scans`,
-    `a file | ${inUnits(LIMITS.fileBytes)}; up to ${inUnits(LIMITS.inlineBytes)} without staging`,
+    `a file | ${inUnits(LIMITS.fileBytes)}; up to ${inUnits(LIMITS.inlineBytes)} without [staging]`,
     `path | ${grouped(LIMITS.pathBytes)} bytes`,
   ]) {
     t.ok(page.includes(row), row);

@@ -75,7 +75,11 @@ t.test("ids that tell their time, mistakes, and exports", async (t) => {
     [{ id: "a", keepMs: 5 }, () => 1, /keepMs must be .* \(one day\)/],
     [{ keepMs: DAY_MS }, () => 1, /keepMs requires the id option/],
     [{ id: "a" }, 5, /expects a function/],
-    [{ id: "a" }, () => ({ at: new Date() }), /the return value of a transaction function with an id.*at/],
+    [
+      { id: "a" },
+      () => ({ at: new Date() }),
+      /field at of the return value of a transaction function with an id is .*Date/,
+    ],
     [{ id: "a" }, () => shop.transaction(() => 1, { id: "b" }), /cannot be nested/],
   ];
   for (const [options, work, says] of wrong) {

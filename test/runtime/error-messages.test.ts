@@ -1,9 +1,12 @@
 /** How the message of an error is composed from its facts, its outcome and its advice. */
 
+import { createPool } from "mysql2/promise";
+import { Client, Pool } from "pg";
 import t from "tap";
 import { ERRORS, type ErrorCode } from "../../runtime/api/error-table.js";
 import { AyesError, completeMessage, explain, type Why, withoutAdvice } from "../../runtime/api/errors.js";
-import { connect, open } from "../../runtime/client.js";
+import { connect, join, mysql, open, postgres } from "../../runtime/client.js";
+import { temporaryFolder } from "../storage/folder.js";
 
 const aborted = (why: Why) => AyesError.ofResult({ outcome: "aborted", txn: "T1", why }).message;
 const unknown = (why: Why) => AyesError.ofResult({ outcome: "unknown", txn: "T1", why }).message;
@@ -11,7 +14,7 @@ const unknown = (why: Why) => AyesError.ofResult({ outcome: "unknown", txn: "T1"
 t.test("an aborted transaction says what happened, that nothing was written, and what to do", async (t) => {
   t.equal(
     aborted({ code: "store-away", detail: 'database "orders" did not respond within 5000 ms' }),
-    'database "orders" did not respond within 5000 ms. Nothing was written. Check that it is reachable and that its pool has a free connection.',
+    'database "orders" did not respond within 5000 ms. Nothing was written. Check that it is reachable at the configured address, and that its pool has a free connection.',
   );
   t.equal(
     aborted({ code: "conflict", key: "a", node: "n1", winner: "T2" }),
@@ -26,6 +29,33 @@ t.test("an aborted transaction says what happened, that nothing was written, and
     /\. Nothing was written\. t\.join\(\) it first\.$/,
   );
   t.equal(aborted({ code: "declined", detail: "sold out" }), "sold out");
+});
+
+t.test("a message does not deny a write that may have happened, and explains a requested no vote", async (t) => {
+  const slipped = aborted({ code: "abandoned", detail: "earlier statements may have been committed" });
+  t.match(slipped, /^earlier statements may have been committed\. The rest was rolled back\./);
+  t.match(aborted({ code: "vetoed", detail: "no-next", node: "n2" }), /told to vote no once.*is not affected\.$/);
+});
+
+t.test("a beginner's mistake is answered with what to write instead", async (t) => {
+  const cluster = await open({ temporary: true, replicas: 1 });
+  t.teardown(() => cluster.close());
+  await t.rejects(cluster.put("a", 1, { ttl: 5 } as never), { message: /"ttl" in the options\. Did you mean ttlMs\?/ });
+  await t.rejects(cluster.send("mails", { at: new Date() } as never), {
+    message: /^field at of the job's data is an instance of Date.*toISOString/,
+  });
+  await t.rejects(join(postgres(new Pool()) as never), { message: /needs a name.*\{ db: postgres\(pool\) \}/ });
+  t.throws(() => postgres(new Client() as never), { message: /takes a pg Pool.*, not an instance of Client$/ });
+  t.throws(() => postgres("postgres://a:secret@h" as never), { message: /, not a string$/ });
+});
+
+t.test("a database whose socket file is missing is unavailable, not misconfigured", async (t) => {
+  const socket = temporaryFolder(t);
+  const pools = [new Pool({ host: socket }), createPool({ socketPath: `${socket}/none` })] as const;
+  t.teardown(() => Promise.all(pools.map((pool) => pool.end())));
+  for (const db of [postgres(pools[0]), mysql(pools[1])]) {
+    await t.rejects(join({ db }), { code: "store-away", message: /^database "db" .*ENOENT/ });
+  }
 });
 
 t.test("the advice fits the outcome, whichever outcome the code usually has", async (t) => {

@@ -192,7 +192,7 @@ t.test("a crash in the middle of transactions, a replica that is behind, damage,
     history.past.inDoubt.find(({ txn }) => txn === last.txn),
     {
       keys: ["last"],
-      logs: { c1: /committed/, n1: "committed", n3: "prepared" },
+      logs: { c1: /committed/, n1: "committed", n3: "promised" },
     },
   );
   t.match(history.past.nodes.at(-1), { id: "n3", locks: 1, lacks: 1 }, "it has not heard of the last commit");

@@ -102,22 +102,22 @@ t.test("what is not JSON is refused by name", async (t) => {
   class Account {}
   const bad: [unknown, RegExp][] = [
     [Number.NaN, /the value is NaN/],
-    [{ a: [1, { "b c": Number.POSITIVE_INFINITY }] }, /the value\.a\[1\]\["b c"\] is Infinity/],
+    [{ a: [1, { "b c": Number.POSITIVE_INFINITY }] }, /field a\[1\]\["b c"\] of the value is Infinity/],
     [undefined, /is undefined/],
-    [[1, undefined], /the value\[1\] is undefined/],
-    [new Array(3), /the value\[0\] is undefined/],
+    [[1, undefined], /field \[1\] of the value is undefined/],
+    [new Array(3), /field \[0\] of the value is undefined/],
     [() => 1, /is a function/],
-    [{ toJSON: () => 1 }, /the value\.toJSON is a function/],
+    [{ toJSON: () => 1 }, /field toJSON of the value is a function/],
     [Symbol("a"), /is a symbol/],
     [10n, /is a bigint/],
-    [{ at: new Date() }, /the value\.at is an instance of Date/],
+    [{ at: new Date() }, /field at of the value is an instance of Date/],
     [new Map(), /an instance of Map/],
     [new Account(), /an instance of Account/],
     [new Uint16Array(2), /an instance of Uint16Array.*Pass bytes as a Uint8Array/],
-    [{ a: new ArrayBuffer(2) }, /the value\.a is an instance of ArrayBuffer.*Pass bytes as a Uint8Array/],
+    [{ a: new ArrayBuffer(2) }, /field a of the value is an instance of ArrayBuffer.*Pass bytes as a Uint8Array/],
     ["\ud800", /lone surrogate/],
     [{ "\udc00": 1 }, /lone surrogate/],
-    [["a", "\ud83d"], /the value\[1\] contains a lone surrogate/],
+    [["a", "\ud83d"], /field \[1\] of the value contains a lone surrogate/],
   ];
   for (const [value, says] of bad) refuses(t, () => encodeValue(value), "invalid", says);
 });

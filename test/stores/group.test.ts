@@ -56,7 +56,7 @@ t.test("without one that can decide there is no group", async (t) => {
     message: /can hold the decision log\. Add postgres\(pool\)/,
   });
   const bare = { orders: new DecidingStore(), stock: { connect: () => undefined } as never };
-  await t.rejects(join(bare), { code: "invalid", message: /"stock" in stores is not a participant.*postgres\(pool\)/ });
+  await t.rejects(join(bare), { code: "invalid", message: /"stock" is .*, not a database adapter.*postgres\(pool\)/ });
 });
 
 /** Names its branches when they begin, as MariaDB does. */

@@ -107,7 +107,7 @@ export class KeyHomes {
   /** The store that has the tables. All are asked: the order of names must not hide any key. */
   async #having(): Promise<Able | undefined> {
     const able = this.#able;
-    const are = await Promise.all(able.map(isThere));
+    const are = await Promise.all(able.map((one) => isThere(one, able.length > 1)));
     const [found, another] = able.filter((_, index) => are[index]);
     if (!found || !another) return found;
     const names = [found, another].map(({ member }) => JSON.stringify(member.name)).join(" and ");
@@ -121,14 +121,12 @@ export class KeyHomes {
   }
 }
 
-async function isThere({ member, tables }: Able): Promise<boolean> {
+async function isThere({ member, tables }: Able, hasOthers: boolean): Promise<boolean> {
   try {
     return (await tables.find()) !== undefined;
   } catch (error) {
     const reason = member.requireAway(error);
-    throw new AyesError(
-      "store-away",
-      `${unavailable(member.label, reason)}. Ayes must reach every database to find the one that holds the keys`,
-    );
+    const need = hasOthers ? ". Ayes must reach every database to find the one that holds the keys" : "";
+    throw new AyesError("store-away", `${unavailable(member.label, reason)}${need}`);
   }
 }

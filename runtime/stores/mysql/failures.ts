@@ -88,7 +88,11 @@ export function explain(error: unknown): Why | undefined {
     if (errno === SERVER_ERRORS.wrongState && message.includes("ROLLBACK ONLY")) {
       return { code: "conflict", detail: `the database rolled back the transaction after a deadlock: ${message}` };
     }
-    if (LOST.has(errno) || LOST_CODES.some((codes) => codes.test(code)) || /in closed state/.test(message)) {
+    if (
+      LOST.has(errno) ||
+      LOST_CODES.some((codes) => codes.test(code)) ||
+      /in closed state|connect ENOENT/.test(message)
+    ) {
       return { code: "unavailable", detail: `the connection failed: ${message}` };
     }
   }

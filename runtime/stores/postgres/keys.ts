@@ -143,7 +143,7 @@ export class PostgresKeys implements KeyTables {
     }
     if (state !== NOT_ALLOWED || !message.includes(`${CHANGES_TABLE}_number_seq`) || !this.#numbering) return undefined;
     const next = `grant USAGE on the sequence to this role. If the sequence is far behind its table, run this SQL as its owner: ${repairOf(this.#numbering)}`;
-    return { code: "store-refused", detail: message, next };
+    return { code: "store-refused", detail: `the database refused to use the sequence: ${message}`, next };
   }
 
   async migration(): Promise<string> {

@@ -30,8 +30,9 @@ export async function putOrder(id: string, body: unknown) {
   } catch (error) {
     if (!(error instanceof AyesError)) throw error;
     const status = STATUS[error.kind];
-    if (status >= 500) console.error(error);
-    return { status, body: { error: status < 500 ? error.message : error.kind } };
+    if (error.code === "declined") return { status, body: { error: error.message } };
+    console.error(error);
+    return { status, body: { error: error.kind } };
   }
 }
 

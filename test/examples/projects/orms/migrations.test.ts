@@ -3,7 +3,7 @@
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { DataSource, EntitySchema } from "typeorm";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { NO_POSTGRES } from "../../../stores/postgres-server.js";
 import {
   AYES,
@@ -38,7 +38,7 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
 
     await database.query("create schema ayes");
     for (const table of TABLES) await database.query(`alter table ${table} set schema ayes`);
-    await runCommandsOf("prisma", database);
+    await createOwnSchema(database);
     await runRecipe("prisma", database);
     expect(await prisma("migrate", "dev", "--name", "second")).toMatchObject({ status: 0 });
     await expectOwnSchema(database);
@@ -47,7 +47,7 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
   test("Prisma ignores the tables in their own schema", async () => {
     const database = await createDatabase();
     const { prisma, write } = projectOn(database);
-    await runCommandsOf("prisma", database);
+    await createOwnSchema(database);
     expect(await prisma("migrate", "dev", "--name", "first")).toMatchObject({ status: 0 });
     await runRecipe("prisma", database);
     write("schema.prisma", `${PRISMA_SCHEMA}\nmodel customers {\n  id String @id\n}\n`);
@@ -68,7 +68,7 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
   test("drizzle-kit push ignores the tables in their own schema", async () => {
     const database = await createDatabase();
     const { push } = projectOn(database);
-    await runCommandsOf("drizzle", database);
+    await createOwnSchema(database);
     expect((await push()).output).toMatch(/Changes applied/);
     await runRecipe("drizzle", database);
     expect((await push()).output).toMatch(/No changes detected/);
@@ -103,12 +103,11 @@ function projectOn({ url, env }: Database) {
   return { write, push, prisma: (...args: string[]) => tool("prisma", args) };
 }
 
-/** Runs the shell commands under "Migrations" on a page, with this build of Ayes for `npx ayes`. */
-async function runCommandsOf(page: string, database: Database): Promise<void> {
-  const text = readFileSync(`../../../docs/integrations/${page}.md`, "utf8");
-  const [, commands] = /^## Migrations$.*?^```sh\n(.*?)^```/ms.exec(text) ?? [];
+/** Runs the shell commands for a separate schema from the manual, with this build of Ayes for `npx ayes`. */
+async function createOwnSchema(database: Database): Promise<void> {
+  const text = readFileSync("../../../docs/operations/schema.md", "utf8");
+  const [, commands] = /^## A separate schema$.*?^```sh\n(.*?)^```/ms.exec(text) ?? [];
   const script = `npx() { shift; "${process.execPath}" "${AYES}" "$@"; }\n${commands}`;
-  onTestFinished(async () => void (await database.query("alter role current_user reset search_path")));
   expect(await run(["bash", "-ec", script], database.env)).toMatchObject({ status: 0 });
 }
 
