@@ -70,8 +70,8 @@ export { type SqliteDatabase, type SqliteStatement, sqlite } from "./stores/sqli
 export { type AttachedCluster, attach } from "./verbs/attached.js";
 
 /**
- * Opens the cluster in a data folder, creating it if necessary, and runs it in this process. Resolves when every node
- * is serving. With `aborts: "throw"`, a transaction that did not commit, or may not have, rejects with an `AyesError`.
+ * Opens the cluster in a data folder, creating it if necessary, and runs it in this process. Resolves when the nodes
+ * have started. With `aborts: "throw"`, a transaction that did not commit, or may not have, rejects with an `AyesError`.
  *
  * Rejects with `in-use` if another process has the folder open, `not-writable`, `wrong-cluster` if the options
  * contradict the existing cluster, or a storage code such as `stale-store`. Call `close()` when you are done.
@@ -80,8 +80,8 @@ export function open<Joined extends Stores = NoStores>(
   options: ThrowingOptions<OpenOptions> & { stores?: Joined | undefined },
 ): Promise<ThrowingCluster<Joined>>;
 /**
- * Opens the cluster in a data folder, creating it if necessary, and runs it in this process. Resolves when every node
- * is serving. Writes resolve with a result whose `outcome` you must check, unless you pass `aborts: "throw"`.
+ * Opens the cluster in a data folder, creating it if necessary, and runs it in this process. Resolves when the nodes
+ * have started. Writes resolve with a result whose `outcome` you must check, unless you pass `aborts: "throw"`.
  *
  * Rejects with `in-use` if another process has the folder open, `not-writable`, `wrong-cluster` if the options
  * contradict the existing cluster, or a storage code such as `stale-store`. Call `close()` when you are done.

@@ -179,8 +179,8 @@ export type Result =
  * The result of `outcome()`.
  * - `committed`, `aborted`: the final outcome.
  * - `undecided`: the transaction is in progress or in doubt. Ask again later.
- * - `expired`: the transaction is too old, and its outcome is no longer kept.
- * - `not-found`: no transaction with this id has run.
+ * - `expired`: the outcome is not kept, because the transaction is too old or wrote only to a database. Check the data.
+ * - `not-found`: the cluster has no record of this id.
  */
 export type OutcomeAnswer =
   | { outcome: "committed" | "undecided" | "expired" | "not-found"; txn: string }

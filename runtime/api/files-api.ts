@@ -60,7 +60,8 @@ export const WRITE_FILE_RULES: OptionRules<WriteFileOptions> = {
 export type FileDescription = Pick<WriteFileOptions, "type" | "modifiedAt" | "mode">;
 
 /**
- * Content that `files.stage()` has uploaded to every replica. It is kept until a transaction uses it or it is released.
+ * Content that `files.stage()` has uploaded to every replica. It is kept until a transaction uses it or it is released,
+ * for ten minutes at most.
  */
 export type StagedContent = { staged: string; size: number; digest: string };
 

@@ -151,6 +151,11 @@ export class StoreService {
     return withKeys && (withKeys.decides || this.#home?.participant) ? withKeys : this.#home;
   }
 
+  /** Whether some database decides its own transactions, or has not said yet that it can prepare. */
+  get mayDecideAlone(): boolean {
+    return [...this.#members.values()].some(({ decider, decides }) => decider !== undefined && decides !== false);
+  }
+
   /** Whether the cluster can promise to a store that decides. */
   get canPromise(): boolean {
     return this.#hasClaims && (this.#options.canPromise ?? false);

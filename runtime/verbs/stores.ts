@@ -1,8 +1,9 @@
 /** Gives a cluster, embedded or connected, the stores of a program. */
 
-import type { Cluster } from "../api/api.js";
+import type { Cluster, OutcomeAnswer } from "../api/api.js";
 import type { Doubts } from "../api/doubt-api.js";
 import { facadeOf } from "../api/handled-promises.js";
+import { madeAt } from "../api/ids.js";
 import type { Log } from "../api/log.js";
 import type { Stores } from "../api/participant-api.js";
 import { requireStores } from "../stores/members.js";
@@ -24,6 +25,7 @@ export async function withStores(cluster: Cluster, having: HavingStores): Promis
   });
   const { doubt } = cluster;
   const [close, metrics] = [cluster.close.bind(cluster), cluster.metrics.bind(cluster)];
+  const outcome = cluster.outcome.bind(cluster);
   return Object.assign(cluster as Cluster & Verbs, {
     stores: service,
     doubt: facadeOf(doubt, {
@@ -33,6 +35,12 @@ export async function withStores(cluster: Cluster, having: HavingStores): Promis
         return (await service.resolveLost(...order)) ?? doubt.resolve(...order);
       },
     }),
+    outcome: async (txn: string): Promise<OutcomeAnswer> => {
+      const answer = await outcome(txn);
+      // A transaction that wrote only to a deciding database leaves no record in the cluster.
+      const mayHaveRun = answer.outcome === "not-found" && madeAt(txn) !== undefined && service.mayDecideAlone;
+      return mayHaveRun ? { outcome: "expired", txn } : answer;
+    },
     metrics: () => service.look().then(metrics),
     close: async () => {
       await service.close();

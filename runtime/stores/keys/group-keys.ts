@@ -104,6 +104,7 @@ export class GroupKeys {
 
   async #transact({ id, deadlineMs, ...checked }: CheckedTransaction, named: { txn: string }): Promise<Result> {
     const until = performance.now() + deadlineMs;
+    if (id !== undefined && (await this.#hasCommittedUnnamed(id))) return { outcome: "committed", txn: id };
     const once = id === undefined ? undefined : onceOf(id, checked);
     for (;;) {
       const own = this.#service.newTxn();
@@ -119,6 +120,11 @@ export class GroupKeys {
       if (performance.now() + backoffMs + PAUSE_MS >= until) return { ...result, txn };
       await sleep(backoffMs);
     }
+  }
+
+  /** A write without an `id` leaves no idempotency record. So if it ended as unknown, a repetition under its id asks for the outcome. */
+  async #hasCommittedUnnamed(txn: string): Promise<boolean> {
+    return this.#unknown.get(txn)?.includes(txn) === true && (await this.outcome(txn)).outcome === "committed";
   }
 
   /** The keys of a transaction, for its branches. */

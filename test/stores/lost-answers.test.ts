@@ -1,0 +1,61 @@
+/** The connection breaks after a COMMIT has arrived. What the application does next must not repeat the committed work. */
+
+import { Pool } from "pg";
+import t, { type Test } from "tap";
+import { join, open, postgres } from "../../runtime/client.js";
+import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";
+import { type Trap, TrappedLine } from "./trapped-line.js";
+
+const OUTAGE: Trap = { text: /./s, moment: "before", spring: async (cut) => cut() };
+
+async function database(t: Test) {
+  const server = await PostgresServer.start({ max_prepared_transactions: 0 });
+  const line = await TrappedLine.to(`${server.folder}/.s.PGSQL.5432`);
+  const pool = new Pool({ ...server.options, host: "127.0.0.1", port: line.port });
+  t.teardown(async () => {
+    line.close();
+    await pool.end();
+    await server.stop();
+  });
+  await pool.query("create table orders (item text)");
+  /** Loses the answer to the commit, and keeps the database unreachable until `write` has ended. */
+  async function withLostAnswer<T>(write: () => Promise<T>): Promise<T> {
+    const spring = async (cut: () => void) => {
+      line.set(new Array(10_000).fill(OUTAGE));
+      cut();
+    };
+    line.set([{ text: /ayes_write_|insert into \S*ayes_decisions/, moment: "after", spring }]);
+    return write().finally(() => line.set([]));
+  }
+  return { pool, withLostAnswer };
+}
+
+t.test(
+  "with join, a write that is sent again under its generated id is applied once",
+  { skip: NO_POSTGRES },
+  async (t) => {
+    const { pool, withLostAnswer } = await database(t);
+    await using app = await join({ db: postgres(pool) });
+    await app.put("balance", 0);
+    const operations = [{ op: "add", key: "balance", delta: 50 }] as const;
+    const { outcome, txn } = await withLostAnswer(() => app.transact(operations, { deadlineMs: 2000 }));
+    t.equal(outcome, "unknown");
+    t.equal((await app.get("balance")).value, 50);
+    t.match(await app.transact(operations, { id: txn }), { outcome: "committed", txn });
+    t.equal((await app.get("balance")).value, 50);
+  },
+);
+
+t.test("a cluster does not deny a transaction that wrote only to its database", { skip: NO_POSTGRES }, async (t) => {
+  const { pool, withLostAnswer } = await database(t);
+  await using app = await open({ temporary: true, replicas: 1, stores: { db: postgres(pool) } });
+  const insert = () =>
+    app.transaction(async (t) => void (await (await t.join("db")).query("insert into orders values ('tea')")), {
+      deadlineMs: 2000,
+    });
+  const { outcome, txn = "" } = await withLostAnswer(insert);
+  t.equal(outcome, "unknown");
+  t.same((await pool.query("select item from orders")).rows, [{ item: "tea" }]);
+  t.same(await app.outcome(txn), { outcome: "expired", txn });
+  t.same(await app.outcome("never-used"), { outcome: "not-found", txn: "never-used" });
+});
