@@ -26,20 +26,20 @@ const PEER_PORTS = 20_000;
 export function addCompat(program: Command): void {
   const compat = program
     .command("compat")
-    .summary("play the 3PC project of a course (CS 5414, CS 380D) for its master program")
-    .description("Fronts behind which the engine can be driven, and graded, by programs that nobody here wrote.");
+    .summary("run a solution to the 3PC course project of CS 5414 and CS 380D")
+    .description("The course's own master program can control and grade these processes.");
   const project = withPeers(withData(compat.command("cs5414")))
-    .summary("a process of the CS 5414 / CS 380D three-phase commit project")
+    .summary("run one process of the CS 5414 / CS 380D three-phase commit project")
     .description(
-      "Starts process ID of at most N of a replicated playlist under three-phase commit. It hears its master on " +
-        "localhost at MASTERPORT and its peers on 20000 + ID. Its state survives a crash; `clean` removes it.",
+      "The processes replicate a playlist with three-phase commit. Each listens for the master on MASTERPORT of " +
+        "localhost, and for its peers on port 20000 + ID. Its state survives a crash, and `clean` deletes it.",
     )
     .usage("<id> <n> <masterPort> [options]")
-    .argument("<id>", "who this is, 0 to n - 1", none)
-    .argument("<n>", "how many there may be at most", count)
-    .argument("<masterPort>", "where the master finds it", port)
+    .argument("<id>", "the id of this process, from 0 to n - 1", none)
+    .argument("<n>", "the maximum number of processes", count)
+    .argument("<masterPort>", "the port to which the master connects", port)
     .addOption(
-      new Option("--framing <how>", "what ends or begins an answer")
+      new Option("--framing <how>", "end each response with a newline, or begin it with its length")
         .choices(FRAMINGS)
         .default("line")
         .env("AYES_COMPAT_FRAMING"),
@@ -54,7 +54,7 @@ export function addCompat(program: Command): void {
     )
     .runs(playProcess);
   const cleaning = withData(project.command("clean"))
-    .summary("stop all processes of a folder and remove it")
+    .summary("stop all processes that use the data folder, and delete the folder")
     .examples("ayes compat cs5414 clean")
     .runs(() => clean({ ...project.opts<CompatFlags>(), ...cleaning.opts<CompatFlags>() }));
 }
@@ -64,11 +64,17 @@ function withPeers(command: Command): Command {
   const list = (hosts: string) => hosts.split(",");
   return command
     .option("--hosts <list>", "addresses of the processes 0 to n - 1 (default: all 127.0.0.1)", list)
-    .option("--cluster <name>", "the name of these processes together, where they have folders of their own; 0 begins")
-    .option("--tls-cert <file>", "a certificate for ayes://CLUSTER/pID alone; needed with other machines")
-    .option("--tls-key <file>", "its key")
-    .option("--tls-ca <file>", "who has signed the certificates of all")
-    .option("--accept-unsafe-3pc", "let them be on several machines, where three-phase commit can split")
+    .option(
+      "--cluster <name>",
+      "a name shared by processes that have separate data folders. Process 0 starts the cluster",
+    )
+    .option("--tls-cert <file>", "a certificate for only ayes://CLUSTER/pID. Required on several machines")
+    .option("--tls-key <file>", "the private key of that certificate")
+    .option("--tls-ca <file>", "the authority that signed all certificates")
+    .option(
+      "--accept-unsafe-3pc",
+      "allow several machines, although a network partition can make the processes disagree",
+    )
     .addOption(
       new Option("--peer-ports <port>", "peers listen on this plus their id")
         .argParser(port)
