@@ -29,7 +29,7 @@ function classIn(t: Test, mistakes: Readonly<Record<string, readonly [string, st
 t.test("a whole class", { skip }, async (t) => {
   const folder = classIn(t, {
     ann: ["", ""],
-    bob: ["    save()  # a yes is a promise, also after a crash\n", ""],
+    bob: ["    save()  # a yes vote must survive a crash\n", ""],
     cy: ['if outcome != "undecided":', "if True:"],
     dan: ["#!/usr/bin/env python3", "#!/usr/bin/env python3\nimport nothing"],
   });

@@ -45,7 +45,7 @@ t.test("from before there is a cluster until after it", async (t) => {
     for (const node of ["n1", "n2", "n3"]) await cluster.crash(node, { restart: false });
     const isReady = async () => (await ask("/readyz")).status === 200;
     await until("it is not ready", async () => !(await isReady()));
-    t.match(await ask("/readyz"), { status: 503, text: /no replica serves/ });
+    t.match(await ask("/readyz"), { status: 503, text: /no replica is up/ });
     t.match(await ask("/healthz"), { status: 200 });
     await cluster.restart("n1");
     await until("it is ready again", isReady);
@@ -118,7 +118,7 @@ t.test("from before there is a cluster until after it", async (t) => {
     slow.flushHeaders();
     await invited;
     const closing = entrance.close();
-    t.match(await ask("/readyz"), { status: 503, text: /it is being stopped/ });
+    t.match(await ask("/readyz"), { status: 503, text: /the server is shutting down/ });
     slow.end('{"value":1}');
     t.ok([200, 503].includes((await answered) ?? 0), "two replicas are down, so it may be refused, but it is answered");
     await closing;
