@@ -115,7 +115,10 @@ function answersOf(scenario: Scenario): (string | RegExp)[] {
     case "deferred violation":
       return [/^aborted with store-refused: .*foreign key/is];
     case "repeated id":
-      return [committed, scenario.caller === "transaction" ? committed : /^aborted with declined: job .* is already completed$/];
+      return [
+        committed,
+        scenario.caller === "transaction" ? committed : /^aborted with declined: job .* is already completed$/,
+      ];
     case "concurrent id":
       return [`committed: ${RIVAL_ANSWER}`];
     default:

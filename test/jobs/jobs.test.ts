@@ -137,7 +137,7 @@ t.test("mistakes", async (t) => {
   t.throws(() => shop.work("a b", job), { code: "invalid", message: /name of a queue/ });
   t.throws(() => shop.work("a", job, { concurrency: 0 }), { code: "invalid", message: /concurrency/ });
   t.throws(() => shop.work("a", job, { retries: 3 } as never), { code: "invalid", message: /retries/ });
-  await t.rejects(shop.send("a", new Date() as never), { code: "invalid", message: /data of a job/ });
+  await t.rejects(shop.send("a", new Date() as never), { code: "invalid", message: /the job's data is/ });
   await t.rejects(shop.send("a", 1, { delayMs: 1, at: 1 }), { code: "invalid", message: /one of them/ });
   await t.rejects(shop.send("a", 1, { delay: 1 } as never), { code: "invalid", message: /delayMs/ });
   t.match(await shop.send("a", 1, { id: "7" }), "7", "the id is the value");

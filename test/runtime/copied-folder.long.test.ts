@@ -40,7 +40,7 @@ async function running(t: Test, protocol: "2pc" | "3pc") {
   return { data, write };
 }
 
-const refusal = { code: "live-copy", message: /copied while its cluster was running.*`ayes backup`/ };
+const refusal = { code: "live-copy", message: /copied while its cluster was running/, next: /`ayes backup`/ };
 
 for (const protocol of sample(["2pc", "3pc"] as const)) {
   t.test(`${protocol}: stores of several moments are refused, whichever is older`, async (t) => {

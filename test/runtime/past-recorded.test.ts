@@ -32,7 +32,7 @@ t.test("random turns, forward and backward, through a crash and a transaction in
   t.match(meanwhile.past, { source: "recording", complete: true });
   t.match(meanwhile.past.nodes[0], { id: "c1", state: "held" });
   t.match(meanwhile.past.inDoubt, [
-    { txn: blocked.txn, keys: ["blocked"], logs: { c1: "decided committed", n1: "promised" }, waitingFor: ["c1"] },
+    { txn: blocked.txn, keys: ["blocked"], logs: { c1: "decided committed", n1: "prepared" }, waitingFor: ["c1"] },
   ]);
   t.equal(meanwhile.past.locks.filter(({ txn }) => txn === blocked.txn).length, 3);
   await cluster.restart("c1");
