@@ -1,5 +1,6 @@
 /** How the message of an error is composed from its facts, its outcome and its advice. */
 
+import { rmSync } from "node:fs";
 import { createPool } from "mysql2/promise";
 import { Client, Pool } from "pg";
 import t from "tap";
@@ -47,6 +48,18 @@ t.test("a beginner's mistake is answered with what to write instead", async (t) 
   await t.rejects(join(postgres(new Pool()) as never), { message: /needs a name.*\{ db: postgres\(pool\) \}/ });
   t.throws(() => postgres(new Client() as never), { message: /takes a pg Pool.*, not an instance of Client$/ });
   t.throws(() => postgres("postgres://a:secret@h" as never), { message: /, not a string$/ });
+});
+
+t.test("the status of a replica whose folder is missing advises putting it back before a repair", async (t) => {
+  const data = temporaryFolder(t);
+  await (await open({ data, replicas: 2 })).close();
+  rmSync(`${data}/nodes/n2`, { recursive: true });
+  await using cluster = await open({ data });
+  const { nodes } = await cluster.status();
+  t.match(
+    nodes.find(({ id }) => id === "n2"),
+    { state: "gave-up", next: /^put the folder of n2 back if you have it\. Otherwise run `ayes repair n2`/ },
+  );
 });
 
 t.test("a database whose socket file is missing is unavailable, not misconfigured", async (t) => {
