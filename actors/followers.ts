@@ -5,7 +5,7 @@
  * followers are never ahead of a crash, and miss nothing up to the position that comes with the changes.
  */
 
-import { isHiddenKey, isOwnKey } from "./key-order.js";
+import { isHiddenKey, isOwnKey } from "./data/key-order.js";
 import type { ChangesReport, Follow } from "./message.js";
 import type { Env, Outgoing } from "./protocol.js";
 import type { Address, Change, Millis, Position } from "./transaction.js";

@@ -6,8 +6,8 @@
  * make all others look old.
  */
 
-import { Hash } from "./hash.js";
-import { OWN } from "./key-order.js";
+import { Hash } from "./data/hash.js";
+import { OWN } from "./data/key-order.js";
 import type { VoteReport } from "./message.js";
 import type { Env, Outgoing, Output } from "./protocol.js";
 import type { Key, Millis, TxnId, Write } from "./transaction.js";

@@ -3,8 +3,8 @@
  * (`pending-votes.ts`) holds no lock meanwhile: so there is no deadlock.
  */
 
-import { isWithin } from "./key-order.js";
-import { PassingMap } from "./passing-map.js";
+import { PassingMap } from "./collections/passing-map.js";
+import { isWithin } from "./data/key-order.js";
 import { assert } from "./protocol.js";
 import type { Footprint, Key, KeyRange, TxnId } from "./transaction.js";
 

@@ -1,6 +1,6 @@
 /** All messages that nodes and clients send. */
 
-import type { RangeQuery } from "./key-order.js";
+import type { RangeQuery } from "./data/key-order.js";
 import type { Concluded, RoleName } from "./record.js";
 import type {
   Address,

@@ -1,6 +1,6 @@
 /** A node: replays its log, passes each event to the part that handles it, and gathers the output of a turn. */
 
-import { Constraints } from "./constraints.js";
+import { Constraints } from "./data/constraints.js";
 import type { InDoubt, LogEvidence } from "./doubt.js";
 import { Followers, type Following } from "./followers.js";
 import type { ForcedOrder } from "./forced.js";

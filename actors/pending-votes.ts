@@ -4,11 +4,11 @@
  * there is no deadlock.
  */
 
-import { castBallot } from "./ballot.js";
 import type { Inquire, Prepare, VerdictReport } from "./message.js";
 import type { Env, Outgoing, Output } from "./protocol.js";
 import type { Address, Millis, NodeId, TxnId, Why } from "./transaction.js";
 import { ALWAYS, isAsked, type Rule, succeed, type Validator, type Verdict } from "./validator.js";
+import { castBallot } from "./vote.js";
 
 /** A `prepare` to vote on at once, and the rule for that vote. */
 export type DueVote = { coordinator: NodeId; prepare: Prepare; ruling: Validator | Verdict; hasWaited?: true };

@@ -6,7 +6,7 @@
  * Like locks, positions follow from records, live and at replay alike. They never decide whether something commits.
  */
 
-import { PassingMap } from "./passing-map.js";
+import { PassingMap } from "./collections/passing-map.js";
 import { type LogRecord, letsGo } from "./record.js";
 import { type Change, firstPosition, type Position, type Reach, type Span, type TxnId } from "./transaction.js";
 

@@ -1,7 +1,7 @@
 /** The shape of every protocol: events come in, one `Output` goes out, and only `apply` changes a state. */
 
-import type { Constraints } from "./constraints.js";
-import type { Digest } from "./file.js";
+import type { Constraints } from "./data/constraints.js";
+import type { Digest } from "./data/file.js";
 import type { Conflict } from "./locks.js";
 import type { Decide, Message } from "./message.js";
 import type { Append, TransactionRecord } from "./record.js";

@@ -1,10 +1,10 @@
 /** Reads at a replica. A linearizable read waits, within its deadline, until no key of it is undecided. */
 
-import { flawIn } from "./check.js";
-import type { RangeQuery } from "./key-order.js";
+import { flawIn } from "./data/check.js";
+import type { RangeQuery } from "./data/key-order.js";
+import { pageOf } from "./data/page.js";
 import type { LockTable } from "./locks.js";
 import type { Page, Read, Values } from "./message.js";
-import { pageOf } from "./page.js";
 import type { Env, Outgoing } from "./protocol.js";
 import type { Address, Key, Millis, Stored, TxnId } from "./transaction.js";
 

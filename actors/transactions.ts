@@ -3,12 +3,11 @@
  * votes that wait.
  */
 
-import { meetsExpiry } from "./ballot.js";
+import { isOfExpiry } from "./data/expiry.js";
+import { concernsOwn } from "./data/key-order.js";
 import { evidenceOf, type InDoubt, inDoubtOf, type LogEvidence } from "./doubt.js";
-import { isOfExpiry } from "./expiry.js";
 import { type ForcedOrder, orderOf } from "./forced.js";
 import { beginningAt, isAhead, isTimeOrdered, rowsWith, withNewest } from "./forgotten-ids.js";
-import { concernsOwn } from "./key-order.js";
 import { Ledger, type LedgerSnapshot } from "./ledger.js";
 import { type HeldLocks, LockTable } from "./locks.js";
 import type { Ask, Begin, Force, Forget, Prepare, ProtocolMessage, VerdictReport, VoteReport } from "./message.js";
@@ -34,6 +33,7 @@ import { REPEATED } from "./two-phase/participant-state.js";
 import { COUNTED } from "./two-phase/vote-count.js";
 import { coordinator, participant } from "./two-phase/ways.js";
 import { ALWAYS, type Rule, type Validator } from "./validator.js";
+import { meetsExpiry } from "./vote.js";
 
 /** The rules of all roles. */
 export type Roles = {

@@ -1,9 +1,9 @@
 /** One turn of a node: what its steps can see, and the output that they gather. */
 
-import type { Constraints } from "./constraints.js";
+import type { Constraints } from "./data/constraints.js";
+import type { Digest } from "./data/file.js";
+import { compareKeys, isWithin } from "./data/key-order.js";
 import { costAtMost } from "./disk-space.js";
-import type { Digest } from "./file.js";
-import { compareKeys, isWithin } from "./key-order.js";
 import type { LockTable } from "./locks.js";
 import type { Positions } from "./positions.js";
 import type { Env, Outgoing, Output, TurnOutput, World } from "./protocol.js";

@@ -1,11 +1,12 @@
 /** Votes on a transaction: locks, preconditions, new values, constraints, room on the disk, and the validator. */
 
-import { flawIn } from "./check.js";
-import { boundRange, constraintAt } from "./constraints.js";
+import { flawIn } from "./data/check.js";
+import { boundRange, constraintAt } from "./data/constraints.js";
+import { expired, expiryOf, rowsOf } from "./data/expiry.js";
+import { folderKeys, lacksContent, marksFor, obstacleTo, pathIn } from "./data/file.js";
+import { concernsOwn, isOwnKey } from "./data/key-order.js";
+import { addTo } from "./data/value.js";
 import { objectionOfDisk } from "./disk-space.js";
-import { expired, expiryOf, rowsOf } from "./expiry.js";
-import { folderKeys, lacksContent, marksFor, obstacleTo, pathIn } from "./file.js";
-import { concernsOwn, isOwnKey } from "./key-order.js";
 import type { Conflict } from "./locks.js";
 import { VIEW_KEY } from "./membership/view.js";
 import type { Prepare, Unfit } from "./message.js";
@@ -23,7 +24,6 @@ import {
   type Write,
 } from "./transaction.js";
 import { objectionTo } from "./validator.js";
-import { addTo } from "./value.js";
 
 /** A yes with the writes to promise, or a no with the reason. */
 export type Ballot = { writes: Write[]; footprint: Footprint } | { why: Why; unfit?: Unfit[] };

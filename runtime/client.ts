@@ -2,59 +2,59 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 // First, since it refuses versions of Node that lack what the other modules use.
-import "./api/node-version.js";
-import type { Cluster } from "./api/api.js";
+import "./support/node-version.js";
+import { OPEN_RULES, type OpenOptions } from "./api/cluster/open-options.js";
 import { CONNECT_RULES, type ConnectOptions } from "./api/connect-options.js";
-import { GROUP_RULES, type Group, type GroupOptions, type ThrowingGroup } from "./api/group-api.js";
-import { handedOut } from "./api/handled-promises.js";
+import { GROUP_RULES, type Group, type GroupOptions, type ThrowingGroup } from "./api/join-options.js";
 import type { Log } from "./api/log.js";
+import type { Cluster } from "./api/operations.js";
 import { warnOfOptions } from "./api/option-rules.js";
-import type { NoStores, Stores } from "./api/participant-api.js";
-import { requireUnbundled } from "./api/refuse-bundles.js";
-import type { EtcdUrl, Store, ThrowingStore } from "./api/store-api.js";
-import type { ThrowingCluster, ThrowingOptions } from "./api/throwing-api.js";
-import { guardLog } from "./api/warnings.js";
-import { OPEN_RULES, type OpenOptions } from "./cluster/open-options.js";
-import { isEtcd } from "./etcd/address.js";
-import { connectLink } from "./server/link/link.js";
-import { handOut } from "./verbs/commits.js";
-import { joinStores } from "./verbs/group.js";
-import { withStores } from "./verbs/stores.js";
+import type { NoStores, Stores } from "./api/participants.js";
+import type { EtcdUrl, Store, ThrowingStore } from "./api/store.js";
+import type { ThrowingCluster, ThrowingOptions } from "./api/throwing.js";
+import { handedOut } from "./async/handled-promises.js";
+import { guardLog } from "./diagnostics/warnings.js";
+import { requireUnbundled } from "./engines/cluster/refuse-bundles.js";
+import { isEtcd } from "./engines/etcd/client/address.js";
+import { connectLink } from "./engines/remote/engine.js";
+import { joinStores } from "./engines/sql/engine.js";
+import { withStores } from "./engines/with-participants.js";
+import { handOut } from "./transactions/abort-reporting.js";
 
 // The one list of what the package exports.
 export type { Settings } from "../actors/timeouts.js";
 export type { NodeId, Outcome, ProtocolName, TxnId } from "../actors/transaction.js";
-export type * from "./api/api.js";
-export type * from "./api/backup-api.js";
-export type * from "./api/ballot-api.js";
-export type * from "./api/collection-api.js";
-export type { Membership } from "./api/config.js";
+export type * from "./api/cluster/backups.js";
+export type * from "./api/cluster/ballots.js";
+export type * from "./api/cluster/constraints.js";
+export type { CrashPlan, CrashPoint } from "./api/cluster/crash-points.js";
+export type * from "./api/cluster/fault-injection.js";
+export type * from "./api/cluster/nodes.js";
+export type { OpenOptions } from "./api/cluster/open-options.js";
+export type * from "./api/cluster/repair.js";
+export type * from "./api/cluster/sharing.js";
+export type * from "./api/cluster/stepping.js";
+export type * from "./api/cluster/tracing.js";
+export type * from "./api/collections.js";
 export type { ConnectOptions } from "./api/connect-options.js";
-export type * from "./api/constraint-api.js";
-export type * from "./api/decisions-api.js";
-export type * from "./api/disturbing-api.js";
-export type * from "./api/doubt-api.js";
-export type { ErrorClass, ErrorCode, ErrorKind } from "./api/error-table.js";
+export type * from "./api/decisions.js";
+export type { ErrorClass, ErrorCode, ErrorKind } from "./api/error-codes.js";
 // biome-ignore lint/performance/noBarrelFile: the package has one entry
 export { AyesError, type Why } from "./api/errors.js";
-export type { CrashPlan, CrashPoint } from "./api/faults.js";
-export type * from "./api/files-api.js";
-export type * from "./api/folders-api.js";
-export type * from "./api/function-api.js";
-export type * from "./api/group-api.js";
-export type * from "./api/healing-api.js";
-export type * from "./api/jobs-api.js";
+export type * from "./api/files.js";
+export type * from "./api/folders.js";
+export type * from "./api/in-doubt.js";
+export type * from "./api/jobs.js";
+export type * from "./api/join-options.js";
 export type { Log, LogEntry, LogLevel } from "./api/log.js";
-export type * from "./api/nodes-api.js";
-export type * from "./api/participant-api.js";
-export type * from "./api/reading-api.js";
-export type * from "./api/sharing-api.js";
-export type * from "./api/stepping-api.js";
-export type * from "./api/store-api.js";
-export type * from "./api/throwing-api.js";
-export type * from "./api/tracing-api.js";
-export type * from "./api/watching-api.js";
-export type { OpenOptions } from "./cluster/open-options.js";
+export type * from "./api/operations.js";
+export type * from "./api/participants.js";
+export type * from "./api/reads.js";
+export type * from "./api/store.js";
+export type * from "./api/throwing.js";
+export type * from "./api/transactions.js";
+export type * from "./api/watches.js";
+export type { Membership } from "./engines/cluster/data-folder/cluster-file.js";
 export {
   type OpenedParticipant,
   type ParticipantSetup,
@@ -62,12 +62,12 @@ export {
   type PromisingProgram,
   participantContract,
   type TestFunction,
-} from "./stores/contract.js";
-export { type MysqlPool, mysql } from "./stores/mysql.js";
-export { pglite } from "./stores/pglite.js";
-export { postgres } from "./stores/postgres.js";
-export { type SqliteDatabase, type SqliteStatement, sqlite } from "./stores/sqlite.js";
-export { type AttachedCluster, attach } from "./verbs/attached.js";
+} from "./participants/contract/contract.js";
+export { type MysqlPool, mysql } from "./participants/mysql/index.js";
+export { postgres } from "./participants/postgres/index.js";
+export { pglite } from "./participants/postgres/pglite.js";
+export { type SqliteDatabase, type SqliteStatement, sqlite } from "./participants/sqlite/index.js";
+export { type AttachedCluster, attach } from "./transactions/attach.js";
 
 /**
  * Opens the cluster in a data folder, creating it if necessary, and runs it in this process. Resolves when the nodes
@@ -100,7 +100,7 @@ export function open({
 /** Loads the engine when it is first needed: programs that only connect start in half the time, and may be bundled. */
 async function embed({ stores, ...options }: OpenOptions): Promise<Cluster> {
   requireUnbundled();
-  const cluster = await (await import("./open.js")).openCluster(options);
+  const cluster = await (await import("./engines/cluster/open.js")).openCluster(options);
   return stores ? withStores(cluster, { stores, isAlone: true, log: options.log }) : cluster;
 }
 
@@ -157,7 +157,7 @@ export function connect(
 
 /** Loaded when it is needed, like the engine. */
 async function toEtcd(url: string, options: ConnectOptions): Promise<Store> {
-  return (await import("./verbs/etcd-store.js")).connectEtcd(url, options);
+  return (await import("./engines/etcd/engine.js")).connectEtcd(url, options);
 }
 
 async function link(url: string, { stores, log, ...options }: ConnectOptions): Promise<Cluster> {

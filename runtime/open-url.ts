@@ -3,19 +3,19 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { Cluster } from "../api/api.js";
-import { type Method, partsFrom } from "../api/calls.js";
-import type { ConnectOptions } from "../api/connect-options.js";
-import { AyesError } from "../api/errors.js";
-import { handled } from "../api/handled-promises.js";
-import type { Stores } from "../api/participant-api.js";
-import { isEtcd } from "../etcd/address.js";
-import { type MysqlPool, mysql } from "../stores/mysql.js";
-import { postgres } from "../stores/postgres.js";
-import { sqlite } from "../stores/sqlite.js";
-import type { EtcdStore } from "./etcd-store.js";
-import type { Group } from "./group.js";
-import { clusterOf } from "./verbs.js";
+import type { ConnectOptions } from "./api/connect-options.js";
+import { AyesError } from "./api/errors.js";
+import type { Cluster } from "./api/operations.js";
+import type { Stores } from "./api/participants.js";
+import { handled } from "./async/handled-promises.js";
+import { type Method, partsFrom } from "./engines/calls/table.js";
+import { isEtcd } from "./engines/etcd/client/address.js";
+import type { EtcdStore } from "./engines/etcd/engine.js";
+import type { Group } from "./engines/sql/engine.js";
+import { type MysqlPool, mysql } from "./participants/mysql/index.js";
+import { postgres } from "./participants/postgres/index.js";
+import { sqlite } from "./participants/sqlite/index.js";
+import { clusterOf } from "./transactions/store.js";
 
 export type PlainStore = EtcdStore | Group;
 type Certificates = Pick<ConnectOptions, "ca" | "cert" | "key">;
@@ -25,9 +25,9 @@ type Pool = { end(): unknown };
 
 /** Opens the keys at a URL. Certificates are for etcd: a database has its own settings in the URL. With `isLazy`, only a write creates anything. */
 export async function openStore(url: string, certificates: Certificates, isLazy = false): Promise<PlainStore> {
-  if (isEtcd(url)) return (await import("./etcd-store.js")).connectEtcd(url, certificates);
+  if (isEtcd(url)) return (await import("./engines/etcd/engine.js")).connectEtcd(url, certificates);
   const { stores, end } = await databaseAt(url);
-  const { joinStores } = await import("./group.js");
+  const { joinStores } = await import("./engines/sql/engine.js");
   const group = await joinStores(stores, {}, isLazy).catch(async (error: unknown) => {
     await end();
     throw error;

@@ -6,7 +6,7 @@
  * many; the highest position among them is remembered.
  */
 
-import { partitionPoint } from "../actors/partition-point.js";
+import { partitionPoint } from "../actors/collections/partition-point.js";
 import type { Change, ChangeQuery, ChangesFound, Position } from "../actors/transaction.js";
 
 /** Index entry of a row: finds it by its span of positions, which is empty without changes. */

@@ -7,11 +7,11 @@ import type { LogRecord } from "../actors/record.js";
 import { isCount, isText, listOf, type Shape } from "../actors/shape.js";
 import type { Key, Position, Reach, Stored, TxnId, Value, Write } from "../actors/transaction.js";
 import { type ChangeRow, spanOf } from "./changes.js";
-import type { LogRows } from "./log-table.js";
+import type { LogRows } from "./lmdb/log-table.js";
+import type { DataRow, RowSlice } from "./lmdb/redo.js";
 import { Packing } from "./packing.js";
 import { RecordPacking } from "./record-packing.js";
 import { areRecords } from "./record-shape.js";
-import type { DataRow, RowSlice } from "./redo.js";
 
 // With these options a row of many records names their fields once.
 const packr = new Packr({ useRecords: true, maxSharedStructures: 0, moreTypes: false });

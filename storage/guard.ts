@@ -12,7 +12,7 @@ import type { JournalPlace } from "./journal.js";
 import { emptyDiskCache, flushFolder, handOver, replaceFile } from "./system.js";
 
 /**
- * The format of a node's store. Raised, together with the format of the data folder (`runtime/api/config.ts`), when an
+ * The format of a node's store. Raised, together with the format of the data folder (`runtime/engines/cluster/data-folder/cluster-file.ts`), when an
  * older program could not read a newer store.
  */
 export const FORMAT = 3;

@@ -7,9 +7,9 @@
  * in the same commit is not written at all, so the order of a transaction is never turned around.
  */
 
+import { TransactionMap } from "../actors/collections/transaction-map.js";
 import { isLast, isPassing, type LogRecord, type RoleName, roleOf } from "../actors/record.js";
 import type { TxnId } from "../actors/transaction.js";
-import { TransactionMap } from "../actors/transaction-map.js";
 
 /** Rows of the log that one commit has to write, to drop, and to write again with only living records. */
 export type LogChange = { put: Map<number, LogRecord[]>; drop: number[]; rewrite: number[] };

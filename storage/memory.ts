@@ -7,8 +7,8 @@
  */
 
 import { deserialize, serialize } from "node:v8";
-import type { Digest } from "../actors/file.js";
-import { compareKeys, isOwnKey, isWithin, prefixRange } from "../actors/key-order.js";
+import type { Digest } from "../actors/data/file.js";
+import { compareKeys, isOwnKey, isWithin, prefixRange } from "../actors/data/key-order.js";
 import { Broken } from "../actors/protocol.js";
 import type { LogRecord } from "../actors/record.js";
 import type {
@@ -24,7 +24,7 @@ import type {
   Stored,
 } from "../actors/transaction.js";
 import { beyond, ChangeIndex, type ChangeRow, type Retention, sizeOf, spanOf } from "./changes.js";
-import type { Contents } from "./contents.js";
+import type { Contents } from "./contents/contents.js";
 import { framesIn, Journal, type JournalPlace } from "./journal.js";
 import { LogIndex } from "./log-index.js";
 import { type MemoryDisk, MemoryFile, type Row } from "./memory-disk.js";

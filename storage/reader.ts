@@ -9,9 +9,9 @@
 import { Broken } from "../actors/protocol.js";
 import type { Entry, Key, KeyRange, Stored } from "../actors/transaction.js";
 import { decodeChanges, decodeFrame, RowReading } from "./codec.js";
-import { type Environment, type Moment, openEnvironment, presentOf, type Rows, rowsOf } from "./environment.js";
 import { JournalReader } from "./journal-reader.js";
-import { boundsOf, overlaid, SortedKeys, type Waiting } from "./overlay.js";
+import { type Environment, type Moment, openEnvironment, presentOf, type Rows, rowsOf } from "./lmdb/environment.js";
+import { boundsOf, overlaid, SortedKeys, type Waiting } from "./lmdb/overlay.js";
 
 /** How much of the rows of changes is read at once, so that the first answer does not take long. */
 const CAUGHT_UP_AT_ONCE_BYTES = 256 * 1024;

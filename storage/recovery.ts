@@ -2,10 +2,10 @@
 
 import { Broken } from "../actors/protocol.js";
 import { decodeFrame, type Frame } from "./codec.js";
-import { type Environment, transact } from "./environment.js";
 import { checkJournal, type Mark, type Progress } from "./guard.js";
 import { framesOf, type JournalPlace } from "./journal.js";
-import { writeLog } from "./log-table.js";
+import { type Environment, transact } from "./lmdb/environment.js";
+import { writeLog } from "./lmdb/log-table.js";
 
 /**
  * Brings the environment up to the end of the journal that `progress` names, for the incarnation that `progress` begins.

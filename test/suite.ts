@@ -23,8 +23,8 @@ const FOLDER = fileURLToPath(new URL(".", import.meta.url));
 const SOURCES = fileURLToPath(new URL("../../test/", import.meta.url));
 /** Take longest, so they begin first: a processor would be idle while one of them is left at the end. */
 const LONGEST = [
-  /(browser\/(dashboard|hand)|crash\/store-kill|machines\/page|runtime\/(lost-coordinator|simulation))\./,
-  /runtime\/(orders-of-failure|full-disk|verify|slow-readers|damaged-files)\./,
+  /(browser\/(dashboard|hand)|store-kill|machines\/page|lost-coordinator|\/simulation)\./,
+  /\/(orders-of-failure|full-disk|verify|slow-readers|damaged-files)\./,
   /(crash\/members|documents\/examples|cli\/(torture|program)|days\/days)\./,
   /(browser|mutants|crash|package)\//,
 ];

@@ -3,8 +3,8 @@
  * cache has. So there are small ones by age: ids carry their time as a rule, and a comparison tells that one is new.
  */
 
+import type { TxnId } from "../transaction.js";
 import { partitionPoint } from "./partition-point.js";
-import type { TxnId } from "./transaction.js";
 
 /** Entries of one part. Its map then fits into the cache of a processor. */
 const PART = 2048;

@@ -1,9 +1,9 @@
 /** Checks preconditions. */
 
+import type { Env } from "../protocol.js";
+import type { Check, Key, KeyRange, Why } from "../transaction.js";
 import { pathIn } from "./file.js";
 import { countIn, rangeVersion } from "./key-order.js";
-import type { Env } from "./protocol.js";
-import type { Check, Key, KeyRange, Why } from "./transaction.js";
 import { sameValue } from "./value.js";
 
 /** The first precondition that does not hold, as a reason. */

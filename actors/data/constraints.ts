@@ -3,10 +3,10 @@
  * transaction changes it and all replicas agree on it.
  */
 
+import type { Env } from "../protocol.js";
+import type { Entry, Key, KeyRange, Position, Value, Why, Write } from "../transaction.js";
 import { FIRST_KEY, isOwnKey, OWN, prefixRange } from "./key-order.js";
 import { entriesIn } from "./page.js";
-import type { Env } from "./protocol.js";
-import type { Entry, Key, KeyRange, Position, Value, Why, Write } from "./transaction.js";
 import { type Demand, flawOf, type Kind, type Limits } from "./value-rules.js";
 
 export type Constraint = Demand & { prefix: Key };

@@ -2,13 +2,13 @@
  * Keys that expire. A put with a time to live also writes a row under a key of the cluster's own. It names the key and
  * the instant, by the clock of the coordinator, so that it is the same at all replicas. When that instant has come, the
  * cluster runs a transaction that deletes the key, unless it was written again. So a key is stored until a transaction has
- * removed it, and replicas never disagree. The program that reads hides it from its end on (`runtime/cluster/due-keys.ts`).
+ * removed it, and replicas never disagree. The program that reads hides it from its end on (`runtime/engines/cluster/expiry/due-keys.ts`).
  */
 
+import type { Env } from "../protocol.js";
+import type { Prepared } from "../record.js";
+import type { Expire, Key, KeyRange, Millis, Operation, TxnId, Write } from "../transaction.js";
 import { OWN, prefixRange } from "./key-order.js";
-import type { Env } from "./protocol.js";
-import type { Prepared } from "./record.js";
-import type { Expire, Key, KeyRange, Millis, Operation, TxnId, Write } from "./transaction.js";
 
 const ROWS = `${OWN}expires/`;
 /** The rows of all keys that expire. */

@@ -8,9 +8,9 @@
  * FILE4. No file stands where another one needs a folder, so all files together could stand in a folder of a disk.
  */
 
+import type { Env } from "../protocol.js";
+import type { Key, KeyRange, Millis, Operation, TxnId, Value, Write } from "../transaction.js";
 import { FILE_ROWS, isOwnKey, OWN, prefixRange } from "./key-order.js";
-import type { Env } from "./protocol.js";
-import type { Key, KeyRange, Millis, Operation, TxnId, Value, Write } from "./transaction.js";
 
 /** The name of a content: SHA-256 in hexadecimal. */
 export type Digest = string;

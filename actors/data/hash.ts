@@ -3,7 +3,7 @@
  * against forgery.
  */
 
-import type { Check, Incarnation, Millis, Operation, TxnId } from "./transaction.js";
+import type { Check, Incarnation, Millis, Operation, TxnId } from "../transaction.js";
 
 /** Two 32-bit multiplicative hashes side by side (the construction known as cyrb53). */
 export class Hash {

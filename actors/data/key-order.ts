@@ -1,7 +1,7 @@
 /** Keys: their order, ranges of them, and the cluster's own keys. Keys are ordered by their bytes in UTF-8. */
 
+import type { Entry, Key, KeyRange, Operation } from "../transaction.js";
 import { Hash } from "./hash.js";
-import type { Entry, Key, KeyRange, Operation } from "./transaction.js";
 
 /** The first entries of a range, or in reverse the last ones, last one first. */
 export type RangeQuery = {

@@ -1,9 +1,9 @@
 /** Reads ranges page by page, as large as was asked for and a message may hold. */
 
+import type { Page } from "../message.js";
+import type { Env } from "../protocol.js";
+import type { Entry, KeyRange } from "../transaction.js";
 import { afterKey, type RangeQuery, rangeVersion } from "./key-order.js";
-import type { Page } from "./message.js";
-import type { Env } from "./protocol.js";
-import type { Entry, KeyRange } from "./transaction.js";
 
 /** Rows in one read: few, so that not many large values are in memory at once; more when they are small. */
 const CHUNK = 64;

@@ -1,7 +1,7 @@
 /** Adds times to operations. They come from one clock, so that they are the same at all replicas. */
 
+import type { Millis, Operation } from "../transaction.js";
 import { dated, isUndated } from "./file.js";
-import type { Millis, Operation } from "./transaction.js";
 
 /** Whether an operation needs a time that it does not name. */
 export function isTimed(operation: Operation): boolean {

@@ -1,7 +1,7 @@
 /** Demands on a single write, made by a validator or a constraint. */
 
-import type { World } from "./protocol.js";
-import type { Value, Write } from "./transaction.js";
+import type { World } from "../protocol.js";
+import type { Value, Write } from "../transaction.js";
 
 export const VALUE_TYPES = ["string", "number", "boolean", "object", "array", "null", "bytes"] as const;
 /** The type of a value: one of the JSON types, or `bytes`. */

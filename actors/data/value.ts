@@ -1,6 +1,6 @@
 /** Compares two values, and adds an integer to one: all that the core does with values. */
 
-import type { Value, Why } from "./transaction.js";
+import type { Value, Why } from "../transaction.js";
 
 /** Compares values. JSON texts are equal when they mean the same, whatever their spacing or key order. */
 export function sameValue(left: Value, right: Value): boolean {

@@ -7,9 +7,9 @@
  * what differs.
  */
 
-import { afterKey } from "../key-order.js";
+import { afterKey } from "../data/key-order.js";
+import { entriesIn } from "../data/page.js";
 import type { Begin, Message, Offer, Past, Rows, Want } from "../message.js";
-import { entriesIn } from "../page.js";
 import type { Env, Outgoing, Output } from "../protocol.js";
 import type { Concluded } from "../record.js";
 import type {

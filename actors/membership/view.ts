@@ -1,6 +1,6 @@
 /** Views: which replicas are members, and which have failed last when none is. */
 
-import { OWN } from "../key-order.js";
+import { OWN } from "../data/key-order.js";
 import type { Begin } from "../message.js";
 import type { Survived } from "../record.js";
 import { lastGroup } from "../three-phase/up-set.js";

@@ -9,15 +9,15 @@
  * While votes are missing no process has pre-committed, so the deadline of the client may lead to an abort.
  */
 
-import { castBallot, meetsExpiry, readLocksOf } from "../ballot.js";
+import { type Asked, attemptOf, fingerprint } from "../data/hash.js";
+import { isTimed, stamped } from "../data/timestamps.js";
 import { objectionToDeciding } from "../disk-space.js";
-import { type Asked, attemptOf, fingerprint } from "../hash.js";
 import type { Ask, Begin, PrecommitAck, Prepare, VoteReport } from "../message.js";
 import { type Env, forcing, type Outgoing } from "../protocol.js";
 import type { Prepared } from "../record.js";
-import { isTimed, stamped } from "../timestamps.js";
 import type { NodeId, TransactionStatus, Why } from "../transaction.js";
 import { isAsked } from "../validator.js";
+import { castBallot, meetsExpiry, readLocksOf } from "../vote.js";
 import { conclude, giveUp, tell } from "./conclusion.js";
 import {
   andThen,

@@ -9,12 +9,12 @@
  * A time-out never decides: it only makes a process ask, or take part in a termination (3PC7).
  */
 
-import { type Ballot, castBallot, readLocksOf } from "../ballot.js";
-import { fingerprint } from "../hash.js";
+import { fingerprint } from "../data/hash.js";
 import type { Precommit, Prepare, VoteReport } from "../message.js";
 import { type Env, forcing, type Outgoing } from "../protocol.js";
 import type { Prepared } from "../record.js";
 import type { NodeId, Why } from "../transaction.js";
+import { type Ballot, castBallot, readLocksOf } from "../vote.js";
 import { conclude, positionIn, tell } from "./conclusion.js";
 import { onOwnPrepare } from "./coordinator.js";
 import { andThen, apply, follow, notePrecommit, type ProcessState, type Step, stage, still } from "./state.js";

@@ -6,12 +6,12 @@
  * restarted. For a fresh id the client asks the replica itself, which then has both roles (ONE5).
  */
 
-import type { Ballot } from "../ballot.js";
 import { objectionToDeciding } from "../disk-space.js";
 import type { Begin, Inquire, Prepare, VoteReport } from "../message.js";
 import { decisionFrom, type Env, type Outgoing, type Output, still, undecided } from "../protocol.js";
 import type { Concluded } from "../record.js";
 import { type Address, effectsAt, type NodeId } from "../transaction.js";
+import type { Ballot } from "../vote.js";
 import { CarefulCoordinator } from "./careful-coordinator.js";
 import { abort } from "./coordinator.js";
 import * as leading from "./coordinator-state.js";

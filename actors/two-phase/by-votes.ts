@@ -5,12 +5,12 @@
  * all replicas, and records what it finds, since the client may give up yet.
  */
 
-import type { Ballot } from "../ballot.js";
 import { objectionToDeciding } from "../disk-space.js";
 import { isTimeOrdered } from "../forgotten-ids.js";
 import type { Ask, Decide, Inquire, Prepare, VoteReport } from "../message.js";
 import { type Env, type Outgoing, still, undecided } from "../protocol.js";
 import type { Address, NodeId, Position, TxnId, Why } from "../transaction.js";
+import type { Ballot } from "../vote.js";
 import { CarefulCoordinator } from "./careful-coordinator.js";
 import { abort, decide } from "./coordinator.js";
 import * as say from "./coordinator-state.js";

@@ -1,6 +1,6 @@
 /** The state of a transaction at its coordinator, and what that tells clients and participants. */
 
-import { fingerprint } from "../hash.js";
+import { fingerprint } from "../data/hash.js";
 import type { Begin, Claim, Decide, Message } from "../message.js";
 import { type Env, type Memory, type Outgoing, type Output, type Stage, still } from "../protocol.js";
 import type { CoordinatorRecord } from "../record.js";

@@ -5,13 +5,13 @@
  * by itself which they are.
  */
 
-import { type Ballot, castBallot, footprintOf, type Judged } from "../ballot.js";
+import { OWN } from "../data/key-order.js";
 import { costAtMost } from "../disk-space.js";
-import { OWN } from "../key-order.js";
 import type { Message, Part, Prepare, Unfit } from "../message.js";
 import { type Output, SILENCE, say, undecided } from "../protocol.js";
 import { partsIn } from "../record.js";
 import type { Address, Key, TxnId, Write } from "../transaction.js";
+import { type Ballot, castBallot, footprintOf, type Judged } from "../vote.js";
 
 const NONE: readonly never[] = [];
 /** The prefix of the keys that only joint promises name. */

@@ -1,6 +1,5 @@
 /** The state of a transaction at a participant, and what that tells its coordinator and its peers. */
 
-import { type Ballot, readLocksOf } from "../ballot.js";
 import type { Decide, Inquire, Prepare, VoteReport } from "../message.js";
 import { decisionFrom, type Env, type Memory, type Outgoing, type Output, type Stage } from "../protocol.js";
 import { type Append, type Concluded, type Prepared, partsIn, wayOf } from "../record.js";
@@ -14,6 +13,7 @@ import {
   type Way,
   type Why,
 } from "../transaction.js";
+import { type Ballot, readLocksOf } from "../vote.js";
 import { COUNTED } from "./vote-count.js";
 
 /** `position`: the proposal while it is prepared, the final one once it is committed. `at`: for people. */

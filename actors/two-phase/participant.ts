@@ -12,10 +12,10 @@
  * the way (CT5); a peer that is merely prepared is no information (CT3). A time-out never decides after a yes vote (CT4).
  */
 
-import { type Ballot, castBallot } from "../ballot.js";
 import type { Decide, Inquire, Message, Prepare } from "../message.js";
 import { assert, type Env, type Event, type Outgoing, still, undecided } from "../protocol.js";
 import type { Address, NodeId } from "../transaction.js";
+import { type Ballot, castBallot } from "../vote.js";
 import * as say from "./participant-state.js";
 import { concluded, type Kept, type ParticipantState, promised, type Step } from "./participant-state.js";
 

@@ -3,9 +3,9 @@
  * kept on disk.
  */
 
-import { fingerprint } from "../hash.js";
+import { fingerprint } from "../data/hash.js";
+import { stamped } from "../data/timestamps.js";
 import type { Begin, Decide, Part, Prepare, VoteReport } from "../message.js";
-import { stamped } from "../timestamps.js";
 import type { Millis, NodeId, Position, TransactionStatus, TxnId, Why } from "../transaction.js";
 
 /** The attempt of a client that counts the votes. Those of coordinators begin with 1. */

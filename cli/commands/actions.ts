@@ -1,6 +1,6 @@
 /** Commands that do one of several things with a cluster, by their first word: `ayes jobs retry QUEUE`. */
 
-import { didYouMean } from "../../runtime/api/text/nearest.js";
+import { didYouMean } from "../../runtime/encoding/text/nearest.js";
 import { Printer } from "../statements/printer.js";
 import { exitCode, type Reply } from "../statements/reply.js";
 import type { RemoteFlags } from "../terminal/options.js";

@@ -1,9 +1,9 @@
 /** `ayes` without a command: opens the cluster in a folder, with a prompt and the dashboard on it. */
 
-import type { Cluster } from "../../runtime/api/api.js";
 import { AyesError } from "../../runtime/api/errors.js";
+import type { Cluster } from "../../runtime/api/operations.js";
+import { whyAway } from "../statements/families/status.js";
 import { embedded } from "../statements/link.js";
-import { whyAway } from "../statements/status.js";
 import type { Command } from "../terminal/command.js";
 import { type OpenOptions, open, urlOf } from "../terminal/engine.js";
 import { configurable, upIn } from "../terminal/option-sources.js";
@@ -11,9 +11,9 @@ import { clusterOptions, collect, port, script } from "../terminal/options.js";
 import { DEFAULT_PORT } from "../terminal/place.js";
 import { misplacedOption, pathOf } from "../terminal/suggestions.js";
 import { runTexts } from "./exec.js";
-import { type LogFlags, logTo, withLog } from "./log.js";
 import { nodesIn } from "./repl.js";
 import type { ScriptFlags } from "./scripts.js";
+import { type LogFlags, logTo, withLog } from "./server/log.js";
 import { type Serving, serve } from "./serving.js";
 import { refuseUnknown } from "./unknown-command.js";
 

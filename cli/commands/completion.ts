@@ -1,7 +1,7 @@
 /** `ayes completion`: writes the script that completes commands and options in a shell. */
 
 import type { Option } from "commander";
-import { didYouMean } from "../../runtime/api/text/nearest.js";
+import { didYouMean } from "../../runtime/encoding/text/nearest.js";
 import type { Command } from "../terminal/command.js";
 import { EXIT } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";

@@ -1,7 +1,7 @@
 /** `ayes cp`: copies files between this computer and a cluster, or within the cluster. */
 
-import type { CopyOptions } from "../statements/files/copy.js";
-import { type Copied, Transfer } from "../statements/files/transfer.js";
+import type { CopyOptions } from "../statements/families/files/copy.js";
+import { type Copied, Transfer } from "../statements/families/files/transfer.js";
 import { jsonLine } from "../statements/json.js";
 import { Printer } from "../statements/printer.js";
 import { exitCode } from "../statements/reply.js";
@@ -50,7 +50,7 @@ export function addCp(program: Command): void {
 
 /** Ctrl-C ends it before anything has changed, or after everything has. */
 async function cp(source: string, target: string, flags: RemoteFlags & CopyOptions): Promise<number> {
-  const { copy, endsOf } = await import("../statements/files/copy.js");
+  const { copy, endsOf } = await import("../statements/families/files/copy.js");
   const ends = endsOf(source, target, flags);
   const stop = new Stopper();
   const cluster = await connect(placeOf(flags.url));

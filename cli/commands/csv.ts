@@ -1,7 +1,7 @@
 /** One row of a table as CSV, with guards around texts that a spreadsheet would run. */
 
 import { CsvError, parse } from "csv-parse/sync";
-import { Unreadable } from "../../runtime/api/text/unreadable.js";
+import { Unreadable } from "../../runtime/encoding/text/unreadable.js";
 
 export const SEPARATORS = [",", ";", "\t"];
 

@@ -1,7 +1,7 @@
 /** `ayes help` and `ayes --help`: an overview on one screen, the full list with `--all`, or the help of one command. */
 
 import { Help } from "commander";
-import { helpText } from "../statements/grammar.js";
+import { helpText } from "../statements/parsing/grammar.js";
 import { type Command, helpColumns } from "../terminal/command.js";
 import { EXIT } from "../terminal/exit.js";
 import { wrapped } from "../terminal/width.js";

@@ -1,7 +1,7 @@
 /** `ayes jobs`: the queues of a cluster, their jobs, and what people decide about those. */
 
-import type { Store } from "../../runtime/api/store-api.js";
-import { isStoreUrl } from "../../runtime/api/store-url.js";
+import type { Store } from "../../runtime/api/store.js";
+import { isStoreUrl } from "../../runtime/engines/urls.js";
 import type { JobStatus, QueueStatus } from "../../runtime/jobs/inspection.js";
 import { spanText } from "../diagram/spans.js";
 import type { Reply } from "../statements/reply.js";

@@ -1,6 +1,6 @@
 /** `ayes lab`: lists the guided tours, or runs one of them. */
 
-import { didYouMean } from "../../runtime/api/text/nearest.js";
+import { didYouMean } from "../../runtime/encoding/text/nearest.js";
 import { diagramOf } from "../diagram/diagram.js";
 import { textOf } from "../diagram/text.js";
 import type { Lab } from "../lab/lab.js";

@@ -1,13 +1,13 @@
 /** Runs one statement, or several in a session, on a running cluster. */
 
-import { type CommandName, describe, STEP_OPTIONS } from "../statements/grammar.js";
-import { parseWords } from "../statements/parse.js";
+import { type CommandName, describe, STEP_OPTIONS } from "../statements/parsing/grammar.js";
+import { parseWords } from "../statements/parsing/parse.js";
+import { takesOperations } from "../statements/parsing/tokens.js";
 import { Printer } from "../statements/printer.js";
 import { Runner } from "../statements/runner.js";
 import { Session } from "../statements/session.js";
 import type { Statement } from "../statements/statement.js";
 import { Bodies } from "../statements/steps.js";
-import { takesOperations } from "../statements/tokens.js";
 import type { Command } from "../terminal/command.js";
 import { confirm } from "../terminal/confirm.js";
 import type { RemoteFlags } from "../terminal/options.js";

@@ -2,7 +2,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { messageOf } from "../../runtime/api/thrown.js";
+import { messageOf } from "../../runtime/support/thrown-values.js";
 import { type Saved, savedPage } from "../diagram/saved.js";
 import { Problem } from "../terminal/problem.js";
 

@@ -1,7 +1,7 @@
 /** Runs statements of a command line, of files or of a pipe, all in one session. */
 
 import { createReadStream } from "node:fs";
-import { inUtf8 } from "../../runtime/api/text/decoding.js";
+import { inUtf8 } from "../../runtime/encoding/text/decoding.js";
 import { Connection, type Link } from "../statements/link.js";
 import { Printer } from "../statements/printer.js";
 import { Runner } from "../statements/runner.js";

@@ -1,8 +1,8 @@
 /** Serves a cluster over HTTP, with the dashboard, the prompt and the tours. */
 
 import { fileURLToPath } from "node:url";
-import type { Cluster } from "../../runtime/api/api.js";
-import type { History } from "../../runtime/api/past-api.js";
+import type { Cluster } from "../../runtime/api/operations.js";
+import type { History } from "../../runtime/engines/cluster/history/types.js";
 import type { Entrance, ServeOptions, Serving } from "../../runtime/server/http/server.js";
 import type { LabDesk } from "../lab/lab-desk.js";
 import type { LoadBook } from "../statements/load-book.js";

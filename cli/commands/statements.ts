@@ -1,6 +1,6 @@
 /** The statements of the prompt as commands: `ayes put a 1`. */
 
-import { aliasesOf, COMMAND_NAMES, type CommandName, describe } from "../statements/grammar.js";
+import { aliasesOf, COMMAND_NAMES, type CommandName, describe } from "../statements/parsing/grammar.js";
 import type { Command } from "../terminal/command.js";
 import { type RemoteFlags, remote } from "../terminal/options.js";
 

@@ -1,11 +1,11 @@
 /** `ayes top`: what a cluster does, second by second, until Ctrl-C. */
 
-import type { NodeStatus, Status } from "../../runtime/api/api.js";
+import type { NodeStatus, Status } from "../../runtime/api/operations.js";
+import { doubtText, headline, reasons, shown, stateText } from "../statements/families/status.js";
 import { jsonLine } from "../statements/json.js";
 import { Connection } from "../statements/link.js";
 import { Printer } from "../statements/printer.js";
 import { between, type Sample, type Second } from "../statements/rates.js";
-import { doubtText, headline, reasons, shown, stateText } from "../statements/status.js";
 import { bytesText } from "../terminal/amounts.js";
 import type { Command } from "../terminal/command.js";
 import { connect } from "../terminal/engine.js";

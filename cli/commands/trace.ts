@@ -1,8 +1,8 @@
 /** `ayes trace`: runs the statement `trace`, with filters for the list; or draws a picture in a file. */
 
 import { writeFile } from "node:fs/promises";
-import { compact } from "../../runtime/api/compact.js";
-import type { TraceQuery } from "../../runtime/api/tracing-api.js";
+import type { TraceQuery } from "../../runtime/api/cluster/tracing.js";
+import { compact } from "../../runtime/support/defined-properties.js";
 import { diagramOf } from "../diagram/diagram.js";
 import { svgOf } from "../diagram/svg.js";
 import { exitCode, type Reply } from "../statements/reply.js";

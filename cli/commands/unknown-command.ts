@@ -1,6 +1,6 @@
 /** The error for a first word that is no command of `ayes`: a statement of the prompt, a habit from elsewhere, or a typo. */
 
-import { COMMAND_WORDS, type CommandName, commandNamed, describe, hintFor } from "../statements/grammar.js";
+import { COMMAND_WORDS, type CommandName, commandNamed, describe, hintFor } from "../statements/parsing/grammar.js";
 import type { Command } from "../terminal/command.js";
 import { EXIT } from "../terminal/exit.js";
 import { flagsOf, optionHint, typoHint, typosOf } from "../terminal/suggestions.js";

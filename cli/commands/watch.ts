@@ -1,6 +1,6 @@
 /** `ayes watch`: runs the statement `watch` until Ctrl-C. */
 
-import { keyIn } from "../statements/arguments.js";
+import { keyIn } from "../statements/parsing/arguments.js";
 import type { Command } from "../terminal/command.js";
 import { type RemoteFlags, remote } from "../terminal/options.js";
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Message } from "../../actors/message.js";
 import type { Settings } from "../../actors/timeouts.js";
 import type { NodeId } from "../../actors/transaction.js";
-import { messageOf } from "../../runtime/api/thrown.js";
+import { messageOf } from "../../runtime/support/thrown-values.js";
 import { Problem } from "../terminal/problem.js";
 import type { Flag } from "./command.js";
 import { Flags } from "./flags.js";

@@ -5,7 +5,7 @@ import type { Message } from "../../actors/message.js";
 import type { Output } from "../../actors/protocol.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { NodeId } from "../../actors/transaction.js";
-import type { Faults, Moment, Strike } from "../../runtime/api/faults.js";
+import type { Faults, Moment, Strike } from "../../runtime/api/cluster/crash-points.js";
 import type { Flag } from "./command.js";
 
 /** A turn with this message comes to the point, or one with this record of a round that the process leads itself. */

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
-import { messageOf } from "../../runtime/api/thrown.js";
+import { messageOf } from "../../runtime/support/thrown-values.js";
 import { Problem } from "../terminal/problem.js";
 import type { Credentials } from "./mutual-tls.js";
 import { isOfThisMachine } from "./tcp.js";

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Begin, OutcomeReport } from "../../actors/message.js";
 import type { NodeId, Operation } from "../../actors/transaction.js";
-import { newId } from "../../runtime/api/ids.js";
+import { newId } from "../../runtime/encoding/ids.js";
 
 type Outcome = "commit" | "abort";
 type Question = { target: NodeId; request: number; answer(outcome: OutcomeReport | undefined): void };

@@ -2,9 +2,9 @@
 
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { newId } from "../../runtime/api/ids.js";
-import { messageOf } from "../../runtime/api/thrown.js";
-import { lockFolder, ownerOf } from "../../runtime/cluster/lock-file.js";
+import { newId } from "../../runtime/encoding/ids.js";
+import { lockFolder, ownerOf } from "../../runtime/engines/cluster/data-folder/lock-file.js";
+import { messageOf } from "../../runtime/support/thrown-values.js";
 import { linkOrCopy } from "../../storage/system.js";
 import { Problem } from "../terminal/problem.js";
 

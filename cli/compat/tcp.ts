@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { createServer, connect as dial, type Server, type Socket } from "node:net";
 import type { Envelope } from "../../actors/message.js";
 import type { Address } from "../../actors/transaction.js";
-import { encodeFrame, FrameReader } from "../../runtime/node/transport/frames.js";
-import { isEnvelope } from "../../runtime/node/transport/message-shape.js";
-import { encodeHello, type Hello, readHello } from "../../runtime/node/transport/socket.js";
-import type { Deliver, Transport } from "../../runtime/node/transport/transport.js";
+import { isEnvelope } from "../../runtime/engines/cluster/node/transport/message-shape.js";
+import { encodeHello, type Hello, readHello } from "../../runtime/engines/cluster/node/transport/socket.js";
+import type { Deliver, Transport } from "../../runtime/engines/cluster/node/transport/transport.js";
+import { encodeFrame, FrameReader } from "../../runtime/engines/transport/frames.js";
 import { type Credentials, dialSecured, listenSecured, requireProof } from "./mutual-tls.js";
 
 type TcpOptions = {

@@ -1,7 +1,7 @@
 /** Bars along the lanes of a diagram: phases, locks, and participants that are blocked. */
 
 import type { LogRecord } from "../../actors/record.js";
-import { keyText } from "../../runtime/node/journal-text.js";
+import { keyText } from "../../runtime/engines/cluster/node/journal-text.js";
 import type { Row, RowNumber } from "./rows.js";
 import type { Wait } from "./waiting.js";
 

@@ -2,7 +2,7 @@
 
 import type { Message } from "../../actors/message.js";
 import { REGISTER } from "../../actors/two-phase/register.js";
-import type { Life, Step, Trace } from "../../runtime/api/tracing-api.js";
+import type { Life, Step, Trace } from "../../runtime/api/cluster/tracing.js";
 
 /** An event of a lane: a turn of a node, its crash or restart, or a message of a client. */
 export type Point = { lane: string; at: number; row: number; step?: Step; life?: Life };

@@ -3,8 +3,8 @@
 import type { Message } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
 import { REGISTER } from "../../actors/two-phase/register.js";
-import type { Life, Trace } from "../../runtime/api/tracing-api.js";
-import { messageText, recordText } from "../../runtime/node/journal-text.js";
+import type { Life, Trace } from "../../runtime/api/cluster/tracing.js";
+import { messageText, recordText } from "../../runtime/engines/cluster/node/journal-text.js";
 import { accountOf, type Costs, castOf } from "./account.js";
 import { type LockBar, locksOf, type PhaseSpan, phasesOf, type WaitBar, waitBar } from "./bars.js";
 import { CLIENT, isOutside, type Order, orderOf, type Point } from "./causality.js";

@@ -1,6 +1,6 @@
 /** Puts transactions into a page that plays them anywhere, without a server. */
 
-import type { Trace } from "../../runtime/api/tracing-api.js";
+import type { Trace } from "../../runtime/api/cluster/tracing.js";
 
 /** What a saved page shows: `says` tells why it was saved. */
 export type Saved = { title: string; says?: string; traces: readonly Trace[] };

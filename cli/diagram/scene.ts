@@ -1,7 +1,7 @@
 /** The state of all participants after a moment of a film: who is up, what each has locked, written and promised, and knows. */
 
 import { REGISTER } from "../../actors/two-phase/register.js";
-import { isTurnedAway } from "../../runtime/api/shown.js";
+import { isTurnedAway } from "../../runtime/encoding/user-keys.js";
 import type { PhaseName } from "./bars.js";
 import type { Mark } from "./diagram.js";
 import type { Film, Flight } from "./film.js";

@@ -4,7 +4,7 @@ import { isEnd } from "../../actors/record.js";
 import type { Why as CoreWhy, Outcome } from "../../actors/transaction.js";
 import { REGISTER } from "../../actors/two-phase/register.js";
 import { causeOf, type Why } from "../../runtime/api/errors.js";
-import { isTurnedAway, shownWhy } from "../../runtime/api/shown.js";
+import { isTurnedAway, shownWhy } from "../../runtime/encoding/user-keys.js";
 import { type Cast, castOf } from "./account.js";
 import { CLIENT, type Order, type Passage } from "./causality.js";
 import { spanText } from "./spans.js";

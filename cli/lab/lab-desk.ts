@@ -1,7 +1,7 @@
 /** Serves the tours over HTTP: one at a time, step by step. A tour that is left ends by itself. */
 
 import { AyesError } from "../../runtime/api/errors.js";
-import { newId } from "../../runtime/api/ids.js";
+import { newId } from "../../runtime/encoding/ids.js";
 import type { Extra } from "../../runtime/server/http/routes/extra.js";
 import { LABS } from "./labs.js";
 import { type StepResult, Tour, type TourOptions } from "./tour.js";

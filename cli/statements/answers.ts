@@ -1,12 +1,12 @@
 /** Output of `ayes run --clients`: a line for each answer, and a summary. */
 
-import type { Key, Value } from "../../runtime/api/api.js";
 import { explain } from "../../runtime/api/errors.js";
+import type { Key, Value } from "../../runtime/api/operations.js";
 import type { Failure } from "../terminal/exit.js";
 import { harmless, paint, type View } from "../terminal/view.js";
 import type { Answer } from "./client.js";
 import { failureFacts } from "./failure.js";
-import { textIn } from "./files.js";
+import { textIn } from "./families/files.js";
 import { jsonLine } from "./json.js";
 import { jsonLines, type Reply } from "./reply.js";
 import type { Summary } from "./tally.js";

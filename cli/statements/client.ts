@@ -6,7 +6,7 @@ import { EXIT } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
 import { cannotRead, fileReader } from "../terminal/values.js";
 import type { Link } from "./link.js";
-import { type Piece, pieces } from "./pieces.js";
+import { type Piece, pieces } from "./parsing/pieces.js";
 import { exitCode, type Reply } from "./reply.js";
 import { type Request, Session } from "./session.js";
 

@@ -1,11 +1,18 @@
 /** Completion of the prompt: commands, options, choices, and names that the cluster knows. */
 
-import { VALUE_TYPES } from "../../actors/value-rules.js";
-import type { Key } from "../../runtime/api/api.js";
-import { POINTS } from "../../runtime/api/faults.js";
-import { CONSTRAINT_ACTIONS, KIND_WORDS } from "./constraint.js";
-import { COMMAND_NAMES, type CommandName, commandNamed, describe, STEP_NAMES, STEP_OPTIONS } from "./grammar.js";
-import { takesOperations } from "./tokens.js";
+import { VALUE_TYPES } from "../../actors/data/value-rules.js";
+import { POINTS } from "../../runtime/api/cluster/crash-points.js";
+import type { Key } from "../../runtime/api/operations.js";
+import { CONSTRAINT_ACTIONS, KIND_WORDS } from "./families/constraint.js";
+import {
+  COMMAND_NAMES,
+  type CommandName,
+  commandNamed,
+  describe,
+  STEP_NAMES,
+  STEP_OPTIONS,
+} from "./parsing/grammar.js";
+import { takesOperations } from "./parsing/tokens.js";
 
 /** Sources of names. Each may ask the cluster; none may take long. */
 export type Names = {

@@ -1,17 +1,17 @@
 /** Runs statements over HTTP, for the input line of the dashboard. No files of the server can be named in them. */
 
 import { Writable } from "node:stream";
-import type { Cluster } from "../../runtime/api/api.js";
 import { AyesError } from "../../runtime/api/errors.js";
-import type { FileTraffic } from "../../runtime/api/files-api.js";
-import type { Sent } from "../../runtime/files/stage.js";
+import type { FileTraffic } from "../../runtime/api/files.js";
+import type { Cluster } from "../../runtime/api/operations.js";
+import type { Sent } from "../../runtime/encoding/file-sources.js";
 import type { Extra } from "../../runtime/server/http/routes/extra.js";
 import { EXIT, failureOf } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
 import type { View } from "../terminal/view.js";
-import type { Body } from "./files.js";
+import type { Body } from "./families/files.js";
 import { embedded } from "./link.js";
-import { parse } from "./parse.js";
+import { parse } from "./parsing/parse.js";
 import { Printer } from "./printer.js";
 import { Runner } from "./runner.js";
 import { Session } from "./session.js";

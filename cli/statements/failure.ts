@@ -1,8 +1,8 @@
 /** Failures as text and as JSON: mistakes of the person, and refusals of the cluster. */
 
-import { compact } from "../../runtime/api/compact.js";
-import { ERRORS } from "../../runtime/api/error-table.js";
+import { ERRORS } from "../../runtime/api/error-codes.js";
 import { explain } from "../../runtime/api/errors.js";
+import { compact } from "../../runtime/support/defined-properties.js";
 import type { Failure } from "../terminal/exit.js";
 import { Problem, pointAt } from "../terminal/problem.js";
 import { harmless, paint, type View } from "../terminal/view.js";

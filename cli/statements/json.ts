@@ -1,6 +1,6 @@
 /** Values as JSON, on one line, with bytes as base64. */
 
-import type { Value } from "../../runtime/api/api.js";
+import type { Value } from "../../runtime/api/operations.js";
 import { escaped } from "../terminal/view.js";
 
 /** JSON leaves these as they are: control characters, line ends, and marks that turn the direction of a text. */

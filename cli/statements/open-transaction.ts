@@ -1,16 +1,16 @@
 /** The transaction between `begin` and `commit`: its reads, checks and writes. No node knows of it before `commit`. */
 
-import type { Check, Cluster, Key, Operation } from "../../runtime/api/api.js";
 import { AyesError, asAyesError, type Why } from "../../runtime/api/errors.js";
-import type { TransactionFiles } from "../../runtime/api/files-api.js";
-import type { ReadOptions, ReadResult, ScanQuery } from "../../runtime/api/reading-api.js";
-import { Attempt, type Look } from "../../runtime/verbs/attempt.js";
-import { Stagings } from "../../runtime/verbs/transaction-files.js";
+import type { TransactionFiles } from "../../runtime/api/files.js";
+import type { Check, Cluster, Key, Operation } from "../../runtime/api/operations.js";
+import type { ReadOptions, ReadResult, ScanQuery } from "../../runtime/api/reads.js";
+import { Attempt, type Look } from "../../runtime/transactions/attempt.js";
+import { Stagings } from "../../runtime/transactions/files/transaction-files.js";
 import { Problem } from "../terminal/problem.js";
-import type { FileStep } from "./files.js";
-import type { Pending, PendingPage } from "./reads.js";
+import type { FileStep } from "./families/files.js";
+import type { Pending, PendingPage } from "./families/reads.js";
+import type { Account, Ending, TxnOptions } from "./families/transaction.js";
 import { type Bodies, changeFile, SentContents } from "./steps.js";
-import type { Account, Ending, TxnOptions } from "./transaction.js";
 
 /** Numbers of keys and files. */
 export type Size = Readonly<{ reads: number; checks: number; writes: number }>;

@@ -1,11 +1,11 @@
 /** Operations and checks as text: as they could be typed, and as the account of a transaction. */
 
-import type { Check, Operation } from "../../runtime/api/api.js";
 import type { Why } from "../../runtime/api/errors.js";
+import type { Check, Operation } from "../../runtime/api/operations.js";
 import { rangeText } from "../../runtime/api/range-text.js";
-import { isAbout } from "../../runtime/contention/retries.js";
+import { isAbout } from "../../runtime/engines/retries.js";
+import type { Account, Ending } from "./families/transaction.js";
 import { jsonLine } from "./json.js";
-import type { Account, Ending } from "./transaction.js";
 
 /** An operation as it could be typed. */
 export function operationText(operation: Operation): string {

@@ -2,12 +2,12 @@
 
 import { once } from "node:events";
 import type { Writable } from "node:stream";
-import type { FileReading } from "../../runtime/api/files-api.js";
+import type { FileReading } from "../../runtime/api/files.js";
 import type { Failure } from "../terminal/exit.js";
 import { colouredOnly, paint, type View } from "../terminal/view.js";
 import { wrapped } from "../terminal/width.js";
 import { failureFacts, failureText, type Typed } from "./failure.js";
-import { textIn } from "./files.js";
+import { textIn } from "./families/files.js";
 import { jsonLine } from "./json.js";
 import { jsonLines, type Reply, textOf } from "./reply.js";
 

@@ -1,7 +1,7 @@
 /** Rates of a cluster for each second, from the differences between two counts. */
 
-import type { NodeDetails, NodeStatus, Status } from "../../runtime/api/api.js";
-import { spanOf, type Traffic } from "../../runtime/api/tally.js";
+import type { NodeDetails, NodeStatus, Status } from "../../runtime/api/operations.js";
+import { spanOf, type Traffic } from "../../runtime/diagnostics/transaction-counts.js";
 
 /** Counts at one moment; each grows until its node restarts. */
 export type Sample = { at: number; status: Status };

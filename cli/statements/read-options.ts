@@ -1,7 +1,7 @@
 /** Options of all statements that read, and the deadline of the others. */
 
-import type { ReadOptions } from "../../runtime/api/reading-api.js";
-import { type Arguments, choiceOf, integerOf, textOf } from "./arguments.js";
+import type { ReadOptions } from "../../runtime/api/reads.js";
+import { type Arguments, choiceOf, integerOf, textOf } from "./parsing/arguments.js";
 
 export const READ_OPTIONS = { "--read": "committed|linearizable", "--replica": "NODE", "--deadline": "MS" };
 export const READ_USAGE = "[--read committed|linearizable] [--replica NODE] [--deadline MS]";

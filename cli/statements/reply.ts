@@ -2,19 +2,19 @@
 
 import { EXIT, exitCodeOf, type Failure } from "../terminal/exit.js";
 import { harmless, paint, type Shown, type View } from "../terminal/view.js";
-import { BALLOTS, type BallotReply } from "./ballots.js";
-import { CONSTRAINT, type ConstraintReply } from "./constraint.js";
-import { DOUBT, type DoubtReply } from "./doubt.js";
 import { failureFacts, failureText } from "./failure.js";
-import { FILES, type FileReply } from "./files.js";
-import { HELP, type HelpReply } from "./help.js";
-import { READS, type ReadReply } from "./reads.js";
+import { BALLOTS, type BallotReply } from "./families/ballots.js";
+import { CONSTRAINT, type ConstraintReply } from "./families/constraint.js";
+import { DOUBT, type DoubtReply } from "./families/doubt.js";
+import { FILES, type FileReply } from "./families/files.js";
+import { HELP, type HelpReply } from "./families/help.js";
+import { READS, type ReadReply } from "./families/reads.js";
+import { STATUS, type StatusReply } from "./families/status.js";
+import { STEPPING, type SteppingReply } from "./families/stepping.js";
+import { TRACE, type TraceReply } from "./families/trace.js";
+import { TRANSACTION, type TransactionReply } from "./families/transaction.js";
+import { WATCH, type WatchReply } from "./families/watch.js";
 import type { Output, Outputs } from "./statement-family.js";
-import { STATUS, type StatusReply } from "./status.js";
-import { STEPPING, type SteppingReply } from "./stepping.js";
-import { TRACE, type TraceReply } from "./trace.js";
-import { TRANSACTION, type TransactionReply } from "./transaction.js";
-import { WATCH, type WatchReply } from "./watch.js";
 
 export type Reply =
   | ReadReply

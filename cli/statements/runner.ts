@@ -1,16 +1,16 @@
 /** Runs parsed statements one after the other and prints the replies; also repeats, follows and times them. */
 
 import type { AyesError } from "../../runtime/api/errors.js";
-import type { FileReading } from "../../runtime/api/files-api.js";
-import type { WatchOptions } from "../../runtime/api/watching-api.js";
+import type { FileReading } from "../../runtime/api/files.js";
+import type { WatchOptions } from "../../runtime/api/watches.js";
 import { EXIT, exitCodeOf, type Failure, failureOf } from "../terminal/exit.js";
 import type { Typed } from "./failure.js";
-import { parse } from "./parse.js";
+import { interruptionText } from "./families/watch.js";
+import { parse } from "./parsing/parse.js";
 import type { Printer } from "./printer.js";
 import { exitCode, type Reply } from "./reply.js";
 import type { Request, Session } from "./session.js";
 import { respelled, type Statement } from "./statement.js";
-import { interruptionText } from "./watch.js";
 
 /** The worst exit code of a text, and whether it has said `quit`. */
 export type Ran = { code: number; quit: boolean };

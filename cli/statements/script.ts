@@ -2,7 +2,7 @@
 
 import { EXIT } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
-import { pieces } from "./pieces.js";
+import { pieces } from "./parsing/pieces.js";
 import type { Printer } from "./printer.js";
 import type { Runner } from "./runner.js";
 

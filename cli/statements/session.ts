@@ -1,21 +1,21 @@
 /** Session of a person or script: runs statements on a cluster, and keeps the open transaction. */
 
-import type { Check, Cluster, Key, Operation } from "../../runtime/api/api.js";
 import { AyesError, asAyesError } from "../../runtime/api/errors.js";
-import type { Watch, WatchOptions } from "../../runtime/api/watching-api.js";
+import type { Check, Cluster, Key, Operation } from "../../runtime/api/operations.js";
+import type { Watch, WatchOptions } from "../../runtime/api/watches.js";
 import type { Confirm } from "../terminal/confirm.js";
 import { failureOf } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
 import type { FileReader } from "../terminal/values.js";
-import type { FileStep } from "./files.js";
-import { type CommandName, helpText } from "./grammar.js";
+import type { FileStep } from "./families/files.js";
+import { type Postponed, STEPPING } from "./families/stepping.js";
+import type { Ending, TxnOptions } from "./families/transaction.js";
 import type { Link } from "./link.js";
 import { OpenTransaction, type Size, sizeText } from "./open-transaction.js";
+import { type CommandName, helpText } from "./parsing/grammar.js";
 import type { Reply } from "./reply.js";
 import { HANDLERS, type Statement, type Step } from "./statement.js";
-import { type Postponed, STEPPING } from "./stepping.js";
 import { Bodies, changeFile, isFileStep, loadCheck, loadOperation, operationsOf, SentContents } from "./steps.js";
-import type { Ending, TxnOptions } from "./transaction.js";
 
 /** A statement for the cluster or the open transaction; the runner carries out the others. */
 export type Request = Exclude<Statement, { kind: "watch" | "follow" | "timing" | "quit" }>;

@@ -1,11 +1,11 @@
 /** Types of the parts of a family of statements: commands, handlers, and the output of replies. */
 
 import type { Shown, View } from "../terminal/view.js";
-import type { Arguments } from "./arguments.js";
+import type { Arguments } from "./parsing/arguments.js";
+import type { Token } from "./parsing/tokens.js";
 import type { Reply } from "./reply.js";
 import type { Request, Session } from "./session.js";
 import type { Statement, Step } from "./statement.js";
-import type { Token } from "./tokens.js";
 
 /** A command: its help, what completion and the shell need to know, and its parser. */
 export type Command = {

@@ -1,22 +1,22 @@
 /** All statements of the prompt, by family. Add a new family to each list here, and to those of `reply.ts`. */
 
-import { BALLOTS, type BallotStatement } from "./ballots.js";
-import { CONSTRAINT, type ConstraintStatement } from "./constraint.js";
-import { DOUBT, type DoubtStatement } from "./doubt.js";
-import { FAULTS, type FaultStatement } from "./faults.js";
-import { FILES, type FileStatement, type FileStep } from "./files.js";
-import { HELP, type PromptStatement } from "./help.js";
-import { MEMBERS, type MemberStatement } from "./members.js";
-import { READS, type ReadStatement } from "./reads.js";
+import { BALLOTS, type BallotStatement } from "./families/ballots.js";
+import { CONSTRAINT, type ConstraintStatement } from "./families/constraint.js";
+import { DOUBT, type DoubtStatement } from "./families/doubt.js";
+import { FAULTS, type FaultStatement } from "./families/faults.js";
+import { FILES, type FileStatement, type FileStep } from "./families/files.js";
+import { HELP, type PromptStatement } from "./families/help.js";
+import { MEMBERS, type MemberStatement } from "./families/members.js";
+import { READS, type ReadStatement } from "./families/reads.js";
+import { STATUS, type StatusStatement } from "./families/status.js";
+import { STEPPING, type SteppingStatement } from "./families/stepping.js";
+import { TRACE, type TraceStatement } from "./families/trace.js";
+import { TRANSACTION, type TransactionStatement } from "./families/transaction.js";
+import { VALIDATOR, type ValidatorStatement } from "./families/validator.js";
+import { WATCH, type WatchStatement } from "./families/watch.js";
+import { type KeyStep, WRITES, type WriteStatement } from "./families/writes.js";
 import type { Request } from "./session.js";
 import type { Command, Handlers } from "./statement-family.js";
-import { STATUS, type StatusStatement } from "./status.js";
-import { STEPPING, type SteppingStatement } from "./stepping.js";
-import { TRACE, type TraceStatement } from "./trace.js";
-import { TRANSACTION, type TransactionStatement } from "./transaction.js";
-import { VALIDATOR, type ValidatorStatement } from "./validator.js";
-import { WATCH, type WatchStatement } from "./watch.js";
-import { type KeyStep, WRITES, type WriteStatement } from "./writes.js";
 
 /** A parsed statement: plain data. */
 export type Statement =

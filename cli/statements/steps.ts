@@ -1,17 +1,17 @@
 /** Turns typed steps into operations and checks: loads values, and sends contents of files ahead. */
 
-import type { Check, Cluster, Operation } from "../../runtime/api/api.js";
-import { compact } from "../../runtime/api/compact.js";
-import type { FileTraffic } from "../../runtime/api/files-api.js";
-import { type Sent, send } from "../../runtime/files/stage.js";
-import { isStaged } from "../../runtime/verbs/files.js";
+import type { FileTraffic } from "../../runtime/api/files.js";
+import type { Check, Cluster, Operation } from "../../runtime/api/operations.js";
+import { type Sent, send } from "../../runtime/encoding/file-sources.js";
+import { compact } from "../../runtime/support/defined-properties.js";
+import { isStaged } from "../../runtime/transactions/files/files.js";
 import { Problem } from "../terminal/problem.js";
 import { type FileReader, load } from "../terminal/values.js";
-import { contentTypeOf } from "./files/content-type.js";
-import { lookAt, readSteadily } from "./files/ordinary.js";
-import type { Body, FileStep } from "./files.js";
+import { contentTypeOf } from "./families/files/content-type.js";
+import { lookAt, readSteadily } from "./families/files/ordinary.js";
+import type { Body, FileStep } from "./families/files.js";
+import type { KeyStep } from "./families/writes.js";
 import type { Step } from "./statement.js";
-import type { KeyStep } from "./writes.js";
 
 export function isFileStep(step: Step): step is FileStep {
   return !("key" in step);

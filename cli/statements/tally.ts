@@ -2,8 +2,8 @@
 
 import { createHistogram } from "node:perf_hooks";
 import type { Answer } from "./client.js";
+import type { Ending } from "./families/transaction.js";
 import { exitCode, type Reply } from "./reply.js";
-import type { Ending } from "./transaction.js";
 
 /** Scripts rely on the names of fields. */
 export type Summary = {

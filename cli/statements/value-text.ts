@@ -1,6 +1,6 @@
 /** Texts of values that were read: for a person at the prompt, and for a pipe. */
 
-import type { Value } from "../../runtime/api/api.js";
+import type { Value } from "../../runtime/api/operations.js";
 import { harmless } from "../terminal/view.js";
 
 /** A value for a pipe: text without quotes, bytes as they are. */

@@ -1,12 +1,12 @@
 /** Loads the engine only for commands that need it, so that help and mistakes are answered fast. */
 
 import { resolve } from "node:path";
-import type { Cluster } from "../../runtime/api/api.js";
+import { OPEN_RULES, type OpenOptions } from "../../runtime/api/cluster/open-options.js";
+import type { Task, Verification } from "../../runtime/api/cluster/repair.js";
 import { AyesError, withoutAdvice } from "../../runtime/api/errors.js";
-import type { Task, Verification } from "../../runtime/api/healing-api.js";
-import { isStoreUrl } from "../../runtime/api/store-url.js";
-import { OPEN_RULES, type OpenOptions } from "../../runtime/cluster/open-options.js";
-import type { PlainStore } from "../../runtime/verbs/plain-store.js";
+import type { Cluster } from "../../runtime/api/operations.js";
+import { isStoreUrl } from "../../runtime/engines/urls.js";
+import type { PlainStore } from "../../runtime/open-url.js";
 import { certificateIn, credentialsFor } from "./credentials.js";
 import { isUrl, placeOf } from "./place.js";
 import { Problem } from "./problem.js";
@@ -24,9 +24,9 @@ export async function open({ registerCa: file, ...flags }: OpenOptions): Promise
 export async function connect(url: string): Promise<Cluster> {
   if (isStoreUrl(url)) {
     const { token: _, ...certificates } = credentialsFor(url);
-    return (await import("../../runtime/verbs/plain-store.js")).openAsCluster(url, certificates);
+    return (await import("../../runtime/open-url.js")).openAsCluster(url, certificates);
   }
-  return (await import("../../runtime/server/link/link.js")).connectLink(url, credentialsFor(url));
+  return (await import("../../runtime/engines/remote/engine.js")).connectLink(url, credentialsFor(url));
 }
 
 /** The URL of the cluster that has a folder open, if it is the one that commands would talk to. */
@@ -41,7 +41,7 @@ export async function urlOf(folder: string): Promise<string | undefined> {
 /** Runs something on keys in etcd or a database. With `isLazy`, only a write creates anything there. */
 export async function withStore<T>(url: string, use: (store: PlainStore) => Promise<T>, isLazy = false): Promise<T> {
   const { token: _, ...certificates } = credentialsFor(url);
-  const store = await (await import("../../runtime/verbs/plain-store.js")).openStore(url, certificates, isLazy);
+  const store = await (await import("../../runtime/open-url.js")).openStore(url, certificates, isLazy);
   try {
     return await use(store);
   } finally {
@@ -54,7 +54,7 @@ export function withKeptStore<T>(url: string, use: (store: PlainStore) => Promis
   return withStore(
     url,
     async (store) => {
-      await (await import("../../runtime/verbs/plain-store.js")).requireKept(store);
+      await (await import("../../runtime/open-url.js")).requireKept(store);
       return use(store);
     },
     true,
@@ -63,7 +63,7 @@ export function withKeptStore<T>(url: string, use: (store: PlainStore) => Promis
 
 /** Verifies a data folder that is not in use. */
 export async function verifyFolder(folder: string, task: Task): Promise<Verification> {
-  return (await import("../../runtime/upkeep/verify.js")).verifyFolder(folder, task);
+  return (await import("../../runtime/engines/cluster/maintenance/verify.js")).verifyFolder(folder, task);
 }
 
 /** What a folder needs to be opened, if its decisions are in a register. */
@@ -85,7 +85,7 @@ export async function withCluster<T>(
 }
 
 async function openFolder(folder: string, { register, registerCa }: RegisterFlags): Promise<Cluster> {
-  const { requireCluster } = await import("../../runtime/upkeep/folder-checks.js");
+  const { requireCluster } = await import("../../runtime/engines/cluster/maintenance/folder-checks.js");
   requireCluster(folder);
   return open({ data: folder, register, registerCa }).catch((error: unknown) => {
     if (!(error instanceof AyesError) || error.code !== "in-use") throw error;

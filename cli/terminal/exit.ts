@@ -1,6 +1,6 @@
 /** Exit codes of all commands, and which one follows from a failure. */
 
-import { ERRORS } from "../../runtime/api/error-table.js";
+import { ERRORS } from "../../runtime/api/error-codes.js";
 import { type AyesError, asAyesError } from "../../runtime/api/errors.js";
 import { diskProblem } from "./local-problem.js";
 import { Problem } from "./problem.js";

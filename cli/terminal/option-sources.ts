@@ -1,7 +1,7 @@
 /** Finds the value of each option: in a flag, the environment, a file, or its default, in this order. */
 
 import { type Command, InvalidArgumentError, type Option } from "commander";
-import { didYouMean } from "../../runtime/api/text/nearest.js";
+import { didYouMean } from "../../runtime/encoding/text/nearest.js";
 import type { Command as AyesCommand } from "./command.js";
 import { Problem } from "./problem.js";
 import { linesFor, readSettings, type Setting, variableFor } from "./settings-file.js";

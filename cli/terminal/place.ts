@@ -1,7 +1,7 @@
 /** Finds the URL of the cluster that a command talks to. */
 
 import { statSync } from "node:fs";
-import { isStoreUrl } from "../../runtime/api/store-url.js";
+import { isStoreUrl } from "../../runtime/engines/urls.js";
 import { Problem } from "./problem.js";
 import { clientSetting } from "./settings-file.js";
 

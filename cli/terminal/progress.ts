@@ -1,7 +1,7 @@
 /** Progress bars on stderr, if it is a terminal. */
 
 import { createRequire } from "node:module";
-import type { Task } from "../../runtime/api/healing-api.js";
+import type { Task } from "../../runtime/api/cluster/repair.js";
 import { bytesText } from "./amounts.js";
 
 const EVERY_MS = 200;

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { LINE_END } from "../../runtime/api/text/unreadable.js";
+import { LINE_END } from "../../runtime/encoding/text/unreadable.js";
 import { Problem } from "./problem.js";
 import { readTextFile, textOf } from "./text-file.js";
 

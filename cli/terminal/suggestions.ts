@@ -1,7 +1,7 @@
 /** What to tell a user who typed a command or an option that does not exist, or an option of another command. */
 
 import type { Command } from "commander";
-import { didYouMean, edits } from "../../runtime/api/text/nearest.js";
+import { didYouMean, edits } from "../../runtime/encoding/text/nearest.js";
 import { DEFAULT_PORT, isUrl } from "./place.js";
 
 /** Two typos are forgiven only in a word of this length: `commit` is two edits from `compat`. */

@@ -1,8 +1,8 @@
 /** Reads small text files, and throws for bytes that are no text. */
 
 import { readFileSync } from "node:fs";
-import { decode } from "../../runtime/api/text/decoding.js";
-import { causeIn, Unreadable } from "../../runtime/api/text/unreadable.js";
+import { decode } from "../../runtime/encoding/text/decoding.js";
+import { causeIn, Unreadable } from "../../runtime/encoding/text/unreadable.js";
 import { Problem } from "./problem.js";
 import { reason } from "./values.js";
 

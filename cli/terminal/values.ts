@@ -1,11 +1,11 @@
 /** Loads values that were typed as the name of a file. */
 
 import { readFile, stat } from "node:fs/promises";
-import type { Value } from "../../runtime/api/api.js";
 import { AyesError } from "../../runtime/api/errors.js";
-import { decode, isUtf16 } from "../../runtime/api/text/decoding.js";
-import { beginsAsJson, NotJson, parseJson } from "../../runtime/api/text/json.js";
-import { Unreadable } from "../../runtime/api/text/unreadable.js";
+import type { Value } from "../../runtime/api/operations.js";
+import { decode, isUtf16 } from "../../runtime/encoding/text/decoding.js";
+import { beginsAsJson, NotJson, parseJson } from "../../runtime/encoding/text/json.js";
+import { Unreadable } from "../../runtime/encoding/text/unreadable.js";
 import { Problem } from "./problem.js";
 
 /**

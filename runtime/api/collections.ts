@@ -1,10 +1,10 @@
 /** A typed view of the keys that share a prefix: orders, users, stock. */
 
-import type { DelOptions, Key, PutOptions, Result } from "./api.js";
-import type { ClearOptions, FunctionOptions, FunctionResult } from "./function-api.js";
+import type { DelOptions, Key, PutOptions, Result } from "./operations.js";
 import type { OptionRules } from "./option-rules.js";
-import type { ReadOptions, ReadResult, ScanPage } from "./reading-api.js";
-import type { Watch, WatchEvent, WatchOptions } from "./watching-api.js";
+import type { ReadOptions, ReadResult, ScanPage } from "./reads.js";
+import type { ClearOptions, FunctionOptions, FunctionResult } from "./transactions.js";
+import type { Watch, WatchEvent, WatchOptions } from "./watches.js";
 
 /**
  * The name of a collection. `"orders"` uses the keys `orders/ID`. `["orders"]` uses the composite keys `["orders",

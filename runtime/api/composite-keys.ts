@@ -1,7 +1,7 @@
 /** Encodes keys of several parts as texts, whose order in UTF-8 is the order of the parts. */
 
+import { describe, isWellFormed } from "../support/json-shape.js";
 import { AyesError } from "./errors.js";
-import { describe, isWellFormed } from "./json-shape.js";
 import { LIMITS } from "./limits.js";
 
 /**

@@ -2,7 +2,7 @@
 
 import type { Log } from "./log.js";
 import type { OptionRules } from "./option-rules.js";
-import type { Stores } from "./participant-api.js";
+import type { Stores } from "./participants.js";
 
 /** Options of `connect()`. */
 export type ConnectOptions = {

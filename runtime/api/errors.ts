@@ -1,12 +1,12 @@
 /** The error of every rejected promise, and its sentence. */
 
 import type { Why as CoreWhy } from "../../actors/transaction.js";
-import type { Range, Result } from "./api.js";
-import { compact } from "./compact.js";
-import type { Key } from "./composite.js";
-import { ERRORS, type ErrorCode, type ErrorKind, isErrorCode, LOOK_UP } from "./error-table.js";
+import { compact } from "../support/defined-properties.js";
+import { isInstance, messageOf, propertyOf } from "../support/thrown-values.js";
+import type { Key } from "./composite-keys.js";
+import { ERRORS, type ErrorCode, type ErrorKind, isErrorCode, LOOK_UP } from "./error-codes.js";
+import type { Range, Result } from "./operations.js";
 import { rangeText } from "./range-text.js";
-import { isInstance, messageOf, propertyOf } from "./thrown.js";
 
 /** Why a transaction was aborted, why its outcome is unknown, or why a call failed. */
 export type Why = Omit<CoreWhy, "code" | "key" | "range"> & {

@@ -1,8 +1,8 @@
 /** Files of a cluster: types and calls. */
 
-import type { Result, TransactOptions } from "./api.js";
+import type { Result, TransactOptions } from "./operations.js";
 import type { OptionRules } from "./option-rules.js";
-import type { ReadOptions } from "./reading-api.js";
+import type { ReadOptions } from "./reads.js";
 
 /** The content of a new file: bytes, a string (stored as UTF-8), or a stream of bytes such as a `Readable`. */
 export type FileSource = Uint8Array | string | Iterable<Uint8Array> | AsyncIterable<Uint8Array>;

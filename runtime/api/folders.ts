@@ -1,7 +1,7 @@
 /** Folders on a disk whose files change together with the keys of a cluster. */
 
-import type { Result } from "./api.js";
-import type { FileSource } from "./files-api.js";
+import type { FileSource } from "./files.js";
+import type { Result } from "./operations.js";
 
 /** The status of an attached folder. */
 export type FolderStatus = {

@@ -1,8 +1,8 @@
 /** Transactions in doubt, and outcomes that a person forces upon them (heuristic decisions). */
 
 import type { Outcome, ProtocolName } from "../../actors/transaction.js";
-import type { Key } from "./composite.js";
-import type { PromisedBranch } from "./participant-api.js";
+import type { Key } from "./composite-keys.js";
+import type { PromisedBranch } from "./participants.js";
 
 /** What the log of one node says about an in-doubt transaction. */
 export type DoubtEvidence = {

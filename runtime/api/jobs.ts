@@ -1,6 +1,6 @@
 /** Jobs: what follows from a transaction is worked until it is done. */
 
-import type { Storable, Value } from "./api.js";
+import type { Storable, Value } from "./operations.js";
 import type { Signal } from "./signal.js";
 
 /** Options of `send()` and `t.send()`. */

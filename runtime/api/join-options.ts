@@ -2,7 +2,7 @@
 
 import type { Log } from "./log.js";
 import type { OptionRules } from "./option-rules.js";
-import type { Store, StoreFunction, StoreFunctionOptions, StoreTransaction, ThrowingStore } from "./store-api.js";
+import type { Store, StoreFunction, StoreFunctionOptions, StoreTransaction, ThrowingStore } from "./store.js";
 
 /** Options of `join()`. */
 export type GroupOptions = {

@@ -2,23 +2,27 @@
 
 import type { ProtocolName } from "../../actors/transaction.js";
 import type { Rule, Validator } from "../../actors/validator.js";
-import type { Keeping } from "./backup-api.js";
-import type { Balloting } from "./ballot-api.js";
-import type { Collection, CollectionName, Schema } from "./collection-api.js";
-import type { Key, KeyPart } from "./composite.js";
-import type { Constraining } from "./constraint-api.js";
-import type { DecisionOptions, Decisions } from "./decisions-api.js";
-import type { Disturbing } from "./disturbing-api.js";
-import type { Doubts, InDoubtStatus } from "./doubt-api.js";
+import type { Keeping } from "./cluster/backups.js";
+import type { Balloting } from "./cluster/ballots.js";
+import type { Constraining } from "./cluster/constraints.js";
+import type { CrashPlan } from "./cluster/crash-points.js";
+import type { Disturbing } from "./cluster/fault-injection.js";
+import type { Nodes } from "./cluster/nodes.js";
+import type { Repaired, RepairOptions, Verification } from "./cluster/repair.js";
+import type { Shareable } from "./cluster/sharing.js";
+import type { LockStatus, NodeDetails, NodeState, NodeStatus, Status } from "./cluster/status.js";
+import type { Stepping } from "./cluster/stepping.js";
+import type { Tracing } from "./cluster/tracing.js";
+import type { Turns } from "./cluster/turns.js";
+import type { Collection, CollectionName, Schema } from "./collections.js";
+import type { Key, KeyPart } from "./composite-keys.js";
+import type { DecisionOptions, Decisions } from "./decisions.js";
 import type { Why } from "./errors.js";
-import type { CrashPlan } from "./faults.js";
-import type { FileCheck, FileOperation, Files, FileTraffic } from "./files-api.js";
-import type { Folders } from "./folders-api.js";
-import type { ClearOptions, FunctionOptions, FunctionResult, TransactionFunction } from "./function-api.js";
-import type { Repaired, RepairOptions, Verification } from "./healing-api.js";
-import type { JobHandler, JobWorker, WorkOptions } from "./jobs-api.js";
-import type { Nodes } from "./nodes-api.js";
-import type { NoStores } from "./participant-api.js";
+import type { FileCheck, FileOperation, Files, FileTraffic } from "./files.js";
+import type { Folders } from "./folders.js";
+import type { Doubts, InDoubtStatus } from "./in-doubt.js";
+import type { JobHandler, JobWorker, WorkOptions } from "./jobs.js";
+import type { NoStores } from "./participants.js";
 import type {
   ClearQuery,
   Entry,
@@ -30,14 +34,10 @@ import type {
   ScanQuery,
   Snapshot,
   SnapshotQuery,
-} from "./reading-api.js";
-import type { Shareable } from "./sharing-api.js";
+} from "./reads.js";
 import type { Signal } from "./signal.js";
-import type { LockStatus, NodeDetails, NodeState, NodeStatus, Status } from "./status-api.js";
-import type { Stepping } from "./stepping-api.js";
-import type { Store } from "./store-api.js";
-import type { Tracing } from "./tracing-api.js";
-import type { Turns } from "./turns-api.js";
+import type { Store } from "./store.js";
+import type { ClearOptions, FunctionOptions, FunctionResult, TransactionFunction } from "./transactions.js";
 
 export type {
   FileCheck,

@@ -3,10 +3,10 @@
  * are told once, in their log or as a process warning. All other calls refuse such options: see `requireFields`.
  */
 
-import { describe } from "./json-shape.js";
+import { warn } from "../diagnostics/warnings.js";
+import { nearest } from "../encoding/text/nearest.js";
+import { describe } from "../support/json-shape.js";
 import type { Log } from "./log.js";
-import { nearest } from "./text/nearest.js";
-import { warn } from "./warnings.js";
 
 const KINDS = {
   text: { allows: "a string", fits: (value: unknown) => typeof value === "string" },

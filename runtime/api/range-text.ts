@@ -1,8 +1,8 @@
 /** Describes ranges in words. */
 
-import { afterKey, prefixRange } from "../../actors/key-order.js";
-import type { Range } from "./api.js";
-import { COMPOSITE_MARK, decodeComposite, encodeComposite, type Key } from "./composite.js";
+import { afterKey, prefixRange } from "../../actors/data/key-order.js";
+import { COMPOSITE_MARK, decodeComposite, encodeComposite, type Key } from "./composite-keys.js";
+import type { Range } from "./operations.js";
 
 /** The keys of a range, as a person would ask for them if its bounds allow it. */
 export function rangeText({ start, end }: Range): string {

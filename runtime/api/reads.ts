@@ -1,7 +1,7 @@
 /** Reads of keys and ranges: options and results. */
 
 import type { Consistency } from "../../actors/message.js";
-import type { Check, Key, Range, Value } from "./api.js";
+import type { Check, Key, Range, Value } from "./operations.js";
 import type { Signal } from "./signal.js";
 
 /** Options of reads. */

@@ -1,5 +1,9 @@
 /** What every place for keys can do: a cluster, etcd, or a database. */
 
+import type { Collection, CollectionName, Schema } from "./collections.js";
+import type { FileCheck, FileOperation } from "./files.js";
+import type { Doubts } from "./in-doubt.js";
+import type { Working } from "./jobs.js";
 import type {
   Check,
   DelOptions,
@@ -11,13 +15,8 @@ import type {
   Storable,
   TransactOptions,
   Value,
-} from "./api.js";
-import type { Collection, CollectionName, Schema } from "./collection-api.js";
-import type { Doubts } from "./doubt-api.js";
-import type { FileCheck, FileOperation } from "./files-api.js";
-import type { FunctionOptions, FunctionResult, Transaction } from "./function-api.js";
-import type { Working } from "./jobs-api.js";
-import type { NoStores } from "./participant-api.js";
+} from "./operations.js";
+import type { NoStores } from "./participants.js";
 import type {
   ClearQuery,
   Entry,
@@ -29,9 +28,10 @@ import type {
   ScanQuery,
   Snapshot,
   SnapshotQuery,
-} from "./reading-api.js";
-import type { Committed, ThrowingCollection } from "./throwing-api.js";
-import type { Watching } from "./watching-api.js";
+} from "./reads.js";
+import type { Committed, ThrowingCollection } from "./throwing.js";
+import type { FunctionOptions, FunctionResult, Transaction } from "./transactions.js";
+import type { Watching } from "./watches.js";
 
 /**
  * The URL of an etcd cluster. If the URL's type is plain `string`, `connect()` is typed as returning a `Cluster`, so

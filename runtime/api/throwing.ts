@@ -1,13 +1,13 @@
 /** The API of a cluster that was opened with `aborts: "throw"`: a transaction that did not commit is an exception. */
 
-import type { Cluster, Key, PutOptions, Result, Storable, Value } from "./api.js";
-import type { Collection, CollectionId, CollectionName, CollectionQuery, Schema } from "./collection-api.js";
-import type { Files } from "./files-api.js";
-import type { Folders } from "./folders-api.js";
-import type { ClearOptions, FunctionOptions, TransactionFunction } from "./function-api.js";
-import type { Working } from "./jobs-api.js";
-import type { NoStores } from "./participant-api.js";
-import type { ClearQuery } from "./reading-api.js";
+import type { Collection, CollectionId, CollectionName, CollectionQuery, Schema } from "./collections.js";
+import type { Files } from "./files.js";
+import type { Folders } from "./folders.js";
+import type { Working } from "./jobs.js";
+import type { Cluster, Key, PutOptions, Result, Storable, Value } from "./operations.js";
+import type { NoStores } from "./participants.js";
+import type { ClearQuery } from "./reads.js";
+import type { ClearOptions, FunctionOptions, TransactionFunction } from "./transactions.js";
 
 /** The result of a committed transaction with `aborts: "throw"`: a `Result` without `outcome`. */
 export type Committed = Omit<Extract<Result, { outcome: "committed" }>, "outcome">;

@@ -1,14 +1,14 @@
 /** Transaction functions: what they can call, their options and their results. */
 
 import type { ProtocolName } from "../../actors/transaction.js";
-import type { Check, Key, Storable, Value } from "./api.js";
-import type { AnyCollection, CollectionName, Schema, TransactionCollection } from "./collection-api.js";
+import type { AnyCollection, CollectionName, Schema, TransactionCollection } from "./collections.js";
 import type { Why } from "./errors.js";
-import type { TransactionFiles } from "./files-api.js";
-import type { TransactionFolder } from "./folders-api.js";
-import type { SendOptions } from "./jobs-api.js";
-import type { HandleOf, JoinOptions, NoStores } from "./participant-api.js";
-import type { ClearQuery, Entry, KeyPage, ReadResult, ScanPage, ScanQuery } from "./reading-api.js";
+import type { TransactionFiles } from "./files.js";
+import type { TransactionFolder } from "./folders.js";
+import type { SendOptions } from "./jobs.js";
+import type { Check, Key, Storable, Value } from "./operations.js";
+import type { HandleOf, JoinOptions, NoStores } from "./participants.js";
+import type { ClearQuery, Entry, KeyPage, ReadResult, ScanPage, ScanQuery } from "./reads.js";
 import type { Signal } from "./signal.js";
 
 /**

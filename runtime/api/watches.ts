@@ -1,7 +1,7 @@
 /** Watches: committed changes in their order, from any position on. */
 
-import type { Key, Value } from "./api.js";
 import type { AyesError } from "./errors.js";
+import type { Key, Value } from "./operations.js";
 import type { Signal } from "./signal.js";
 
 /**

@@ -1,9 +1,9 @@
 /** Ends the waiting of a caller whose `AbortSignal` is aborted. What was sent goes on, so a commit may still take effect. */
 
-import type { Result } from "./api.js";
-import { AyesError } from "./errors.js";
+import { AyesError } from "../api/errors.js";
+import type { Result } from "../api/operations.js";
+import { describe } from "../support/json-shape.js";
 import { handled } from "./handled-promises.js";
-import { describe } from "./json-shape.js";
 
 export const CANCELLED = { code: "cancelled" } as const;
 

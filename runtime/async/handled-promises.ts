@@ -3,7 +3,7 @@
  * await a result late or never, so every promise that the package hands out goes through here.
  */
 
-import { completeMessage } from "./errors.js";
+import { completeMessage } from "../api/errors.js";
 
 export type Method = (this: unknown, ...asked: unknown[]) => unknown;
 export type Methods = { [name: string | symbol]: Method };

@@ -1,7 +1,7 @@
 /** Reports the failures of background loops: once for each outage, however many loops it affects and however often they retry. */
 
-import { type AyesError, asAyesError, causeOf } from "./errors.js";
-import type { Log } from "./log.js";
+import { type AyesError, asAyesError, causeOf } from "../api/errors.js";
+import type { Log } from "../api/log.js";
 
 /** A failure that can pass by itself, such as a restart or a failover, is reported only after it has lasted this long. */
 const TRANSIENT_MS = 5000;

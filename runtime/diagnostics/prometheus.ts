@@ -4,7 +4,7 @@
  */
 
 import { collectDefaultMetrics, type Metric as LibraryMetric, Registry } from "prom-client";
-import { BOUNDS_MS, type Durations } from "../api/buckets.js";
+import { BOUNDS_MS, type Durations } from "./histogram.js";
 
 export type Labels = Readonly<Record<string, string>>;
 export type Sample = { labels?: Labels; value: number };

@@ -1,9 +1,9 @@
 /** Counts transactions by outcome and by time, in spans so coarse that it costs nothing. */
 
-import { TransactionMap } from "../../actors/transaction-map.js";
-import type { Result } from "./api.js";
-import { Buckets, type Durations } from "./buckets.js";
-import { ERRORS, type ErrorCode } from "./error-table.js";
+import { TransactionMap } from "../../actors/collections/transaction-map.js";
+import { ERRORS, type ErrorCode } from "../api/error-codes.js";
+import type { Result } from "../api/operations.js";
+import { Buckets, type Durations } from "./histogram.js";
 
 /** Transaction counts since the cluster was opened, from this process and from all clients. */
 export type Traffic = {

@@ -1,7 +1,7 @@
 /** Emits process warnings. Node prints them to stderr as they are, and they can quote text from anywhere. */
 
-import type { Log, LogEntry } from "./log.js";
-import { reportOf } from "./thrown.js";
+import type { Log, LogEntry } from "../api/log.js";
+import { reportOf } from "../support/thrown-values.js";
 
 export type WarningCode = "AYES_JOB" | "AYES_AFTER_COMMIT" | "AYES_OVERLOOKED" | "AYES_OPTION" | "AYES_LOG";
 

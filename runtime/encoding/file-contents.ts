@@ -1,9 +1,9 @@
 /** Contents of files as their rows describe them: the bytes themselves, or digests of the chunks that replicas keep. */
 
 import { createHash } from "node:crypto";
-import type { FileRow } from "../../actors/file.js";
-import { compact } from "./compact.js";
-import type { FileDescription, FileStat } from "./files-api.js";
+import type { FileRow } from "../../actors/data/file.js";
+import type { FileDescription, FileStat } from "../api/files.js";
+import { compact } from "../support/defined-properties.js";
 
 /** Contents are written, compared and read in pieces of this size; only the last one of a content is shorter. */
 export const CHUNK_BYTES = 1024 * 1024;

@@ -1,12 +1,12 @@
 /** Sends the bytes of a source to the cluster: small ones go with the operation, others are staged first. */
 
 import { isUint8Array } from "node:util/types";
-import { CHUNK_BYTES, sha256 } from "../api/content.js";
 import { AyesError } from "../api/errors.js";
-import type { FileSource, FileTraffic, StagedContent, UploadOptions, WriteFileOptions } from "../api/files-api.js";
-import { describe, isWellFormed } from "../api/json-shape.js";
+import type { FileSource, FileTraffic, StagedContent, UploadOptions, WriteFileOptions } from "../api/files.js";
 import { LIMITS } from "../api/limits.js";
-import { checkDigest } from "./uploads.js";
+import { checkDigest } from "../engines/cluster/files/uploads.js";
+import { describe, isWellFormed } from "../support/json-shape.js";
+import { CHUNK_BYTES, sha256 } from "./file-contents.js";
 
 export type Sent = Uint8Array | StagedContent;
 

@@ -1,7 +1,7 @@
 /** Keys that programs write through calls of their own: jobs, and answers of transactions. No scan and no other watch shows them. */
 
-import { HIDDEN_ROWS } from "../../actors/key-order.js";
-import { decodeComposite, encodeComposite, type KeyPart } from "./composite.js";
+import { HIDDEN_ROWS } from "../../actors/data/key-order.js";
+import { decodeComposite, encodeComposite, type KeyPart } from "../api/composite-keys.js";
 
 /** The key of these parts, and the prefix of all hidden keys that begin with them. */
 export function hiddenKey(parts: readonly KeyPart[]): string {

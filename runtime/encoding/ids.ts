@@ -2,7 +2,7 @@
 
 import { randomInt } from "node:crypto";
 import { decodeTime, encodeTime, incrementBase32, isValid, monotonicFactory, ulid } from "ulid";
-import { TransactionMap } from "../../actors/transaction-map.js";
+import { TransactionMap } from "../../actors/collections/transaction-map.js";
 
 const LETTERS = 32;
 

@@ -1,8 +1,8 @@
 /** Positions as texts that name their cluster, so that one of another cluster is refused. */
 
 import type { Position } from "../../actors/transaction.js";
-import { AyesError } from "./errors.js";
-import { describe } from "./json-shape.js";
+import { AyesError } from "../api/errors.js";
+import { describe } from "../support/json-shape.js";
 
 /** The position before all changes that are kept. */
 export const BEGIN = "begin";

@@ -3,12 +3,12 @@
 import { setImmediate } from "node:timers/promises";
 import type { OutcomeReport, Page, Values } from "../../actors/message.js";
 import type { NodeId, Position, Stored, TransactionStatus, TxnId } from "../../actors/transaction.js";
-import type { OutcomeAnswer, Result } from "./api.js";
-import { ERRORS } from "./error-table.js";
-import { AyesError, asAyesError } from "./errors.js";
+import { ERRORS } from "../api/error-codes.js";
+import { AyesError, asAyesError } from "../api/errors.js";
+import type { OutcomeAnswer, Result } from "../api/operations.js";
 import { passId } from "./ids.js";
-import { positionText } from "./position.js";
-import { shownSubject, shownWhy } from "./shown.js";
+import { positionText } from "./positions.js";
+import { shownSubject, shownWhy } from "./user-keys.js";
 
 export type ReadAnswer = {
   values: (Stored | undefined)[];

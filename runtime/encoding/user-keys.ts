@@ -1,14 +1,14 @@
 /** Turns keys of the core into those of users, and back, wherever an answer names one. */
 
-import { pathIn } from "../../actors/file.js";
-import { isOwnKey, withoutOwn } from "../../actors/key-order.js";
+import { pathIn } from "../../actors/data/file.js";
+import { isOwnKey, withoutOwn } from "../../actors/data/key-order.js";
 import type { Message } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { Why as CoreWhy, KeyRange } from "../../actors/transaction.js";
-import type { Range } from "./api.js";
-import { compact } from "./compact.js";
-import { COMPOSITE_MARK, decodeComposite, encodeComposite, type Key } from "./composite.js";
-import type { Why } from "./errors.js";
+import { COMPOSITE_MARK, decodeComposite, encodeComposite, type Key } from "../api/composite-keys.js";
+import type { Why } from "../api/errors.js";
+import type { Range } from "../api/operations.js";
+import { compact } from "../support/defined-properties.js";
 
 /** A key as its user gave it. */
 export function shownKey(key: string): Key {

@@ -5,10 +5,10 @@
 
 import { isUint8Array } from "node:util/types";
 import type { Value as CoreValue } from "../../actors/transaction.js";
-import type { Json, Value } from "./api.js";
-import { AyesError } from "./errors.js";
-import { bytesBeyond, type Flaw, findFlaw } from "./json-shape.js";
-import { inUnits, LIMITS } from "./limits.js";
+import { AyesError } from "../api/errors.js";
+import { inUnits, LIMITS } from "../api/limits.js";
+import type { Json, Value } from "../api/operations.js";
+import { bytesBeyond, type Flaw, findFlaw } from "../support/json-shape.js";
 
 const BYTES = "ayes:bytes";
 const SIGN = `{"${BYTES}":"`;

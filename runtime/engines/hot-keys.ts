@@ -5,10 +5,10 @@
  * between (VOTE5).
  */
 
-import { isWithin } from "../../actors/key-order.js";
+import { isWithin } from "../../actors/data/key-order.js";
 import type { Begin } from "../../actors/message.js";
 import type { Key, KeyRange, Millis } from "../../actors/transaction.js";
-import { Bounded } from "../api/bounded.js";
+import { Bounded } from "../support/bounded-map.js";
 
 type Asked = Pick<Begin, "operations" | "checks">;
 /** When a key was lost first and last, and until when functions take turns there. */

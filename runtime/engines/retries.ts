@@ -1,12 +1,12 @@
 /** Which failures are worth another try, how long to wait before it, and how a transaction is sent again within its deadline. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { isHiddenKey } from "../../actors/key-order.js";
-import type { Check, Key, NodeState, Range, Result, TransactOptions } from "../api/api.js";
-import { Bounded } from "../api/bounded.js";
-import type { ErrorCode } from "../api/error-table.js";
+import { isHiddenKey } from "../../actors/data/key-order.js";
+import type { ErrorCode } from "../api/error-codes.js";
 import { AyesError, type Why } from "../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../api/limits.js";
+import type { Check, Key, NodeState, Range, Result, TransactOptions } from "../api/operations.js";
+import { Bounded } from "../support/bounded-map.js";
 
 type Transact = (options?: TransactOptions) => Promise<Result>;
 

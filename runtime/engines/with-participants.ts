@@ -1,14 +1,14 @@
 /** Gives a cluster, embedded or connected, the stores of a program. */
 
-import type { Cluster, OutcomeAnswer } from "../api/api.js";
-import type { Doubts } from "../api/doubt-api.js";
-import { facadeOf } from "../api/handled-promises.js";
-import { madeAt } from "../api/ids.js";
+import type { Doubts } from "../api/in-doubt.js";
 import type { Log } from "../api/log.js";
-import type { Stores } from "../api/participant-api.js";
-import { requireStores } from "../stores/members.js";
-import { StoreService } from "../stores/store-service.js";
-import type { Verbs } from "./verbs.js";
+import type { Cluster, OutcomeAnswer } from "../api/operations.js";
+import type { Stores } from "../api/participants.js";
+import { facadeOf } from "../async/handled-promises.js";
+import { madeAt } from "../encoding/ids.js";
+import { StoreService } from "../participants/coordinator.js";
+import { requireStores } from "../participants/member.js";
+import type { Verbs } from "../transactions/store.js";
 
 export type HavingStores = {
   stores: Stores;

@@ -1,11 +1,11 @@
 /** Removes jobs that are done, those that end while an earlier removal is under way in one transaction. */
 
 import { setImmediate } from "node:timers/promises";
-import type { LoopHealth } from "../api/outages.js";
-import type { KeyOperation, Store } from "../api/store-api.js";
-import { finish } from "./ending.js";
-import type { Taken } from "./moves.js";
+import type { KeyOperation, Store } from "../api/store.js";
+import type { LoopHealth } from "../diagnostics/outages.js";
+import { finish } from "./completion.js";
 import { dataKey, runningKey } from "./rows.js";
+import type { Taken } from "./transitions.js";
 
 /** Jobs that are taken or removed in one transaction, unless that is too much for a store. */
 export const TOGETHER = 100;

@@ -3,9 +3,9 @@
  * wrong. So a stored time is overruled only after this process has measured the whole wait on its monotonic clock.
  */
 
-import type { Store } from "../api/store-api.js";
-import type { Waiting } from "./moves.js";
+import type { Store } from "../api/store.js";
 import { SCHEDULE } from "./rows.js";
+import type { Waiting } from "./transitions.js";
 
 /** Clocks that differ by less than this count as equal. */
 const TOLERANCE_MS = 1000;

@@ -2,12 +2,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError, asAyesError } from "../api/errors.js";
-import { isRefusal, type LoopHealth } from "../api/outages.js";
-import type { Store, StoreFunction } from "../api/store-api.js";
-import { truncate } from "../api/thrown.js";
-import { unicodeEscape } from "../api/warnings.js";
-import { leave, letGo, putBack, type Taken } from "./moves.js";
-import type { Policy } from "./requests.js";
+import type { Store, StoreFunction } from "../api/store.js";
+import { isRefusal, type LoopHealth } from "../diagnostics/outages.js";
+import { unicodeEscape } from "../diagnostics/warnings.js";
+import { truncate } from "../support/thrown-values.js";
+import { leave, letGo, putBack, type Taken } from "./transitions.js";
+import type { Policy } from "./validation.js";
 
 const LONGEST_PAUSE_MS = 5000;
 const PATIENCE_MS = 30_000;

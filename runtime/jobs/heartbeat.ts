@@ -1,9 +1,9 @@
 /** This program as other workers see it: while it has jobs, it gives signs of life, a key that changes every two seconds. */
 
 import { AyesError } from "../api/errors.js";
-import { newProgram } from "../api/ids.js";
-import type { LoopHealth, Outages } from "../api/outages.js";
-import type { Store } from "../api/store-api.js";
+import type { Store } from "../api/store.js";
+import type { LoopHealth, Outages } from "../diagnostics/outages.js";
+import { newProgram } from "../encoding/ids.js";
 import { signKey } from "./rows.js";
 
 /** Between two signs, and between two looks for them. */

@@ -1,17 +1,15 @@
 /** What people see of jobs, and what they decide about them. */
 
-import { prefixRange } from "../../actors/key-order.js";
-import type { Cluster, Value } from "../api/api.js";
-import { compact } from "../api/compact.js";
-import { eachOf } from "../api/each-of.js";
+import { prefixRange } from "../../actors/data/key-order.js";
 import { AyesError } from "../api/errors.js";
-import { hiddenKey, hiddenParts } from "../api/hidden-keys.js";
 import { LIMITS } from "../api/limits.js";
-import type { Entry } from "../api/reading-api.js";
-import type { Store, StoreFunction } from "../api/store-api.js";
-import { checkId } from "../api/validation.js";
-import { leave } from "./moves.js";
-import { checkQueue, whole } from "./requests.js";
+import type { Cluster, Value } from "../api/operations.js";
+import type { Entry } from "../api/reads.js";
+import type { Store, StoreFunction } from "../api/store.js";
+import { eachOf } from "../async/each-of.js";
+import { hiddenKey, hiddenParts } from "../encoding/hidden-keys.js";
+import { compact } from "../support/defined-properties.js";
+import { checkId } from "../validation/transactions.js";
 import {
   allOf,
   dataKey,
@@ -24,6 +22,8 @@ import {
   SCHEDULE,
   waitingKey,
 } from "./rows.js";
+import { leave } from "./transitions.js";
+import { checkQueue, whole } from "./validation.js";
 
 export type QueueStatus = {
   queue: string;

@@ -3,11 +3,11 @@
  * neither its row nor the sign of its program changes.
  */
 
-import { hiddenParts } from "../api/hidden-keys.js";
-import type { Store } from "../api/store-api.js";
-import type { Taken } from "./moves.js";
-import { type Program, SIGN_MS } from "./program.js";
+import type { Store } from "../api/store.js";
+import { hiddenParts } from "../encoding/hidden-keys.js";
+import { type Program, SIGN_MS } from "./heartbeat.js";
 import { allOf, type RunningRow, signKey } from "./rows.js";
+import type { Taken } from "./transitions.js";
 
 /** How long a program may be silent. */
 const SILENT_MS = 4 * SIGN_MS;

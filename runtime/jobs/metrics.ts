@@ -1,8 +1,8 @@
 /** The metrics of jobs: only of clusters that have some. */
 
-import type { ReadOptions } from "../api/reading-api.js";
-import type { Metric } from "../cluster/exposition.js";
-import type { Sharing } from "../cluster/sharing.js";
+import type { ReadOptions } from "../api/reads.js";
+import type { Metric } from "../diagnostics/prometheus.js";
+import type { Sharing } from "../engines/cluster/reads/sharing.js";
 import { type QueueStatus, queuesOf } from "./inspection.js";
 
 export const JOB_METRICS: readonly Metric<readonly QueueStatus[]>[] = [
@@ -37,6 +37,6 @@ export async function jobMetrics(cluster: Pick<Sharing, "snapshot" | "count">): 
   }).catch(() => []);
   if (queues.length === 0) return "";
   // The library is loaded only when metrics are asked for.
-  const { textOf } = await import("../cluster/exposition.js");
+  const { textOf } = await import("../diagnostics/prometheus.js");
   return `\n${await textOf(JOB_METRICS, queues)}`;
 }

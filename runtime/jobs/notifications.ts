@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { asAyesError } from "../api/errors.js";
-import { hiddenKey } from "../api/hidden-keys.js";
-import type { LoopHealth, Outages } from "../api/outages.js";
-import type { Store } from "../api/store-api.js";
-import type { Watch, WatchEvent } from "../api/watching-api.js";
+import type { Store } from "../api/store.js";
+import type { Watch, WatchEvent } from "../api/watches.js";
+import type { LoopHealth, Outages } from "../diagnostics/outages.js";
+import { hiddenKey } from "../encoding/hidden-keys.js";
 import { allOf } from "./rows.js";
 
 export type Hearer = {

@@ -3,12 +3,12 @@
  * index may still go through what is gone.
  */
 
-import { hiddenParts } from "../api/hidden-keys.js";
-import type { Entry } from "../api/reading-api.js";
-import type { Store } from "../api/store-api.js";
+import type { Entry } from "../api/reads.js";
+import type { Store } from "../api/store.js";
+import { hiddenParts } from "../encoding/hidden-keys.js";
 import { ClockCheck } from "./clock-check.js";
-import type { Waiting } from "./moves.js";
 import { type JobRow, laterOf, readyOf, SCHEDULE } from "./rows.js";
+import type { Waiting } from "./transitions.js";
 
 /** Between two looks from the front, for jobs whose news were lost. */
 const FRONT_MS = 1000;

@@ -4,10 +4,10 @@
  * their line.
  */
 
-import { prefixRange } from "../../actors/key-order.js";
-import type { Value } from "../api/api.js";
-import type { KeyPart } from "../api/composite.js";
-import { hiddenKey } from "../api/hidden-keys.js";
+import { prefixRange } from "../../actors/data/key-order.js";
+import type { KeyPart } from "../api/composite-keys.js";
+import type { Value } from "../api/operations.js";
+import { hiddenKey } from "../encoding/hidden-keys.js";
 
 export type JobRow = {
   /** How often it was begun. */

@@ -1,17 +1,17 @@
 /** Runs the handler of one job, and ends the job by what comes of it. */
 
-import type { Value } from "../api/api.js";
 import { AyesError } from "../api/errors.js";
-import type { FunctionResult } from "../api/function-api.js";
-import type { Job, JobHandler } from "../api/jobs-api.js";
-import type { LoopHealth } from "../api/outages.js";
-import type { Store, StoreFunction, StoreFunctionOptions } from "../api/store-api.js";
-import { reportOf } from "../api/thrown.js";
-import { warn } from "../api/warnings.js";
-import { fail } from "./ending.js";
-import { leave, letGo, type Taken } from "./moves.js";
-import type { Policy } from "./requests.js";
-import type { Removal } from "./together.js";
+import type { Job, JobHandler } from "../api/jobs.js";
+import type { Value } from "../api/operations.js";
+import type { Store, StoreFunction, StoreFunctionOptions } from "../api/store.js";
+import type { FunctionResult } from "../api/transactions.js";
+import type { LoopHealth } from "../diagnostics/outages.js";
+import { warn } from "../diagnostics/warnings.js";
+import { reportOf } from "../support/thrown-values.js";
+import type { Removal } from "./batched-removal.js";
+import { fail } from "./completion.js";
+import { leave, letGo, type Taken } from "./transitions.js";
+import type { Policy } from "./validation.js";
 
 type Run = Store["transaction"];
 

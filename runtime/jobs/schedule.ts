@@ -4,15 +4,15 @@
  */
 
 import { Cron } from "croner";
-import type { Value } from "../api/api.js";
 import { AyesError } from "../api/errors.js";
-import { hiddenKey } from "../api/hidden-keys.js";
-import { describe } from "../api/json-shape.js";
-import type { Store } from "../api/store-api.js";
-import { messageOf } from "../api/thrown.js";
-import { type Keys, noteId, type Waiting, write } from "./moves.js";
-import { checkQueue, type ScheduleRequest } from "./requests.js";
+import type { Value } from "../api/operations.js";
+import type { Store } from "../api/store.js";
+import { hiddenKey } from "../encoding/hidden-keys.js";
+import { describe } from "../support/json-shape.js";
+import { messageOf } from "../support/thrown-values.js";
 import { type JobRow, SCHEDULE, waitingKey } from "./rows.js";
+import { type Keys, noteId, type Waiting, write } from "./transitions.js";
+import { checkQueue, type ScheduleRequest } from "./validation.js";
 
 /** `replaces` is the later time that was stored before `schedule` moved it forward to `dueAt`. */
 type Plan = { pattern: string; timeZone: string; dueAt: number; replaces?: number };

@@ -1,12 +1,12 @@
 /** Writes jobs that are sent: by a transaction function, or by themselves. */
 
 import { setImmediate } from "node:timers/promises";
-import type { FunctionResult } from "../api/function-api.js";
-import type { SendOptions } from "../api/jobs-api.js";
-import type { Store } from "../api/store-api.js";
-import { type Keys, write } from "./moves.js";
-import { checkSent, type Sent } from "./requests.js";
-import { TOGETHER } from "./together.js";
+import type { SendOptions } from "../api/jobs.js";
+import type { Store } from "../api/store.js";
+import type { FunctionResult } from "../api/transactions.js";
+import { TOGETHER } from "./batched-removal.js";
+import { type Keys, write } from "./transitions.js";
+import { checkSent, type Sent } from "./validation.js";
 
 /** The jobs of a function. They are written when it has ended, since some take reads. */
 export class Sending {

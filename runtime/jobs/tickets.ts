@@ -3,18 +3,18 @@
  * later that the job is done or has failed. A job whose time is over goes to whoever asks next.
  */
 
-import type { Value } from "../api/api.js";
 import { AyesError } from "../api/errors.js";
-import { hiddenKey, hiddenParts } from "../api/hidden-keys.js";
-import type { Store } from "../api/store-api.js";
-import { requireObject } from "../api/validation.js";
-import { fail, finish } from "./ending.js";
-import { dataOf, type Taken, take } from "./moves.js";
-import { SIGN_MS } from "./program.js";
-import { Queue } from "./queue.js";
-import { checkQueue, USUAL, whole } from "./requests.js";
+import type { Value } from "../api/operations.js";
+import type { Store } from "../api/store.js";
+import { hiddenKey, hiddenParts } from "../encoding/hidden-keys.js";
+import { requireObject } from "../validation/transactions.js";
+import { TOGETHER } from "./batched-removal.js";
+import { fail, finish } from "./completion.js";
+import { SIGN_MS } from "./heartbeat.js";
+import { Queue } from "./polling.js";
 import { allOf, type RunningRow, runningKey, signKey } from "./rows.js";
-import { TOGETHER } from "./together.js";
+import { dataOf, type Taken, take } from "./transitions.js";
+import { checkQueue, USUAL, whole } from "./validation.js";
 
 export type TicketedJob = { ticket: string; id: string; attempt: number; data: Value };
 type Jobs = Pick<Store, "snapshot" | "read" | "get" | "scanAll" | "changes" | "transact" | "transaction">;

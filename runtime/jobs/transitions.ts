@@ -3,11 +3,10 @@
  * alone: each later move of that worker begins by comparing it, so a job that another one has taken over is left alone.
  */
 
-import type { Value } from "../api/api.js";
 import { AyesError } from "../api/errors.js";
-import type { KeyOperation, Store, StoreTransaction } from "../api/store-api.js";
-import { copyOf } from "../api/value-text.js";
-import type { Sent } from "./requests.js";
+import type { Value } from "../api/operations.js";
+import type { KeyOperation, Store, StoreTransaction } from "../api/store.js";
+import { copyOf } from "../encoding/values.js";
 import {
   dataKey,
   type FailedRow,
@@ -22,6 +21,7 @@ import {
   sentKey,
   waitingKey,
 } from "./rows.js";
+import type { Sent } from "./validation.js";
 
 /** A job that waits, as it was found. */
 export type Waiting = { key: string; version: string; id: string; row: JobRow };

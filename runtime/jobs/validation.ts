@@ -1,17 +1,17 @@
 /** Checks what programs say about jobs. */
 
-import type { Value } from "../api/api.js";
-import { compact } from "../api/compact.js";
 import { AyesError } from "../api/errors.js";
-import { handled } from "../api/handled-promises.js";
-import { newId } from "../api/ids.js";
-import type { JobHandler, SendOptions } from "../api/jobs-api.js";
-import { describe } from "../api/json-shape.js";
+import type { JobHandler, SendOptions } from "../api/jobs.js";
 import { LIMITS } from "../api/limits.js";
-import { checkName } from "../api/names.js";
-import type { Store } from "../api/store-api.js";
-import { checkId, requireFields, requireObject } from "../api/validation.js";
-import { decodeValue, encodeValue } from "../api/value-text.js";
+import type { Value } from "../api/operations.js";
+import type { Store } from "../api/store.js";
+import { handled } from "../async/handled-promises.js";
+import { newId } from "../encoding/ids.js";
+import { decodeValue, encodeValue } from "../encoding/values.js";
+import { compact } from "../support/defined-properties.js";
+import { describe } from "../support/json-shape.js";
+import { checkName } from "../validation/names.js";
+import { checkId, requireFields, requireObject } from "../validation/transactions.js";
 import type { JobRow } from "./rows.js";
 
 const DAY_MS = 24 * 60 * 60 * 1000;

@@ -1,23 +1,23 @@
 /** Works the jobs of one queue: takes as many as it has room for, and finds those that other programs have lost. */
 
 import { setImmediate } from "node:timers/promises";
-import type { Value } from "../api/api.js";
-import { eachOf } from "../api/each-of.js";
-import type { JobHandler } from "../api/jobs-api.js";
-import type { LoopHealth, Outages } from "../api/outages.js";
-import type { Store } from "../api/store-api.js";
-import { Bell } from "./bell.js";
-import { fail } from "./ending.js";
+import type { JobHandler } from "../api/jobs.js";
+import type { Value } from "../api/operations.js";
+import type { Store } from "../api/store.js";
+import { eachOf } from "../async/each-of.js";
+import type { Semaphore } from "../async/semaphore.js";
+import { Bell } from "../async/wake-up.js";
+import type { LoopHealth, Outages } from "../diagnostics/outages.js";
+import { Removal, TOGETHER } from "./batched-removal.js";
+import { fail } from "./completion.js";
 import { HandlerScope } from "./handler-scope.js";
-import { dataOf, type Taken, take, type Waiting } from "./moves.js";
-import type { Hearer } from "./news.js";
-import { type Program, SIGN_MS } from "./program.js";
-import { Queue } from "./queue.js";
-import type { Policy } from "./requests.js";
-import { Rescue } from "./rescue.js";
+import { type Program, SIGN_MS } from "./heartbeat.js";
+import { Rescue } from "./lease-expiry.js";
+import type { Hearer } from "./notifications.js";
+import { Queue } from "./polling.js";
 import { type Completion, RunningJob } from "./running-job.js";
-import type { Semaphore } from "./semaphore.js";
-import { Removal, TOGETHER } from "./together.js";
+import { dataOf, type Taken, take, type Waiting } from "./transitions.js";
+import type { Policy } from "./validation.js";
 
 /** The keys that a worker reads and writes. */
 export type Ground = Pick<Store, "transact" | "transaction" | "snapshot" | "read" | "scanAll" | "watch"> & {

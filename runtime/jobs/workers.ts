@@ -1,18 +1,18 @@
 /** The workers of a program, which give signs of life together. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Value } from "../api/api.js";
 import { AyesError } from "../api/errors.js";
-import { handled } from "../api/handled-promises.js";
-import type { JobHandler, JobWorker, WorkOptions } from "../api/jobs-api.js";
-import { Outages } from "../api/outages.js";
-import type { Store } from "../api/store-api.js";
-import { warn } from "../api/warnings.js";
+import type { JobHandler, JobWorker, WorkOptions } from "../api/jobs.js";
+import type { Value } from "../api/operations.js";
+import type { Store } from "../api/store.js";
+import { handled } from "../async/handled-promises.js";
+import { Semaphore } from "../async/semaphore.js";
+import { Outages } from "../diagnostics/outages.js";
+import { warn } from "../diagnostics/warnings.js";
 import { HandlerScope } from "./handler-scope.js";
-import { News } from "./news.js";
-import { Program } from "./program.js";
-import { checkWork } from "./requests.js";
-import { Semaphore } from "./semaphore.js";
+import { Program } from "./heartbeat.js";
+import { News } from "./notifications.js";
+import { checkWork } from "./validation.js";
 import { type Ground, type Shared, Worker } from "./worker.js";
 
 /** How many polls all workers of a process run concurrently. It is below 10, the default size of most connection pools. */

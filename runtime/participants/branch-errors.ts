@@ -1,8 +1,8 @@
 /** The errors of a transaction's branches. `label` is a participant as messages call it, such as `database "orders"`. */
 
-import { compact } from "../api/compact.js";
 import { AyesError, asAyesError, type Why } from "../api/errors.js";
-import { factsOf, named, unavailable, withinText } from "./naming.js";
+import { compact } from "../support/defined-properties.js";
+import { factsOf, named, unavailable, withinText } from "./error-labels.js";
 
 export function noResponse(label: string, waitedMs: number): AyesError {
   return new AyesError("store-away", `${label} did not respond ${withinText(waitedMs)}`);

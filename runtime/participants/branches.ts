@@ -1,12 +1,20 @@
 /** The branches of one attempt of a transaction function in stores outside of the cluster. */
 
-import type { Result } from "../api/api.js";
-import { compact } from "../api/compact.js";
-import type { StoreStep } from "../api/decisions-api.js";
+import type { StoreStep } from "../api/decisions.js";
 import { AyesError, type Why } from "../api/errors.js";
-import { describe } from "../api/json-shape.js";
-import type { BranchId, BranchOptions, DecidingBranch, Isolation, JoinOptions, Judge } from "../api/participant-api.js";
+import type { Result } from "../api/operations.js";
+import type { BranchId, BranchOptions, DecidingBranch, Isolation, JoinOptions, Judge } from "../api/participants.js";
+import { compact } from "../support/defined-properties.js";
+import { describe } from "../support/json-shape.js";
 import * as errors from "./branch-errors.js";
+import type { StoreService } from "./coordinator.js";
+import { type KeyBranch, tablesOf } from "./database/key-tables.js";
+import { namedError, withTotalWait } from "./error-labels.js";
+import { afterStatements, requireAllSent } from "./late-statements.js";
+import { eitherOf, type Member } from "./member.js";
+import type { AnyBranch } from "./method-names.js";
+import { votingOf } from "./participant-vote.js";
+import { traced } from "./traced-branch.js";
 import {
   commitTogether,
   type DecidingCluster,
@@ -19,15 +27,7 @@ import {
   refusalOf,
   type Voter,
   within,
-} from "./commit.js";
-import { type KeyBranch, tablesOf } from "./keys/tables.js";
-import { afterStatements, requireAllSent } from "./late-statements.js";
-import { eitherOf, type Member } from "./members.js";
-import type { AnyBranch } from "./method-names.js";
-import { namedError, withTotalWait } from "./naming.js";
-import { votingOf } from "./participant-vote.js";
-import type { StoreService } from "./store-service.js";
-import { traced } from "./traced-branch.js";
+} from "./voting.js";
 
 /** Has each statement see what was committed before it: keys are checked under their locks. */
 const LATEST = "read committed";

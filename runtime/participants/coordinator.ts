@@ -2,24 +2,24 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Outcome } from "../../actors/transaction.js";
-import type { Operation, Result, TransactOptions } from "../api/api.js";
-import type { Claim, Decisions, StoreReport, StoreStep } from "../api/decisions-api.js";
-import type { Doubt, Doubts } from "../api/doubt-api.js";
+import type { Claim, Decisions, StoreReport, StoreStep } from "../api/decisions.js";
 import { AyesError, asAyesError, causeOf, type Why } from "../api/errors.js";
-import { ageOf, newId, newUnusedId } from "../api/ids.js";
-import { describe } from "../api/json-shape.js";
+import type { Doubt, Doubts } from "../api/in-doubt.js";
 import type { Log } from "../api/log.js";
-import type { Decision, Judge, Stores } from "../api/participant-api.js";
-import { Admission } from "./admission.js";
-import { LATE, within } from "./commit.js";
-import { clusterAt, OLDEST_S } from "./decision-rows.js";
-import { Forgetting } from "./forgetting.js";
-import { KeyHomes } from "./keys/home.js";
-import { endLost } from "./lost-decider.js";
-import { Member } from "./members.js";
-import { named, unavailable, withinText } from "./naming.js";
-import { Recovery } from "./recovery.js";
-import { StoreLog } from "./store-log.js";
+import type { Operation, Result, TransactOptions } from "../api/operations.js";
+import type { Decision, Judge, Stores } from "../api/participants.js";
+import { ageOf, newId, newUnusedId } from "../encoding/ids.js";
+import { KeyHomes } from "../engines/sql/key-database.js";
+import { describe } from "../support/json-shape.js";
+import { clusterAt, OLDEST_S } from "./database/decision-rows.js";
+import { named, unavailable, withinText } from "./error-labels.js";
+import { Member } from "./member.js";
+import { Admission } from "./pool-admission.js";
+import { Forgetting } from "./recovery/decision-cleanup.js";
+import { endLost } from "./recovery/lost-decider.js";
+import { StoreLog } from "./recovery/outage-log.js";
+import { Recovery } from "./recovery/recovery.js";
+import { LATE, within } from "./voting.js";
 
 export type StoreServiceOptions = {
   stores: Stores;

@@ -1,6 +1,6 @@
 /** Lists an error of a database with those that it wraps: libraries put the driver's error into one of their own. */
 
-import { messageOf, propertyOf } from "../api/thrown.js";
+import { messageOf, propertyOf } from "../support/thrown-values.js";
 
 /** Where libraries keep the error of the driver: Drizzle and most others, Sequelize, TypeORM, Prisma. */
 const WRAPPED = ["cause", "original", "parent", "driverError", "meta", "driverAdapterError"] as const;

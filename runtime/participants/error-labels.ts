@@ -4,7 +4,7 @@
  */
 
 import { AyesError, type Why } from "../api/errors.js";
-import { reasonIn } from "./causes.js";
+import { reasonIn } from "./error-causes.js";
 
 /** PostgreSQL itself says "the database system is starting up". */
 const SUBJECT = /^the database (?!system )/;

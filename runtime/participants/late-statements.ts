@@ -1,8 +1,8 @@
 /** Finds statements that a function has not awaited. Without them its transaction would commit in part. */
 
 import { AyesError } from "../api/errors.js";
-import type { DecidingBranch } from "../api/participant-api.js";
-import { within } from "./commit.js";
+import type { DecidingBranch } from "../api/participants.js";
+import { within } from "./voting.js";
 
 /**
  * Waits for statements that follow the end of the function at once. A library passes a statement through promises before it sends it, and

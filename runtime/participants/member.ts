@@ -1,14 +1,14 @@
 /** The stores of a program, and what each does in transactions: one that can promise promises, any other one decides. */
 
-import { compact } from "../api/compact.js";
 import { AyesError, asAyesError, sentences } from "../api/errors.js";
-import { describe } from "../api/json-shape.js";
 import type { Log } from "../api/log.js";
-import { checkName } from "../api/names.js";
-import type { AnyParticipant, Decider, Finding, Stores } from "../api/participant-api.js";
-import { MissingTable } from "./decision-rows.js";
+import type { AnyParticipant, Decider, Finding, Stores } from "../api/participants.js";
+import { compact } from "../support/defined-properties.js";
+import { describe } from "../support/json-shape.js";
+import { checkName } from "../validation/names.js";
+import { MissingTable } from "./database/decision-rows.js";
+import { factsOf, named, namedError } from "./error-labels.js";
 import { canListPrepared } from "./method-names.js";
-import { factsOf, named, namedError } from "./naming.js";
 
 const CHECK_SETTINGS = "check its connection settings, credentials and permissions";
 

@@ -4,8 +4,8 @@
  */
 
 import { AyesError } from "../api/errors.js";
-import { describe } from "../api/json-shape.js";
-import type { AnyParticipant, Branch, CustomBranch, PreparedBranch } from "../api/participant-api.js";
+import type { AnyParticipant, Branch, CustomBranch, PreparedBranch } from "../api/participants.js";
+import { describe } from "../support/json-shape.js";
 
 export type AnyBranch<Handle> = CustomBranch<Handle> | Branch<Handle>;
 export type Vote = "prepared" | "unchanged";

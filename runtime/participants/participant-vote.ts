@@ -1,9 +1,9 @@
 /** The vote of a participant that may hold the keys of the transaction, and the end of its branch. */
 
 import { AyesError } from "../api/errors.js";
-import type { KeyCommit, Voting } from "./commit.js";
-import type { KeyBranch } from "./keys/tables.js";
+import type { KeyBranch } from "./database/key-tables.js";
 import { type AnyBranch, prepareBranch } from "./method-names.js";
+import type { KeyCommit, Voting } from "./voting.js";
 
 /** `keys` returns the keys that this participant has to write, which are known only when the function has ended. */
 export function votingOf(branch: AnyBranch<unknown>, keys: () => KeyCommit | undefined): Voting {

@@ -5,7 +5,7 @@
  */
 
 import { AyesError } from "../api/errors.js";
-import { LATE, within } from "./commit.js";
+import { LATE, within } from "./voting.js";
 
 /** For so long no store has given a connection, though all transactions that hold one wait for another. */
 const STANDSTILL_MS = 1000;

@@ -1,11 +1,11 @@
 /** `doubt.forget` without a cluster: removes the decision of a commit that waits for a participant which no longer exists. */
 
-import type { Doubts } from "../api/doubt-api.js";
 import { AyesError } from "../api/errors.js";
-import type { Judge } from "../api/participant-api.js";
-import { checkId } from "../api/validation.js";
-import { laneOf } from "../cluster/store-reports.js";
-import type { StoreService } from "../stores/store-service.js";
+import type { Doubts } from "../api/in-doubt.js";
+import type { Judge } from "../api/participants.js";
+import { checkId } from "../validation/transactions.js";
+import type { StoreService } from "./coordinator.js";
+import { laneOf } from "./recovery/reports.js";
 
 /**
  * `coordinator` is the decision log in etcd, if there is one. A prepared transaction without a decision is rolled back. So this

@@ -3,12 +3,12 @@
  * outcome the decider knows.
  */
 
-import type { Operation, Result, TransactOptions } from "../api/api.js";
 import { AyesError, asAyesError, type Why } from "../api/errors.js";
-import type { CustomBranch, DecidingBranch, Ending } from "../api/participant-api.js";
-import type { KeyBranch } from "./keys/tables.js";
+import type { Operation, Result, TransactOptions } from "../api/operations.js";
+import type { CustomBranch, DecidingBranch, Ending } from "../api/participants.js";
+import type { KeyBranch } from "./database/key-tables.js";
+import { named, namedError, withinText } from "./error-labels.js";
 import type { Vote } from "./method-names.js";
-import { named, namedError, withinText } from "./naming.js";
 
 /** A branch as far as it votes and ends. */
 export type Voting = Pick<CustomBranch<unknown>, "prepare" | "end">;

@@ -4,26 +4,26 @@
  */
 
 import { join, resolve as resolvePath } from "node:path";
-import type { Cluster } from "./api/api.js";
-import { makeFolder } from "./api/config.js";
-import type { Log } from "./api/log.js";
-import { endpointOf, type MachineAddress, requireProof } from "./api/machines.js";
-import { checkNodeId } from "./api/names.js";
-import type { Life } from "./api/tracing-api.js";
-import { readEnrolment } from "./cluster/enrolment.js";
-import { warnOf } from "./cluster/folder-warnings.js";
-import { recordsOf } from "./cluster/inspection.js";
-import { lockFolder } from "./cluster/lock-file.js";
-import { OperatorLog } from "./cluster/operator-log.js";
-import { Post } from "./cluster/post.js";
-import { TraceBook } from "./cluster/trace-book.js";
-import { ContentPost } from "./files/content-post.js";
-import type { Enrolment } from "./node/hosts/machine.js";
-import { type Certificates, readCertificates } from "./node/transport/certificates.js";
-import type { Line } from "./node/transport/line.js";
-import { viewOf } from "./participant-view.js";
-import { listenFirst } from "./server/http/server.js";
-import { fetchCopy, offerCopy } from "./upkeep/copy-transfer.js";
+import type { Life } from "../api/cluster/tracing.js";
+import type { Log } from "../api/log.js";
+import type { Cluster } from "../api/operations.js";
+import { makeFolder } from "../engines/cluster/data-folder/cluster-file.js";
+import { warnOf } from "../engines/cluster/data-folder/folder-warnings.js";
+import { lockFolder } from "../engines/cluster/data-folder/lock-file.js";
+import { ContentPost } from "../engines/cluster/files/content-post.js";
+import { readEnrolment } from "../engines/cluster/machines/enrolment.js";
+import { Post } from "../engines/cluster/machines/replica-host.js";
+import { fetchCopy, offerCopy } from "../engines/cluster/maintenance/copy-transfer.js";
+import type { Enrolment } from "../engines/cluster/node/hosts/machine.js";
+import { recordsOf } from "../engines/cluster/reads/inspection.js";
+import { viewOf } from "../engines/cluster/replica-engine.js";
+import { OperatorLog } from "../engines/cluster/tracing/operator-log.js";
+import { TraceBook } from "../engines/cluster/tracing/trace-book.js";
+import { type Certificates, readCertificates } from "../engines/transport/certificates.js";
+import type { Line } from "../engines/transport/connection.js";
+import { endpointOf, type MachineAddress, requireProof } from "../validation/machine-addresses.js";
+import { checkNodeId } from "../validation/names.js";
+import { listenFirst } from "./http/server.js";
 
 export type ParticipantOptions = {
   /** The name of its node, which its certificate has too. */

@@ -3,21 +3,21 @@
  * overlooks.
  */
 
-import type { Cluster, Result, Value } from "../api/api.js";
-import { withSignals } from "../api/cancelling.js";
-import type { Collection, CollectionName, Schema } from "../api/collection-api.js";
+import type { Collection, CollectionName, Schema } from "../api/collections.js";
 import { AyesError, causeOf, sentences } from "../api/errors.js";
-import type { Files } from "../api/files-api.js";
-import type { Folders } from "../api/folders-api.js";
-import type { FunctionResult } from "../api/function-api.js";
-import { facadeOf, handled, type Method, type Methods } from "../api/handled-promises.js";
-import type { Job, JobHandler, WorkOptions } from "../api/jobs-api.js";
-import { describe } from "../api/json-shape.js";
-import type { Store } from "../api/store-api.js";
-import { messageOf } from "../api/thrown.js";
-import { withPlainWrites } from "../contention/plain-writes.js";
+import type { Files } from "../api/files.js";
+import type { Folders } from "../api/folders.js";
+import type { Job, JobHandler, WorkOptions } from "../api/jobs.js";
+import type { Cluster, Result, Value } from "../api/operations.js";
+import type { Store } from "../api/store.js";
+import type { FunctionResult } from "../api/transactions.js";
+import { withSignals } from "../async/abort-signals.js";
+import { facadeOf, handled, type Method, type Methods } from "../async/handled-promises.js";
+import { describe } from "../support/json-shape.js";
+import { messageOf } from "../support/thrown-values.js";
+import { withPlainWrites } from "./contention/write-order.js";
 import { Overlooked } from "./overlooked-aborts.js";
-import type { Verbs } from "./verbs.js";
+import type { Verbs } from "./store.js";
 
 /** How a failed commit is reported: as a result, or as an exception. */
 export type Aborts = "return" | "throw";

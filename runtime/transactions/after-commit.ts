@@ -1,9 +1,9 @@
 /** Work that a transaction function leaves for after its commit. It cannot undo that, so its failure is a warning. */
 
 import { AyesError } from "../api/errors.js";
-import { describe } from "../api/json-shape.js";
-import { reportOf } from "../api/thrown.js";
-import { warn } from "../api/warnings.js";
+import { warn } from "../diagnostics/warnings.js";
+import { describe } from "../support/json-shape.js";
+import { reportOf } from "../support/thrown-values.js";
 
 export class AfterCommit {
   readonly #all: (() => unknown)[] = [];

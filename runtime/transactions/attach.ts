@@ -4,17 +4,17 @@
  */
 
 import { MessagePort } from "node:worker_threads";
-import { withSignals } from "../api/cancelling.js";
+import type { SharedCluster } from "../api/cluster/sharing.js";
 import { AyesError } from "../api/errors.js";
-import { handleAll } from "../api/handled-promises.js";
-import { describe } from "../api/json-shape.js";
-import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reading-api.js";
-import { checkReadOptions } from "../api/requests.js";
-import type { SharedCluster } from "../api/sharing-api.js";
-import { DirectReads } from "../cluster/direct-reads.js";
-import type { SharedReply, SharedRequest } from "../cluster/sharing.js";
-import { checkSnapshot } from "../cluster/snapshots.js";
-import { ReadingVerbs } from "./verbs.js";
+import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
+import { withSignals } from "../async/abort-signals.js";
+import { handleAll } from "../async/handled-promises.js";
+import { DirectReads } from "../engines/cluster/reads/direct-reads.js";
+import type { SharedReply, SharedRequest } from "../engines/cluster/reads/sharing.js";
+import { describe } from "../support/json-shape.js";
+import { checkSnapshot } from "../validation/reads.js";
+import { checkReadOptions } from "../validation/requests.js";
+import { ReadingVerbs } from "./store.js";
 
 type Waiting = { resolve(snapshot: Snapshot): void; reject(error: unknown): void };
 

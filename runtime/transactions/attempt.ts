@@ -4,18 +4,14 @@
  * function runs.
  */
 
-import type { Check, Key, Operation, Storable, Value } from "../api/api.js";
-import type { AnyCollection, CollectionName, Schema } from "../api/collection-api.js";
+import type { AnyCollection, CollectionName, Schema } from "../api/collections.js";
 import { AyesError, asAyesError, type Why } from "../api/errors.js";
-import type { TransactionFiles } from "../api/files-api.js";
-import type { TransactionFolder } from "../api/folders-api.js";
-import type { Transaction } from "../api/function-api.js";
-import { facadeOf, handleAll, type Method } from "../api/handled-promises.js";
-import type { SendOptions } from "../api/jobs-api.js";
-import { describe } from "../api/json-shape.js";
-import { checkKey } from "../api/keys.js";
+import type { TransactionFiles } from "../api/files.js";
+import type { TransactionFolder } from "../api/folders.js";
+import type { SendOptions } from "../api/jobs.js";
 import { DEFAULT_ENTRIES, grouped, LIMITS } from "../api/limits.js";
-import type { JoinOptions } from "../api/participant-api.js";
+import type { Check, Key, Operation, Storable, Value } from "../api/operations.js";
+import type { JoinOptions } from "../api/participants.js";
 import type {
   ClearQuery,
   Entry,
@@ -26,22 +22,26 @@ import type {
   Snapshot,
   SnapshotQuery,
   SnapshotScan,
-} from "../api/reading-api.js";
-import { shownKey } from "../api/shown.js";
-import { asArgument, checkChecks } from "../api/validation.js";
-import { copyOf } from "../api/value-text.js";
-import { checkScan, scanOf } from "../cluster/snapshots.js";
-import { flawOf } from "../contention/retries.js";
+} from "../api/reads.js";
+import type { Transaction } from "../api/transactions.js";
+import { facadeOf, handleAll, type Method } from "../async/handled-promises.js";
+import { shownKey } from "../encoding/user-keys.js";
+import { copyOf } from "../encoding/values.js";
+import { flawOf } from "../engines/retries.js";
 import { Sending } from "../jobs/sending.js";
-import { refusing } from "../stores/gate.js";
+import { refusing } from "../participants/database/statement-gate.js";
+import { describe } from "../support/json-shape.js";
+import { checkKey } from "../validation/keys.js";
+import { checkScan, scanOf } from "../validation/reads.js";
+import { asArgument, checkChecks } from "../validation/transactions.js";
 import { AfterCommit } from "./after-commit.js";
-import { clearIn } from "./clearing.js";
-import { DraftCollection, type During } from "./collection.js";
-import { Draft } from "./draft.js";
+import { clearIn } from "./clear.js";
+import { DraftCollection, type During } from "./collections.js";
+import { AttemptFiles, type Rows, type Stagings } from "./files/transaction-files.js";
 import { AttemptParties } from "./parties.js";
-import { NOTHING, Reads, together, type Wanted } from "./reads.js";
-import { entriesOf, keysOf, pageOf } from "./scanning.js";
-import { AttemptFiles, type Rows, type Stagings } from "./transaction-files.js";
+import { NOTHING, Reads, together, type Wanted } from "./read-set.js";
+import { entriesOf, keysOf, pageOf } from "./scans.js";
+import { Draft } from "./write-set.js";
 
 /** Reads at one replica: at any, unless it is named. */
 export type Look = (query: SnapshotQuery, replica: string | undefined) => Promise<Snapshot>;

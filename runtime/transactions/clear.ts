@@ -1,10 +1,10 @@
 /** Deletes the keys of a range: those of a transaction function, or all, in as many transactions as they need. */
 
-import type { Key } from "../api/api.js";
 import { AyesError, asAyesError, causeOf, type Why } from "../api/errors.js";
-import type { ClearOptions, FunctionResult, Transaction, TransactionFunction } from "../api/function-api.js";
 import { grouped, LIMITS } from "../api/limits.js";
-import type { ClearQuery, KeyPage, ScanQuery } from "../api/reading-api.js";
+import type { Key } from "../api/operations.js";
+import type { ClearQuery, KeyPage, ScanQuery } from "../api/reads.js";
+import type { ClearOptions, FunctionResult, Transaction, TransactionFunction } from "../api/transactions.js";
 
 type Run = <T>(work: TransactionFunction<T>, options?: ClearOptions) => Promise<FunctionResult<T>>;
 type Writing = Pick<Transaction, "keys" | "del">;

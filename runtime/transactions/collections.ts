@@ -1,7 +1,6 @@
 /** Collections: ids in place of keys, and values of one type, which a schema can check. */
 
-import { afterKey, compareKeys } from "../../actors/key-order.js";
-import type { Cluster, DelOptions, Key, PutOptions, Value } from "../api/api.js";
+import { afterKey, compareKeys } from "../../actors/data/key-order.js";
 import {
   type AnyCollection,
   COLLECTION_QUERY_RULES,
@@ -17,17 +16,18 @@ import {
   type SchemaAnswer,
   type SchemaIssue,
   type TransactionCollection,
-} from "../api/collection-api.js";
+} from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
-import type { ClearOptions, FunctionOptions, Transaction } from "../api/function-api.js";
-import { handleAll } from "../api/handled-promises.js";
-import { describe } from "../api/json-shape.js";
-import { checkKey } from "../api/keys.js";
+import type { Cluster, DelOptions, Key, PutOptions, Value } from "../api/operations.js";
 import { warnOfOptions } from "../api/option-rules.js";
-import type { ReadOptions, ReadResult, ScanPage, ScanQuery } from "../api/reading-api.js";
-import type { WatchEvent, WatchOptions } from "../api/watching-api.js";
-import { clear, clearIn } from "./clearing.js";
-import { entriesOf } from "./scanning.js";
+import type { ReadOptions, ReadResult, ScanPage, ScanQuery } from "../api/reads.js";
+import type { ClearOptions, FunctionOptions, Transaction } from "../api/transactions.js";
+import type { WatchEvent, WatchOptions } from "../api/watches.js";
+import { handleAll } from "../async/handled-promises.js";
+import { describe } from "../support/json-shape.js";
+import { checkKey } from "../validation/keys.js";
+import { clear, clearIn } from "./clear.js";
+import { entriesOf } from "./scans.js";
 
 /** The key after all that begin with `name/`. */
 const AFTER_SLASH = "0";

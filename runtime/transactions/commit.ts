@@ -1,15 +1,15 @@
 /** The cluster's part in the commit of an attempt: what that has read and written, alone or as the decision for all parties. */
 
-import type { Check, Operation, Result } from "../api/api.js";
-import { compact } from "../api/compact.js";
-import type { FunctionOptions } from "../api/function-api.js";
-import { persist } from "../contention/retries.js";
-import { ClusterPart } from "../stores/cluster-part.js";
-import type { Ended, KeyCommit, Send } from "../stores/commit.js";
-import type { StoreService } from "../stores/store-service.js";
+import type { Check, Operation, Result } from "../api/operations.js";
+import type { FunctionOptions } from "../api/transactions.js";
+import { ClusterPart } from "../engines/commit/cluster-part.js";
+import { persist } from "../engines/retries.js";
+import type { StoreService } from "../participants/coordinator.js";
+import type { Ended, KeyCommit, Send } from "../participants/voting.js";
+import { compact } from "../support/defined-properties.js";
 import type { Attempt } from "./attempt.js";
 import type { Promised } from "./parties.js";
-import type { Shared } from "./run.js";
+import type { Shared } from "./retry-loop.js";
 
 export class OwnCommit {
   readonly #attempt: Attempt;

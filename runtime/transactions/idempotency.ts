@@ -1,15 +1,15 @@
 /** Keeps what transaction functions with an id have returned, so that a repeated call is answered and not done again. */
 
-import type { Json, OutcomeAnswer, Value } from "../api/api.js";
 import { AyesError, asAyesError } from "../api/errors.js";
-import type { FunctionOptions, FunctionResult, TransactionFunction } from "../api/function-api.js";
-import { hiddenKey } from "../api/hidden-keys.js";
-import { madeAt } from "../api/ids.js";
-import { describe } from "../api/json-shape.js";
 import { LIMITS } from "../api/limits.js";
-import type { ReadResult } from "../api/reading-api.js";
-import { checkId } from "../api/validation.js";
-import { encodeValue } from "../api/value-text.js";
+import type { Json, OutcomeAnswer, Value } from "../api/operations.js";
+import type { ReadResult } from "../api/reads.js";
+import type { FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
+import { hiddenKey } from "../encoding/hidden-keys.js";
+import { madeAt } from "../encoding/ids.js";
+import { encodeValue } from "../encoding/values.js";
+import { describe } from "../support/json-shape.js";
+import { checkId } from "../validation/transactions.js";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 /** Answers are kept for longer than ids are taken, since the clocks of programs differ. */

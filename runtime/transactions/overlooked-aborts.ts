@@ -4,7 +4,7 @@
  */
 
 import type { Why } from "../api/errors.js";
-import { warn } from "../api/warnings.js";
+import { warn } from "../diagnostics/warnings.js";
 
 type Missed = { says: string };
 type Uncommitted = { outcome: "aborted" | "unknown"; why: Why };

@@ -4,16 +4,16 @@
  */
 
 import { AyesError, asAyesError, type Why } from "../api/errors.js";
-import type { Folders, TransactionFolder } from "../api/folders-api.js";
-import type { JoinOptions } from "../api/participant-api.js";
-import { FolderDrafts } from "../files/folders/drafts.js";
-import { FolderService } from "../files/folders/folder-service.js";
-import { FolderStagings, type Moving } from "../files/folders/staging.js";
-import { Branches } from "../stores/branches.js";
-import { commitTogether, type DecidedAt, type Ended, type KeyCommit, type Send } from "../stores/commit.js";
-import type { KeyBranch } from "../stores/keys/tables.js";
-import type { StoreService } from "../stores/store-service.js";
-import type { OwnCommit } from "./own-commit.js";
+import type { Folders, TransactionFolder } from "../api/folders.js";
+import type { JoinOptions } from "../api/participants.js";
+import { FolderService } from "../engines/cluster/folders/folder-service.js";
+import { Branches } from "../participants/branches.js";
+import type { StoreService } from "../participants/coordinator.js";
+import type { KeyBranch } from "../participants/database/key-tables.js";
+import { FolderStagings, type Moving } from "../participants/folder/staging.js";
+import { commitTogether, type DecidedAt, type Ended, type KeyCommit, type Send } from "../participants/voting.js";
+import type { OwnCommit } from "./commit.js";
+import { FolderDrafts } from "./files/folder-drafts.js";
 
 export type Invited = {
   /** Attached folders; only an embedded cluster has them. */

@@ -1,9 +1,9 @@
 /** Reads of an attempt, and reads of the attempt before that are asked for in advance. */
 
-import { pathIn } from "../../actors/file.js";
-import type { Check } from "../api/api.js";
+import { pathIn } from "../../actors/data/file.js";
 import { LIMITS } from "../api/limits.js";
-import type { ReadResult, ScanPage, Snapshot, SnapshotScan } from "../api/reading-api.js";
+import type { Check } from "../api/operations.js";
+import type { ReadResult, ScanPage, Snapshot, SnapshotScan } from "../api/reads.js";
 
 /** Keys and ranges for one call; keys as the core has them. */
 export type Wanted = { keys: readonly string[]; scans: readonly SnapshotScan[] };

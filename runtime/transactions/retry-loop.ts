@@ -3,30 +3,30 @@
  * return undefined, and are not awaited: under an `AsyncLocalStorage`, Node 20 and 22 call hooks for each promise.
  */
 
-import type { Check, Key, Operation, Result, TransactOptions } from "../api/api.js";
-import { CANCELLED, checkSignal, unlessAborted } from "../api/cancelling.js";
-import { compact } from "../api/compact.js";
+import type { Turns } from "../api/cluster/turns.js";
 import { AyesError, type Why } from "../api/errors.js";
-import type { FileTraffic } from "../api/files-api.js";
-import type { FunctionEnd, FunctionOptions, FunctionResult, TransactionFunction } from "../api/function-api.js";
-import { describe } from "../api/json-shape.js";
-import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reading-api.js";
-import { checkNode } from "../api/requests.js";
-import { shownKey } from "../api/shown.js";
-import type { Turns } from "../api/turns-api.js";
-import { checkDeadline, checkProtocol, requireFields, requireObject } from "../api/validation.js";
-import { flawOf, mayPass, pauseMs } from "../contention/retries.js";
-import { TurnTaking } from "../contention/turn-taking.js";
-import type { KeyCommit } from "../stores/commit.js";
-import type { KeyBranch } from "../stores/keys/tables.js";
-import { isReadOnly } from "../stores/read-only.js";
+import type { FileTraffic } from "../api/files.js";
+import type { Check, Key, Operation, Result, TransactOptions } from "../api/operations.js";
+import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
+import type { FunctionEnd, FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
+import { CANCELLED, checkSignal, unlessAborted } from "../async/abort-signals.js";
+import { shownKey } from "../encoding/user-keys.js";
+import { flawOf, mayPass, pauseMs } from "../engines/retries.js";
+import type { KeyBranch } from "../participants/database/key-tables.js";
+import { isReadOnly } from "../participants/read-only.js";
+import type { KeyCommit } from "../participants/voting.js";
+import { compact } from "../support/defined-properties.js";
+import { describe } from "../support/json-shape.js";
+import { checkNode } from "../validation/requests.js";
+import { checkDeadline, checkProtocol, requireFields, requireObject } from "../validation/transactions.js";
 import { Attempt } from "./attempt.js";
+import { OwnCommit } from "./commit.js";
+import { TurnTaking } from "./contention/turn-taking.js";
 import { Deadline } from "./deadline.js";
+import { Stagings } from "./files/transaction-files.js";
 import { requireOutside, Scope } from "./nesting.js";
-import { OwnCommit } from "./own-commit.js";
 import { type AttemptParties, type Invited, Parties } from "./parties.js";
-import { NOTHING, type Wanted } from "./reads.js";
-import { Stagings } from "./transaction-files.js";
+import { NOTHING, type Wanted } from "./read-set.js";
 
 /** The calls of a cluster that transaction functions are made of. */
 export type Ground = Invited & {

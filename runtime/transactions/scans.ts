@@ -1,9 +1,9 @@
 /** Goes through the pages of a range. */
 
-import type { Check, Key } from "../api/api.js";
 import { AyesError } from "../api/errors.js";
 import { grouped, LIMITS } from "../api/limits.js";
-import type { KeyPage, ScanPage, ScanQuery, Snapshot, SnapshotQuery, SnapshotScan } from "../api/reading-api.js";
+import type { Check, Key } from "../api/operations.js";
+import type { KeyPage, ScanPage, ScanQuery, Snapshot, SnapshotQuery, SnapshotScan } from "../api/reads.js";
 
 /** Whether this is a query, and not a prefix. */
 export function isQuery(asked: Key | ScanQuery | undefined): asked is ScanQuery {

@@ -1,5 +1,10 @@
 /** Implements the calls that are made of others: of `snapshot`, `transact` and `changes`. */
 
+import type { Collection, CollectionName, Schema } from "../api/collections.js";
+import { AyesError } from "../api/errors.js";
+import type { Files, FileTraffic } from "../api/files.js";
+import type { Folders } from "../api/folders.js";
+import type { JobHandler, JobWorker, ScheduleOptions, SendOptions, WorkOptions } from "../api/jobs.js";
 import type {
   Cluster,
   DelOptions,
@@ -10,23 +15,7 @@ import type {
   Storable,
   TransactOptions,
   Value,
-} from "../api/api.js";
-import type { Parts } from "../api/calls.js";
-import type { Collection, CollectionName, Schema } from "../api/collection-api.js";
-import { compact } from "../api/compact.js";
-import { AyesError } from "../api/errors.js";
-import type { Files, FileTraffic } from "../api/files-api.js";
-import type { Folders } from "../api/folders-api.js";
-import type {
-  ClearOptions,
-  FunctionOptions,
-  FunctionResult,
-  Transaction,
-  TransactionFunction,
-} from "../api/function-api.js";
-import { newId } from "../api/ids.js";
-import type { JobHandler, JobWorker, ScheduleOptions, SendOptions, WorkOptions } from "../api/jobs-api.js";
-import { checkKey } from "../api/keys.js";
+} from "../api/operations.js";
 import type {
   ClearQuery,
   Entry,
@@ -38,23 +27,34 @@ import type {
   ScanQuery,
   Snapshot,
   SnapshotQuery,
-} from "../api/reading-api.js";
-import type { Store } from "../api/store-api.js";
-import { asArgument, OPTION_FIELDS, requireFields } from "../api/validation.js";
-import type { Watch, Watching, WatchOptions } from "../api/watching-api.js";
-import { checkWatcher } from "../api/watching-query.js";
-import { checkScan } from "../cluster/snapshots.js";
-import { Jobs } from "../jobs/jobs.js";
-import { checkSchedule } from "../jobs/requests.js";
+} from "../api/reads.js";
+import type { Store } from "../api/store.js";
+import type {
+  ClearOptions,
+  FunctionOptions,
+  FunctionResult,
+  Transaction,
+  TransactionFunction,
+} from "../api/transactions.js";
+import type { Watch, Watching, WatchOptions } from "../api/watches.js";
+import { newId } from "../encoding/ids.js";
+import type { Parts } from "../engines/calls/table.js";
 import { Bursts } from "../jobs/sending.js";
-import { Answers } from "./answers.js";
-import { clear } from "./clearing.js";
-import { ClusterCollection } from "./collection.js";
-import { ClusterFiles } from "./files.js";
+import { checkSchedule } from "../jobs/validation.js";
+import { Jobs } from "../jobs/workers.js";
+import { compact } from "../support/defined-properties.js";
+import { checkKey } from "../validation/keys.js";
+import { checkScan } from "../validation/reads.js";
+import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
+import { checkWatcher } from "../validation/watches.js";
+import { clear } from "./clear.js";
+import { ClusterCollection } from "./collections.js";
+import { ClusterFiles } from "./files/files.js";
+import { Answers } from "./idempotency.js";
 import { requireOutside } from "./nesting.js";
-import { runFunction } from "./run.js";
-import { entriesOf, isQuery, keysOf, pageOf, scanOfOneMoment } from "./scanning.js";
-import { Watcher } from "./watcher.js";
+import { runFunction } from "./retry-loop.js";
+import { entriesOf, isQuery, keysOf, pageOf, scanOfOneMoment } from "./scans.js";
+import { Watcher } from "./watch.js";
 
 /** `transact` checks the options too, but cannot suggest the one that only `put` or `del` has. */
 const PUT_FIELDS = [...OPTION_FIELDS, "ttlMs"];

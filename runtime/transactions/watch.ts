@@ -1,10 +1,10 @@
 /** Implements `watch`: asks for page after page of changes, also over lost connections and crashes. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ErrorCode } from "../api/error-table.js";
+import type { ErrorCode } from "../api/error-codes.js";
 import { AyesError } from "../api/errors.js";
-import type { ChangesPage, ChangesQuery, Watch, WatchEvent, WatchOptions } from "../api/watching-api.js";
-import type { WatchQuery } from "../api/watching-query.js";
+import type { ChangesPage, ChangesQuery, Watch, WatchEvent, WatchOptions } from "../api/watches.js";
+import type { WatchQuery } from "../validation/watches.js";
 
 type Poll = (query: ChangesQuery) => Promise<ChangesPage>;
 

@@ -1,18 +1,18 @@
 /** The writes of a transaction function, and how its own reads see them. */
 
-import { compareKeys, isWithin, type RangeQuery } from "../../actors/key-order.js";
+import { compareKeys, isWithin, type RangeQuery } from "../../actors/data/key-order.js";
+import { addTo } from "../../actors/data/value.js";
 import type { ClientOperation as CoreOperation, Value as CoreValue } from "../../actors/transaction.js";
-import { addTo } from "../../actors/value.js";
-import type { Operation, Value } from "../api/api.js";
 import { AyesError } from "../api/errors.js";
-import { isFileOperation } from "../api/file-operations.js";
-import type { FileOperation } from "../api/files-api.js";
-import { checkKey } from "../api/keys.js";
-import type { ScanPage } from "../api/reading-api.js";
-import { shownEntry, shownKey } from "../api/shown.js";
-import { asArgument, checkOperations, checkRange } from "../api/validation.js";
-import { decodeValue, encodeValue } from "../api/value-text.js";
-import { nextAfter } from "../cluster/snapshots.js";
+import type { FileOperation } from "../api/files.js";
+import type { Operation, Value } from "../api/operations.js";
+import type { ScanPage } from "../api/reads.js";
+import { shownEntry, shownKey } from "../encoding/user-keys.js";
+import { decodeValue, encodeValue } from "../encoding/values.js";
+import { isFileOperation } from "../validation/file-operations.js";
+import { checkKey } from "../validation/keys.js";
+import { nextAfter } from "../validation/reads.js";
+import { asArgument, checkOperations, checkRange } from "../validation/transactions.js";
 
 /** Only files are copied. */
 type KeyOperation = Exclude<CoreOperation, { op: "copy" }>;

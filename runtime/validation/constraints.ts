@@ -6,17 +6,17 @@ import {
   constraintKey,
   encodeLimit,
   kindText,
-} from "../../actors/constraints.js";
+} from "../../actors/data/constraints.js";
+import { type Kind, type Limits, VALUE_TYPES, type ValueType } from "../../actors/data/value-rules.js";
 import type { ClientOperation, ProtocolName } from "../../actors/transaction.js";
-import { type Kind, type Limits, VALUE_TYPES, type ValueType } from "../../actors/value-rules.js";
-import type { Key } from "./api.js";
-import type { Constraint, ConstraintRules } from "./constraint-api.js";
-import { AyesError } from "./errors.js";
-import { describe } from "./json-shape.js";
+import type { Constraint, ConstraintRules } from "../api/cluster/constraints.js";
+import { AyesError } from "../api/errors.js";
+import type { Key } from "../api/operations.js";
+import { shownKey } from "../encoding/user-keys.js";
+import { describe } from "../support/json-shape.js";
+import { checkSchema } from "./json-schema.js";
 import { checkPrefix } from "./keys.js";
-import { checkSchema } from "./schema.js";
-import { shownKey } from "./shown.js";
-import { checkDeadline, checkProtocol, requireKind, requireObject } from "./validation.js";
+import { checkDeadline, checkProtocol, requireKind, requireObject } from "./transactions.js";
 
 const FIELDS = Object.fromEntries(CONSTRAINT_KINDS.map((kind) => [kind, []])) as Record<Kind, []>;
 

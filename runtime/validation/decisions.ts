@@ -1,10 +1,10 @@
 /** Checks what programs tell a cluster about their stores. Others see it in traces, in the list of doubts and in metrics. */
 
-import type { LeftBranch, StoreReport, StoreStep } from "./decisions-api.js";
-import { AyesError } from "./errors.js";
-import { describe } from "./json-shape.js";
+import type { LeftBranch, StoreReport, StoreStep } from "../api/decisions.js";
+import { AyesError } from "../api/errors.js";
+import { describe } from "../support/json-shape.js";
 import { checkName } from "./names.js";
-import { checkId, requireList, requireObject } from "./validation.js";
+import { checkId, requireList, requireObject } from "./transactions.js";
 
 const STEPS = ["asked", "yes", "no", "committed", "aborted", "done"] as const satisfies readonly StoreStep["is"][];
 const TXNS_MOST = 100_000;

@@ -1,13 +1,13 @@
 /** Checks operations and checks on files, and turns them into the form of the core and back. */
 
-import { type FileRow, fileKey, pathIn } from "../../actors/file.js";
+import { type FileRow, fileKey, pathIn } from "../../actors/data/file.js";
 import type { Check as CoreCheck, ClientOperation as CoreOperation, Key } from "../../actors/transaction.js";
-import { type Content, describedBy, inlineContent } from "./content.js";
-import { AyesError } from "./errors.js";
-import type { FileCheck, FileOperation } from "./files-api.js";
-import { describe, isWellFormed } from "./json-shape.js";
-import { LIMITS } from "./limits.js";
-import { checkPath } from "./path.js";
+import { AyesError } from "../api/errors.js";
+import type { FileCheck, FileOperation } from "../api/files.js";
+import { LIMITS } from "../api/limits.js";
+import { type Content, describedBy, inlineContent } from "../encoding/file-contents.js";
+import { describe, isWellFormed } from "../support/json-shape.js";
+import { checkPath } from "./file-paths.js";
 
 /** Finds a staged content by its name. */
 export type ContentOf = (staged: string) => Content;

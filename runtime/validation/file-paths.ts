@@ -1,11 +1,11 @@
 /** Checks paths of files, and turns them into the form of the core. */
 
-import { FILES, fileKey } from "../../actors/file.js";
-import { afterKey, prefixRange } from "../../actors/key-order.js";
+import { FILES, fileKey } from "../../actors/data/file.js";
+import { afterKey, prefixRange } from "../../actors/data/key-order.js";
 import type { KeyRange } from "../../actors/transaction.js";
-import { AyesError } from "./errors.js";
-import { bytesBeyond, describe, isWellFormed } from "./json-shape.js";
-import { LIMITS } from "./limits.js";
+import { AyesError } from "../api/errors.js";
+import { LIMITS } from "../api/limits.js";
+import { bytesBeyond, describe, isWellFormed } from "../support/json-shape.js";
 
 /** Checks a path: relative, in NFC, of 1 to 1,024 bytes in UTF-8. It can name nothing outside of a folder. */
 export function checkPath(path: unknown, name = "the path"): string {

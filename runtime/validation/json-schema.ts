@@ -2,10 +2,10 @@
 
 import { createRequire } from "node:module";
 import type { Ajv2020, AnySchema, Logger, Options, ValidateFunction } from "ajv/dist/2020.js";
-import { AyesError } from "./errors.js";
-import { describe, findFlaw } from "./json-shape.js";
-import { inUnits, LIMITS } from "./limits.js";
-import { edits } from "./text/nearest.js";
+import { AyesError } from "../api/errors.js";
+import { inUnits, LIMITS } from "../api/limits.js";
+import { edits } from "../encoding/text/nearest.js";
+import { describe, findFlaw } from "../support/json-shape.js";
 
 /** Compiled schemas kept, as many as there can be constraints. */
 const KEPT = 1000;

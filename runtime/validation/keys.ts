@@ -1,11 +1,11 @@
 /** Checks keys, prefixes and bounds of ranges, and turns them into the form of the core. */
 
-import { FILES, pathIn } from "../../actors/file.js";
-import { compareKeys, FIRST_KEY, isHiddenKey, isOwnKey } from "../../actors/key-order.js";
-import { COMPOSITE_MARK, encodeComposite } from "./composite.js";
-import { AyesError } from "./errors.js";
-import { bytesBeyond, describe, isWellFormed } from "./json-shape.js";
-import { LIMITS } from "./limits.js";
+import { FILES, pathIn } from "../../actors/data/file.js";
+import { compareKeys, FIRST_KEY, isHiddenKey, isOwnKey } from "../../actors/data/key-order.js";
+import { COMPOSITE_MARK, encodeComposite } from "../api/composite-keys.js";
+import { AyesError } from "../api/errors.js";
+import { LIMITS } from "../api/limits.js";
+import { bytesBeyond, describe, isWellFormed } from "../support/json-shape.js";
 
 /** The longest key of a file's row. */
 const ROW_LIMIT_BYTES = LIMITS.keyBytes + 16;

@@ -1,8 +1,8 @@
 /** Addresses of machines: where the participants of a cluster listen, and what it takes to reach them. */
 
-import { AyesError } from "./errors.js";
-import { describe } from "./json-shape.js";
-import { isLoopback } from "./loopback.js";
+import { AyesError } from "../api/errors.js";
+import { describe } from "../support/json-shape.js";
+import { isLoopback } from "../support/loopback.js";
 
 const PORT_MOST = 65_535;
 

@@ -1,7 +1,7 @@
 /** Checks the names that users give to folders, stores and nodes, and knows the form of ids. */
 
-import { AyesError } from "./errors.js";
-import { describe } from "./json-shape.js";
+import { AyesError } from "../api/errors.js";
+import { describe } from "../support/json-shape.js";
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 /** Commands take a word with a dot for a place. */

@@ -1,20 +1,20 @@
 /** Checks questions about one moment of a replica, and turns its answers into those that programs see. */
 
-import { afterKey, prefixRange, type RangeQuery } from "../../actors/key-order.js";
+import { afterKey, prefixRange, type RangeQuery } from "../../actors/data/key-order.js";
 import type { Page } from "../../actors/message.js";
 import type { Check as CoreCheck, Entry as CoreEntry, KeyRange, Stored } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
-import { describe } from "../api/json-shape.js";
-import { checkPrefix, checkReadableKey } from "../api/keys.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
-import { positionText } from "../api/position.js";
-import type { Entry, Reading, ReadResult, ScanPage, ScanQuery, Snapshot, SnapshotScan } from "../api/reading-api.js";
-import { checkFlag } from "../api/requests.js";
-import type { ReadAnswer } from "../api/results.js";
-import { shownKey, shownRange } from "../api/shown.js";
-import { checkChecks, checkRange, requireObject } from "../api/validation.js";
-import { decodeValue } from "../api/value-text.js";
-import type { ReadQuestion } from "./router.js";
+import type { Entry, Reading, ReadResult, ScanPage, ScanQuery, Snapshot, SnapshotScan } from "../api/reads.js";
+import { positionText } from "../encoding/positions.js";
+import type { ReadAnswer } from "../encoding/results.js";
+import { shownKey, shownRange } from "../encoding/user-keys.js";
+import { decodeValue } from "../encoding/values.js";
+import type { ReadQuestion } from "../engines/cluster/routing/router.js";
+import { describe } from "../support/json-shape.js";
+import { checkPrefix, checkReadableKey } from "./keys.js";
+import { checkFlag } from "./requests.js";
+import { checkChecks, checkRange, requireObject } from "./transactions.js";
 
 const QUERY_FIELDS = ["keys", "scans", "held"];
 const SCAN_FIELDS = ["prefix", "start", "end", "limit", "reverse", "values"];

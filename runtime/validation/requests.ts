@@ -2,7 +2,6 @@
 
 import type { Consistency } from "../../actors/message.js";
 import type { NodeId } from "../../actors/transaction.js";
-import { AyesError } from "./errors.js";
 import {
   CRASH_POINTS,
   type CrashPlan,
@@ -12,11 +11,12 @@ import {
   pointsOf,
   takesTargets,
   VOTE_NO,
-} from "./faults.js";
-import { describe, isWellFormed } from "./json-shape.js";
-import { DEFAULT_ENTRIES, LIMITS } from "./limits.js";
-import type { StepPlan } from "./stepping-api.js";
-import { checkDeadline, checkId, requireObject } from "./validation.js";
+} from "../api/cluster/crash-points.js";
+import type { StepPlan } from "../api/cluster/stepping.js";
+import { AyesError } from "../api/errors.js";
+import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
+import { describe, isWellFormed } from "../support/json-shape.js";
+import { checkDeadline, checkId, requireObject } from "./transactions.js";
 
 const CONSISTENCIES = ["linearizable", "committed"] as const satisfies readonly Consistency[];
 const READ_FIELDS = ["read", "replica", "deadlineMs"];

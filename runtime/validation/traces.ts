@@ -1,10 +1,10 @@
 /** Checks queries for traces, and finds the transactions that fit one. */
 
-import { AyesError, explain } from "./errors.js";
-import { describe } from "./json-shape.js";
-import { DEFAULT_ENTRIES, LIMITS } from "./limits.js";
-import type { TraceQuery, TraceSummary } from "./tracing-api.js";
-import { requireObject } from "./validation.js";
+import type { TraceQuery, TraceSummary } from "../api/cluster/tracing.js";
+import { AyesError, explain } from "../api/errors.js";
+import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
+import { describe } from "../support/json-shape.js";
+import { requireObject } from "./transactions.js";
 
 type CheckedTraceQuery = TraceQuery & { limit: number };
 

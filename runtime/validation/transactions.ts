@@ -1,17 +1,23 @@
 /** Checks transactions and options for the core, and copies them. */
 
-import { compareKeys, FIRST_KEY } from "../../actors/key-order.js";
+import { compareKeys, FIRST_KEY } from "../../actors/data/key-order.js";
 import type {
   Check as CoreCheck,
   ClientOperation as CoreOperation,
   KeyRange,
   ProtocolName,
 } from "../../actors/transaction.js";
-import type { Check, Operation } from "./api.js";
-import { checkSignal } from "./cancelling.js";
-import { compact } from "./compact.js";
-import type { DecisionOptions } from "./decisions-api.js";
-import { AyesError } from "./errors.js";
+import type { DecisionOptions } from "../api/decisions.js";
+import { AyesError } from "../api/errors.js";
+import { DEFAULT_DEADLINE_MS, inUnits, LIMITS } from "../api/limits.js";
+import type { Check, Operation } from "../api/operations.js";
+import type { Signal } from "../api/signal.js";
+import { checkSignal } from "../async/abort-signals.js";
+import { didYouMean } from "../encoding/text/nearest.js";
+import { shownSubject } from "../encoding/user-keys.js";
+import { encodeValue } from "../encoding/values.js";
+import { compact } from "../support/defined-properties.js";
+import { describe } from "../support/json-shape.js";
 import {
   type ContentOf,
   checkCheckedPath,
@@ -21,14 +27,8 @@ import {
   isFileOperationName,
   NOTHING_STAGED,
 } from "./file-operations.js";
-import { describe } from "./json-shape.js";
 import { checkBound, checkKey, checkReadableKey } from "./keys.js";
-import { DEFAULT_DEADLINE_MS, inUnits, LIMITS } from "./limits.js";
 import { checkName, ULID } from "./names.js";
-import { shownSubject } from "./shown.js";
-import type { Signal } from "./signal.js";
-import { didYouMean } from "./text/nearest.js";
-import { encodeValue } from "./value-text.js";
 
 const PROTOCOLS = ["2pc", "3pc"] as const satisfies readonly ProtocolName[];
 const OPERATION_FIELDS: Record<Operation["op"], readonly string[]> = {

@@ -2,11 +2,11 @@
 
 import type { NodeId } from "../../actors/transaction.js";
 import type { Rule } from "../../actors/validator.js";
-import { AyesError } from "./errors.js";
-import { describe } from "./json-shape.js";
+import { AyesError } from "../api/errors.js";
+import { describe } from "../support/json-shape.js";
 import { checkText } from "./keys.js";
 import { checkNode } from "./requests.js";
-import { requireFields, requireKind, requireObject } from "./validation.js";
+import { requireFields, requireKind, requireObject } from "./transactions.js";
 
 const RULE_FIELDS: Record<Rule["rule"], readonly string[]> = {
   always: [],

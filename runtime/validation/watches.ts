@@ -1,12 +1,12 @@
 /** Checks options of watches and queries for changes. */
 
-import { AyesError } from "./errors.js";
-import { describe } from "./json-shape.js";
+import { AyesError } from "../api/errors.js";
+import { LIMITS } from "../api/limits.js";
+import type { ChangesQuery, WatchOptions } from "../api/watches.js";
+import { describe } from "../support/json-shape.js";
 import { checkPrefix } from "./keys.js";
-import { LIMITS } from "./limits.js";
 import { checkNode } from "./requests.js";
-import { checkDeadline, requireObject } from "./validation.js";
-import type { ChangesQuery, WatchOptions } from "./watching-api.js";
+import { checkDeadline, requireObject } from "./transactions.js";
 
 const WATCH_FIELDS = ["prefix", "since", "replica"];
 const LIMIT_DEFAULT = 256;

@@ -8,9 +8,9 @@
 
 import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Digest } from "../actors/file.js";
-import { Broken } from "../actors/protocol.js";
-import { flushFolder, linkOrCopy } from "./system.js";
+import type { Digest } from "../../actors/data/file.js";
+import { Broken } from "../../actors/protocol.js";
+import { flushFolder, linkOrCopy } from "../system.js";
 
 export interface Contents {
   /** Takes over a staged content, in place of one that is here. True if the content is here then. */

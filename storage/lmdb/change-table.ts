@@ -1,11 +1,11 @@
 /** The table of changes in a node's store. Each commit adds one row, from which its data is put in its place later. */
 
-import { Broken } from "../actors/protocol.js";
-import type { Change, ChangeQuery, ChangesFound, Effect, Reach } from "../actors/transaction.js";
-import { beyond, ChangeIndex, type ChangeRow, RETENTION } from "./changes.js";
-import { type Changed, decodeChanges, encodeChanges, openedRow, type Part } from "./codec.js";
+import { Broken } from "../../actors/protocol.js";
+import type { Change, ChangeQuery, ChangesFound, Effect, Reach } from "../../actors/transaction.js";
+import { beyond, ChangeIndex, type ChangeRow, RETENTION } from "../changes.js";
+import { type Changed, decodeChanges, encodeChanges, openedRow, type Part } from "../codec.js";
+import type { Progress } from "../guard.js";
 import type { Table } from "./environment.js";
-import type { Progress } from "./guard.js";
 import type { RowSlice } from "./redo.js";
 
 /** The row that a batch adds to the table, if it changes data, with its data rows. */

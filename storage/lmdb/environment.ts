@@ -4,9 +4,9 @@ import { statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import type { Database, RootDatabase, Transaction } from "lmdb";
-import type { Key, Stored } from "../actors/transaction.js";
-import type { RowReading } from "./codec.js";
-import type { Progress } from "./guard.js";
+import type { Key, Stored } from "../../actors/transaction.js";
+import type { RowReading } from "../codec.js";
+import type { Progress } from "../guard.js";
 
 export type Table<K extends Buffer | number> = Database<Buffer, K>;
 /** The data, for reading only. */

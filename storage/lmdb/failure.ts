@@ -2,7 +2,7 @@
 
 import { writeSync } from "node:fs";
 import { constants } from "node:os";
-import { Broken } from "../actors/protocol.js";
+import { Broken } from "../../actors/protocol.js";
 import { isDamage } from "./environment.js";
 import { isFull } from "./space.js";
 

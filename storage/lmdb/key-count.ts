@@ -3,8 +3,8 @@
  * when many wait, and commits wait meanwhile: so that is done once, and later counts look at what was written since.
  */
 
-import { FIRST_KEY, isOwnKey } from "../actors/key-order.js";
-import type { Key } from "../actors/transaction.js";
+import { FIRST_KEY, isOwnKey } from "../../actors/data/key-order.js";
+import type { Key } from "../../actors/transaction.js";
 import { countBefore, countOf, type Environment } from "./environment.js";
 import type { DataRow, Redo } from "./redo.js";
 

@@ -2,24 +2,12 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { COPIES } from "../actors/disk-space.js";
-import { prefixRange } from "../actors/key-order.js";
-import { assert, Broken } from "../actors/protocol.js";
-import type { LogRecord } from "../actors/record.js";
-import type { ChangeQuery, ChangesFound, Entry, Key, KeyRange, Reach, Stored } from "../actors/transaction.js";
-import { ChangeTable, type Encoded, type Turnover } from "./change-table.js";
-import { encodeFrame, type Frame, RowReading } from "./codec.js";
-import {
-  bytesOf,
-  type Environment,
-  fileOf,
-  openEnvironment,
-  type Rows,
-  roomOf,
-  rowsOf,
-  transact,
-} from "./environment.js";
-import { guarded } from "./failure.js";
+import { prefixRange } from "../../actors/data/key-order.js";
+import { COPIES } from "../../actors/disk-space.js";
+import { assert, Broken } from "../../actors/protocol.js";
+import type { LogRecord } from "../../actors/record.js";
+import type { ChangeQuery, ChangesFound, Entry, Key, KeyRange, Reach, Stored } from "../../actors/transaction.js";
+import { encodeFrame, type Frame, RowReading } from "../codec.js";
 import {
   checkFile,
   checkIdentity,
@@ -32,15 +20,27 @@ import {
   refusalOf,
   UNBEGUN,
   writeIdentity,
-} from "./guard.js";
-import { FolderJournal } from "./journal.js";
+} from "../guard.js";
+import { FolderJournal } from "../journal.js";
+import { recover } from "../recovery.js";
+import type { Batch, Storage, StorageStats } from "../storage.js";
+import { ChangeTable, type Encoded, type Turnover } from "./change-table.js";
+import {
+  bytesOf,
+  type Environment,
+  fileOf,
+  openEnvironment,
+  type Rows,
+  roomOf,
+  rowsOf,
+  transact,
+} from "./environment.js";
+import { guarded } from "./failure.js";
 import { KeyCount } from "./key-count.js";
 import { type LogRows, LogTable } from "./log-table.js";
 import { boundsOf, overlaid } from "./overlay.js";
-import { recover } from "./recovery.js";
 import { NOTHING, PAGE_BYTES, Redo, type Share } from "./redo.js";
 import { Promised, Space } from "./space.js";
-import type { Batch, Storage, StorageStats } from "./storage.js";
 import { type Aside, Following, stamped, stampOfWhole } from "./untouched.js";
 
 export type LmdbOptions = {

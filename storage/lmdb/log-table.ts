@@ -1,10 +1,10 @@
 /** The table of the log in a node's store. Rows that a commit writes wait in the journal first, and here. */
 
-import { Broken } from "../actors/protocol.js";
-import type { LogRecord } from "../actors/record.js";
-import { decodeRecords, encodeRecords } from "./codec.js";
+import { Broken } from "../../actors/protocol.js";
+import type { LogRecord } from "../../actors/record.js";
+import { decodeRecords, encodeRecords } from "../codec.js";
+import { LogIndex } from "../log-index.js";
 import type { Table } from "./environment.js";
-import { LogIndex } from "./log-index.js";
 
 /** Rows that a commit writes to the log; `undefined`: one that leaves it. */
 export type LogRows = Map<number, Uint8Array | undefined>;

@@ -1,8 +1,8 @@
 /** Reads rows that wait for their place together with those that are in it: one row for each key, in order. */
 
-import { compareKeys, type RangeQuery } from "../actors/key-order.js";
-import { partitionPoint } from "../actors/partition-point.js";
-import type { Entry, Key, KeyRange, Stored } from "../actors/transaction.js";
+import { partitionPoint } from "../../actors/collections/partition-point.js";
+import { compareKeys, type RangeQuery } from "../../actors/data/key-order.js";
+import type { Entry, Key, KeyRange, Stored } from "../../actors/transaction.js";
 
 /** Rows that are durable but not in their place; `undefined` deletes. */
 export interface Waiting {

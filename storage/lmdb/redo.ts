@@ -6,7 +6,7 @@
  * keys, a little with each later commit: neighbours share pages, and no commit takes long.
  */
 
-import type { Key, KeyRange } from "../actors/transaction.js";
+import type { Key, KeyRange } from "../../actors/transaction.js";
 import { SortedKeys, type Waiting } from "./overlay.js";
 
 /** A data row for its place; `undefined` deletes it. */

@@ -7,12 +7,12 @@
 
 import { closeSync, fsyncSync, ftruncateSync, openSync, statfsSync, statSync, truncateSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { PassingMap } from "../actors/passing-map.js";
-import { type LogRecord, letsGo } from "../actors/record.js";
-import type { TxnId, Write } from "../actors/transaction.js";
+import { PassingMap } from "../../actors/collections/passing-map.js";
+import { type LogRecord, letsGo } from "../../actors/record.js";
+import type { TxnId, Write } from "../../actors/transaction.js";
+import { MARK_FILE, readMark } from "../guard.js";
 import { type Environment, fileOf, lastCommitOf, oldestReaderOf } from "./environment.js";
 import { freePages, usedBytes } from "./free-pages.js";
-import { MARK_FILE, readMark } from "./guard.js";
 import { isUntouched, stamped, vouchFor } from "./untouched.js";
 
 const LEAST_RESERVE = 512 * 1024;

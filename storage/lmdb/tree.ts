@@ -8,8 +8,8 @@
 
 import { closeSync, openSync, readSync } from "node:fs";
 import zlib from "node:zlib";
-import { Broken } from "../actors/protocol.js";
-import { continued } from "./codec.js";
+import { Broken } from "../../actors/protocol.js";
+import { continued } from "../codec.js";
 import { fileOf } from "./environment.js";
 import { HEAD_BYTES, type Meta, NODE_BYTES, newestMeta, numberAt, runsIn } from "./free-pages.js";
 

@@ -4,8 +4,8 @@
  */
 
 import { type BigIntStats, statSync, utimesSync } from "node:fs";
+import { MarkWriter, readMark } from "../guard.js";
 import { fileOf } from "./environment.js";
-import { MarkWriter, readMark } from "./guard.js";
 import { checkTrees } from "./tree.js";
 
 /** Number, size and times of a file. */

@@ -3,11 +3,11 @@
  * copy.
  */
 
-import { Broken } from "../actors/protocol.js";
-import { roleOf } from "../actors/record.js";
-import { decodeChanges, encodeRecords } from "./codec.js";
-import { bytesOf, type Environment, openEnvironment, transact } from "./environment.js";
-import { type Identity, MarkWriter } from "./guard.js";
+import { Broken } from "../../actors/protocol.js";
+import { roleOf } from "../../actors/record.js";
+import { decodeChanges, encodeRecords } from "../codec.js";
+import { type Identity, MarkWriter } from "../guard.js";
+import { bytesOf, type Environment, openEnvironment, transact } from "../lmdb/environment.js";
 import type { Damage } from "./scrub.js";
 import type { LogRow, Snapshot } from "./snapshot.js";
 import { pages, StoreDraft } from "./store-draft.js";

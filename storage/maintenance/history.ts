@@ -1,9 +1,9 @@
 /** Reads the history of a store: its log, the changes that it keeps, and when keys were last changed. */
 
-import type { LogRecord } from "../actors/record.js";
-import type { Change, Key, Position, Stored, TxnId } from "../actors/transaction.js";
-import { decodeChanges, decodeStored } from "./codec.js";
-import type { Progress } from "./guard.js";
+import type { LogRecord } from "../../actors/record.js";
+import type { Change, Key, Position, Stored, TxnId } from "../../actors/transaction.js";
+import { decodeChanges, decodeStored } from "../codec.js";
+import type { Progress } from "../guard.js";
 import type { Damage, Found } from "./scrub.js";
 import type { Snapshot } from "./snapshot.js";
 

@@ -3,9 +3,9 @@
  * missing. One that is about to be opened is checked by `tree.ts`.
  */
 
-import { Broken } from "../actors/protocol.js";
-import { isSealed } from "./codec.js";
-import type { Counts, Environment, Moment, Table } from "./environment.js";
+import { Broken } from "../../actors/protocol.js";
+import { isSealed } from "../codec.js";
+import type { Counts, Environment, Moment, Table } from "../lmdb/environment.js";
 
 /** A damage in one sentence. That goes to logs, so the key is apart from it. */
 export type Damage = { code: "corrupt-data" | "corrupt-log"; message: string; key?: string };

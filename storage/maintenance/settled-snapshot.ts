@@ -7,9 +7,9 @@ import {
   type LogRecord,
   type Prepared,
   partsIn,
-} from "../actors/record.js";
-import type { Key, TxnId, Write } from "../actors/transaction.js";
-import { encodeStored } from "./codec.js";
+} from "../../actors/record.js";
+import type { Key, TxnId, Write } from "../../actors/transaction.js";
+import { encodeStored } from "../codec.js";
 import { refuse } from "./copy.js";
 import type { Snapshot } from "./snapshot.js";
 import { pages } from "./store-draft.js";

@@ -3,19 +3,10 @@
  * hold yet is read from the journal.
  */
 
-import { Broken } from "../actors/protocol.js";
-import type { LogRecord } from "../actors/record.js";
-import type { Key } from "../actors/transaction.js";
-import { decodeChanges, decodeFrame, decodeRecords } from "./codec.js";
-import {
-  type Counts,
-  type Environment,
-  fileOf,
-  isDamage,
-  type Moment,
-  momentOf,
-  openEnvironment,
-} from "./environment.js";
+import { Broken } from "../../actors/protocol.js";
+import type { LogRecord } from "../../actors/record.js";
+import type { Key } from "../../actors/transaction.js";
+import { decodeChanges, decodeFrame, decodeRecords } from "../codec.js";
 import {
   checkFile,
   checkIdentity,
@@ -27,9 +18,18 @@ import {
   readMark,
   refusalOf,
   UNBEGUN,
-} from "./guard.js";
-import { framesOf, type JournalPlace } from "./journal.js";
-import { laidOver } from "./log-table.js";
+} from "../guard.js";
+import { framesOf, type JournalPlace } from "../journal.js";
+import {
+  type Counts,
+  type Environment,
+  fileOf,
+  isDamage,
+  type Moment,
+  momentOf,
+  openEnvironment,
+} from "../lmdb/environment.js";
+import { laidOver } from "../lmdb/log-table.js";
 import { type Found, soundRows } from "./scrub.js";
 
 /** A store, and the last incarnation that is known from elsewhere. */

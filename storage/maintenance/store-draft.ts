@@ -5,10 +5,10 @@
 
 import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { bytesOf, type Environment, fileOf, openEnvironment, transact } from "./environment.js";
-import { type Identity, MARK_FILE, MarkWriter, type Progress, writeIdentity } from "./guard.js";
-import { flushFolder } from "./system.js";
-import { stamped, vouchFor } from "./untouched.js";
+import { type Identity, MARK_FILE, MarkWriter, type Progress, writeIdentity } from "../guard.js";
+import { bytesOf, type Environment, fileOf, openEnvironment, transact } from "../lmdb/environment.js";
+import { stamped, vouchFor } from "../lmdb/untouched.js";
+import { flushFolder } from "../system.js";
 
 /** Rows and bytes of one transaction: about what is held in memory. */
 const PAGE_ROWS = 10_000;

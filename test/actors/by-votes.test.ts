@@ -6,7 +6,7 @@ import { Node } from "../../actors/node.js";
 import type { TurnOutput } from "../../actors/protocol.js";
 import type { ChangesFound } from "../../actors/transaction.js";
 import { decisionOf, jointOf, requestOf } from "../../actors/two-phase/vote-count.js";
-import { misfit } from "../../runtime/api/schema.js";
+import { misfit } from "../../runtime/validation/json-schema.js";
 
 const SETTINGS = { resendAfterMs: 500, inquireAfterMs: 500, retainedOutcomes: 1000 };
 const FORGOTTEN = ordered(1);

@@ -10,10 +10,10 @@ import {
   encodeLimit,
   LOOKED,
   type Sight,
-} from "../../actors/constraints.js";
-import { compareKeys, isWithin } from "../../actors/key-order.js";
+} from "../../actors/data/constraints.js";
+import { compareKeys, isWithin } from "../../actors/data/key-order.js";
 import type { Key, Value, Write } from "../../actors/transaction.js";
-import { misfit } from "../../runtime/api/schema.js";
+import { misfit } from "../../runtime/validation/json-schema.js";
 
 /** Committed data, as a node sees it. */
 class Data implements Sight {

@@ -6,7 +6,7 @@ import type { Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
 import type { Event } from "../../actors/protocol.js";
 import type { ClientOperation } from "../../actors/transaction.js";
-import { misfit } from "../../runtime/api/schema.js";
+import { misfit } from "../../runtime/validation/json-schema.js";
 
 const SETTINGS = { resendAfterMs: 500, inquireAfterMs: 500, retainedOutcomes: 10 };
 const COST = costAtMost([{ key: "k1", value: undefined, version: "t1" }]);

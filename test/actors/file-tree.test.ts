@@ -1,8 +1,8 @@
 /** Files and folders of one name: which stands in the way of which, in one transaction and in two at once. */
 
 import t from "tap";
-import { fileKey, folderKeys, obstacleTo, pathIn } from "../../actors/file.js";
-import { compareKeys, isWithin } from "../../actors/key-order.js";
+import { fileKey, folderKeys, obstacleTo, pathIn } from "../../actors/data/file.js";
+import { compareKeys, isWithin } from "../../actors/data/key-order.js";
 import { LockTable } from "../../actors/locks.js";
 import { type Entry, footprint, type KeyRange, type Operation, type Write } from "../../actors/transaction.js";
 

@@ -14,8 +14,8 @@ import {
   marksFor,
   marksOf,
   pathIn,
-} from "../../actors/file.js";
-import { isWithin } from "../../actors/key-order.js";
+} from "../../actors/data/file.js";
+import { isWithin } from "../../actors/data/key-order.js";
 import type { Stored } from "../../actors/transaction.js";
 
 const A = "a".repeat(64);

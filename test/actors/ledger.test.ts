@@ -5,7 +5,7 @@ import type { Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
 import type { Output } from "../../actors/protocol.js";
 import type { LogRecord } from "../../actors/record.js";
-import { misfit } from "../../runtime/api/schema.js";
+import { misfit } from "../../runtime/validation/json-schema.js";
 
 const SETTINGS = { resendAfterMs: 500, inquireAfterMs: 500, retainedOutcomes: 10 };
 const WORLD = {

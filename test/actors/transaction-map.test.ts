@@ -1,7 +1,7 @@
 /** A map of many transactions beside a plain one: ids in about the order of their time, and ids of any kind. */
 
 import t, { type Test } from "tap";
-import { TransactionMap } from "../../actors/transaction-map.js";
+import { TransactionMap } from "../../actors/collections/transaction-map.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
 
 const STEPS = 30_000;

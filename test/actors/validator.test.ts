@@ -3,8 +3,8 @@
 import t from "tap";
 import type { Value } from "../../actors/transaction.js";
 import { ALWAYS, objectionTo, succeed, type Validator, validatorText } from "../../actors/validator.js";
-import { parse } from "../../cli/statements/parse.js";
-import { misfit } from "../../runtime/api/schema.js";
+import { parse } from "../../cli/statements/parsing/parse.js";
+import { misfit } from "../../runtime/validation/json-schema.js";
 
 const EMPTY = { read: () => undefined, misfit };
 

@@ -13,25 +13,25 @@
 
 import { parseArgs } from "node:util";
 import { drive, type Load, newBoard, preload } from "../../cli/prove/bench/load.js";
-import type { Cluster } from "../../runtime/api/api.js";
+import type { Cluster } from "../../runtime/api/operations.js";
 import { open } from "../../runtime/client.js";
 import { aloneRows } from "./alone.js";
 import { applicationRows, LOAD, type Row } from "./applications.js";
-import { besideRows } from "./beside-rows.js";
 import { chainRate } from "./chain.js";
 import { commitRows } from "./commits.js";
+import { besideRows } from "./databases/beside-rows.js";
+import { orderRows } from "./databases/orders.js";
+import { storeRows } from "./databases/stores.js";
 import { echoRate } from "./echo.js";
 import { fileRows } from "./files.js";
-import { floodRows } from "./floods.js";
-import { jobRows } from "./jobs.js";
-import { waitingRows } from "./jobs-waiting.js";
+import { jobRows } from "./jobs/jobs.js";
+import { waitingRows } from "./jobs/jobs-waiting.js";
 import { machineRows } from "./machines.js";
 import { median } from "./median.js";
 import { memoryRows } from "./memory.js";
 import { openingRows } from "./opening.js";
-import { orderRows } from "./orders.js";
+import { floodRows } from "./overload/floods.js";
 import { seeingRows } from "./seeing.js";
-import { storeRows } from "./stores.js";
 
 const { values } = parseArgs({
   options: {

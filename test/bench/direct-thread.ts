@@ -2,7 +2,7 @@
 
 import { parentPort, workerData } from "node:worker_threads";
 import { attach, type SharedCluster } from "../../runtime/client.js";
-import { type Environment, openEnvironment } from "../../storage/environment.js";
+import { type Environment, openEnvironment } from "../../storage/lmdb/environment.js";
 
 export type ThreadData = { shared: SharedCluster; folder: string; prefix: string; keys: number; page: number };
 /** For each way: keys, or entries, per second. */

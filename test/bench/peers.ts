@@ -3,9 +3,9 @@
 import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { Pool } from "pg";
-import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
-import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
-import { NO_REDIS, RedisServer } from "../stores/redis-server.js";
+import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
+import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
+import { NO_REDIS, RedisServer } from "../servers/redis-server.js";
 
 export type Peer = {
   name: string;

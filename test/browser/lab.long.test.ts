@@ -2,7 +2,7 @@
 
 import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { Doubt } from "../../runtime/api/doubt-api.js";
+import type { Doubt } from "../../runtime/api/in-doubt.js";
 import { browserFor, Visit } from "./browser.js";
 import { takePicture } from "./pictures.js";
 import { Stage } from "./stage.js";

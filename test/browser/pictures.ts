@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import type { Browser } from "playwright-core";
 import type { Test } from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { TraceSummary } from "../../runtime/api/tracing-api.js";
+import type { TraceSummary } from "../../runtime/api/cluster/tracing.js";
 import { rounds, sample } from "../sample.js";
 import { type Look, Visit } from "./browser.js";
 import type { Stage } from "./stage.js";

@@ -5,7 +5,7 @@ import type { Browser } from "playwright-core";
 import type { Test } from "tap";
 import { diagramOf } from "../../cli/diagram/diagram.js";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { Trace, TraceSummary } from "../../runtime/api/tracing-api.js";
+import type { Trace, TraceSummary } from "../../runtime/api/cluster/tracing.js";
 import { open } from "../../runtime/client.js";
 import { serve } from "../../runtime/server/http/server.js";
 import { Visit } from "./browser.js";

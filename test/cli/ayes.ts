@@ -2,7 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { programOf } from "../../runtime/node/programs.js";
+import { programOf } from "../../runtime/support/entry-files.js";
 import { silentUrl } from "../contract/ports.js";
 
 /** What is shipped as `ayes`. */

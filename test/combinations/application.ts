@@ -2,8 +2,8 @@
 
 import { connect, join, open, type Store, type Stores } from "../../runtime/client.js";
 import { serve } from "../../runtime/server/http/server.js";
-import { PgBouncerServer } from "../stores/pgbouncer-server.js";
-import type { PostgresServer } from "../stores/postgres-server.js";
+import { PgBouncerServer } from "../servers/pgbouncer-server.js";
+import type { PostgresServer } from "../servers/postgres-server.js";
 import type { Address, Client, ClientOptions, Library } from "./client.js";
 import { type Configuration, databaseAt, levelBy, roleAt, type Side, sidesOf } from "./configurations.js";
 import * as forMysql from "./mysql-clients.js";

@@ -1,11 +1,11 @@
 /** The servers that configurations share. Each server starts when the first configuration needs it. */
 
 import { skipUnlessChosen, skipWithout } from "../requirements.js";
-import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
-import { MariadbServer, NO_MARIADB } from "../stores/mariadb-server.js";
-import { MysqlServer, NO_MYSQL } from "../stores/mysql-server.js";
-import { NO_PGBOUNCER } from "../stores/pgbouncer-server.js";
-import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
+import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
+import { MariadbServer, NO_MARIADB } from "../servers/mariadb-server.js";
+import { MysqlServer, NO_MYSQL } from "../servers/mysql-server.js";
+import { NO_PGBOUNCER } from "../servers/pgbouncer-server.js";
+import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
 import { HAS_LIBRARIES } from "./client.js";
 import { type Configuration, databaseAt, sidesOf } from "./configurations.js";
 

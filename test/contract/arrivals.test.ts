@@ -5,9 +5,9 @@ import { MessageChannel, type MessagePort } from "node:worker_threads";
 import t, { type Test } from "tap";
 import type { Message } from "../../actors/message.js";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { Host } from "../../runtime/node/hosts/host.js";
-import { startThread } from "../../runtime/node/hosts/thread.js";
-import { sendOver } from "../../runtime/node/transport/port.js";
+import type { Host } from "../../runtime/engines/cluster/node/hosts/host.js";
+import { startThread } from "../../runtime/engines/cluster/node/hosts/thread.js";
+import { sendOver } from "../../runtime/engines/cluster/node/transport/port.js";
 import { ready, specOf } from "./host.js";
 import { intrude } from "./intrusion.js";
 

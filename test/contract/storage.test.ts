@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { Retention } from "../../storage/changes.js";
-import { openLmdb } from "../../storage/lmdb.js";
+import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { MemoryStorage } from "../../storage/memory.js";
 import { MemoryDisk } from "../../storage/memory-disk.js";
 import { temporaryFolder } from "../storage/folder.js";

@@ -2,8 +2,8 @@
 
 import t from "tap";
 import type { AyesError, Transaction } from "../../runtime/client.js";
-import { DATABASES } from "../jobs/joined.js";
-import { everywhere, type Tried } from "../jobs/shops.js";
+import { DATABASES } from "../runtime/jobs/joined.js";
+import { everywhere, type Tried } from "../runtime/jobs/shops.js";
 import { cancelledCalls } from "./cancelled-calls.js";
 import { storeCalls } from "./store-calls.js";
 

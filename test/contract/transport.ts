@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import type { Message } from "../../actors/message.js";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { Deliver, Transport } from "../../runtime/node/transport/transport.js";
+import type { Deliver, Transport } from "../../runtime/engines/cluster/node/transport/transport.js";
 import { envelope, Inbox } from "./links.js";
 
 /** A place where addresses can join and leave, as nodes start and die. */

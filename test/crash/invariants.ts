@@ -2,8 +2,8 @@
 
 import { isEnd, type LogRecord } from "../../actors/record.js";
 import { settle } from "../../cli/prove/torture/health.js";
-import type { Cluster, NodeStatus } from "../../runtime/api/api.js";
-import type { ReadResult } from "../../runtime/api/reading-api.js";
+import type { Cluster, NodeStatus } from "../../runtime/api/operations.js";
+import type { ReadResult } from "../../runtime/api/reads.js";
 import { type History, receiptOf } from "./load.js";
 
 /** The most that a cluster lists at once. */

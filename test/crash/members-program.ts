@@ -2,7 +2,7 @@
 
 import { writeSync } from "node:fs";
 import { open } from "../../runtime/client.js";
-import { DiskSteps } from "./disk-steps.js";
+import { DiskSteps } from "./folders/disk-steps.js";
 
 const [data = "", hosts = "", change = "", last = ""] = process.argv.slice(2);
 if (data === "") process.exit(0); // Started by somebody who takes it for a test.

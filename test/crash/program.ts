@@ -2,8 +2,8 @@
 
 import { writeSync } from "node:fs";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
-import { newUnusedId } from "../../runtime/api/ids.js";
 import { open } from "../../runtime/client.js";
+import { newUnusedId } from "../../runtime/encoding/ids.js";
 import { operationsOf } from "./load.js";
 
 /** `how`: the protocol, or `counted`, so that the program counts the votes. */

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { Operation, Value } from "../../runtime/api/api.js";
+import type { Operation, Value } from "../../runtime/api/operations.js";
 import type { Person } from "./person.js";
 
 type Deed = (person: Person) => Promise<void>;

@@ -1,7 +1,7 @@
 /** What the keys of one person must hold: a plain table, since nobody else writes them. */
 
 import { isDeepStrictEqual } from "node:util";
-import type { Value } from "../../runtime/api/api.js";
+import type { Value } from "../../runtime/api/operations.js";
 
 type Kept = {
   value: Value;

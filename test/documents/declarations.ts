@@ -4,10 +4,10 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./pages.js";
 
-const FOLDER = join(ROOT, "dist", "runtime");
-const files = readdirSync(join(FOLDER, "api")).filter((name) => name.endsWith(".d.ts"));
+const FOLDER = join(ROOT, "dist", "runtime", "api");
+const files = readdirSync(FOLDER, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".d.ts"));
 
-const declarations = [...files.map((name) => join("api", name)), join("cluster", "open-options.d.ts")]
+const declarations = files
   .map((file) => readFileSync(join(FOLDER, file), "utf8"))
   .join("\n")
   // A deprecated member is turned into a line that no pattern below matches.

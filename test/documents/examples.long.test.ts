@@ -10,8 +10,8 @@ import { Client } from "pg";
 import t from "tap";
 import { serve } from "../../cli/commands/serving.js";
 import { open } from "../../cli/terminal/engine.js";
-import { MariadbServer, NO_MARIADB } from "../stores/mariadb-server.js";
-import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
+import { MariadbServer, NO_MARIADB } from "../servers/mariadb-server.js";
+import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
 import { allPages, ROOT } from "./pages.js";
 import { type Program, programsIn } from "./programs.js";
 

@@ -5,8 +5,8 @@ import { realpathSync } from "node:fs";
 import t, { type Test } from "tap";
 import { open } from "../../runtime/client.js";
 import { freePorts } from "../contract/ports.js";
+import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { temporaryFolder } from "../storage/folder.js";
-import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
 import { commandsIn, isAsSaid, type Typed, typeAll } from "./console.js";
 import { textOf } from "./pages.js";
 

@@ -3,7 +3,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { ERRORS } from "../../runtime/api/error-table.js";
+import { ERRORS } from "../../runtime/api/error-codes.js";
 import * as entry from "../../runtime/client.js";
 import { membersOf } from "./declarations.js";
 import { allPages, ROOT, textOf } from "./pages.js";

@@ -3,7 +3,7 @@
 import { serve } from "../../cli/commands/serving.js";
 import { createProgram } from "../../cli/program.js";
 import { open } from "../../cli/terminal/engine.js";
-import { ERRORS } from "../../runtime/api/error-table.js";
+import { ERRORS } from "../../runtime/api/error-codes.js";
 
 /** A table of the commands in each group that help shows. */
 export function commandTable(): string {

@@ -3,7 +3,7 @@
 import { Pool } from "pg";
 import t from "tap";
 import { join, postgres } from "../../runtime/client.js";
-import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
+import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
 import { textOf } from "./pages.js";
 
 const LAYOUT = `select table_name || ' ' || column_name || ' ' || data_type || ' ' || is_nullable as line

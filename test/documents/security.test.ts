@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { grouped, inUnits, LIMITS } from "../../runtime/api/limits.js";
-import { checkLimits } from "../../runtime/server/http/connection-limits.js";
+import { checkLimits } from "../../runtime/server/http/protocol/connection-limits.js";
 import { allPages, ROOT, textOf } from "./pages.js";
 
 const LIMITS_PAGE = "docs/reference/limits.md";
@@ -13,7 +13,7 @@ const limits = /^## Server limits$.*/ms.exec(textOf(LIMITS_PAGE))?.[0] ?? "";
 
 /** The test of each limit, by the name of its row. */
 const TESTS: Readonly<Record<string, readonly string[]>> = {
-  "test/runtime/http-limits.long.test.ts": [
+  "test/runtime/server/http/http-limits.long.test.ts": [
     "connections",
     "connections per source",
     "unfinished request bodies per source",
@@ -25,19 +25,25 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
     "a client that reads nothing",
     "response to one read",
   ],
-  "test/runtime/http-input.test.ts": ["body"],
-  "test/runtime/costly-json.test.ts": ["JSON in a body"],
-  "test/runtime/memory.test.ts": ["memory for requests and unread responses"],
-  "test/runtime/http-files-streams.test.ts": ["time for a body", "concurrent file uploads"],
-  "test/runtime/slow-readers.long.test.ts": ["events queued for a live view", "lines queued for a recording"],
-  "test/runtime/link-limits.long.test.ts": ["a frame from a connected client", "time for the rest of a frame"],
-  "test/runtime/link.long.test.ts": ["concurrent calls per connected client"],
-  "test/runtime/overload.long.test.ts": [
+  "test/runtime/server/http/http-input.test.ts": ["body"],
+  "test/runtime/server/http/costly-json.test.ts": ["JSON in a body"],
+  "test/runtime/server/http/memory.test.ts": ["memory for requests and unread responses"],
+  "test/runtime/server/http/http-files-streams.test.ts": ["time for a body", "concurrent file uploads"],
+  "test/runtime/server/http/slow-readers.long.test.ts": [
+    "events queued for a live view",
+    "lines queued for a recording",
+  ],
+  "test/runtime/engines/remote/link-limits.long.test.ts": [
+    "a frame from a connected client",
+    "time for the rest of a frame",
+  ],
+  "test/runtime/engines/remote/link.long.test.ts": ["concurrent calls per connected client"],
+  "test/runtime/engines/cluster/routing/overload.long.test.ts": [
     "concurrent transactions and reads",
     "requests to a node that does not respond",
   ],
-  "test/runtime/ballots.long.test.ts": ["votes that wait for people"],
-  "test/runtime/access.test.ts": ["wrong tokens per source"],
+  "test/runtime/engines/cluster/validators/ballots.long.test.ts": ["votes that wait for people"],
+  "test/runtime/server/access/access.test.ts": ["wrong tokens per source"],
 };
 
 t.test("every limit has a test", async (t) => {

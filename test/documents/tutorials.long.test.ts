@@ -8,8 +8,8 @@ import t, { type Test } from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
 import { freePorts } from "../contract/ports.js";
 import { skipWithout } from "../requirements.js";
+import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
 import { temporaryFolder } from "../storage/folder.js";
-import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
 import { isAsSaid, onTerminal, shownOf, userIn } from "./console.js";
 import { ROOT, textOf } from "./pages.js";
 

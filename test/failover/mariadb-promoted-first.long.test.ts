@@ -1,7 +1,7 @@
 /** MariaDB fails over, and its address moves after the replica is promoted. */
 
-import { NO_MARIADB } from "../stores/mariadb-server.js";
-import { NO_POSTGRES } from "../stores/postgres-server.js";
+import { NO_MARIADB } from "../servers/mariadb-server.js";
+import { NO_POSTGRES } from "../servers/postgres-server.js";
 import { ReplicatedMariadb } from "./mariadb.js";
 import { testFailover } from "./scenario.js";
 

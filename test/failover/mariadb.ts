@@ -3,7 +3,7 @@
 import { createConnection, createPool, type Pool } from "mysql2/promise";
 import { until } from "../../cli/prove/torture/polling.js";
 import { mysql } from "../../runtime/client.js";
-import { MariadbServer } from "../stores/mariadb-server.js";
+import { MariadbServer } from "../servers/mariadb-server.js";
 import { Address } from "./address.js";
 import type { Replicated } from "./replicated.js";
 

@@ -1,6 +1,6 @@
 /** PostgreSQL fails over, and its address moves after the standby is promoted. */
 
-import { NO_POSTGRES } from "../stores/postgres-server.js";
+import { NO_POSTGRES } from "../servers/postgres-server.js";
 import { ReplicatedPostgres } from "./postgres.js";
 import { testFailover } from "./scenario.js";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Client, Pool } from "pg";
 import { until } from "../../cli/prove/torture/polling.js";
 import { postgres } from "../../runtime/client.js";
-import { PostgresServer } from "../stores/postgres-server.js";
+import { PostgresServer } from "../servers/postgres-server.js";
 import { Address } from "./address.js";
 import type { Database, Replicated } from "./replicated.js";
 

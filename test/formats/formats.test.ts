@@ -3,9 +3,9 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { VERSION } from "../../runtime/api/version.js";
 import { open } from "../../runtime/client.js";
-import { restore } from "../../runtime/upkeep/restore.js";
+import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
+import { VERSION } from "../../runtime/support/version.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { expectAll, expectFolder, FORMATS, unpack } from "./golden.js";
 

@@ -7,10 +7,10 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gunzipSync, gzipSync } from "node:zlib";
 import type { Test } from "tap";
-import type { Cluster } from "../../runtime/api/api.js";
+import type { Cluster } from "../../runtime/api/operations.js";
 import { open } from "../../runtime/client.js";
-import { readFolders, writeFolders } from "../../runtime/files/folders/registry.js";
-import { writeBackup } from "../../runtime/upkeep/backup-file.js";
+import { readFolders, writeFolders } from "../../runtime/engines/cluster/folders/registry.js";
+import { writeBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-file.js";
 
 /** A folder for each version. They are data, so they are where the sources are. */
 export const FORMATS = fileURLToPath(new URL("../../../test/formats", import.meta.url));

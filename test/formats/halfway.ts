@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { open } from "../../runtime/client.js";
-import { DiskSteps } from "../crash/disk-steps.js";
+import { DiskSteps } from "../crash/folders/disk-steps.js";
 
 const [data = "", dir = ""] = process.argv.slice(2);
 if (data === "") process.exit(0); // Started by somebody who takes it for a test.

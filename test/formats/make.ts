@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { VERSION } from "../../runtime/api/version.js";
+import { VERSION } from "../../runtime/support/version.js";
 import { FORMATS, fill, leaveFolder, pack } from "./golden.js";
 
 const target = join(FORMATS, VERSION);

@@ -1,13 +1,13 @@
 /** Hostile calls over the link of a client: each is answered, with a result or with what was wrong. */
 
 import fc, { type Arbitrary } from "fast-check";
-import type { Cluster } from "../../runtime/api/api.js";
-import { METHODS, type Method } from "../../runtime/api/calls.js";
+import type { Cluster } from "../../runtime/api/operations.js";
 import { open } from "../../runtime/client.js";
-import { encodeFrame } from "../../runtime/node/transport/frames.js";
+import { METHODS, type Method } from "../../runtime/engines/calls/table.js";
+import { dial } from "../../runtime/engines/remote/dial.js";
+import { isReply } from "../../runtime/engines/remote/wire-format.js";
+import { encodeFrame } from "../../runtime/engines/transport/frames.js";
 import { type Serving, serve } from "../../runtime/server/http/server.js";
-import { dial } from "../../runtime/server/link/link-dial.js";
-import { isReply } from "../../runtime/server/link/link-wire.js";
 import { type Campaign, demand, type Finding } from "./campaign.js";
 import { standsWell, tidied } from "./health.js";
 import { anyJson, KEYS } from "./hostile.js";

@@ -4,8 +4,8 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Broken } from "../../actors/protocol.js";
-import { openEnvironment } from "../../storage/environment.js";
-import { openLmdb } from "../../storage/lmdb.js";
+import { openEnvironment } from "../../storage/lmdb/environment.js";
+import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { concluded, put } from "../contract/records.js";
 import { demand } from "./campaign.js";
 

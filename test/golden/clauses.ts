@@ -1,11 +1,11 @@
 /** What a transaction of a conversation does and demands, and what it writes, in words. */
 
-import { constraintKey } from "../../actors/constraints.js";
-import { type Digest, type FileRow, fileKey, pathIn } from "../../actors/file.js";
+import { constraintKey } from "../../actors/data/constraints.js";
+import { type Digest, type FileRow, fileKey, pathIn } from "../../actors/data/file.js";
+import type { Kind } from "../../actors/data/value-rules.js";
 import type { ForcedOrder } from "../../actors/forced.js";
 import type { MembershipStatus } from "../../actors/membership/view.js";
 import type { Check, Key, Operation, Value } from "../../actors/transaction.js";
-import type { Kind } from "../../actors/value-rules.js";
 
 /** The operation that these words say, if they do. */
 export function operationIn([word, key = "", is = "", value = ""]: string[]): Operation | undefined {

@@ -1,6 +1,6 @@
 /** What the client of a conversation has read: to hold on to it, and to require that it has not changed. */
 
-import { prefixRange } from "../../actors/key-order.js";
+import { prefixRange } from "../../actors/data/key-order.js";
 import type { Message, Read } from "../../actors/message.js";
 import type { Check, Key, KeyRange, Position, TxnId } from "../../actors/transaction.js";
 

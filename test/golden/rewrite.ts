@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { exploreProcesses } from "../../cli/prove/exploration/report.js";
-import { THREE_PHASE_MUTANTS } from "../runtime/three-phase-mutants.js";
+import { THREE_PHASE_MUTANTS } from "../cli/prove/exploration/three-phase-mutants.js";
 import { COUNTEREXAMPLES, FOLDER } from "./folder.js";
 import { play } from "./script.js";
 

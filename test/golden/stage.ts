@@ -7,11 +7,11 @@ import type { Address, Key, Millis, NodeId, ProtocolName, TxnId } from "../../ac
 import type { Roles } from "../../actors/transactions.js";
 import { REGISTER, standing } from "../../actors/two-phase/register.js";
 import { answersTo, claimIn } from "../../cli/prove/deciding-store.js";
-import { type CrashPlan, type CrashPoint, FaultPlan } from "../../runtime/api/faults.js";
-import { Journal, type JournalLine } from "../../runtime/api/journal.js";
-import { journalText, messageText } from "../../runtime/node/journal-text.js";
-import { Loop, type LoopOptions } from "../../runtime/node/loop.js";
-import { NodeContents } from "../../runtime/node/node-contents.js";
+import { type CrashPlan, type CrashPoint, FaultPlan } from "../../runtime/api/cluster/crash-points.js";
+import { Journal, type JournalLine } from "../../runtime/engines/cluster/node/journal.js";
+import { journalText, messageText } from "../../runtime/engines/cluster/node/journal-text.js";
+import { Loop, type LoopOptions } from "../../runtime/engines/cluster/node/loop.js";
+import { NodeContents } from "../../runtime/engines/cluster/node/node-contents.js";
 import { MemoryContents, MemoryStorage } from "../../storage/memory.js";
 import { MemoryDisk } from "../../storage/memory-disk.js";
 import { StageClock } from "./clock.js";

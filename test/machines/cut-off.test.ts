@@ -6,7 +6,7 @@ import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
 import type { LogEntry } from "../../runtime/api/log.js";
 import { open } from "../../runtime/client.js";
-import { startParticipant } from "../../runtime/participant.js";
+import { startParticipant } from "../../runtime/server/replica-server.js";
 import { temporaryFolder } from "../storage/folder.js";
 
 t.test("it is cut off, and runs on", async (t) => {

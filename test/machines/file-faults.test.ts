@@ -5,9 +5,9 @@ import { join } from "node:path";
 import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
 import { open } from "../../runtime/client.js";
-import { dialPatiently } from "../../runtime/node/transport/line.js";
-import { type RunningParticipant, startParticipant } from "../../runtime/participant.js";
-import { connectLink } from "../../runtime/server/link/link.js";
+import { connectLink } from "../../runtime/engines/remote/engine.js";
+import { dialPatiently } from "../../runtime/engines/transport/connection.js";
+import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
 import { fillUp, MIB, noDisk, smallDisk } from "../small-disk.js";
 import { temporaryFolder } from "../storage/folder.js";
 

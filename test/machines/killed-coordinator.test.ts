@@ -2,10 +2,10 @@
 
 import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { Trace } from "../../runtime/api/tracing-api.js";
+import type { Trace } from "../../runtime/api/cluster/tracing.js";
 import { open } from "../../runtime/client.js";
-import { startParticipant } from "../../runtime/participant.js";
-import { connectLink } from "../../runtime/server/link/link.js";
+import { connectLink } from "../../runtime/engines/remote/engine.js";
+import { startParticipant } from "../../runtime/server/replica-server.js";
 import { startAyes } from "../cli/ayes.js";
 import { temporaryFolder } from "../storage/folder.js";
 

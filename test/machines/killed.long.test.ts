@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster, Status } from "../../runtime/api/api.js";
+import type { Cluster, Status } from "../../runtime/api/operations.js";
 import { connect } from "../../runtime/client.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";

@@ -3,14 +3,14 @@
 import { cpSync, statSync } from "node:fs";
 import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster, Status } from "../../runtime/api/api.js";
 import type { LogEntry } from "../../runtime/api/log.js";
-import { requireProof } from "../../runtime/api/machines.js";
+import type { Cluster, Status } from "../../runtime/api/operations.js";
 import { open } from "../../runtime/client.js";
-import { checkParticipants } from "../../runtime/cluster/distance.js";
-import { type RunningParticipant, startParticipant } from "../../runtime/participant.js";
-import { connectLink } from "../../runtime/server/link/link.js";
-import { type BackupEntry, readBackup } from "../../runtime/upkeep/backup-format.js";
+import { checkParticipants } from "../../runtime/engines/cluster/machines/options.js";
+import { type BackupEntry, readBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-format.js";
+import { connectLink } from "../../runtime/engines/remote/engine.js";
+import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
+import { requireProof } from "../../runtime/validation/machine-addresses.js";
 import { temporaryFolder } from "../storage/folder.js";
 
 const folder = temporaryFolder(t);

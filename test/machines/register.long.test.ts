@@ -2,13 +2,13 @@
 
 import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { Status } from "../../runtime/api/api.js";
+import type { Status } from "../../runtime/api/operations.js";
 import { connect } from "../../runtime/client.js";
-import { startParticipant } from "../../runtime/participant.js";
-import { connectLink } from "../../runtime/server/link/link.js";
+import { connectLink } from "../../runtime/engines/remote/engine.js";
+import { startParticipant } from "../../runtime/server/replica-server.js";
 import { startAyes } from "../cli/ayes.js";
+import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { temporaryFolder } from "../storage/folder.js";
-import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
 
 /** Longer than this test: the votes never come. */
 const NEVER_MS = 600_000;

@@ -6,8 +6,8 @@ import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { until } from "../../cli/prove/torture/polling.js";
 import type { LogEntry } from "../../runtime/api/log.js";
 import { open } from "../../runtime/client.js";
-import { type RunningParticipant, startParticipant } from "../../runtime/participant.js";
-import { diverge } from "../runtime/damaged-cluster.js";
+import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
+import { diverge } from "../runtime/engines/cluster/maintenance/damaged-cluster.js";
 import { temporaryFolder } from "../storage/folder.js";
 
 t.test("a replica that differs is named, and gets a new store as advised", async (t) => {

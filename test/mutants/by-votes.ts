@@ -7,7 +7,7 @@ const COORDINATOR = "actors/two-phase/coordinator.js";
 const EARLIER = "actors/two-phase/earlier-runs.js";
 const JOINT = "actors/two-phase/joint-ballot.js";
 const STATE = "actors/two-phase/coordinator-state.js";
-const EXPLORER = "test/runtime/exploration-by-votes.test.js";
+const EXPLORER = "test/cli/prove/exploration/exploration-by-votes.test.js";
 
 export const BY_VOTES_MUTANTS: readonly Mutant[] = [
   {

@@ -2,10 +2,10 @@
 
 import type { Mutant } from "./mutants.js";
 
-const LMDB = "storage/lmdb.js";
-const LOOP = "runtime/node/loop.js";
+const LMDB = "storage/lmdb/lmdb.js";
+const LOOP = "runtime/engines/cluster/node/loop.js";
 const CONTRACT = "test/contract/storage.test.js";
-const TURNS = "test/runtime/loop.test.js";
+const TURNS = "test/runtime/engines/cluster/node/loop.test.js";
 
 export const CONCLUSION_MUTANTS: readonly Mutant[] = [
   {
@@ -27,7 +27,7 @@ export const CONCLUSION_MUTANTS: readonly Mutant[] = [
     test: CONTRACT,
     patches: [
       {
-        file: "storage/change-table.js",
+        file: "storage/lmdb/change-table.js",
         find: "for (const [number, taken] of this.#taken)",
         put: "for (const [number, taken] of [])",
       },
@@ -55,17 +55,17 @@ export const CONCLUSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "other threads take a key for free before they can read its data",
-    test: "test/runtime/signals.test.js",
-    patches: [{ file: "runtime/node/signals.js", find: "if (frame !== undefined)", put: "if (true)" }],
+    test: "test/runtime/engines/cluster/reads/signals.test.js",
+    patches: [{ file: "runtime/engines/cluster/node/signals.js", find: "if (frame !== undefined)", put: "if (true)" }],
   },
   {
     name: "signals: what the only replica writes counts as free",
-    test: "test/runtime/signals.test.js",
-    patches: [{ file: "runtime/node/signals.js", find: "if (!isNews)", put: "if (true)" }],
+    test: "test/runtime/engines/cluster/reads/signals.test.js",
+    patches: [{ file: "runtime/engines/cluster/node/signals.js", find: "if (!isNews)", put: "if (true)" }],
   },
   {
     name: "a content goes before the deletion of its file is durable",
-    test: "test/runtime/node-contents.test.js",
-    patches: [{ file: "runtime/node/node-contents.js", find: " || this.#storage.owes", put: "" }],
+    test: "test/runtime/engines/cluster/node/node-contents.test.js",
+    patches: [{ file: "runtime/engines/cluster/node/node-contents.js", find: " || this.#storage.owes", put: "" }],
   },
 ];

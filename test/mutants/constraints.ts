@@ -2,8 +2,8 @@
 
 import type { Mutant } from "./mutants.js";
 
-const BALLOT = "actors/ballot.js";
-const IN_FORCE = "actors/constraints.js";
+const BALLOT = "actors/vote.js";
+const IN_FORCE = "actors/data/constraints.js";
 const GOLDEN = "test/golden/golden.test.js";
 
 export const CONSTRAINTS: readonly Mutant[] = [

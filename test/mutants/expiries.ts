@@ -2,8 +2,8 @@
 
 import type { Mutant } from "./mutants.js";
 
-const EXPIRY = "actors/expiry.js";
-const BALLOT = "actors/ballot.js";
+const EXPIRY = "actors/data/expiry.js";
+const BALLOT = "actors/vote.js";
 const GOLDEN = "test/golden/golden.test.js";
 const READERS = "actors/readers.js";
 

@@ -2,15 +2,15 @@
 
 import type { Mutant } from "./mutants.js";
 
-const BALLOT = "actors/ballot.js";
-const FILE = "actors/file.js";
-const CONTENTS = "storage/contents.js";
-const NODE_CONTENTS = "runtime/node/node-contents.js";
-const LOOP = "runtime/node/loop.js";
-const VERIFIED = "runtime/files/verified.js";
+const BALLOT = "actors/vote.js";
+const FILE = "actors/data/file.js";
+const CONTENTS = "storage/contents/contents.js";
+const NODE_CONTENTS = "runtime/engines/cluster/node/node-contents.js";
+const LOOP = "runtime/engines/cluster/node/loop.js";
+const VERIFIED = "runtime/engines/cluster/files/verified.js";
 const GOLDEN = "test/golden/golden.test.js";
 const ORDER = "test/storage/content-order.test.js";
-const UPLOADS = "test/runtime/uploads.test.js";
+const UPLOADS = "test/runtime/engines/cluster/files/uploads.test.js";
 
 export const FILE_MUTANTS: readonly Mutant[] = [
   {
@@ -27,7 +27,7 @@ export const FILE_MUTANTS: readonly Mutant[] = [
   {
     name: "files: the bytes of a content are not on disk before the vote",
     test: ORDER,
-    patches: [{ file: "storage/staging.js", find: "await this.#handle.datasync();", put: "" }],
+    patches: [{ file: "storage/contents/staging.js", find: "await this.#handle.datasync();", put: "" }],
   },
   {
     name: "files: the place of a content is not on disk before the vote",
@@ -117,7 +117,7 @@ export const FILE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "files: a digest is not checked on read",
-    test: "test/runtime/verified.test.js",
+    test: "test/runtime/engines/cluster/files/verified.test.js",
     patches: [{ file: VERIFIED, find: "this.#digests[index]?.equals(sha256(chunk))", put: "true" }],
   },
   {
@@ -134,6 +134,6 @@ export const FILE_MUTANTS: readonly Mutant[] = [
   {
     name: "files: whoever leaves first removes what others have staged, too",
     test: UPLOADS,
-    patches: [{ file: "runtime/files/uploads.js", find: "if (!isShared)", put: "if (true)" }],
+    patches: [{ file: "runtime/engines/cluster/files/uploads.js", find: "if (!isShared)", put: "if (true)" }],
   },
 ];

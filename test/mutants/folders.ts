@@ -2,11 +2,11 @@
 
 import type { Mutant } from "./mutants.js";
 
-const ATTACHED = "runtime/files/folders/attached-folder.js";
-const PUBLICATION = "runtime/files/folders/publication.js";
-const ROW = "runtime/files/folders/row.js";
-const KILLS = "test/crash/folder-kill.test.js";
-const PROMISE = "test/runtime/folders-promise.test.js";
+const ATTACHED = "runtime/participants/folder/attached-folder.js";
+const PUBLICATION = "runtime/participants/folder/publication.js";
+const ROW = "runtime/participants/folder/row.js";
+const KILLS = "test/crash/folders/folder-kill.test.js";
+const PROMISE = "test/runtime/participants/folder/folders-promise.test.js";
 
 export const FOLDERS: readonly Mutant[] = [
   {
@@ -40,8 +40,8 @@ export const FOLDERS: readonly Mutant[] = [
   },
   {
     name: "the digest of a file in a folder is not compared before the vote",
-    test: "test/runtime/folders.test.js",
-    patches: [{ file: "runtime/files/folders/vote.js", find: "if (now !== before)", put: "if (false)" }],
+    test: "test/runtime/participants/folder/folders.test.js",
+    patches: [{ file: "runtime/participants/folder/vote.js", find: "if (now !== before)", put: "if (false)" }],
   },
   {
     name: "what outsiders put in the way of a promise is destroyed",

@@ -15,7 +15,7 @@ export type Mutant = {
   protocol?: Mix;
 };
 
-const LOOP = "runtime/node/loop.js";
+const LOOP = "runtime/engines/cluster/node/loop.js";
 const TRANSACTIONS = "actors/transactions.js";
 const LEDGER = "actors/ledger.js";
 const COORDINATOR = "actors/two-phase/coordinator.js";
@@ -100,7 +100,7 @@ export const MUTANTS: readonly Mutant[] = [
     test: GOLDEN,
     patches: [
       { file: COORDINATOR, find: " && ballot.attempt === env.epoch;", put: ";" },
-      { file: "runtime/node/mailbox.js", find: "if (epoch < known)\n", put: "if (false)\n" },
+      { file: "runtime/engines/cluster/node/mailbox.js", find: "if (epoch < known)\n", put: "if (false)\n" },
     ],
   },
   {
@@ -249,7 +249,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a peer gives up a request that is merely late",
-    test: "test/runtime/merely-late.test.js",
+    test: "test/cli/prove/simulation/merely-late.test.js",
     patches: [{ file: PROMISES, find: "env.now < until &&", put: "false &&" }],
   },
   {
@@ -291,7 +291,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: "empty store accepted",
     test: REFUSALS,
     patches: [
-      { file: "storage/lmdb.js", find: "    checkFile(folder, fileOf(folder), known !== undefined);\n", put: "" },
+      { file: "storage/lmdb/lmdb.js", find: "    checkFile(folder, fileOf(folder), known !== undefined);\n", put: "" },
       {
         file: "storage/guard.js",
         find: "    if (!found) {\n        if (known.mark)",

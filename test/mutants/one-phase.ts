@@ -4,7 +4,7 @@ import type { Mutant } from "./mutants.js";
 
 const ALONE = "actors/two-phase/alone.js";
 const CAREFUL = "actors/two-phase/careful-coordinator.js";
-const EXPLORER = "test/runtime/exploration-one-phase.test.js";
+const EXPLORER = "test/cli/prove/exploration/exploration-one-phase.test.js";
 const CONVERSATIONS = "test/golden/golden.test.js";
 
 export const ONE_PHASE_MUTANTS: readonly Mutant[] = [

@@ -3,7 +3,7 @@
 import type { Mutant } from "./mutants.js";
 
 const READERS = "actors/readers.js";
-const CHECK = "actors/check.js";
+const CHECK = "actors/data/check.js";
 const LOCKS = "actors/locks.js";
 const GOLDEN = "test/golden/golden.test.js";
 const TRANSACTIONS = "actors/transactions.js";
@@ -73,7 +73,7 @@ export const READS: readonly Mutant[] = [
     name: "a version is used again after a delete",
     patches: [
       {
-        file: "actors/ballot.js",
+        file: "actors/vote.js",
         find: "return { key, value: operation.value, version };",
         put: 'return { key, value: operation.value, version: env.read(key) ? version : "new" };',
       },
@@ -91,7 +91,7 @@ export const READS: readonly Mutant[] = [
   },
   {
     name: "a lost answer is followed by another transaction under a new id",
-    test: "test/runtime/lost-answers.test.js",
-    patches: [{ file: "runtime/verbs/own-commit.js", find: "{ id: txn }", put: "{}" }],
+    test: "test/runtime/engines/remote/lost-answers.test.js",
+    patches: [{ file: "runtime/transactions/commit.js", find: "{ id: txn }", put: "{}" }],
   },
 ];

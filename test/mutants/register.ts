@@ -5,7 +5,7 @@ import type { Mutant } from "./mutants.js";
 const REGISTER = "actors/two-phase/register.js";
 const EARLIER = "actors/two-phase/earlier-runs.js";
 const BY_STORE = "actors/two-phase/by-store.js";
-const EXPLORER = "test/runtime/exploration-register.test.js";
+const EXPLORER = "test/cli/prove/exploration/exploration-register.test.js";
 const CONVERSATIONS = "test/golden/golden.test.js";
 
 export const REGISTER_MUTANTS: readonly Mutant[] = [
@@ -58,9 +58,13 @@ export const REGISTER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "register: a claim that comes late is written",
-    test: "test/runtime/register-link.test.js",
+    test: "test/runtime/engines/cluster/decisions/register-link.test.js",
     patches: [
-      { file: "runtime/node/transport/register-link.js", find: "{ key: mark, changed: this.#mark },", put: "" },
+      {
+        file: "runtime/engines/cluster/node/transport/register-link.js",
+        find: "{ key: mark, changed: this.#mark },",
+        put: "",
+      },
     ],
   },
   {
@@ -80,7 +84,13 @@ export const REGISTER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "store: a commit is forgotten when one replica has it on disk",
-    test: "test/stores/store-claims.test.js",
-    patches: [{ file: "runtime/cluster/store-claims.js", find: "settling?.silent.size === 0", put: "settling" }],
+    test: "test/runtime/engines/commit/store-claims.test.js",
+    patches: [
+      {
+        file: "runtime/engines/cluster/routing/database-decisions.js",
+        find: "settling?.silent.size === 0",
+        put: "settling",
+      },
+    ],
   },
 ];

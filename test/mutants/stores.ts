@@ -2,14 +2,14 @@
 
 import type { Mutant } from "./mutants.js";
 
-const COMMIT = "runtime/stores/commit.js";
-const DECISIONS = "runtime/cluster/decisions.js";
-const RECOVERY = "runtime/stores/recovery.js";
-const SERVICE = "runtime/stores/store-service.js";
-const TRANSACTIONS = "test/stores/transactions.test.js";
-const GROUP = "test/stores/group.test.js";
-const DECIDING = "test/stores/deciding.test.js";
-const OVERRULED = "test/stores/overruled.test.js";
+const COMMIT = "runtime/participants/voting.js";
+const DECISIONS = "runtime/engines/cluster/decisions/decision-log.js";
+const RECOVERY = "runtime/participants/recovery/recovery.js";
+const SERVICE = "runtime/participants/coordinator.js";
+const TRANSACTIONS = "test/runtime/engines/commit/transactions.test.js";
+const GROUP = "test/runtime/engines/sql/group.test.js";
+const DECIDING = "test/runtime/engines/commit/deciding.test.js";
+const OVERRULED = "test/runtime/participants/postgres/overruled.test.js";
 
 export const STORES: readonly Mutant[] = [
   {

@@ -12,7 +12,7 @@ const GROUP = "actors/three-phase/up-set.js";
 const ELECTION = "actors/three-phase/election.js";
 const CONCLUSION = "actors/three-phase/conclusion.js";
 const GOLDEN = "test/golden/golden.test.js";
-const MAILBOX = "runtime/node/mailbox.js";
+const MAILBOX = "runtime/engines/cluster/node/mailbox.js";
 
 const ALARM = "    const again = { ...state, alarmAt: env.now + env.settings.resendAfterMs };";
 
@@ -215,7 +215,7 @@ const PLANTED: readonly Mutant[] = [
     test: GOLDEN,
     patches: [
       {
-        file: "actors/hash.js",
+        file: "actors/data/hash.js",
         find: "[coordinator, ...asked.processes]",
         put: "[coordinator]",
       },

@@ -4,21 +4,21 @@ import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { isAbsolute, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { OutputOptions, Plugin } from "rolldown";
-import { bundleName, bundlesOf, digestOf, isCurrent, MADE_OF } from "../../runtime/node/programs.js";
+import { bundleName, bundlesOf, digestOf, isCurrent, MADE_OF } from "../../runtime/support/entry-files.js";
 
 const COMPILED = new URL("../../", import.meta.url);
 const FOLDER = fileURLToPath(COMPILED);
 const CLIENT = "runtime/client.js";
 const SHELL = "cli/main.js";
 /** Comes before all that the shell loads. */
-const VERSIONS = "runtime/api/node-version.js";
+const VERSIONS = "runtime/support/node-version.js";
 /** What runs together shares its modules. */
 const PROGRAMS = [
   [
-    "runtime/node/hosts/thread-entry.js",
-    "runtime/node/hosts/process-entry.js",
-    "runtime/node/examiner/examiner-entry.js",
-    "runtime/cluster/open-nodes-entry.js",
+    "runtime/engines/cluster/node/hosts/thread-entry.js",
+    "runtime/engines/cluster/node/hosts/process-entry.js",
+    "runtime/engines/cluster/node/examiner/examiner-entry.js",
+    "runtime/engines/cluster/data-folder/open-nodes-entry.js",
   ],
   [SHELL, "cli/prove/bench/worker.js", "cli/prove/simulation/many-worker.js"],
   [VERSIONS],
@@ -65,7 +65,7 @@ const LIBRARY: Form = {
   hasRealTimers: true,
 };
 
-const REAL_TIMERS = fileURLToPath(new URL("../../runtime/api/real-timers.js", import.meta.url));
+const REAL_TIMERS = fileURLToPath(new URL("../../runtime/async/real-timers.js", import.meta.url));
 const TIMER_NAMES = ["Timeout", "Interval", "Immediate"].flatMap((kind) => [`set${kind}`, `clear${kind}`]);
 /** The globals that fake timers replace, and the exports that the library uses in their place. */
 const REAL_GLOBALS: Record<string, [string, string]> = {

@@ -5,7 +5,7 @@ import { cpSync, existsSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
 import nodeModule from "node:module";
 import { join } from "node:path";
 import t from "tap";
-import { VERSION } from "../../runtime/api/version.js";
+import { VERSION } from "../../runtime/support/version.js";
 import { ROOT } from "../documents/pages.js";
 import { temporaryFolder } from "../storage/folder.js";
 

@@ -3,9 +3,9 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import t from "tap";
-import { inCluster } from "../jobs/shops.js";
-import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
-import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
+import { inCluster } from "../runtime/jobs/shops.js";
+import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
+import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
 import "./bundle.js";
 
 const LIBRARY = new URL("../../bundled/runtime-client.js", import.meta.url).href;

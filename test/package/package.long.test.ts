@@ -9,7 +9,7 @@ import { types } from "node:util";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { publint } from "publint";
 import t from "tap";
-import { VERSION } from "../../runtime/api/version.js";
+import { VERSION } from "../../runtime/support/version.js";
 import { linksIn, ROOT } from "../documents/pages.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-package-"));
@@ -38,7 +38,7 @@ t.test("only what runs, its types, and what tells of it", async (t) => {
     "dist/bundled/cli-main.cjs",
     "dist/runtime/client.d.ts",
     "dist/cli/dashboard-page/index.html",
-    "dist/bundled/runtime-node-hosts-thread-entry.cjs",
+    "dist/bundled/runtime-engines-cluster-node-hosts-thread-entry.cjs",
   ]) {
     t.ok(paths.includes(needed), needed);
   }

@@ -4,9 +4,9 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ContentReader } from "../../storage/content-reader.js";
-import { contentsFolder, FolderContents, stagedFolder } from "../../storage/contents.js";
-import { clearStaged, StagedFile, unstage } from "../../storage/staging.js";
+import { ContentReader } from "../../storage/contents/content-reader.js";
+import { contentsFolder, FolderContents, stagedFolder } from "../../storage/contents/contents.js";
+import { clearStaged, StagedFile, unstage } from "../../storage/contents/staging.js";
 import { temporaryFolder } from "./folder.js";
 
 const FIRST = "1".repeat(64);

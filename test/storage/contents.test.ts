@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { contentsFolder, FolderContents, mendingName, stagedFolder } from "../../storage/contents.js";
+import { contentsFolder, FolderContents, mendingName, stagedFolder } from "../../storage/contents/contents.js";
 import { temporaryFolder } from "./folder.js";
 
 const DIGEST = "ab".repeat(32);

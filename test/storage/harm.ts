@@ -1,7 +1,7 @@
 /** Damages a store as a stray write would. */
 
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
-import { fileOf } from "../../storage/environment.js";
+import { fileOf } from "../../storage/lmdb/environment.js";
 
 /** Damages the key `key-77` in its place among the data, so that what it names would not be found. */
 export function harm(folder: string): void {

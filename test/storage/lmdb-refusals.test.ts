@@ -5,7 +5,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { sealText } from "../../storage/codec.js";
 import { FORMAT, readMark } from "../../storage/guard.js";
-import { openLmdb } from "../../storage/lmdb.js";
+import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import type { Storage } from "../../storage/storage.js";
 import { prepared, put } from "../contract/records.js";
 import { temporaryFolder } from "./folder.js";

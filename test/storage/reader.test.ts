@@ -1,10 +1,10 @@
 /** A reader of a store sees what its owner has committed, wherever it stands, and only when it wants to. */
 
 import t from "tap";
-import { compareKeys } from "../../actors/key-order.js";
+import { compareKeys } from "../../actors/data/key-order.js";
 import type { Key, Write } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
-import { openLmdb } from "../../storage/lmdb.js";
+import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { StoreReader } from "../../storage/reader.js";
 import type { Storage } from "../../storage/storage.js";
 import { temporaryFolder } from "./folder.js";

@@ -3,8 +3,8 @@
 import t from "tap";
 import type { Write } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
-import { openEnvironment } from "../../storage/environment.js";
-import { openLmdb } from "../../storage/lmdb.js";
+import { openEnvironment } from "../../storage/lmdb/environment.js";
+import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import type { Storage } from "../../storage/storage.js";
 import { temporaryFolder } from "./folder.js";
 

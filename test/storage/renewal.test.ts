@@ -2,9 +2,9 @@
 
 import { join } from "node:path";
 import t from "tap";
-import { type Copy, copyStore, renewCopy } from "../../storage/copy.js";
-import { openLmdb } from "../../storage/lmdb.js";
-import { Snapshot } from "../../storage/snapshot.js";
+import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { type Copy, copyStore, renewCopy } from "../../storage/maintenance/copy.js";
+import { Snapshot } from "../../storage/maintenance/snapshot.js";
 import type { Storage } from "../../storage/storage.js";
 import { concluded, prepared, put } from "../contract/records.js";
 import { temporaryFolder } from "./folder.js";

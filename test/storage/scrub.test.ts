@@ -5,7 +5,7 @@ import { join } from "node:path";
 import t from "tap";
 import { Broken } from "../../actors/protocol.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
-import { openLmdb } from "../../storage/lmdb.js";
+import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import type { Storage } from "../../storage/storage.js";
 import { concluded, put } from "../contract/records.js";
 import { rounds } from "../sample.js";

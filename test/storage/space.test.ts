@@ -10,10 +10,10 @@ import type { LogRecord, Prepared } from "../../actors/record.js";
 import type { Write } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
 import { until } from "../../cli/prove/torture/polling.js";
-import { fileOf, lastCommitOf, oldestReaderOf, openEnvironment } from "../../storage/environment.js";
-import { freePages } from "../../storage/free-pages.js";
-import { openLmdb } from "../../storage/lmdb.js";
-import { leftOf, longestIn } from "../../storage/space.js";
+import { fileOf, lastCommitOf, oldestReaderOf, openEnvironment } from "../../storage/lmdb/environment.js";
+import { freePages } from "../../storage/lmdb/free-pages.js";
+import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { leftOf, longestIn } from "../../storage/lmdb/space.js";
 import type { Storage } from "../../storage/storage.js";
 import { fillUp, MIB, noDisk, smallDisk } from "../small-disk.js";
 import { temporaryFolder } from "./folder.js";
@@ -68,7 +68,7 @@ t.test("a reader that was killed holds no pages for long", async (t) => {
   const folder = temporaryFolder(t);
   const storage = opened(folder);
   t.teardown(() => storage.close());
-  const environment = new URL("../../storage/environment.js", import.meta.url).href;
+  const environment = new URL("../../storage/lmdb/environment.js", import.meta.url).href;
   const program = `import(${JSON.stringify(environment)}).then(({ openEnvironment, momentOf }) => {
     momentOf(openEnvironment(${JSON.stringify(folder)}, "read"));
     console.log("reads");

@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { contentsFolder, FolderContents, stagedFolder } from "../../storage/contents.js";
+import { contentsFolder, FolderContents, stagedFolder } from "../../storage/contents/contents.js";
 import { MarkWriter, writeDurably } from "../../storage/guard.js";
 import {
   flushFolder,

@@ -3,10 +3,10 @@
 import { readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { fileOf } from "../../storage/environment.js";
-import { openLmdb } from "../../storage/lmdb.js";
+import { fileOf } from "../../storage/lmdb/environment.js";
+import { openLmdb } from "../../storage/lmdb/lmdb.js";
+import { isUntouched } from "../../storage/lmdb/untouched.js";
 import type { Storage } from "../../storage/storage.js";
-import { isUntouched } from "../../storage/untouched.js";
 import { put } from "../contract/records.js";
 import { temporaryFolder } from "./folder.js";
 import { harm } from "./harm.js";

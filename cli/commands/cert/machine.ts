@@ -1,7 +1,7 @@
 /** Reads what a person writes about a machine: `B=10.0.0.2`, or `B=10.0.0.2,b.example` for one with several addresses. */
 
 import { isIP } from "node:net";
-import { checkNodeId } from "../../../runtime/api/names.js";
+import { checkNodeId } from "../../../runtime/validation/names.js";
 import { Problem } from "../../terminal/problem.js";
 import type { Machine } from "./authority.js";
 

@@ -1,7 +1,7 @@
 /** The form of every check of `ayes doctor`: what it gets, and what it says. */
 
-import type { ShapeOptions } from "../../../runtime/api/config.js";
-import type { Holder } from "../../../runtime/cluster/lock-file.js";
+import type { ShapeOptions } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import type { Holder } from "../../../runtime/engines/cluster/data-folder/lock-file.js";
 
 /** The options of `ayes up` that checks look at. */
 export type DeploymentFlags = ShapeOptions & {

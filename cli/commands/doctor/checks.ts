@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { ownerOf } from "../../../runtime/cluster/lock-file.js";
+import { ownerOf } from "../../../runtime/engines/cluster/data-folder/lock-file.js";
 import { DEFAULT_PORT } from "../../terminal/place.js";
 import type { Check, Deployment, DeploymentFlags } from "./check.js";
 import { flushes, links, space } from "./disk.js";

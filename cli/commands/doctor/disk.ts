@@ -12,7 +12,7 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
-import { networkFlaw } from "../../../runtime/cluster/folder-warnings.js";
+import { networkFlaw } from "../../../runtime/engines/cluster/data-folder/folder-warnings.js";
 import { fileSystemOf } from "../../../storage/file-system.js";
 import { bytesText } from "../../terminal/amounts.js";
 import type { Check, CheckResult, Deployment } from "./check.js";

@@ -1,7 +1,7 @@
 /** `ayes doctor`: looks at all that a cluster in a folder rests on, and says what to do about what is wrong. */
 
 import { resolve } from "node:path";
-import { ERRORS } from "../../../runtime/api/error-table.js";
+import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT, failureOf } from "../../terminal/exit.js";

@@ -2,8 +2,8 @@
 
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { ERRORS } from "../../../runtime/api/error-table.js";
-import { holderText } from "../../../runtime/cluster/lock-file.js";
+import { ERRORS } from "../../../runtime/api/error-codes.js";
+import { holderText } from "../../../runtime/engines/cluster/data-folder/lock-file.js";
 import type { Check, CheckResult } from "./check.js";
 
 /** Files come and go while a cluster runs. */
@@ -87,12 +87,14 @@ export const stores: Check = {
   name: "stores",
   look: async ({ folder, owner, shape }) => {
     if (isHidden(folder)) return [HIDDEN];
-    const { checkShapeOptions, readShape } = await import("../../../runtime/api/config.js");
+    const { checkShapeOptions, readShape } = await import(
+      "../../../runtime/engines/cluster/data-folder/cluster-file.js"
+    );
     checkShapeOptions(shape);
     if (existsSync(join(folder, "cluster.json"))) readShape(folder, shape);
     else return [{ says: "the data folder has no cluster yet. `ayes up` creates one" }];
     if (owner) return [{ says: "not checked while the cluster is running. Use `ayes verify` instead" }];
-    const { storesThatOpen } = await import("../../../runtime/node/examiner/examiner.js");
+    const { storesThatOpen } = await import("../../../runtime/engines/cluster/node/examiner/examiner.js");
     const found = await storesThatOpen(folder);
     const broken = found.flatMap(({ node, problem }) =>
       problem ? [{ says: `${node}: ${problem.message}`, fix: ERRORS[problem.code].next }] : [],

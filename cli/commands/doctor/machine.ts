@@ -1,8 +1,8 @@
 /** Checks the computer: Node, memory, how many files and threads there may be, and the clock. */
 
 import { readFileSync } from "node:fs";
-import { nodeAdvice } from "../../../runtime/api/node-version.js";
-import { messageOf } from "../../../runtime/api/thrown.js";
+import { nodeAdvice } from "../../../runtime/support/node-version.js";
+import { messageOf } from "../../../runtime/support/thrown-values.js";
 import { bytesText } from "../../terminal/amounts.js";
 import type { Check, CheckResult } from "./check.js";
 import { lastWrittenAt } from "./folder.js";
@@ -23,7 +23,7 @@ export async function nodeVerdict(version: string): Promise<CheckResult> {
   const fix = nodeAdvice(version);
   if (fix !== undefined) return { says: `${says} is not supported`, fix };
   try {
-    await import("../../../storage/environment.js");
+    await import("../../../storage/lmdb/environment.js");
     return { says };
   } catch (error) {
     const [reason] = messageOf(error).split("\n");

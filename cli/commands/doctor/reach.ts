@@ -4,9 +4,9 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { ERRORS } from "../../../runtime/api/error-table.js";
+import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
-import { isLoopback } from "../../../runtime/api/loopback.js";
+import { isLoopback } from "../../../runtime/support/loopback.js";
 import type { Check, CheckResult } from "./check.js";
 
 const DAY_MS = 86_400_000;

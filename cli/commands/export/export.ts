@@ -2,9 +2,9 @@
 
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
-import { isStoreUrl } from "../../../runtime/api/store-url.js";
-import type { BackupEntry } from "../../../runtime/upkeep/backup-format.js";
-import { keyIn } from "../../statements/arguments.js";
+import type { BackupEntry } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
+import { isStoreUrl } from "../../../runtime/engines/urls.js";
+import { keyIn } from "../../statements/parsing/arguments.js";
 import type { Command } from "../../terminal/command.js";
 import { type RegisterFlags, withCluster, withKeptStore } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
@@ -45,7 +45,7 @@ export function addExport(program: Command): void {
 async function exportLines(place: string | undefined, flags: ExportFlags): Promise<number> {
   const { csv, semicolon = false, quiet = false } = flags;
   if (semicolon && csv === undefined) throw new Problem("--semicolon requires --csv");
-  const { readBackup } = await import("../../../runtime/upkeep/backup-format.js");
+  const { readBackup } = await import("../../../runtime/engines/cluster/maintenance/backup/backup-format.js");
   const pour = (pieces: AsyncIterable<Uint8Array>) => {
     const entries = readBackup(pieces);
     return csv === undefined ? writeLines(entries) : writeTable(entries, csv, semicolon, quiet);

@@ -3,13 +3,13 @@
  * line says that nothing is missing. Constraints come after the data, which would not pass all of them on its way in.
  */
 
-import { constraintIn } from "../../../actors/constraints.js";
-import { expiryIn, isExpiry } from "../../../actors/expiry.js";
-import { type FileRow, pathIn } from "../../../actors/file.js";
-import { isHiddenKey, isOwnKey } from "../../../actors/key-order.js";
-import { grouped } from "../../../runtime/api/constraint-rules.js";
-import { shownKey } from "../../../runtime/api/shown.js";
-import type { BackupEntry } from "../../../runtime/upkeep/backup-format.js";
+import { constraintIn } from "../../../actors/data/constraints.js";
+import { expiryIn, isExpiry } from "../../../actors/data/expiry.js";
+import { type FileRow, pathIn } from "../../../actors/data/file.js";
+import { isHiddenKey, isOwnKey } from "../../../actors/data/key-order.js";
+import { shownKey } from "../../../runtime/encoding/user-keys.js";
+import type { BackupEntry } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
+import { grouped } from "../../../runtime/validation/constraints.js";
 import { decodeStored } from "../../../storage/codec.js";
 
 /** Raised when an older `import` could not read it. */

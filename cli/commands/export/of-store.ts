@@ -1,6 +1,6 @@
 /** Keys of etcd or a database as the lines that an export of a cluster has. */
 
-import type { PlainStore } from "../../../runtime/verbs/plain-store.js";
+import type { PlainStore } from "../../../runtime/open-url.js";
 
 /** The format of `exporter.ts`, which loads the storage. */
 const FORMAT = 1;

@@ -1,8 +1,8 @@
 /** `ayes export --csv`: values as rows of a table, which spreadsheets open and `ayes import --key` reads. */
 
-import type { Key } from "../../../runtime/api/api.js";
-import { checkKey, checkPrefix } from "../../../runtime/api/keys.js";
-import type { BackupEntry } from "../../../runtime/upkeep/backup-format.js";
+import type { Key } from "../../../runtime/api/operations.js";
+import type { BackupEntry } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
+import { checkKey, checkPrefix } from "../../../runtime/validation/keys.js";
 import { counted } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";
 import { guarded, rowOf } from "../csv.js";

@@ -3,7 +3,7 @@
 import { existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve, sep } from "node:path";
-import { messageOf } from "../../../runtime/api/thrown.js";
+import { messageOf } from "../../../runtime/support/thrown-values.js";
 
 /** What a submission has in its folder. */
 export const PROGRAMS = ["process", "stopall", "participant"] as const;

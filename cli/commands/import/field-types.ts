@@ -1,7 +1,7 @@
 /** `--types`: what the fields of a column become. Without a type, a field stays the text that was typed. */
 
-import { isExact, parseExactly } from "../../../runtime/api/text/json.js";
-import { Unreadable } from "../../../runtime/api/text/unreadable.js";
+import { isExact, parseExactly } from "../../../runtime/encoding/text/json.js";
+import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
 import { Problem } from "../../terminal/problem.js";
 
 type Reader = (text: string, column: string) => unknown;

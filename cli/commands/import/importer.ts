@@ -4,11 +4,11 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Cluster, Operation, Result } from "../../../runtime/api/api.js";
 import { AyesError, explain, sentences } from "../../../runtime/api/errors.js";
-import { newId } from "../../../runtime/api/ids.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
-import { pauseMs } from "../../../runtime/contention/retries.js";
+import type { Cluster, Operation, Result } from "../../../runtime/api/operations.js";
+import { newId } from "../../../runtime/encoding/ids.js";
+import { pauseMs } from "../../../runtime/engines/retries.js";
 import { counted } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";
 import { type Asked, askedBy, type LargeFile } from "./line.js";

@@ -1,8 +1,8 @@
 /** `--key`: what the key of a record is made of, such as `stock/{sku}` or `["stock", {sku}]`. */
 
-import type { Key, KeyPart } from "../../../runtime/api/api.js";
-import { Unreadable } from "../../../runtime/api/text/unreadable.js";
-import { keyIn } from "../../statements/arguments.js";
+import type { Key, KeyPart } from "../../../runtime/api/operations.js";
+import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
+import { keyIn } from "../../statements/parsing/arguments.js";
 import { Problem } from "../../terminal/problem.js";
 
 export type Fields = Record<string, unknown>;

@@ -1,13 +1,13 @@
 /** Parses a line of an import. A mistake names its line, and is found before anything of it is written. */
 
-import type { Key, Operation, Value } from "../../../runtime/api/api.js";
-import type { ConstraintRules } from "../../../runtime/api/constraint-api.js";
-import { checkConstraint } from "../../../runtime/api/constraint-rules.js";
+import type { ConstraintRules } from "../../../runtime/api/cluster/constraints.js";
 import { AyesError } from "../../../runtime/api/errors.js";
-import { SOMETHING_STAGED } from "../../../runtime/api/file-operations.js";
-import { NotJson, parseExactly } from "../../../runtime/api/text/json.js";
-import { Unreadable } from "../../../runtime/api/text/unreadable.js";
-import { checkTransaction, requireFields, requireObject } from "../../../runtime/api/validation.js";
+import type { Key, Operation, Value } from "../../../runtime/api/operations.js";
+import { NotJson, parseExactly } from "../../../runtime/encoding/text/json.js";
+import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
+import { checkConstraint } from "../../../runtime/validation/constraints.js";
+import { SOMETHING_STAGED } from "../../../runtime/validation/file-operations.js";
+import { checkTransaction, requireFields, requireObject } from "../../../runtime/validation/transactions.js";
 import { Problem } from "../../terminal/problem.js";
 import { EXPORT_FORMAT } from "../export/exporter.js";
 import type { FoundObject } from "./objects.js";

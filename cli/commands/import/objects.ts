@@ -1,7 +1,7 @@
 /** The objects of an import as they arrive: one a line, each over several lines, or all in one array. */
 
-import { decode, inUtf8, type Line, lines } from "../../../runtime/api/text/decoding.js";
-import { Unreadable } from "../../../runtime/api/text/unreadable.js";
+import { decode, inUtf8, type Line, lines } from "../../../runtime/encoding/text/decoding.js";
+import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
 
 /** An object, and the line in which it ends. `begun`: the line in which it begins, if it need not be the same. */
 export type FoundObject = Line & { begun?: number };

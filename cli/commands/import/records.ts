@@ -1,9 +1,9 @@
 /** Makes lines with a key and a value, as an export has them, of the rows of a table or of records in JSON. */
 
-import { inUtf8 } from "../../../runtime/api/text/decoding.js";
-import { parseExactly } from "../../../runtime/api/text/json.js";
-import { Unreadable } from "../../../runtime/api/text/unreadable.js";
-import { requireObject } from "../../../runtime/api/validation.js";
+import { inUtf8 } from "../../../runtime/encoding/text/decoding.js";
+import { parseExactly } from "../../../runtime/encoding/text/json.js";
+import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
+import { requireObject } from "../../../runtime/validation/transactions.js";
 import { Problem } from "../../terminal/problem.js";
 import { typesIn } from "./field-types.js";
 import { KeyTemplate } from "./key-template.js";

@@ -1,8 +1,8 @@
 /** Tables in CSV: finds the separator and the header, and makes a record of each row. */
 
-import { type Line, lines } from "../../../runtime/api/text/decoding.js";
-import { didYouMean } from "../../../runtime/api/text/nearest.js";
-import { causeIn, Unreadable } from "../../../runtime/api/text/unreadable.js";
+import { type Line, lines } from "../../../runtime/encoding/text/decoding.js";
+import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
+import { causeIn, Unreadable } from "../../../runtime/encoding/text/unreadable.js";
 import { Problem } from "../../terminal/problem.js";
 import { fieldsIn, SEPARATORS } from "../csv.js";
 import { type Types, typed } from "./field-types.js";

@@ -2,21 +2,21 @@
 
 import { rmSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
-import type { Cluster } from "../../runtime/api/api.js";
-import { AyesError } from "../../runtime/api/errors.js";
-import { jsonLine } from "../statements/json.js";
-import { bytesText } from "../terminal/amounts.js";
-import type { Command } from "../terminal/command.js";
-import { type RegisterFlags, withCluster } from "../terminal/engine.js";
-import { EXIT } from "../terminal/exit.js";
-import { localProblem } from "../terminal/local-problem.js";
-import { configurable, upIn } from "../terminal/option-sources.js";
-import { type RemoteFlags, remote, withRegister } from "../terminal/options.js";
-import { isUrl } from "../terminal/place.js";
-import { Problem } from "../terminal/problem.js";
-import { showTask } from "../terminal/progress.js";
-import { onStopSignal } from "../terminal/signals.js";
-import { harmless } from "../terminal/view.js";
+import { AyesError } from "../../../runtime/api/errors.js";
+import type { Cluster } from "../../../runtime/api/operations.js";
+import { jsonLine } from "../../statements/json.js";
+import { bytesText } from "../../terminal/amounts.js";
+import type { Command } from "../../terminal/command.js";
+import { type RegisterFlags, withCluster } from "../../terminal/engine.js";
+import { EXIT } from "../../terminal/exit.js";
+import { localProblem } from "../../terminal/local-problem.js";
+import { configurable, upIn } from "../../terminal/option-sources.js";
+import { type RemoteFlags, remote, withRegister } from "../../terminal/options.js";
+import { isUrl } from "../../terminal/place.js";
+import { Problem } from "../../terminal/problem.js";
+import { showTask } from "../../terminal/progress.js";
+import { onStopSignal } from "../../terminal/signals.js";
+import { harmless } from "../../terminal/view.js";
 
 export function addBackup(program: Command): void {
   const command = withRegister(remote(program.command("backup")))
@@ -49,7 +49,9 @@ async function backup(words: readonly string[], flags: RemoteFlags & RegisterFla
   const [file = "", place = flags.url] = [...words].reverse();
   if (isUrl(file))
     throw new Problem(`the name of the backup file is missing. For example: ayes backup ${file} monday.ayes`);
-  const { writeBackup, requireNew } = await import("../../runtime/upkeep/backup-file.js");
+  const { writeBackup, requireNew } = await import(
+    "../../../runtime/engines/cluster/maintenance/backup/backup-file.js"
+  );
   if (file !== "-") requireNew(file);
   const save = async (cluster: Cluster) => {
     const look = async () => (await cluster.status()).tasks?.find(({ what }) => what === "backup");

@@ -1,14 +1,14 @@
 /** `ayes compact`: gives back disk space that stores do not need, of a running cluster or of a folder. */
 
-import type { Compacted } from "../../runtime/api/backup-api.js";
-import { jsonLine } from "../statements/json.js";
-import { bytesText } from "../terminal/amounts.js";
-import type { Command } from "../terminal/command.js";
-import { withCluster } from "../terminal/engine.js";
-import { EXIT } from "../terminal/exit.js";
-import { type RemoteFlags, remote } from "../terminal/options.js";
-import { isUrl, placeOf } from "../terminal/place.js";
-import { Problem } from "../terminal/problem.js";
+import type { Compacted } from "../../../runtime/api/cluster/backups.js";
+import { jsonLine } from "../../statements/json.js";
+import { bytesText } from "../../terminal/amounts.js";
+import type { Command } from "../../terminal/command.js";
+import { withCluster } from "../../terminal/engine.js";
+import { EXIT } from "../../terminal/exit.js";
+import { type RemoteFlags, remote } from "../../terminal/options.js";
+import { isUrl, placeOf } from "../../terminal/place.js";
+import { Problem } from "../../terminal/problem.js";
 
 type CompactFlags = RemoteFlags & { node?: string };
 
@@ -38,7 +38,7 @@ async function compact(place: string | undefined, { node, url, json }: CompactFl
 }
 
 async function inFolder(folder: string): Promise<Compacted[]> {
-  return (await import("../../runtime/upkeep/compaction.js")).compactFolder(folder);
+  return (await import("../../../runtime/engines/cluster/maintenance/compaction.js")).compactFolder(folder);
 }
 
 function textOf({ node, before, after, awayMs }: Compacted): string {

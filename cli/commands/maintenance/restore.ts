@@ -1,16 +1,16 @@
 /** `ayes restore`: makes another cluster of a backup, or verifies the backup alone. */
 
-import type { Restored, RestoreOptions } from "../../runtime/api/backup-api.js";
-import type { Task } from "../../runtime/api/healing-api.js";
-import { jsonLine } from "../statements/json.js";
-import { counted } from "../terminal/amounts.js";
-import type { Command } from "../terminal/command.js";
-import { EXIT } from "../terminal/exit.js";
-import { count, MEMBERSHIP, output, type RemoteFlags } from "../terminal/options.js";
-import { isFile } from "../terminal/place.js";
-import { Problem } from "../terminal/problem.js";
-import { showTask } from "../terminal/progress.js";
-import { harmless } from "../terminal/view.js";
+import type { Restored, RestoreOptions } from "../../../runtime/api/cluster/backups.js";
+import type { Task } from "../../../runtime/api/cluster/repair.js";
+import { jsonLine } from "../../statements/json.js";
+import { counted } from "../../terminal/amounts.js";
+import type { Command } from "../../terminal/command.js";
+import { EXIT } from "../../terminal/exit.js";
+import { count, MEMBERSHIP, output, type RemoteFlags } from "../../terminal/options.js";
+import { isFile } from "../../terminal/place.js";
+import { Problem } from "../../terminal/problem.js";
+import { showTask } from "../../terminal/progress.js";
+import { harmless } from "../../terminal/view.js";
 
 type RestoreFlags = RemoteFlags & RestoreOptions & { check?: boolean };
 
@@ -55,7 +55,7 @@ async function restore(file: string, folder: string | undefined, flags: RestoreF
 }
 
 async function made(file: string, folder: string, flags: RestoreFlags, task: Task): Promise<[Restored, string]> {
-  const { restore: make } = await import("../../runtime/upkeep/restore.js");
+  const { restore: make } = await import("../../../runtime/engines/cluster/maintenance/backup/restore.js");
   const { replicas, membership } = flags;
   const restored = await make(file, folder, { replicas, membership }, task);
   const { cluster, replicas: nodes, keys, files, takenAt } = restored;
@@ -64,7 +64,7 @@ async function made(file: string, folder: string, flags: RestoreFlags, task: Tas
 }
 
 async function checked(file: string, task: Task): Promise<[object, string]> {
-  const { verifyBackup } = await import("../../runtime/upkeep/verified-backup.js");
+  const { verifyBackup } = await import("../../../runtime/engines/cluster/maintenance/backup/verified-backup.js");
   const { beginning, keys, files, bytes } = await verifyBackup(file, task);
   const { shape, takenAt, version } = beginning;
   const facts = { whole: true, source: shape.cluster, takenAt, version, replicas: shape.replicas, keys, files, bytes };

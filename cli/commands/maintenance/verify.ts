@@ -1,19 +1,19 @@
 /** `ayes verify`: looks at a folder or at a running cluster, and says what is wrong and what to do. */
 
-import type { Cluster } from "../../runtime/api/api.js";
-import { ERRORS } from "../../runtime/api/error-table.js";
-import { AyesError, withoutAdvice } from "../../runtime/api/errors.js";
-import type { NodeVerdict, Task, Verification } from "../../runtime/api/healing-api.js";
-import { Printer } from "../statements/printer.js";
-import type { Command } from "../terminal/command.js";
-import { verifyFolder, withCluster } from "../terminal/engine.js";
-import { EXIT } from "../terminal/exit.js";
-import { type RemoteFlags, remote } from "../terminal/options.js";
-import { isUrl, placeOf } from "../terminal/place.js";
-import { Problem } from "../terminal/problem.js";
-import { showTask } from "../terminal/progress.js";
-import { table } from "../terminal/table.js";
-import { harmless, paint, type View, viewOf } from "../terminal/view.js";
+import type { NodeVerdict, Task, Verification } from "../../../runtime/api/cluster/repair.js";
+import { ERRORS } from "../../../runtime/api/error-codes.js";
+import { AyesError, withoutAdvice } from "../../../runtime/api/errors.js";
+import type { Cluster } from "../../../runtime/api/operations.js";
+import { Printer } from "../../statements/printer.js";
+import type { Command } from "../../terminal/command.js";
+import { verifyFolder, withCluster } from "../../terminal/engine.js";
+import { EXIT } from "../../terminal/exit.js";
+import { type RemoteFlags, remote } from "../../terminal/options.js";
+import { isUrl, placeOf } from "../../terminal/place.js";
+import { Problem } from "../../terminal/problem.js";
+import { showTask } from "../../terminal/progress.js";
+import { table } from "../../terminal/table.js";
+import { harmless, paint, type View, viewOf } from "../../terminal/view.js";
 
 export function addVerify(program: Command): void {
   remote(program.command("verify"))

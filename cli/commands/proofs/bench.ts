@@ -1,15 +1,15 @@
 /** `ayes bench`: measures a running cluster, or one of its own, under load. */
 
-import { LIMITS } from "../../runtime/api/limits.js";
-import { reportText } from "../prove/bench/report.js";
-import type { BenchOptions } from "../prove/bench/run.js";
-import { Printer } from "../statements/printer.js";
-import type { Command } from "../terminal/command.js";
-import { count, fraction, notNegative, positive, protocol, type RemoteFlags, remote } from "../terminal/options.js";
-import { placeOf } from "../terminal/place.js";
-import { Problem } from "../terminal/problem.js";
-import { Stopper } from "../terminal/signals.js";
-import { viewOf } from "../terminal/view.js";
+import { LIMITS } from "../../../runtime/api/limits.js";
+import { reportText } from "../../prove/bench/report.js";
+import type { BenchOptions } from "../../prove/bench/run.js";
+import { Printer } from "../../statements/printer.js";
+import type { Command } from "../../terminal/command.js";
+import { count, fraction, notNegative, positive, protocol, type RemoteFlags, remote } from "../../terminal/options.js";
+import { placeOf } from "../../terminal/place.js";
+import { Problem } from "../../terminal/problem.js";
+import { Stopper } from "../../terminal/signals.js";
+import { viewOf } from "../../terminal/view.js";
 
 type BenchFlags = RemoteFlags & Omit<BenchOptions, "functions"> & { functions?: boolean };
 
@@ -44,7 +44,7 @@ async function bench(url: string | undefined, flags: BenchFlags): Promise<number
   const place = named === undefined ? undefined : placeOf(named);
   requireSense(flags, place);
   const printer = new Printer(viewOf(process.stdout, flags, "ayes "));
-  const { runBenchmark } = await import("../prove/bench/run.js");
+  const { runBenchmark } = await import("../../prove/bench/run.js");
   const stop = new Stopper();
   const { functions = false } = flags;
   const report = await runBenchmark(place, { ...flags, functions }, stop.signal, (line) => printer.say(line)).finally(

@@ -1,12 +1,12 @@
 /** `ayes check`: reads a history and says whether it is strictly serializable. */
 
-import type { Anomaly, ShownOperation, Verdict } from "../prove/history/verdict.js";
-import { jsonLine } from "../statements/json.js";
-import type { Command } from "../terminal/command.js";
-import { EXIT } from "../terminal/exit.js";
-import { type OutputFlags, type RemoteFlags, remote } from "../terminal/options.js";
-import { table } from "../terminal/table.js";
-import { harmless, paint, type View, viewOf } from "../terminal/view.js";
+import type { Anomaly, ShownOperation, Verdict } from "../../prove/history/verdict.js";
+import { jsonLine } from "../../statements/json.js";
+import type { Command } from "../../terminal/command.js";
+import { EXIT } from "../../terminal/exit.js";
+import { type OutputFlags, type RemoteFlags, remote } from "../../terminal/options.js";
+import { table } from "../../terminal/table.js";
+import { harmless, paint, type View, viewOf } from "../../terminal/view.js";
 
 const ABOUT = [
   "With one argument, checks whether a recorded history of client operations is strictly serializable. " +
@@ -29,7 +29,7 @@ export function addCheck(program: Command): void {
     .exitCodes("0 no anomaly found   1 not strictly serializable   2 invalid usage, or the file is not a history")
     .runs(async ([word = "", ...rest]: string[], flags: RemoteFlags) => {
       if (rest.length === 0) return check(word, flags);
-      const { runWords } = await import("./run-statement.js");
+      const { runWords } = await import("../run-statement.js");
       return runWords(["check", word, ...rest], flags, command);
     });
 }
@@ -37,8 +37,8 @@ export function addCheck(program: Command): void {
 /** Checks a file, or the standard input for `-`. Returns 0 for a good history and 1 for one with an anomaly. */
 async function check(file: string, flags: OutputFlags): Promise<number> {
   const [{ checkHistory }, { readHistory }] = await Promise.all([
-    import("../prove/history/check.js"),
-    import("../prove/history/read.js"),
+    import("../../prove/history/check.js"),
+    import("../../prove/history/read.js"),
   ]);
   const verdict = checkHistory(await readHistory(file));
   const text = flags.json ? jsonLine(verdict) : verdictText(viewOf(process.stdout, flags, "ayes "), verdict);

@@ -7,14 +7,14 @@ import {
   measureLatency,
   type Protocol,
   theoryOf,
-} from "../prove/comparison/costs.js";
-import { coordinatorDies, type Death } from "../prove/comparison/death.js";
-import type { Command } from "../terminal/command.js";
-import { open } from "../terminal/engine.js";
-import { count, output } from "../terminal/options.js";
-import { showTask } from "../terminal/progress.js";
-import { table } from "../terminal/table.js";
-import { paint, type View, viewOf } from "../terminal/view.js";
+} from "../../prove/comparison/costs.js";
+import { coordinatorDies, type Death } from "../../prove/comparison/death.js";
+import type { Command } from "../../terminal/command.js";
+import { open } from "../../terminal/engine.js";
+import { count, output } from "../../terminal/options.js";
+import { showTask } from "../../terminal/progress.js";
+import { table } from "../../terminal/table.js";
+import { paint, type View, viewOf } from "../../terminal/view.js";
 
 type CompareFlags = {
   replicas: number;

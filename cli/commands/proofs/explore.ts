@@ -1,15 +1,15 @@
 /** `ayes explore`: visits every state that a small cluster, or a published specification, can reach. */
 
 import { writeFileSync } from "node:fs";
-import { messageOf } from "../../runtime/api/thrown.js";
-import type { ClusterReport, ExplorationReport, Progress, SpecificationName } from "../prove/exploration/report.js";
-import { TooManyStates } from "../prove/exploration/transition-system.js";
-import type { Command } from "../terminal/command.js";
-import { count, none, output } from "../terminal/options.js";
-import { Problem } from "../terminal/problem.js";
-import { table } from "../terminal/table.js";
-import { paint, type View, viewOf } from "../terminal/view.js";
-import { savePage } from "./saved-page.js";
+import { messageOf } from "../../../runtime/support/thrown-values.js";
+import type { ClusterReport, ExplorationReport, Progress, SpecificationName } from "../../prove/exploration/report.js";
+import { TooManyStates } from "../../prove/exploration/transition-system.js";
+import type { Command } from "../../terminal/command.js";
+import { count, none, output } from "../../terminal/options.js";
+import { Problem } from "../../terminal/problem.js";
+import { table } from "../../terminal/table.js";
+import { paint, type View, viewOf } from "../../terminal/view.js";
+import { savePage } from "../saved-page.js";
 
 type ExploreFlags = {
   participants?: number;
@@ -77,7 +77,7 @@ async function explore(flags: ExploreFlags): Promise<number> {
 }
 
 async function exploreThreePhase(flags: ExploreFlags, view: View): Promise<number> {
-  const { exploreProcesses } = await import("../prove/exploration/report.js");
+  const { exploreProcesses } = await import("../../prove/exploration/report.js");
   const { processes = REPLICAS, crashes = CRASHES, rounds = ROUNDS, partition = false } = flags;
   const report = showing(flags, (progress) => exploreProcesses({ processes, crashes, rounds, partition }, progress));
   keep(flags.keep, report.violation?.conversation ?? null);
@@ -95,7 +95,7 @@ const THREE_PHASE =
   "processes reach a decision.";
 
 async function exploreCore(flags: ExploreFlags, view: View): Promise<number> {
-  const { exploreCluster } = await import("../prove/exploration/report.js");
+  const { exploreCluster } = await import("../../prove/exploration/report.js");
   const { participants = REPLICAS, crashes = CRASHES, transactions = 1, register } = flags;
   const options = { participants, crashes, transactions, ...(register && { register }) };
   const report = showing(flags, (progress) => exploreCluster(options, progress));
@@ -115,7 +115,7 @@ async function exploreCore(flags: ExploreFlags, view: View): Promise<number> {
 }
 
 async function explorePublished(spec: SpecificationName, flags: ExploreFlags, view: View): Promise<number> {
-  const { exploreSpecification } = await import("../prove/exploration/report.js");
+  const { exploreSpecification } = await import("../../prove/exploration/report.js");
   const { participants = REPLICAS } = flags;
   const report = showing(flags, (progress) => exploreSpecification(spec, participants, progress));
   if (view.json) return printJson({ spec, participants }, report);

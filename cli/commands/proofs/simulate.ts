@@ -1,20 +1,20 @@
 /** `ayes simulate`: runs many seeds to find a broken promise, or one seed to show what happens in it. */
 
-import type { Membership } from "../../runtime/api/config.js";
-import type { Trace } from "../../runtime/api/tracing-api.js";
-import type { Violation } from "../prove/simulation/judge.js";
-import type { RunKind, Totals } from "../prove/simulation/many-worker.js";
-import type { Mix, Plan } from "../prove/simulation/plan.js";
-import type { Run } from "../prove/simulation/run.js";
-import type { Seen } from "../prove/traces.js";
-import { counted } from "../terminal/amounts.js";
-import type { Command } from "../terminal/command.js";
-import { count, MEMBERSHIP, type OutputFlags, output, protocolMix, seed } from "../terminal/options.js";
-import { Problem } from "../terminal/problem.js";
-import { Stopper } from "../terminal/signals.js";
-import { table } from "../terminal/table.js";
-import { paint, type View, viewOf } from "../terminal/view.js";
-import { savePage } from "./saved-page.js";
+import type { Trace } from "../../../runtime/api/cluster/tracing.js";
+import type { Membership } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import type { Violation } from "../../prove/simulation/checks/judge.js";
+import type { RunKind, Totals } from "../../prove/simulation/many-worker.js";
+import type { Mix, Plan } from "../../prove/simulation/plan.js";
+import type { Run } from "../../prove/simulation/run.js";
+import type { Seen } from "../../prove/traces.js";
+import { counted } from "../../terminal/amounts.js";
+import type { Command } from "../../terminal/command.js";
+import { count, MEMBERSHIP, type OutputFlags, output, protocolMix, seed } from "../../terminal/options.js";
+import { Problem } from "../../terminal/problem.js";
+import { Stopper } from "../../terminal/signals.js";
+import { table } from "../../terminal/table.js";
+import { paint, type View, viewOf } from "../../terminal/view.js";
+import { savePage } from "../saved-page.js";
 
 type SimulateFlags = OutputFlags & {
   seeds?: number;
@@ -121,10 +121,10 @@ function kindsOf({ protocol, membership, register }: SimulateFlags): typeof ALL 
 /** Loads what runs one seed: help does without it. */
 async function loadSimulator() {
   const [{ planOf }, { minimize }, { simulate: run }, { tracesIn }] = await Promise.all([
-    import("../prove/simulation/plan.js"),
-    import("../prove/simulation/minimize.js"),
-    import("../prove/simulation/run.js"),
-    import("../prove/traces.js"),
+    import("../../prove/simulation/plan.js"),
+    import("../../prove/simulation/minimize.js"),
+    import("../../prove/simulation/run.js"),
+    import("../../prove/traces.js"),
   ]);
   /** Runs a plan, and saves its transactions if a file is named, first those that the violation names. */
   const play = (plan: Plan, html: string | undefined, trace: ((line: string) => void) | undefined): Run => {
@@ -176,7 +176,7 @@ async function many(flags: SimulateFlags, kind: RunKind, view: View): Promise<nu
   const { seeds = SEEDS, from = 1 } = flags;
   if (from + seeds > HIGHEST_SEED) throw new Problem(`--from plus --seeds must be at most ${HIGHEST_SEED}`);
   const stop = new Stopper();
-  const { runSwarm } = await import("../prove/simulation/many-fleet.js");
+  const { runSwarm } = await import("../../prove/simulation/many-fleet.js");
   const start = performance.now();
   const totals = await runSwarm({ first: from, count: seeds, ...kind }, () => stop.asked);
   stop.forget();

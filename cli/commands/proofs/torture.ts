@@ -1,15 +1,15 @@
 /** `ayes torture`: injects faults into a cluster of its own under load, and checks whether it kept its promises. */
 
 import { randomInt } from "node:crypto";
-import type { Mix } from "../prove/simulation/plan.js";
-import { reportOf, reportText } from "../prove/torture/report.js";
-import { showScreen } from "../prove/torture/screen.js";
-import { Printer } from "../statements/printer.js";
-import type { Command } from "../terminal/command.js";
-import { EXIT } from "../terminal/exit.js";
-import { count, minutes, type OutputFlags, output, protocolMix } from "../terminal/options.js";
-import { Stopper } from "../terminal/signals.js";
-import { viewOf } from "../terminal/view.js";
+import type { Mix } from "../../prove/simulation/plan.js";
+import { reportOf, reportText } from "../../prove/torture/report.js";
+import { showScreen } from "../../prove/torture/screen.js";
+import { Printer } from "../../statements/printer.js";
+import type { Command } from "../../terminal/command.js";
+import { EXIT } from "../../terminal/exit.js";
+import { count, minutes, type OutputFlags, output, protocolMix } from "../../terminal/options.js";
+import { Stopper } from "../../terminal/signals.js";
+import { viewOf } from "../../terminal/view.js";
 
 type TortureFlags = OutputFlags & {
   minutes: number;
@@ -48,8 +48,8 @@ async function torture(flags: TortureFlags): Promise<number> {
   const printer = new Printer(viewOf(process.stdout, flags, "ayes "));
   const watched = process.stderr.isTTY && !flags.quiet;
   const [{ Board }, { torture: run }] = await Promise.all([
-    import("../prove/torture/board.js"),
-    import("../prove/torture/torture.js"),
+    import("../../prove/torture/board.js"),
+    import("../../prove/torture/torture.js"),
   ]);
   const board = new Board(minutes * MINUTE_MS, (line) => watched || printer.say(line));
   const stop = new Stopper();

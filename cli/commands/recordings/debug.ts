@@ -2,8 +2,9 @@
 
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
-import type { Key } from "../../runtime/api/composite.js";
-import { AyesError, withoutAdvice } from "../../runtime/api/errors.js";
+import type { Trace, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
+import type { Key } from "../../../runtime/api/composite-keys.js";
+import { AyesError, withoutAdvice } from "../../../runtime/api/errors.js";
 import type {
   History,
   Past,
@@ -12,22 +13,21 @@ import type {
   PastMoment,
   PastNode,
   PastValue,
-} from "../../runtime/api/past-api.js";
-import type { Trace, TraceSummary } from "../../runtime/api/tracing-api.js";
-import { jsonLine } from "../statements/json.js";
-import { Printer } from "../statements/printer.js";
-import { shown } from "../statements/status.js";
-import { counted } from "../terminal/amounts.js";
-import type { Command } from "../terminal/command.js";
-import { urlOf } from "../terminal/engine.js";
-import { EXIT } from "../terminal/exit.js";
-import { count, none, type OutputFlags, output, port } from "../terminal/options.js";
-import { Problem } from "../terminal/problem.js";
-import { stopSignal } from "../terminal/signals.js";
-import { table } from "../terminal/table.js";
-import { colouredOnly, harmless, paint, type View, viewOf } from "../terminal/view.js";
+} from "../../../runtime/engines/cluster/history/types.js";
+import { shown } from "../../statements/families/status.js";
+import { jsonLine } from "../../statements/json.js";
+import { Printer } from "../../statements/printer.js";
+import { counted } from "../../terminal/amounts.js";
+import type { Command } from "../../terminal/command.js";
+import { urlOf } from "../../terminal/engine.js";
+import { EXIT } from "../../terminal/exit.js";
+import { count, none, type OutputFlags, output, port } from "../../terminal/options.js";
+import { Problem } from "../../terminal/problem.js";
+import { stopSignal } from "../../terminal/signals.js";
+import { table } from "../../terminal/table.js";
+import { colouredOnly, harmless, paint, type View, viewOf } from "../../terminal/view.js";
+import { servePast } from "../serving.js";
 import { entriesOf } from "./recording-file.js";
-import { servePast } from "./serving.js";
 
 type DebugFlags = OutputFlags & {
   at?: number;
@@ -84,10 +84,10 @@ async function debug(place: string, flags: DebugFlags): Promise<number> {
 
 async function historyOf(place: string): Promise<History> {
   if (isRecording(place)) {
-    const { historyOfRecording } = await import("../../runtime/history/recorded-history.js");
+    const { historyOfRecording } = await import("../../../runtime/engines/cluster/history/recorded-history.js");
     return historyOfRecording(place, entriesOf(place));
   }
-  const { historyOfFolder } = await import("../../runtime/history/folder-history.js");
+  const { historyOfFolder } = await import("../../../runtime/engines/cluster/history/folder-history.js");
   return historyOfFolder(resolve(place));
 }
 
@@ -97,7 +97,7 @@ async function traceIn(place: string, txn: string): Promise<{ trace: Trace; node
     const history = await historyOf(place);
     return { trace: history.trace(txn), nodes: history.past.nodes };
   }
-  const { traceOfFolder } = await import("../../runtime/history/folder-history.js");
+  const { traceOfFolder } = await import("../../../runtime/engines/cluster/history/folder-history.js");
   return traceOfFolder(resolve(place), txn);
 }
 

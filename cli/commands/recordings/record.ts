@@ -2,17 +2,17 @@
 
 import type { IncomingMessage } from "node:http";
 import { json } from "node:stream/consumers";
-import { tlsIn } from "../../runtime/api/connect-options.js";
-import type { ErrorCode } from "../../runtime/api/error-table.js";
-import { AyesError } from "../../runtime/api/errors.js";
-import { jsonLine } from "../statements/json.js";
-import { bytesText, counted } from "../terminal/amounts.js";
-import type { Command } from "../terminal/command.js";
-import { credentialsFor } from "../terminal/credentials.js";
-import { EXIT } from "../terminal/exit.js";
-import { positive, type RemoteFlags, remote } from "../terminal/options.js";
-import { placeOf } from "../terminal/place.js";
-import { onStopSignal } from "../terminal/signals.js";
+import { tlsIn } from "../../../runtime/api/connect-options.js";
+import type { ErrorCode } from "../../../runtime/api/error-codes.js";
+import { AyesError } from "../../../runtime/api/errors.js";
+import { jsonLine } from "../../statements/json.js";
+import { bytesText, counted } from "../../terminal/amounts.js";
+import type { Command } from "../../terminal/command.js";
+import { credentialsFor } from "../../terminal/credentials.js";
+import { EXIT } from "../../terminal/exit.js";
+import { positive, type RemoteFlags, remote } from "../../terminal/options.js";
+import { placeOf } from "../../terminal/place.js";
+import { onStopSignal } from "../../terminal/signals.js";
 import { RecordingFile } from "./recording-file.js";
 
 type RecordFlags = RemoteFlags & { seconds?: number };

@@ -1,9 +1,9 @@
 /** Writes and reads recordings: one entry a line, read up to the last whole line. */
 
 import { closeSync, createReadStream, openSync, writeSync } from "node:fs";
-import type { RecordingEntry } from "../../runtime/api/recording.js";
-import { localProblem } from "../terminal/local-problem.js";
-import { Problem } from "../terminal/problem.js";
+import type { RecordingEntry } from "../../../runtime/api/cluster/recording.js";
+import { localProblem } from "../../terminal/local-problem.js";
+import { Problem } from "../../terminal/problem.js";
 
 /** Only its owner may read it: it holds all data that went through the cluster meanwhile. */
 const MODE = 0o600;
@@ -49,7 +49,7 @@ export class RecordingFile {
 
 /** Reads the entries of a file. Its writer may have been killed: text behind the last line end is left out. */
 export async function* entriesOf(path: string): AsyncIterable<RecordingEntry> {
-  const { entryIn } = await import("../../runtime/api/recording.js");
+  const { entryIn } = await import("../../../runtime/api/cluster/recording.js");
   let number = 0;
   for await (const line of wholeLines(path)) {
     number += 1;

@@ -1,15 +1,15 @@
 /** `ayes replay`: runs a recording again, node by node and turn by turn, and compares the results. */
 
-import { messageOf } from "../../runtime/api/thrown.js";
-import type { Difference, NodeReport, Rerun } from "../../runtime/history/rerun.js";
-import { jsonLine } from "../statements/json.js";
-import { counted } from "../terminal/amounts.js";
-import type { Command } from "../terminal/command.js";
-import { EXIT } from "../terminal/exit.js";
-import { type OutputFlags, output } from "../terminal/options.js";
-import { Problem } from "../terminal/problem.js";
-import { table } from "../terminal/table.js";
-import { harmless, type View, viewOf } from "../terminal/view.js";
+import type { Difference, NodeReport, Rerun } from "../../../runtime/engines/cluster/history/rerun.js";
+import { messageOf } from "../../../runtime/support/thrown-values.js";
+import { jsonLine } from "../../statements/json.js";
+import { counted } from "../../terminal/amounts.js";
+import type { Command } from "../../terminal/command.js";
+import { EXIT } from "../../terminal/exit.js";
+import { type OutputFlags, output } from "../../terminal/options.js";
+import { Problem } from "../../terminal/problem.js";
+import { table } from "../../terminal/table.js";
+import { harmless, type View, viewOf } from "../../terminal/view.js";
 import { entriesOf } from "./recording-file.js";
 
 const HEADER = ["node", "lives", "turns", "unheard", "log", "keys", "in doubt", "data", "state"];
@@ -43,7 +43,7 @@ async function replay(path: string, flags: OutputFlags): Promise<number> {
 }
 
 async function rerun(path: string): Promise<Difference | NodeReport[]> {
-  const { Rerun } = await import("../../runtime/history/rerun.js");
+  const { Rerun } = await import("../../../runtime/engines/cluster/history/rerun.js");
   let run: Rerun | undefined;
   for await (const entry of entriesOf(path)) {
     if (!run) run = begun(() => new Rerun(entry), path);

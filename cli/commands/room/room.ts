@@ -15,9 +15,9 @@ import { DEFAULT_PORT, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { clientSetting } from "../../terminal/settings-file.js";
 import { stopSignal } from "../../terminal/signals.js";
-import { logTo } from "../log.js";
+import { logTo } from "../server/log.js";
+import { showRequest } from "../server/up.js";
 import { serve } from "../serving.js";
-import { showRequest } from "../up.js";
 import { ownAddress } from "./own-address.js";
 
 type Address = { host: string; port: number | undefined };

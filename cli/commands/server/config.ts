@@ -1,13 +1,13 @@
 /** `ayes config`: shows the options that `ayes up` would run with, and where each value comes from. */
 
 import type { Option } from "commander";
-import { jsonLine } from "../statements/json.js";
-import type { Command } from "../terminal/command.js";
-import { EXIT } from "../terminal/exit.js";
-import { besides, isFlagged, nameOf, takeOptions, upIn } from "../terminal/option-sources.js";
-import { clientSetting } from "../terminal/settings-file.js";
-import { table } from "../terminal/table.js";
-import { viewOf } from "../terminal/view.js";
+import { jsonLine } from "../../statements/json.js";
+import type { Command } from "../../terminal/command.js";
+import { EXIT } from "../../terminal/exit.js";
+import { besides, isFlagged, nameOf, takeOptions, upIn } from "../../terminal/option-sources.js";
+import { clientSetting } from "../../terminal/settings-file.js";
+import { table } from "../../terminal/table.js";
+import { viewOf } from "../../terminal/view.js";
 
 type OptionRow = { name: string; value: unknown; source: string };
 

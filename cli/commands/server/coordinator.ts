@@ -2,9 +2,9 @@
 
 import { resolve } from "node:path";
 import { InvalidArgumentError, Option } from "commander";
-import type { Command } from "../terminal/command.js";
-import { CHAOS, count, none, port, protocol, withRegister } from "../terminal/options.js";
-import { Problem } from "../terminal/problem.js";
+import type { Command } from "../../terminal/command.js";
+import { CHAOS, count, none, port, protocol, withRegister } from "../../terminal/options.js";
+import { Problem } from "../../terminal/problem.js";
 import { withLog } from "./log.js";
 import { type UpFlags, up } from "./up.js";
 
@@ -58,8 +58,8 @@ export function addCoordinator(program: Command): void {
 
 /** Throws unless the folder knows where the participants are. */
 async function requireKnown(folder: string): Promise<void> {
-  const { isFile } = await import("../../storage/guard.js");
-  const { readShape, SHAPE_FILE } = await import("../../runtime/api/config.js");
+  const { isFile } = await import("../../../storage/guard.js");
+  const { readShape, SHAPE_FILE } = await import("../../../runtime/engines/cluster/data-folder/cluster-file.js");
   if (isFile(resolve(folder, SHAPE_FILE)) && readShape(folder, {}).machines) return;
   throw new Problem(
     `the data folder ${folder} has no list of participants. Pass their addresses with --participants ` +

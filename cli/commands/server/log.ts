@@ -2,9 +2,9 @@
 
 import { closeSync, fstatSync, openSync, readlinkSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
-import type { Log } from "../../runtime/api/log.js";
-import type { Command } from "../terminal/command.js";
-import { viewOf } from "../terminal/view.js";
+import type { Log } from "../../../runtime/api/log.js";
+import type { Command } from "../../terminal/command.js";
+import { viewOf } from "../../terminal/view.js";
 
 const LOG_LEVELS = ["debug", "info", "warn", "error", "silent"] as const;
 export const LOG_FORMATS = ["text", "json"] as const;
@@ -29,7 +29,7 @@ export async function logTo(
   { logLevel, logFormat }: LogFlags,
   usual: (typeof LOG_LEVELS)[number],
 ): Promise<Log> {
-  const { loggerOf } = await import("../terminal/logger.js");
+  const { loggerOf } = await import("../../terminal/logger.js");
   return loggerOf({
     level: logLevel ?? usual,
     format: logFormat ?? (stream.isTTY ? "text" : "json"),

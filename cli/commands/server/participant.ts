@@ -1,8 +1,8 @@
 /** `ayes participant`: keeps one replica of a cluster whose coordinator is on another machine. */
 
-import type { Command } from "../terminal/command.js";
-import type { OutputFlags } from "../terminal/options.js";
-import { stopSignal } from "../terminal/signals.js";
+import type { Command } from "../../terminal/command.js";
+import type { OutputFlags } from "../../terminal/options.js";
+import { stopSignal } from "../../terminal/signals.js";
 import { endsWithTerminal, type LogFlags, logTo, ServiceLog, withLog } from "./log.js";
 
 type ParticipantFlags = LogFlags &
@@ -33,7 +33,7 @@ async function participate({ id, listen, data, cert, chaos, json, ...flags }: Pa
   const output = new ServiceLog();
   const log = await logTo(output, flags, "info");
   output.listen(log);
-  const { startParticipant } = await import("../../runtime/participant.js");
+  const { startParticipant } = await import("../../../runtime/server/replica-server.js");
   const { url, close } = await startParticipant({ id, listen, data, cert, chaos, log });
   process.stdout.write(json ? `${JSON.stringify({ ready: url })}\n` : `ready ${url}\n`);
   await stopping;

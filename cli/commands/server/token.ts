@@ -2,16 +2,16 @@
 
 import { resolve } from "node:path";
 import { Option } from "commander";
-import type { Role } from "../../runtime/api/grant.js";
-import type { Token } from "../../runtime/server/access/token-file.js";
-import { keyIn } from "../statements/arguments.js";
-import { jsonLine } from "../statements/json.js";
-import type { Command } from "../terminal/command.js";
-import { EXIT } from "../terminal/exit.js";
-import { configurable, upIn } from "../terminal/option-sources.js";
-import { collect, type OutputFlags, span } from "../terminal/options.js";
-import { table } from "../terminal/table.js";
-import { type View, viewOf } from "../terminal/view.js";
+import type { Role } from "../../../runtime/engines/calls/roles.js";
+import type { Token } from "../../../runtime/server/access/token-file.js";
+import { jsonLine } from "../../statements/json.js";
+import { keyIn } from "../../statements/parsing/arguments.js";
+import type { Command } from "../../terminal/command.js";
+import { EXIT } from "../../terminal/exit.js";
+import { configurable, upIn } from "../../terminal/option-sources.js";
+import { collect, type OutputFlags, span } from "../../terminal/options.js";
+import { table } from "../../terminal/table.js";
+import { type View, viewOf } from "../../terminal/view.js";
 
 type TokenFlags = OutputFlags & { data?: string };
 type AddFlags = TokenFlags & { role: Role; prefix?: readonly string[]; expires?: number };
@@ -62,7 +62,7 @@ export function addToken(program: Command): void {
 
 /** The secret goes to the standard output alone, so that a shell can keep it. It is not shown again. */
 async function makeToken(name: string, { role, prefix, expires, ...flags }: AddFlags): Promise<number> {
-  const desk = await import("../../runtime/server/access/token-desk.js");
+  const desk = await import("../../../runtime/server/access/token-desk.js");
   const prefixes = prefix?.map((text) => keyIn(text, "the prefix"));
   const expiresAt = expires === undefined ? undefined : Date.now() + expires;
   const { token, secret } = await desk.addToken(folderOf(flags), { name, role, prefixes, expiresAt });
@@ -75,8 +75,8 @@ async function makeToken(name: string, { role, prefix, expires, ...flags }: AddF
 }
 
 async function listTokens(flags: TokenFlags): Promise<number> {
-  const { readTokens } = await import("../../runtime/server/access/token-file.js");
-  const { requireFolder } = await import("../../runtime/server/access/token-desk.js");
+  const { readTokens } = await import("../../../runtime/server/access/token-file.js");
+  const { requireFolder } = await import("../../../runtime/server/access/token-desk.js");
   const folder = folderOf(flags);
   requireFolder(folder);
   const tokens = readTokens(folder);
@@ -88,7 +88,7 @@ async function listTokens(flags: TokenFlags): Promise<number> {
 }
 
 async function removeToken(name: string, flags: TokenFlags): Promise<number> {
-  const desk = await import("../../runtime/server/access/token-desk.js");
+  const desk = await import("../../../runtime/server/access/token-desk.js");
   await desk.removeToken(folderOf(flags), name);
   const said = flags.json ? jsonLine({ removed: name }) : `token ${name} was removed and no longer grants access`;
   if (flags.json || !flags.quiet) process.stdout.write(`${said}\n`);

@@ -2,23 +2,23 @@
 
 import { resolve } from "node:path";
 import { Option } from "commander";
-import type { Cluster } from "../../runtime/api/api.js";
-import { compact } from "../../runtime/api/compact.js";
-import type { Log } from "../../runtime/api/log.js";
-import type { RecordingEntry } from "../../runtime/api/recording.js";
-import type { Place } from "../../runtime/server/http/place.js";
-import { whyAway } from "../statements/status.js";
-import type { Command } from "../terminal/command.js";
-import { type OpenOptions, open } from "../terminal/engine.js";
-import { configurable } from "../terminal/option-sources.js";
-import { clusterOptions, count, type OutputFlags, port } from "../terminal/options.js";
-import { DEFAULT_PORT } from "../terminal/place.js";
-import { Problem } from "../terminal/problem.js";
-import { stopSignal } from "../terminal/signals.js";
-import { harmless } from "../terminal/view.js";
+import type { RecordingEntry } from "../../../runtime/api/cluster/recording.js";
+import type { Log } from "../../../runtime/api/log.js";
+import type { Cluster } from "../../../runtime/api/operations.js";
+import type { Place } from "../../../runtime/server/http/place.js";
+import { compact } from "../../../runtime/support/defined-properties.js";
+import { whyAway } from "../../statements/families/status.js";
+import type { Command } from "../../terminal/command.js";
+import { type OpenOptions, open } from "../../terminal/engine.js";
+import { configurable } from "../../terminal/option-sources.js";
+import { clusterOptions, count, type OutputFlags, port } from "../../terminal/options.js";
+import { DEFAULT_PORT } from "../../terminal/place.js";
+import { Problem } from "../../terminal/problem.js";
+import { stopSignal } from "../../terminal/signals.js";
+import { harmless } from "../../terminal/view.js";
+import { RecordingFile } from "../recordings/recording-file.js";
+import { type Entrance, listenFirst } from "../serving.js";
 import { endsWithTerminal, type LogFlags, logTo, ServiceLog, withLog } from "./log.js";
-import { RecordingFile } from "./recording-file.js";
-import { type Entrance, listenFirst } from "./serving.js";
 
 type LimitFlags = { maxConnections?: number; maxConnectionsPerSource?: number; maxStreams?: number };
 export type UpFlags = Omit<OpenOptions, "record" | "log"> &
@@ -82,10 +82,11 @@ export async function up(flags: UpFlags): Promise<number> {
   const { retain, record, quiet, showRequests, options } = partsOf(flags);
   const folder = resolve(options.data ?? "ayes-data");
   const stopping = stopSignal(endsWithTerminal() ? undefined : ["SIGINT", "SIGTERM"]);
-  const { requireFree } = await import("../../runtime/cluster/lock-file.js");
+  const { requireFree } = await import("../../../runtime/engines/cluster/data-folder/lock-file.js");
   requireFree(folder);
   // Before it listens: tokens lie in the folder, too.
-  if (options.mustExist) (await import("../../runtime/upkeep/folder-checks.js")).requireMounted(folder);
+  if (options.mustExist)
+    (await import("../../../runtime/engines/cluster/maintenance/folder-checks.js")).requireMounted(folder);
   const output = new ServiceLog();
   const log = await logTo(output, flags, quiet ? "silent" : "info");
   output.listen(log);
@@ -172,7 +173,7 @@ function placeIn({ port = DEFAULT_PORT, host, tlsCert: cert, tlsKey: key }: UpFl
 
 /** Opens a file for a recording. */
 async function recordingIn(path: string): Promise<{ take(entry: RecordingEntry): void; close(): void }> {
-  const { lineOf } = await import("../../runtime/api/recording.js");
+  const { lineOf } = await import("../../../runtime/api/cluster/recording.js");
   const file = new RecordingFile(path);
   return { take: (entry) => file.take(lineOf(entry)), close: () => file.close() };
 }

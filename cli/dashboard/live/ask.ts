@@ -1,7 +1,7 @@
 /** Sends requests to the cluster that serves this page, and turns refusals into errors. */
 
 import { signal } from "@preact/signals";
-import type { ErrorCode } from "../../../runtime/api/error-table.js";
+import type { ErrorCode } from "../../../runtime/api/error-codes.js";
 
 /** An error that the cluster has answered. */
 export class Refusal extends Error {

@@ -2,7 +2,7 @@
 
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { Cast, Ballot as Whole } from "../../../runtime/api/ballot-api.js";
+import type { Cast, Ballot as Whole } from "../../../runtime/api/cluster/ballots.js";
 import { ask, type Refusal, tell } from "./ask.js";
 import { hurry } from "./cluster.js";
 import { usePolled } from "./polled.js";

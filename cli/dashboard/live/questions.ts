@@ -1,7 +1,7 @@
 /** Questions that people vote on: texts that are put together with the name of their author, and how each one went. */
 
 import type { Operation as CoreOperation } from "../../../actors/transaction.js";
-import type { Trace, TraceSummary } from "../../../runtime/api/tracing-api.js";
+import type { Trace, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import { type Diagram, diagramOf } from "../../diagram/diagram.js";
 import { ask, part } from "./ask.js";
 

@@ -1,8 +1,8 @@
 /** The session of this page: its rights, signing in and out. Views offer only what the session may do. */
 
 import { signal } from "@preact/signals";
-import { type Call, lackFor } from "../../../runtime/api/calls.js";
-import type { Grant } from "../../../runtime/api/grant.js";
+import type { Grant } from "../../../runtime/engines/calls/roles.js";
+import { type Call, lackFor } from "../../../runtime/engines/calls/table.js";
 import { ask, isStranger, tell } from "./ask.js";
 
 type Session = Grant & { chaos: boolean; name?: string };

@@ -1,6 +1,6 @@
 /** Words, colours and reasons for the states of nodes. */
 
-import type { InDoubtStatus, NodeStatus } from "../../../runtime/api/api.js";
+import type { InDoubtStatus, NodeStatus } from "../../../runtime/api/operations.js";
 
 export type Tone = "good" | "warn" | "bad";
 type Condition = { word: string; tone: Tone; why: string | undefined };

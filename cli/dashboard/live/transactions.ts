@@ -1,7 +1,7 @@
 /** Keeps the list of the latest transactions up to date while its view is open. */
 
 import { useEffect, useState } from "preact/hooks";
-import type { TraceEvent, TraceSummary } from "../../../runtime/api/tracing-api.js";
+import type { TraceEvent, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import { ask, type Refusal } from "./ask.js";
 
 /** The filter of the list, as the cluster takes it: parts of ids, keys, reasons and more. */

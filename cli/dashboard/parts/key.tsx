@@ -1,6 +1,6 @@
 /** Writes keys and values: text as it is, everything else as JSON. */
 
-import type { Key } from "../../../runtime/api/api.js";
+import type { Key } from "../../../runtime/api/operations.js";
 import { Text } from "./text.js";
 
 /** A value as it comes over HTTP. */

@@ -1,6 +1,6 @@
 /** Reads keys and values from fields as the prompt reads them. */
 
-import type { Key } from "../../../runtime/api/api.js";
+import type { Key } from "../../../runtime/api/operations.js";
 import { Refusal } from "../live/ask.js";
 
 /** `8` is a number and `{"x":1}` an object; what is not JSON is text. Throws a `Refusal`. */

@@ -1,7 +1,7 @@
 /** The frame around every view: title, navigation, and whether the cluster answers. */
 
 import { useEffect } from "preact/hooks";
-import type { HeldList } from "../../../runtime/api/stepping-api.js";
+import type { HeldList } from "../../../runtime/api/cluster/stepping.js";
 import { spanText } from "../../diagram/spans.js";
 import { ask, isStranger } from "../live/ask.js";
 import { cluster, heardAt, now, reachable } from "../live/cluster.js";

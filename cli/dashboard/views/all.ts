@@ -1,19 +1,19 @@
 /** All views, in the order of the navigation. A new one is a row here. */
 
 import type { ComponentType } from "preact";
-import type { Call } from "../../../runtime/api/calls.js";
+import type { Call } from "../../../runtime/engines/calls/table.js";
 import { cluster } from "../live/cluster.js";
 import { mayWithChaos } from "../live/session.js";
 import { ClusterView } from "./cluster.js";
 import { ReplicasView } from "./data.js";
 import { DoubtView, stuckDoubts } from "./doubt.js";
-import { JobsView } from "./jobs.js";
+import { JobsView } from "./jobs/jobs.js";
 import { LabView } from "./lab.js";
 import { LoadView } from "./load.js";
 import { PastView } from "./past.js";
 import { StepView } from "./step.js";
 import { TransactionsView } from "./transactions.js";
-import { openBallots, VoteView } from "./vote.js";
+import { openBallots, VoteView } from "./voting/vote.js";
 
 /** A part of the dashboard with an address of its own: `#/NAME` or `#/NAME/SUBJECT`. */
 export type View = {

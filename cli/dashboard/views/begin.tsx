@@ -2,9 +2,9 @@
 
 import { signal } from "@preact/signals";
 import { useState } from "preact/hooks";
-import type { NodeStatus, Result, Status } from "../../../runtime/api/api.js";
+import type { TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import { explain } from "../../../runtime/api/errors.js";
-import type { TraceSummary } from "../../../runtime/api/tracing-api.js";
+import type { NodeStatus, Result, Status } from "../../../runtime/api/operations.js";
 import { spanText } from "../../diagram/spans.js";
 import { ask, part, type Refusal, tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";

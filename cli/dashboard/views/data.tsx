@@ -1,6 +1,6 @@
 /** Keys and files of all replicas side by side, with differences marked, and a line for statements. */
 
-import type { Key, NodeStatus } from "../../../runtime/api/api.js";
+import type { Key, NodeStatus } from "../../../runtime/api/operations.js";
 import { cluster } from "../live/cluster.js";
 import { usePolled } from "../live/polled.js";
 import { isAdmin } from "../live/session.js";

@@ -1,8 +1,8 @@
 /** Transactions in doubt: the nodes that each one waits for, its locks, and the requests that wait for it. */
 
 import type { ComponentChildren } from "preact";
-import type { InDoubtStatus, LockStatus, NodeStatus } from "../../../runtime/api/api.js";
-import type { Doubt } from "../../../runtime/api/doubt-api.js";
+import type { Doubt } from "../../../runtime/api/in-doubt.js";
+import type { InDoubtStatus, LockStatus, NodeStatus } from "../../../runtime/api/operations.js";
 import { spanText } from "../../diagram/spans.js";
 import { ask } from "../live/ask.js";
 import { cluster } from "../live/cluster.js";

@@ -1,7 +1,7 @@
 /** Forces a transaction in doubt to an outcome, with a reason, and shows where a forced outcome was wrong. */
 
 import { useState } from "preact/hooks";
-import type { Doubt, ForcedOutcome, Order } from "../../../runtime/api/doubt-api.js";
+import type { Doubt, ForcedOutcome, Order } from "../../../runtime/api/in-doubt.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
 import { part, tell } from "../live/ask.js";
 import { may } from "../live/session.js";

@@ -1,8 +1,8 @@
 /** The links between nodes, and which of them are cut or slow. */
 
 import { useState } from "preact/hooks";
-import type { Status } from "../../../runtime/api/api.js";
-import type { LinkStatus } from "../../../runtime/api/disturbing-api.js";
+import type { LinkStatus } from "../../../runtime/api/cluster/fault-injection.js";
+import type { Status } from "../../../runtime/api/operations.js";
 import { spanText } from "../../diagram/spans.js";
 import { tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";

@@ -1,8 +1,15 @@
 /** Actions on a node, with chaos: crash it, now or at a point of the protocol, pause it, restart it. */
 
 import { useState } from "preact/hooks";
-import type { NodeStatus, Status } from "../../../runtime/api/api.js";
-import { type CrashPlan, POINTS, type Point, pointsOf, takesTargets, VOTE_NO } from "../../../runtime/api/faults.js";
+import {
+  type CrashPlan,
+  POINTS,
+  type Point,
+  pointsOf,
+  takesTargets,
+  VOTE_NO,
+} from "../../../runtime/api/cluster/crash-points.js";
+import type { NodeStatus, Status } from "../../../runtime/api/operations.js";
 import { part, tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";
 import { conditionOf } from "../live/states.js";

@@ -1,8 +1,15 @@
 /** A cluster that does not run, step by step: a slider through its commits or turns, with nodes, locks and values. */
 
 import { useEffect, useState } from "preact/hooks";
-import type { Key } from "../../../runtime/api/api.js";
-import type { Past, PastDoubt, PastLock, PastMoment, PastNode, PastValue } from "../../../runtime/api/past-api.js";
+import type { Key } from "../../../runtime/api/operations.js";
+import type {
+  Past,
+  PastDoubt,
+  PastLock,
+  PastMoment,
+  PastNode,
+  PastValue,
+} from "../../../runtime/engines/cluster/history/types.js";
 import { ask, type Refusal } from "../live/ask.js";
 import { many } from "../parts/amounts.js";
 import { keyText, type Shown, valueText } from "../parts/key.js";

@@ -1,7 +1,7 @@
 /** Loads the same page of keys or files from every replica, and puts them side by side. */
 
-import type { Key } from "../../../runtime/api/api.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
+import type { Key } from "../../../runtime/api/operations.js";
 import { ask } from "../live/ask.js";
 import { bytesText } from "../parts/amounts.js";
 import { keyText, type Shown, valueText } from "../parts/key.js";

@@ -1,8 +1,8 @@
 /** Steps through the protocol by hand: lists held messages and writes, each with a button that releases it. */
 
 import { useRef, useState } from "preact/hooks";
-import type { Held, HeldList } from "../../../runtime/api/stepping-api.js";
-import type { Trace } from "../../../runtime/api/tracing-api.js";
+import type { Held, HeldList } from "../../../runtime/api/cluster/stepping.js";
+import type { Trace } from "../../../runtime/api/cluster/tracing.js";
 import { type Diagram, diagramOf } from "../../diagram/diagram.js";
 import type { Item as Shown } from "../../diagram/drawing.js";
 import { ask, part, type Refusal, tell } from "../live/ask.js";

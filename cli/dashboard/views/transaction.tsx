@@ -1,7 +1,7 @@
 /** One transaction: its picture, its costs beside the theory, and the reason of its end. */
 
 import { useEffect, useState } from "preact/hooks";
-import type { Trace, TraceSummary } from "../../../runtime/api/tracing-api.js";
+import type { Trace, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import { type Diagram, diagramOf } from "../../diagram/diagram.js";
 import { ask, part } from "../live/ask.js";
 import { cluster } from "../live/cluster.js";

@@ -1,8 +1,8 @@
 /** The latest transactions, filtered, as they come; each opens as a picture. */
 
 import { useEffect, useState } from "preact/hooks";
+import type { TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import { causeOf } from "../../../runtime/api/errors.js";
-import type { TraceSummary } from "../../../runtime/api/tracing-api.js";
 import { spanText } from "../../diagram/spans.js";
 import { cluster } from "../live/cluster.js";
 import { type Filter, type TransactionList, useTransactions } from "../live/transactions.js";

@@ -3,8 +3,8 @@
 import { existsSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
-import type { Cluster } from "../../../runtime/api/api.js";
-import { programOf } from "../../../runtime/node/programs.js";
+import type { Cluster } from "../../../runtime/api/operations.js";
+import { programOf } from "../../../runtime/support/entry-files.js";
 import { type Board, count, drive, type Load, newTally, type Tally } from "./load.js";
 import { mergeHistories, type TapeFile, Tapes } from "./tape.js";
 import type { WorkerTask } from "./worker.js";

@@ -1,7 +1,7 @@
 /** Reports a benchmark: rates, latencies, aborts, and the cost of each transaction. */
 
 import type { RecordableHistogram } from "node:perf_hooks";
-import type { Status } from "../../../runtime/api/api.js";
+import type { Status } from "../../../runtime/api/operations.js";
 import { table } from "../../terminal/table.js";
 import { paint, type View } from "../../terminal/view.js";
 import type { Load, Tally } from "./load.js";

@@ -3,7 +3,7 @@
 import { createReadStream, createWriteStream } from "node:fs";
 import { createInterface } from "node:readline";
 import { pipeline } from "node:stream/promises";
-import type { Result } from "../../../runtime/api/api.js";
+import type { Result } from "../../../runtime/api/operations.js";
 import { type HistoryEvent, HistoryRecorder, type Request } from "../history/history.js";
 
 /** One client's. */

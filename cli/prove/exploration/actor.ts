@@ -1,6 +1,6 @@
 /** Runs one node of an explored cluster as plain data: a turn steps the shipped core, commits once, and only then sends. */
 
-import { compareKeys, isWithin } from "../../../actors/key-order.js";
+import { compareKeys, isWithin } from "../../../actors/data/key-order.js";
 import type { Message } from "../../../actors/message.js";
 import { Node, type NodeSnapshot } from "../../../actors/node.js";
 import type { Event, Outgoing, Output, TurnOutput } from "../../../actors/protocol.js";
@@ -8,7 +8,7 @@ import type { LogRecord } from "../../../actors/record.js";
 import type { Settings } from "../../../actors/timeouts.js";
 import type { Address, Entry, Key, KeyRange, NodeId, Stored, Write } from "../../../actors/transaction.js";
 import type { Roles } from "../../../actors/transactions.js";
-import { misfit } from "../../../runtime/api/schema.js";
+import { misfit } from "../../../runtime/validation/json-schema.js";
 
 export type Cell = Stored & { key: Key };
 

@@ -1,7 +1,7 @@
 /** Explores a cluster or a published specification, and reports the result as plain data. */
 
 import type { TxnId } from "../../../actors/transaction.js";
-import type { Trace } from "../../../runtime/api/tracing-api.js";
+import type { Trace } from "../../../runtime/api/cluster/tracing.js";
 import type { Actor } from "./actor.js";
 import { explore, type Violation, type Watch, type Way } from "./breadth-first.js";
 import { Cluster, type Deed as ClusterDeed, type ClusterOptions, type ClusterState } from "./cluster.js";

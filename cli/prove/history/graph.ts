@@ -1,6 +1,6 @@
 /** A graph of operations and which must come before which: by the values they read and wrote, and by real time. */
 
-import { partitionPoint } from "../../../actors/partition-point.js";
+import { partitionPoint } from "../../../actors/collections/partition-point.js";
 import type { Operation } from "./operations.js";
 import type { Token } from "./token.js";
 

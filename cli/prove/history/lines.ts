@@ -1,6 +1,6 @@
 /** Parses lines of a history into events. A mistake names its line. */
 
-import { parseJson } from "../../../runtime/api/text/json.js";
+import { parseJson } from "../../../runtime/encoding/text/json.js";
 import { Problem } from "../../terminal/problem.js";
 import type { HistoryEvent, Micro } from "./history.js";
 

@@ -1,7 +1,7 @@
 /** Reads a history from a file. */
 
 import { createReadStream } from "node:fs";
-import { lines } from "../../../runtime/api/text/decoding.js";
+import { lines } from "../../../runtime/encoding/text/decoding.js";
 import { Problem } from "../../terminal/problem.js";
 import { reason } from "../../terminal/values.js";
 import type { HistoryEvent } from "./history.js";

@@ -4,7 +4,7 @@
  * Repeated until nothing new follows.
  */
 
-import { partitionPoint } from "../../../actors/partition-point.js";
+import { partitionPoint } from "../../../actors/collections/partition-point.js";
 import type { TracedRead } from "./dependencies.js";
 import type { Dependency, Graph } from "./graph.js";
 import { topologicalOrder } from "./order.js";

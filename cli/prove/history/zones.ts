@@ -3,7 +3,7 @@
  * its reads form a cluster; the clusters must find places in real time that do not interleave. Exact, in n log n.
  */
 
-import { partitionPoint } from "../../../actors/partition-point.js";
+import { partitionPoint } from "../../../actors/collections/partition-point.js";
 import type { Operation } from "./operations.js";
 import { ABSENT, type Token } from "./token.js";
 

@@ -1,6 +1,6 @@
 /** Simulated time: an agenda of events. Time jumps to the next event. */
 
-import { partitionPoint } from "../../../actors/partition-point.js";
+import { partitionPoint } from "../../../actors/collections/partition-point.js";
 import type { Millis } from "../../../actors/transaction.js";
 
 type ScheduledEvent = { at: Millis; work: () => void };

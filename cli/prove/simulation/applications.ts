@@ -1,9 +1,9 @@
 /** Draws applications from a seed: clients whose transaction functions meet on the same few keys. */
 
 import type { Check, Millis, Operation, TxnId } from "../../../actors/transaction.js";
+import { MINIMUM } from "./checks/rules.js";
 import { ACCOUNT_NAMES, type Deed, OPENING, PAIRS, ROOMS } from "./deeds.js";
 import type { Random } from "./random.js";
-import { MINIMUM } from "./rules.js";
 import { type Clients, led, names, type Request, type Setting, type TransactRequest } from "./workload.js";
 
 const RIVALS = 4;

@@ -1,6 +1,6 @@
 /** Simulates a client: it sends one request after the other, waits for a while, and asks again without an answer. */
 
-import { dueAt, expiryIn } from "../../../actors/expiry.js";
+import { dueAt, expiryIn } from "../../../actors/data/expiry.js";
 import type { Ask, Claim, OutcomeReport, Read, Values } from "../../../actors/message.js";
 import {
   homeOf,
@@ -12,7 +12,7 @@ import {
 } from "../../../actors/transaction.js";
 import { REGISTER } from "../../../actors/two-phase/register.js";
 import { decisionAt, jointOf } from "../../../actors/two-phase/vote-count.js";
-import { VoteCounter } from "../../../runtime/cluster/vote-counter.js";
+import { VoteCounter } from "../../../runtime/engines/cluster/routing/vote-counter.js";
 import { shownBy } from "./clock.js";
 import type { SimulatedCluster } from "./cluster.js";
 import { FunctionRun, type Ground } from "./function-run.js";

@@ -1,9 +1,9 @@
 /** The transaction functions of simulated applications. They are generators, which yield what they want to read. */
 
 import type { Operation } from "../../../actors/transaction.js";
-import { checkKey } from "../../../runtime/api/keys.js";
-import type { ScanPage, ScanQuery } from "../../../runtime/api/reading-api.js";
-import { NOTHING, type Reads, type Wanted } from "../../../runtime/verbs/reads.js";
+import type { ScanPage, ScanQuery } from "../../../runtime/api/reads.js";
+import { NOTHING, type Reads, type Wanted } from "../../../runtime/transactions/read-set.js";
+import { checkKey } from "../../../runtime/validation/keys.js";
 
 /** The work of a function as plain data, so that a plan can be read and repeated. */
 export type Deed =

@@ -1,8 +1,8 @@
 /** Draws clients that work with files: they upload contents, and write, copy, rename and delete. */
 
-import { type Digest, type FileRow, fileKey } from "../../../actors/file.js";
+import { type Digest, type FileRow, fileKey } from "../../../actors/data/file.js";
 import type { Key, Millis, NodeId, Operation, TxnId } from "../../../actors/transaction.js";
-import type { Membership } from "../../../runtime/api/config.js";
+import type { Membership } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import type { Random } from "./random.js";
 import { type Clients, led, names, type Setting, type TransactRequest } from "./workload.js";
 

@@ -5,12 +5,12 @@
 
 import type { OutcomeReport, Read, Values } from "../../../actors/message.js";
 import type { Millis, Operation } from "../../../actors/transaction.js";
-import { checkKey } from "../../../runtime/api/keys.js";
-import { checkChecks, checkRange } from "../../../runtime/api/validation.js";
-import { encodeValue } from "../../../runtime/api/value-text.js";
-import { checkSnapshot, snapshotOf } from "../../../runtime/cluster/snapshots.js";
-import { mayPass } from "../../../runtime/contention/retries.js";
-import { NOTHING, Reads, together, type Wanted } from "../../../runtime/verbs/reads.js";
+import { encodeValue } from "../../../runtime/encoding/values.js";
+import { mayPass } from "../../../runtime/engines/retries.js";
+import { NOTHING, Reads, together, type Wanted } from "../../../runtime/transactions/read-set.js";
+import { checkKey } from "../../../runtime/validation/keys.js";
+import { checkSnapshot, snapshotOf } from "../../../runtime/validation/reads.js";
+import { checkChecks, checkRange } from "../../../runtime/validation/transactions.js";
 import { perform } from "./deeds.js";
 import type { History, Sight } from "./history.js";
 import type { FunctionRequest, TransactRequest } from "./workload.js";

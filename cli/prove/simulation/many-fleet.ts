@@ -2,7 +2,7 @@
 
 import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
-import { programOf } from "../../../runtime/node/programs.js";
+import { programOf } from "../../../runtime/support/entry-files.js";
 import { leftText, showBar } from "../../terminal/progress.js";
 import { noTotals, type Seeds, type Totals } from "./many-worker.js";
 

@@ -2,7 +2,7 @@
 
 import type { Output } from "../../../actors/protocol.js";
 import type { Address, NodeId } from "../../../actors/transaction.js";
-import { FaultPlan, type Strike } from "../../../runtime/api/faults.js";
+import { FaultPlan, type Strike } from "../../../runtime/api/cluster/crash-points.js";
 import type { Afterlife, SimulatedCluster } from "./cluster.js";
 import type { Cue, Fault } from "./misfortune.js";
 

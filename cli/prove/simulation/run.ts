@@ -1,15 +1,15 @@
 /** Runs one simulation: a faulty phase in which every promise holds, then a healed one in which all settles. */
 
 import type { Address, Millis, ProtocolName } from "../../../actors/transaction.js";
-import { messageOf } from "../../../runtime/api/thrown.js";
+import { messageOf } from "../../../runtime/support/thrown-values.js";
 import type { Seen } from "../traces.js";
+import { ContentsWatch } from "./checks/contents.js";
+import { Evidence } from "./checks/evidence.js";
+import { judge, type Violation } from "./checks/judge.js";
 import { SimulatedClient } from "./client.js";
 import { SimulatedCluster } from "./cluster.js";
-import { ContentsWatch } from "./contents.js";
-import { Evidence } from "./evidence.js";
 import { SimulatedFollower } from "./follower.js";
 import { History } from "./history.js";
-import { judge, type Violation } from "./judge.js";
 import { Nemesis } from "./nemesis.js";
 import type { Plan } from "./plan.js";
 import { Random } from "./random.js";

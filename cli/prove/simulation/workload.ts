@@ -1,6 +1,6 @@
 /** Draws the requests of simulated clients from a seed, and those of the clients that remove expired keys. */
 
-import { mayExpire } from "../../../actors/expiry.js";
+import { mayExpire } from "../../../actors/data/expiry.js";
 import type { Consistency } from "../../../actors/message.js";
 import type { Check, Key, Millis, NodeId, Operation, ProtocolName, TxnId } from "../../../actors/transaction.js";
 import type { Joinable } from "../../../actors/two-phase/vote-count.js";

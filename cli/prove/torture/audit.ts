@@ -3,11 +3,11 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { isEnd, type LogRecord } from "../../../actors/record.js";
 import { homeOf } from "../../../actors/transaction.js";
-import { bankViolations } from "./bank.js";
 import type { End } from "./clerk.js";
 import { RETAINED } from "./server.js";
 import { list, readStores, type StoreContents, storeViolations } from "./stores.js";
-import type { Transfers } from "./transfers.js";
+import { bankViolations } from "./traffic/bank.js";
+import type { Transfers } from "./traffic/transfers.js";
 
 /** Rows of the log go when nothing in them is alive, so some records stay a little longer than their time. */
 const RECORDS_MOST = RETAINED * 1.2 + 2000;

@@ -1,8 +1,8 @@
 /** Waits until a cluster is healthy, or until it has nothing under way. */
 
-import type { Cluster, NodeStatus } from "../../../runtime/api/api.js";
-import { ERRORS } from "../../../runtime/api/error-table.js";
+import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
+import type { Cluster, NodeStatus } from "../../../runtime/api/operations.js";
 import { PATIENCE_MS, until } from "./polling.js";
 
 const IN_DOUBT_MS = 3000;

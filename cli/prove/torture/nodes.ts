@@ -1,6 +1,6 @@
 /** Finds the process of a node, and sends it signals. */
 
-import type { NodeStatus, Status } from "../../../runtime/api/api.js";
+import type { NodeStatus, Status } from "../../../runtime/api/operations.js";
 
 export function nodeOf({ nodes }: Status, id: string): NodeStatus {
   const node = nodes.find((candidate) => candidate.id === id);

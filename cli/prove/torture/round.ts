@@ -2,25 +2,25 @@
 
 import { join } from "node:path";
 import type { ProtocolName } from "../../../actors/transaction.js";
-import type { Cluster } from "../../../runtime/api/api.js";
+import type { Cluster } from "../../../runtime/api/operations.js";
 import { checkHistory } from "../history/check.js";
 import { HistoryRecorder } from "../history/history.js";
 import { readHistory } from "../history/read.js";
 import type { Random } from "../simulation/random.js";
 import { audit, strayFiles, strayProcesses } from "./audit.js";
-import { Bank } from "./bank.js";
 import type { Board } from "./board.js";
 import { type End, pause } from "./clerk.js";
 import { describeFault, type FaultDeck } from "./faults.js";
 import { healthy, settle } from "./health.js";
-import { Lists } from "./lists.js";
 import { until } from "./polling.js";
-import { Registers } from "./registers.js";
-import { Skews } from "./skews.js";
 import { readStores } from "./stores.js";
 import { strike, type World } from "./strike.js";
-import { Traffic } from "./traffic.js";
-import { type Accounts, Transfers } from "./transfers.js";
+import { Bank } from "./traffic/bank.js";
+import { Lists } from "./traffic/lists.js";
+import { Registers } from "./traffic/registers.js";
+import { Skews } from "./traffic/skews.js";
+import { Traffic } from "./traffic/traffic.js";
+import { type Accounts, Transfers } from "./traffic/transfers.js";
 import type { Witness } from "./witness.js";
 
 export type Arena = {

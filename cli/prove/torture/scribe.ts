@@ -1,6 +1,6 @@
 /** Records the history of one round for the checker: each client is a process of its own. */
 
-import type { TransactionFunction } from "../../../runtime/api/function-api.js";
+import type { TransactionFunction } from "../../../runtime/api/transactions.js";
 import type { HistoryRecorder, Micro, Request } from "../history/history.js";
 import type { Clerk, Ended, Question } from "./clerk.js";
 

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { programOf } from "../../../runtime/node/programs.js";
+import { programOf } from "../../../runtime/support/entry-files.js";
 import { signal } from "./nodes.js";
 
 const MAIN = fileURLToPath(programOf(new URL("../../main.js", import.meta.url)));

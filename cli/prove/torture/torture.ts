@@ -4,10 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ProtocolName } from "../../../actors/transaction.js";
-import type { Operation } from "../../../runtime/api/api.js";
+import type { Operation } from "../../../runtime/api/operations.js";
 import { type Cluster, connect } from "../../../runtime/client.js";
 import { Random } from "../simulation/random.js";
-import { BANK, bankOpening } from "./bank.js";
 import type { Board } from "./board.js";
 import { SmallDisk } from "./disk.js";
 import { FaultDeck, GATEWAY } from "./faults.js";
@@ -16,7 +15,8 @@ import { Detour } from "./proxy.js";
 import { type Arena, historyFile, playRound } from "./round.js";
 import { Server } from "./server.js";
 import { readStores } from "./stores.js";
-import { Accounts } from "./transfers.js";
+import { BANK, bankOpening } from "./traffic/bank.js";
+import { Accounts } from "./traffic/transfers.js";
 import { Witness } from "./witness.js";
 
 type TortureOptions = {

@@ -1,10 +1,10 @@
 /** Watches all changes over a connection of its own, and compares them with the answers to clients and with the stores. */
 
-import { isOwnKey } from "../../../actors/key-order.js";
-import type { Cluster } from "../../../runtime/api/api.js";
+import { isOwnKey } from "../../../actors/data/key-order.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
-import { encodeValue } from "../../../runtime/api/value-text.js";
-import type { Watch, WatchEvent } from "../../../runtime/api/watching-api.js";
+import type { Cluster } from "../../../runtime/api/operations.js";
+import type { Watch, WatchEvent } from "../../../runtime/api/watches.js";
+import { encodeValue } from "../../../runtime/encoding/values.js";
 import type { End } from "./clerk.js";
 import { until } from "./polling.js";
 import { list, rowText, type StoreContents } from "./stores.js";

@@ -1,12 +1,12 @@
 /** `ballots` and `vote`: a person votes instead of a node. */
 
-import type { Ballot } from "../../runtime/api/ballot-api.js";
-import { ballotBody } from "../../runtime/server/http/answers.js";
-import { harmlessTable } from "../terminal/table.js";
-import type { Shown, View } from "../terminal/view.js";
-import { textOf } from "./arguments.js";
-import { checkText, operationText } from "./operations.js";
-import type { Family } from "./statement-family.js";
+import type { Ballot } from "../../../runtime/api/cluster/ballots.js";
+import { ballotBody } from "../../../runtime/server/http/protocol/answers.js";
+import { harmlessTable } from "../../terminal/table.js";
+import type { Shown, View } from "../../terminal/view.js";
+import { checkText, operationText } from "../operations.js";
+import { textOf } from "../parsing/arguments.js";
+import type { Family } from "../statement-family.js";
 
 export type BallotStatement =
   | { kind: "ballots"; node: string | undefined }

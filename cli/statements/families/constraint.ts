@@ -1,17 +1,17 @@
 /** `constraint`: what the values of keys with a prefix must fulfil. */
 
-import { CONSTRAINT_KINDS, kindText } from "../../actors/constraints.js";
-import { type Kind, VALUE_TYPES } from "../../actors/value-rules.js";
-import type { Key } from "../../runtime/api/api.js";
-import type { Constraint, ConstraintKind, ConstraintRules } from "../../runtime/api/constraint-api.js";
-import { ruleTexts } from "../../runtime/api/constraint-rules.js";
-import { Problem } from "../terminal/problem.js";
-import { harmlessTable } from "../terminal/table.js";
-import { loadJson, type ValueSource } from "../terminal/values.js";
-import type { Shown, View } from "../terminal/view.js";
-import { type Arguments, choiceOf, keyOf, numberOf, textOf, valueIn } from "./arguments.js";
-import type { Family } from "./statement-family.js";
-import type { Token } from "./tokens.js";
+import { CONSTRAINT_KINDS, kindText } from "../../../actors/data/constraints.js";
+import { type Kind, VALUE_TYPES } from "../../../actors/data/value-rules.js";
+import type { Constraint, ConstraintKind, ConstraintRules } from "../../../runtime/api/cluster/constraints.js";
+import type { Key } from "../../../runtime/api/operations.js";
+import { ruleTexts } from "../../../runtime/validation/constraints.js";
+import { Problem } from "../../terminal/problem.js";
+import { harmlessTable } from "../../terminal/table.js";
+import { loadJson, type ValueSource } from "../../terminal/values.js";
+import type { Shown, View } from "../../terminal/view.js";
+import { type Arguments, choiceOf, keyOf, numberOf, textOf, valueIn } from "../parsing/arguments.js";
+import type { Token } from "../parsing/tokens.js";
+import type { Family } from "../statement-family.js";
 
 /** Rules with a schema that is not loaded yet. */
 type RulesTyped = Omit<ConstraintRules, "shape"> & { shape?: ValueSource };

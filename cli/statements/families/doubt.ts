@@ -1,15 +1,15 @@
 /** `doubt`: transactions in doubt, what each log proves about them, and what a person forces. */
 
-import type { Cluster } from "../../runtime/api/api.js";
-import type { Doubt, ForcedOutcome, Order } from "../../runtime/api/doubt-api.js";
-import { EXIT } from "../terminal/exit.js";
-import { Problem } from "../terminal/problem.js";
-import { harmlessTable } from "../terminal/table.js";
-import { harmless, paint, type Shown, type View } from "../terminal/view.js";
-import { type Arguments, numberOf, textOf } from "./arguments.js";
-import { jsonLine } from "./json.js";
-import type { Reply } from "./reply.js";
-import type { Family } from "./statement-family.js";
+import type { Doubt, ForcedOutcome, Order } from "../../../runtime/api/in-doubt.js";
+import type { Cluster } from "../../../runtime/api/operations.js";
+import { EXIT } from "../../terminal/exit.js";
+import { Problem } from "../../terminal/problem.js";
+import { harmlessTable } from "../../terminal/table.js";
+import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
+import { jsonLine } from "../json.js";
+import { type Arguments, numberOf, textOf } from "../parsing/arguments.js";
+import type { Reply } from "../reply.js";
+import type { Family } from "../statement-family.js";
 
 export type DoubtStatement = { kind: "doubt" } & (
   | { asked: "list"; olderThanMs: number }

@@ -1,10 +1,10 @@
 /** `crash`, `restart`, `pause`, `resume`, `cut`, `mend` and `delay`: faults of nodes and links, and their end. */
 
-import type { Cluster } from "../../runtime/api/api.js";
-import { type CrashPlan, POINTS, type Point, pointsOf, VOTE_NO } from "../../runtime/api/faults.js";
-import { type Arguments, choiceOf, durationOf } from "./arguments.js";
-import type { Reply } from "./reply.js";
-import type { Family } from "./statement-family.js";
+import { type CrashPlan, POINTS, type Point, pointsOf, VOTE_NO } from "../../../runtime/api/cluster/crash-points.js";
+import type { Cluster } from "../../../runtime/api/operations.js";
+import { type Arguments, choiceOf, durationOf } from "../parsing/arguments.js";
+import type { Reply } from "../reply.js";
+import type { Family } from "../statement-family.js";
 import { whyAway } from "./status.js";
 
 type LinkStatement = { kind: "link"; between: [string, string]; state: "cut" | "whole" | { delayMs: number } };

@@ -1,20 +1,20 @@
 /** `write`, `read`, `rm`, `ls`, `stat`, `mv` and `cp`: files of the cluster. */
 
-import { AyesError } from "../../runtime/api/errors.js";
-import type { FileReading, FileStat } from "../../runtime/api/files-api.js";
-import { checkPath } from "../../runtime/api/path.js";
-import type { ReadOptions } from "../../runtime/api/reading-api.js";
-import { bytesText } from "../terminal/amounts.js";
-import { Problem } from "../terminal/problem.js";
-import { table } from "../terminal/table.js";
-import { harmless, paint, type Shown, type View, withoutControls } from "../terminal/view.js";
-import { type Arguments, integerOf, keyOf, quote, textOf } from "./arguments.js";
+import { AyesError } from "../../../runtime/api/errors.js";
+import type { FileReading, FileStat } from "../../../runtime/api/files.js";
+import type { ReadOptions } from "../../../runtime/api/reads.js";
+import { checkPath } from "../../../runtime/validation/file-paths.js";
+import { bytesText } from "../../terminal/amounts.js";
+import { Problem } from "../../terminal/problem.js";
+import { table } from "../../terminal/table.js";
+import { harmless, paint, type Shown, type View, withoutControls } from "../../terminal/view.js";
+import { base64 } from "../json.js";
+import { type Arguments, integerOf, keyOf, quote, textOf } from "../parsing/arguments.js";
+import type { Token } from "../parsing/tokens.js";
+import { READ_OPTIONS, READ_USAGE, readOptions } from "../read-options.js";
+import type { Family } from "../statement-family.js";
 import { Transfer } from "./files/transfer.js";
-import { base64 } from "./json.js";
-import { READ_OPTIONS, READ_USAGE, readOptions } from "./read-options.js";
 import type { ReadStatement } from "./reads.js";
-import type { Family } from "./statement-family.js";
-import type { Token } from "./tokens.js";
 import { several } from "./transaction.js";
 
 /** Content for a file: a text, or the bytes of a file of this computer (`-` is the standard input). */

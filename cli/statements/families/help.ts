@@ -1,8 +1,8 @@
 /** `help`, `timing` and `quit`: statements about the prompt itself. */
 
-import { wrapped } from "../terminal/width.js";
-import { choiceOf } from "./arguments.js";
-import type { Family } from "./statement-family.js";
+import { wrapped } from "../../terminal/width.js";
+import { choiceOf } from "../parsing/arguments.js";
+import type { Family } from "../statement-family.js";
 
 export type PromptStatement =
   | { kind: "help"; topic: string | undefined }

@@ -1,11 +1,11 @@
 /** `node` and `repair`: replicas are added, removed, replaced, or given a new store. */
 
-import type { Repaired } from "../../runtime/api/healing-api.js";
-import type { Added, Removed } from "../../runtime/api/nodes-api.js";
-import { counted } from "../terminal/amounts.js";
-import { Problem } from "../terminal/problem.js";
-import { textOf } from "./arguments.js";
-import type { Family } from "./statement-family.js";
+import type { Added, Removed } from "../../../runtime/api/cluster/nodes.js";
+import type { Repaired } from "../../../runtime/api/cluster/repair.js";
+import { counted } from "../../terminal/amounts.js";
+import { Problem } from "../../terminal/problem.js";
+import { textOf } from "../parsing/arguments.js";
+import type { Family } from "../statement-family.js";
 
 const ACTIONS = ["add", "remove", "replace"] as const;
 

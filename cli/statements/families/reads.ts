@@ -1,16 +1,16 @@
 /** `get`, `scan` and `keys`: reads of keys, and values as text. */
 
-import type { Key, Value } from "../../runtime/api/api.js";
-import { LIMITS } from "../../runtime/api/limits.js";
-import type { Entry, Reading, ReadOptions, ReadResult, ScanPage, ScanQuery } from "../../runtime/api/reading-api.js";
-import { EXIT } from "../terminal/exit.js";
-import { paint, type Shown, type View } from "../terminal/view.js";
-import { padded, widthOf, wrapped } from "../terminal/width.js";
-import { type Arguments, integerOf, keyOf } from "./arguments.js";
-import { jsonLine, valueFacts } from "./json.js";
-import { READ_OPTIONS, READ_USAGE, readOptions } from "./read-options.js";
-import type { Family } from "./statement-family.js";
-import { raw, readable } from "./value-text.js";
+import { LIMITS } from "../../../runtime/api/limits.js";
+import type { Key, Value } from "../../../runtime/api/operations.js";
+import type { Entry, Reading, ReadOptions, ReadResult, ScanPage, ScanQuery } from "../../../runtime/api/reads.js";
+import { EXIT } from "../../terminal/exit.js";
+import { paint, type Shown, type View } from "../../terminal/view.js";
+import { padded, widthOf, wrapped } from "../../terminal/width.js";
+import { jsonLine, valueFacts } from "../json.js";
+import { type Arguments, integerOf, keyOf } from "../parsing/arguments.js";
+import { READ_OPTIONS, READ_USAGE, readOptions } from "../read-options.js";
+import type { Family } from "../statement-family.js";
+import { raw, readable } from "../value-text.js";
 
 export type ReadStatement =
   | { kind: "get"; key: Key; options: ReadOptions }

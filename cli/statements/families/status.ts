@@ -1,15 +1,15 @@
 /** `status`, `locks` and `log`: the state of nodes, their locked keys, and their newest records. */
 
-import { validatorText } from "../../actors/validator.js";
-import type { InDoubtStatus, Key, LockStatus, NodeState, NodeStatus, Status } from "../../runtime/api/api.js";
-import { Problem } from "../terminal/problem.js";
-import { harmlessTable, table } from "../terminal/table.js";
-import { harmless, paint, type Shown, type View } from "../terminal/view.js";
-import { wrapped } from "../terminal/width.js";
-import { integerOf } from "./arguments.js";
+import { validatorText } from "../../../actors/validator.js";
+import type { InDoubtStatus, Key, LockStatus, NodeState, NodeStatus, Status } from "../../../runtime/api/operations.js";
+import { Problem } from "../../terminal/problem.js";
+import { harmlessTable, table } from "../../terminal/table.js";
+import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
+import { wrapped } from "../../terminal/width.js";
+import { jsonLine } from "../json.js";
+import { integerOf } from "../parsing/arguments.js";
+import type { Family } from "../statement-family.js";
 import { forcedText } from "./doubt.js";
-import { jsonLine } from "./json.js";
-import type { Family } from "./statement-family.js";
 
 export type StatusStatement =
   /** Without a node, all nodes. */

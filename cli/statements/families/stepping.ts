@@ -1,11 +1,11 @@
 /** `step`: a person takes the steps of the protocol, one by one. */
 
-import type { Held, HeldList, StepPlan } from "../../runtime/api/stepping-api.js";
-import { harmlessTable } from "../terminal/table.js";
-import { harmless, paint, type Shown, type View } from "../terminal/view.js";
-import { type Arguments, integerOf, textOf } from "./arguments.js";
-import type { Reply } from "./reply.js";
-import type { Family } from "./statement-family.js";
+import type { Held, HeldList, StepPlan } from "../../../runtime/api/cluster/stepping.js";
+import { harmlessTable } from "../../terminal/table.js";
+import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
+import { type Arguments, integerOf, textOf } from "../parsing/arguments.js";
+import type { Reply } from "../reply.js";
+import type { Family } from "../statement-family.js";
 
 export type SteppingStatement =
   { kind: "stepping"; plan: StepPlan | "off" } | { kind: "held" } | { kind: "release"; id: number | "next" };

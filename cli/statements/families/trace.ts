@@ -1,12 +1,12 @@
 /** `trace`: a picture of one transaction, or a list of the latest ones. */
 
-import type { Trace, TraceQuery, TraceSummary } from "../../runtime/api/tracing-api.js";
-import { diagramOf } from "../diagram/diagram.js";
-import { textOf } from "../diagram/text.js";
-import { harmlessTable } from "../terminal/table.js";
-import { harmless, type Shown, type View } from "../terminal/view.js";
-import { wrapped } from "../terminal/width.js";
-import type { Family } from "./statement-family.js";
+import type { Trace, TraceQuery, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
+import { diagramOf } from "../../diagram/diagram.js";
+import { textOf } from "../../diagram/text.js";
+import { harmlessTable } from "../../terminal/table.js";
+import { harmless, type Shown, type View } from "../../terminal/view.js";
+import { wrapped } from "../../terminal/width.js";
+import type { Family } from "../statement-family.js";
 
 /** Without an id it lists transactions: the latest ones, or those that `query` selects. */
 export type TraceStatement = { kind: "trace"; txn: string | undefined; query?: TraceQuery };

@@ -1,17 +1,17 @@
 /** `begin`, `commit`, `rollback`, `tx` and `outcome`: transactions of several operations, and their outcome. */
 
-import type { ProtocolName } from "../../actors/transaction.js";
-import type { Check, Operation, OutcomeAnswer, Result } from "../../runtime/api/api.js";
-import { LOOK_UP } from "../../runtime/api/error-table.js";
-import { AyesError, explain, type Why } from "../../runtime/api/errors.js";
-import { EXIT } from "../terminal/exit.js";
-import { harmless, paint, type Shown, type View } from "../terminal/view.js";
-import { type Arguments, choiceOf, textOf } from "./arguments.js";
-import { accountLines } from "./operations.js";
-import { deadline } from "./read-options.js";
-import type { Step } from "./statement.js";
-import type { Family, Language } from "./statement-family.js";
-import type { Token } from "./tokens.js";
+import type { ProtocolName } from "../../../actors/transaction.js";
+import { LOOK_UP } from "../../../runtime/api/error-codes.js";
+import { AyesError, explain, type Why } from "../../../runtime/api/errors.js";
+import type { Check, Operation, OutcomeAnswer, Result } from "../../../runtime/api/operations.js";
+import { EXIT } from "../../terminal/exit.js";
+import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
+import { accountLines } from "../operations.js";
+import { type Arguments, choiceOf, textOf } from "../parsing/arguments.js";
+import type { Token } from "../parsing/tokens.js";
+import { deadline } from "../read-options.js";
+import type { Step } from "../statement.js";
+import type { Family, Language } from "../statement-family.js";
 
 export type TxnOptions = { id?: string; protocol?: ProtocolName; deadlineMs?: number };
 

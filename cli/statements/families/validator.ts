@@ -1,9 +1,9 @@
 /** `validator`: the rule by which a node votes. */
 
-import { type Rule, validatorText } from "../../actors/validator.js";
-import { RULES } from "../../runtime/api/validator-rules.js";
-import { type Arguments, choiceOf, numberOf, textOf } from "./arguments.js";
-import type { Family } from "./statement-family.js";
+import { type Rule, validatorText } from "../../../actors/validator.js";
+import { RULES } from "../../../runtime/validation/validators.js";
+import { type Arguments, choiceOf, numberOf, textOf } from "../parsing/arguments.js";
+import type { Family } from "../statement-family.js";
 
 export type ValidatorStatement = { kind: "validator"; node: string; rule: Rule | undefined };
 

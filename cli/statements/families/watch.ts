@@ -1,16 +1,16 @@
 /** `watch`: prints committed changes, or repeats a statement. The runner carries it out. */
 
-import type { Key } from "../../runtime/api/api.js";
-import type { ErrorCode } from "../../runtime/api/error-table.js";
-import type { AyesError } from "../../runtime/api/errors.js";
-import type { WatchEvent } from "../../runtime/api/watching-api.js";
-import { eventBody } from "../../runtime/server/http/answers.js";
-import { Problem } from "../terminal/problem.js";
-import { harmless } from "../terminal/view.js";
-import { Arguments, keyOf, textOf } from "./arguments.js";
-import type { Statement } from "./statement.js";
-import type { Family, Language } from "./statement-family.js";
-import type { Token } from "./tokens.js";
+import type { ErrorCode } from "../../../runtime/api/error-codes.js";
+import type { AyesError } from "../../../runtime/api/errors.js";
+import type { Key } from "../../../runtime/api/operations.js";
+import type { WatchEvent } from "../../../runtime/api/watches.js";
+import { eventBody } from "../../../runtime/server/http/protocol/answers.js";
+import { Problem } from "../../terminal/problem.js";
+import { harmless } from "../../terminal/view.js";
+import { Arguments, keyOf, textOf } from "../parsing/arguments.js";
+import type { Token } from "../parsing/tokens.js";
+import type { Statement } from "../statement.js";
+import type { Family, Language } from "../statement-family.js";
 
 export type WatchStatement =
   | { kind: "watch"; everyMs: number; statement: Statement }

@@ -1,17 +1,17 @@
 /** `put`, `del`, `add` and `check`: writes and checks of keys. */
 
-import type { Cluster, Key } from "../../runtime/api/api.js";
-import { ERRORS } from "../../runtime/api/error-table.js";
-import { AyesError } from "../../runtime/api/errors.js";
-import { LIMITS } from "../../runtime/api/limits.js";
-import type { ScanQuery } from "../../runtime/api/reading-api.js";
-import type { Confirm } from "../terminal/confirm.js";
-import { Problem } from "../terminal/problem.js";
-import type { ValueSource } from "../terminal/values.js";
-import { type Arguments, durationOf } from "./arguments.js";
+import { ERRORS } from "../../../runtime/api/error-codes.js";
+import { AyesError } from "../../../runtime/api/errors.js";
+import { LIMITS } from "../../../runtime/api/limits.js";
+import type { Cluster, Key } from "../../../runtime/api/operations.js";
+import type { ScanQuery } from "../../../runtime/api/reads.js";
+import type { Confirm } from "../../terminal/confirm.js";
+import { Problem } from "../../terminal/problem.js";
+import type { ValueSource } from "../../terminal/values.js";
+import { type Arguments, durationOf } from "../parsing/arguments.js";
+import type { Reply } from "../reply.js";
+import type { Family } from "../statement-family.js";
 import { KEY_HELP } from "./reads.js";
-import type { Reply } from "./reply.js";
-import type { Family } from "./statement-family.js";
 import { several } from "./transaction.js";
 
 /** An operation or check of a transaction on a key. */

@@ -1,11 +1,11 @@
 /** Reads the words and options of a statement. Each error points at the word that it is about. */
 
-import type { Key, KeyPart, Value } from "../../runtime/api/api.js";
-import { isKept, NotJson, parseJson } from "../../runtime/api/text/json.js";
-import { didYouMean } from "../../runtime/api/text/nearest.js";
-import { Unreadable } from "../../runtime/api/text/unreadable.js";
-import { Problem } from "../terminal/problem.js";
-import type { ValueSource } from "../terminal/values.js";
+import type { Key, KeyPart, Value } from "../../../runtime/api/operations.js";
+import { isKept, NotJson, parseJson } from "../../../runtime/encoding/text/json.js";
+import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
+import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
+import { Problem } from "../../terminal/problem.js";
+import type { ValueSource } from "../../terminal/values.js";
 import type { Token } from "./tokens.js";
 
 const OPTION = /^--[a-z]/i;

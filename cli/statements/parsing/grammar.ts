@@ -1,7 +1,7 @@
 /** Looks up commands by their words, and makes the text of `help`. */
 
-import { COMMANDS } from "./statement.js";
-import type { Command } from "./statement-family.js";
+import { COMMANDS } from "../statement.js";
+import type { Command } from "../statement-family.js";
 
 export type CommandName = keyof typeof COMMANDS;
 

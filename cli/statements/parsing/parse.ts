@@ -1,12 +1,12 @@
 /** Parses text into statements: finds the command of each, whose own parser reads the rest. */
 
-import { didYouMean } from "../../runtime/api/text/nearest.js";
-import { Problem } from "../terminal/problem.js";
+import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
+import { Problem } from "../../terminal/problem.js";
+import type { Statement, Step } from "../statement.js";
+import type { Language } from "../statement-family.js";
 import { Arguments, quote } from "./arguments.js";
 import { COMMAND_WORDS, commandNamed, describe, hintFor, STEP_NAMES, STEP_OPTIONS } from "./grammar.js";
 import { missingSeparator } from "./separators.js";
-import type { Statement, Step } from "./statement.js";
-import type { Language } from "./statement-family.js";
 import { type Token, takesOperations, tokenize, tokensOf } from "./tokens.js";
 
 /** Parses a text. Throws a `Problem`, which is `unfinished` when more text could complete it. */

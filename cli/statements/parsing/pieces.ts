@@ -1,10 +1,10 @@
 /** Cuts a script into pieces that are parsed and run at once: a line, or several where a quote or bracket is open. */
 
-import { lines } from "../../runtime/api/text/decoding.js";
-import { causeIn } from "../../runtime/api/text/unreadable.js";
-import { Problem } from "../terminal/problem.js";
+import { lines } from "../../../runtime/encoding/text/decoding.js";
+import { causeIn } from "../../../runtime/encoding/text/unreadable.js";
+import { Problem } from "../../terminal/problem.js";
+import type { Statement } from "../statement.js";
 import { parse } from "./parse.js";
-import type { Statement } from "./statement.js";
 
 /** Statements that begin in this line, or the mistake in them. */
 export type Piece = { line: number; text: string } & (

@@ -1,6 +1,6 @@
 /** Explains a line that failed to parse because a comma or semicolon is missing, and shows the corrected line. */
 
-import { Problem } from "../terminal/problem.js";
+import { Problem } from "../../terminal/problem.js";
 import { quote } from "./arguments.js";
 import { type CommandName, commandNamed, describe } from "./grammar.js";
 import { type Token, takesOperations } from "./tokens.js";

@@ -1,8 +1,8 @@
 /** Cuts text into statements and their words: quotes, escapes, JSON brackets, comments, `;` and line ends. */
 
-import { afterString } from "../../runtime/api/text/json.js";
-import { LINE_END } from "../../runtime/api/text/unreadable.js";
-import { Problem } from "../terminal/problem.js";
+import { afterString } from "../../../runtime/encoding/text/json.js";
+import { LINE_END } from "../../../runtime/encoding/text/unreadable.js";
+import { Problem } from "../../terminal/problem.js";
 
 /** A word of a statement. Positions count characters of the whole text. */
 export type Token = {

@@ -1,6 +1,6 @@
 /** Backups of a cluster, and compaction of its nodes. */
 
-import type { Membership } from "./config.js";
+import type { Membership } from "../../engines/cluster/data-folder/cluster-file.js";
 
 /** The result of `compact()` for one node. */
 export type Compacted = {

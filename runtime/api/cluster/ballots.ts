@@ -1,6 +1,6 @@
 /** Votes by people: what waits for an answer, and how to give it. */
 
-import type { Proposal } from "./api.js";
+import type { Proposal } from "../operations.js";
 
 /** A transaction that is waiting for a person to vote on behalf of a node. */
 export type Ballot = Proposal & {

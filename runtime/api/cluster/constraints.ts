@@ -1,8 +1,8 @@
 /** Constraints: rules for the values of keys that every write has to keep. */
 
-import type { ProtocolName } from "../../actors/transaction.js";
-import type { Kind, ValueType } from "../../actors/value-rules.js";
-import type { Json, Key, Result } from "./api.js";
+import type { Kind, ValueType } from "../../../actors/data/value-rules.js";
+import type { ProtocolName } from "../../../actors/transaction.js";
+import type { Json, Key, Result } from "../operations.js";
 
 /** Rules for all keys with a prefix. Only `createOnly` and `mustExist` also apply to deletions. */
 export type ConstraintRules = {

@@ -1,9 +1,9 @@
 /** Named crash points: where in a turn a node dies on purpose, the same for every host and for the simulator. */
 
-import type { Message } from "../../actors/message.js";
-import type { Outgoing, Output } from "../../actors/protocol.js";
-import type { LogRecord } from "../../actors/record.js";
-import type { NodeId, ProtocolName, TxnId } from "../../actors/transaction.js";
+import type { Message } from "../../../actors/message.js";
+import type { Outgoing, Output } from "../../../actors/protocol.js";
+import type { LogRecord } from "../../../actors/record.js";
+import type { NodeId, ProtocolName, TxnId } from "../../../actors/transaction.js";
 
 /** The moments of a turn at which a crash can fall. */
 export type Moment =

@@ -1,15 +1,15 @@
 /** Options of `open`, and the parts of which a cluster is made. */
 
-import type { Settings } from "../../actors/timeouts.js";
-import type { Millis, NodeId, ProtocolName } from "../../actors/transaction.js";
-import type { Membership, Shape } from "../api/config.js";
-import type { JournalLine } from "../api/journal.js";
-import type { Log } from "../api/log.js";
-import type { MachineAddress } from "../api/machines.js";
-import type { OptionRules } from "../api/option-rules.js";
-import type { Stores } from "../api/participant-api.js";
-import type { RecordingEntry } from "../api/recording.js";
-import type { Distance } from "../node/hosts/distance.js";
+import type { Settings } from "../../../actors/timeouts.js";
+import type { Millis, NodeId, ProtocolName } from "../../../actors/transaction.js";
+import type { Membership, Shape } from "../../engines/cluster/data-folder/cluster-file.js";
+import type { Distance } from "../../engines/cluster/node/hosts/distance.js";
+import type { JournalLine } from "../../engines/cluster/node/journal.js";
+import type { MachineAddress } from "../../validation/machine-addresses.js";
+import type { Log } from "../log.js";
+import type { OptionRules } from "../option-rules.js";
+import type { Stores } from "../participants.js";
+import type { RecordingEntry } from "./recording.js";
 
 /** Options of `open()`. */
 export type OpenOptions = {

@@ -1,13 +1,13 @@
 /** The format of recordings: one entry in each line, from which every node can be run again turn by turn. */
 
-import type { NodeSnapshot } from "../../actors/node.js";
-import type { LogRecord } from "../../actors/record.js";
-import { SETTINGS, type Settings } from "../../actors/timeouts.js";
-import type { Key, Millis, NodeId, ProtocolName, Reach, Stored } from "../../actors/transaction.js";
-import type { Validator } from "../../actors/validator.js";
-import type { Membership, Shape } from "./config.js";
-import type { JournalLine } from "./journal.js";
-import type { Life } from "./tracing-api.js";
+import type { NodeSnapshot } from "../../../actors/node.js";
+import type { LogRecord } from "../../../actors/record.js";
+import { SETTINGS, type Settings } from "../../../actors/timeouts.js";
+import type { Key, Millis, NodeId, ProtocolName, Reach, Stored } from "../../../actors/transaction.js";
+import type { Validator } from "../../../actors/validator.js";
+import type { Membership, Shape } from "../../engines/cluster/data-folder/cluster-file.js";
+import type { JournalLine } from "../../engines/cluster/node/journal.js";
+import type { Life } from "./tracing.js";
 
 /** The version of the format. Raised when an older program could not read a newer recording. */
 export const FORMAT = 1;

@@ -1,6 +1,6 @@
 /** Verification and repair of a cluster: options and results. */
 
-import type { Key } from "./composite.js";
+import type { Key } from "../composite-keys.js";
 
 /** The progress of a verification or a repair. */
 export type Task = {

@@ -1,16 +1,16 @@
 /** The results of `status()` and `locks()`. */
 
-import type { ProtocolName } from "../../actors/transaction.js";
-import type { Validator } from "../../actors/validator.js";
-import type { Range } from "./api.js";
-import type { Key } from "./composite.js";
-import type { Membership } from "./config.js";
-import type { LinkStatus } from "./disturbing-api.js";
-import type { ForcedOutcome, InDoubtStatus } from "./doubt-api.js";
-import type { CrashPoint } from "./faults.js";
-import type { Task } from "./healing-api.js";
-import type { Traffic } from "./tally.js";
-import type { Life } from "./tracing-api.js";
+import type { ProtocolName } from "../../../actors/transaction.js";
+import type { Validator } from "../../../actors/validator.js";
+import type { Traffic } from "../../diagnostics/transaction-counts.js";
+import type { Membership } from "../../engines/cluster/data-folder/cluster-file.js";
+import type { Key } from "../composite-keys.js";
+import type { ForcedOutcome, InDoubtStatus } from "../in-doubt.js";
+import type { Range } from "../operations.js";
+import type { CrashPoint } from "./crash-points.js";
+import type { LinkStatus } from "./fault-injection.js";
+import type { Task } from "./repair.js";
+import type { Life } from "./tracing.js";
 
 /**
  * The state of a node.

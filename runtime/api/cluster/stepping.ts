@@ -1,6 +1,6 @@
 /** Going through the commit protocol by hand, message by message. Only with chaos allowed. */
 
-import type { Key } from "./api.js";
+import type { Key } from "../operations.js";
 
 /** Which transaction to step through. Without `txn`, all transactions are held. */
 export type StepPlan = { txn?: string };

@@ -1,6 +1,6 @@
 /** The rights of a token: a role, and perhaps only some keys. */
 
-import type { Key } from "./composite.js";
+import type { Key } from "../../api/composite-keys.js";
 
 /** Each role includes those before it. */
 export const ROLES = ["reader", "client", "admin"] as const;

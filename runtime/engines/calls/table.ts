@@ -4,9 +4,9 @@
  * without a row.
  */
 
-import type { Cluster, Key } from "./api.js";
-import { type Grant, includes, type Role } from "./grant.js";
-import { LIMITS } from "./limits.js";
+import { LIMITS } from "../../api/limits.js";
+import type { Cluster, Key } from "../../api/operations.js";
+import { type Grant, includes, type Role } from "./roles.js";
 
 /** Members of a cluster that are made of its calls, or concern only the program that has it. */
 type Made =

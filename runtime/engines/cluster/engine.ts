@@ -1,32 +1,32 @@
 /** Implements `Cluster` for an embedded cluster: each call goes to its part, as long as the cluster is open. */
 
 import { setImmediate } from "node:timers/promises";
-import type { Cluster, Key, Operation, OutcomeAnswer, Result, Status, TransactOptions } from "./api/api.js";
-import type { Balloting } from "./api/ballot-api.js";
-import type { Constraining } from "./api/constraint-api.js";
-import type { Disturbing } from "./api/disturbing-api.js";
-import { AyesError } from "./api/errors.js";
-import type { Repaired, RepairOptions, Verification } from "./api/healing-api.js";
-import { DEFAULT_DEADLINE_MS } from "./api/limits.js";
-import type { ReadOptions, Snapshot, SnapshotQuery } from "./api/reading-api.js";
-import { checkForce, checkNode, checkReadOptions } from "./api/requests.js";
-import { orEarlier } from "./api/results.js";
-import type { Shareable } from "./api/sharing-api.js";
-import type { Stepping } from "./api/stepping-api.js";
-import { checkId } from "./api/validation.js";
-import type { Watching } from "./api/watching-api.js";
+import type { Balloting } from "../../api/cluster/ballots.js";
+import type { Constraining } from "../../api/cluster/constraints.js";
+import type { Disturbing } from "../../api/cluster/fault-injection.js";
+import type { Parts } from "../../api/cluster/open-options.js";
+import type { Repaired, RepairOptions, Verification } from "../../api/cluster/repair.js";
+import type { Shareable } from "../../api/cluster/sharing.js";
+import type { Stepping } from "../../api/cluster/stepping.js";
+import { AyesError } from "../../api/errors.js";
+import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
+import type { Cluster, Key, Operation, OutcomeAnswer, Result, Status, TransactOptions } from "../../api/operations.js";
+import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
+import type { Watching } from "../../api/watches.js";
+import { orEarlier } from "../../encoding/results.js";
+import { jobMetrics } from "../../jobs/metrics.js";
+import { withAnswer } from "../../transactions/idempotency.js";
+import { Verbs } from "../../transactions/store.js";
+import { checkForce, checkNode, checkReadOptions } from "../../validation/requests.js";
+import { checkId } from "../../validation/transactions.js";
+import { Retries } from "../retries.js";
 import { Assembly, SERVING_WITHIN_MS } from "./assembly.js";
-import { pausesMs } from "./cluster/distance.js";
-import type { Parts } from "./cluster/open-options.js";
-import { waitUntilServing } from "./cluster/serving.js";
-import { statusOf } from "./cluster/status.js";
-import { Retries } from "./contention/retries.js";
-import type { TurnService } from "./contention/turn-service.js";
-import { distantParts } from "./distant-parts.js";
-import { jobMetrics } from "./jobs/metrics.js";
+import type { TurnService } from "./key-queues/turn-service.js";
+import { pausesMs } from "./machines/options.js";
+import { distantParts } from "./multi-machine.js";
 import type { Runnable } from "./runner.js";
-import { withAnswer } from "./verbs/answers.js";
-import { Verbs } from "./verbs/verbs.js";
+import { waitUntilServing } from "./supervision/serving-replicas.js";
+import { statusOf } from "./supervision/status.js";
 
 export class EmbeddedCluster extends Verbs implements Cluster {
   readonly #parts: Parts;

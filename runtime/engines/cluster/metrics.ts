@@ -1,15 +1,15 @@
 /** The metrics of a cluster and its nodes: names, help texts and values, and how they are collected. */
 
-import type { NodeDetails, NodeState, NodeStatus, Status } from "../api/api.js";
-import { Buckets, type Durations } from "../api/buckets.js";
-import type { Tally } from "../api/tally.js";
-import { VERSION } from "../api/version.js";
-import { EventLoopDelay, type Measured } from "../node/node-meter.js";
-import { PHASES } from "../node/phases.js";
-import type { Metric, Sample, Timing } from "./exposition.js";
-import { StoreReports, type StoreSeen } from "./store-reports.js";
-import type { Supervisor } from "./supervisor.js";
-import type { VoteCounter } from "./vote-counter.js";
+import type { NodeDetails, NodeState, NodeStatus, Status } from "../../api/operations.js";
+import { Buckets, type Durations } from "../../diagnostics/histogram.js";
+import type { Metric, Sample, Timing } from "../../diagnostics/prometheus.js";
+import type { Tally } from "../../diagnostics/transaction-counts.js";
+import { StoreReports, type StoreSeen } from "../../participants/recovery/reports.js";
+import { VERSION } from "../../support/version.js";
+import { EventLoopDelay, type Measured } from "./node/node-meter.js";
+import { PHASES } from "./node/phases.js";
+import type { VoteCounter } from "./routing/vote-counter.js";
+import type { Supervisor } from "./supervision/supervisor.js";
 
 export type ClusterSeen = {
   status: Status;
@@ -295,7 +295,7 @@ export class Metrics {
       lateness: this.#lateness.durations,
     };
     // The library is loaded only when metrics are asked for.
-    const { textOf } = await import("./exposition.js");
+    const { textOf } = await import("../../diagnostics/prometheus.js");
     const texts = [textOf(CLUSTER_METRICS, { status, version: VERSION, ...own }), textOf(NODE_METRICS, nodes)];
     const stores = this.#stores.all;
     if (stores.length > 0) texts.push(textOf(STORE_METRICS, stores));

@@ -1,14 +1,14 @@
 /** The calls of a cluster on several machines that are refused, or done in another way. */
 
-import type { Cluster } from "./api/api.js";
-import { type Parts, partsFrom, rowOf } from "./api/calls.js";
-import { AyesError } from "./api/errors.js";
-import { REPLACE_RULES, type ReplaceOptions } from "./api/nodes-api.js";
-import { warnOfOptions } from "./api/option-rules.js";
-import type { Supervisor } from "./cluster/supervisor.js";
+import { REPLACE_RULES, type ReplaceOptions } from "../../api/cluster/nodes.js";
+import { AyesError } from "../../api/errors.js";
+import type { Cluster } from "../../api/operations.js";
+import { warnOfOptions } from "../../api/option-rules.js";
+import { type Parts, partsFrom, rowOf } from "../calls/table.js";
+import { connectLink } from "../remote/engine.js";
+import type { RepairService } from "./maintenance/repair-service.js";
 import type { Distance } from "./node/hosts/distance.js";
-import { connectLink } from "./server/link/link.js";
-import type { RepairService } from "./upkeep/repair-service.js";
+import type { Supervisor } from "./supervision/supervisor.js";
 
 /** What needs the stores of all replicas on one machine, and what to do instead. */
 const REFUSALS: Partial<Record<keyof Parts, { detail: string; next: string }>> = {

@@ -3,18 +3,18 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve as resolvePath } from "node:path";
-import type { Cluster } from "./api/api.js";
-import { checkRegister, checkShapeOptions, makeFolder, readShape, withVersion } from "./api/config.js";
-import { AyesError } from "./api/errors.js";
-import { checkParticipants, distanceOf, requireSafe } from "./cluster/distance.js";
-import { warnOf } from "./cluster/folder-warnings.js";
-import { lockFolder, trustCopy } from "./cluster/lock-file.js";
-import type { OpenOptions } from "./cluster/open-options.js";
-import { prepareRegister, registerPlace } from "./cluster/register-setup.js";
-import { EmbeddedCluster } from "./embedded.js";
-import { onExit } from "./node/on-exit.js";
+import type { OpenOptions } from "../../api/cluster/open-options.js";
+import { AyesError } from "../../api/errors.js";
+import type { Cluster } from "../../api/operations.js";
+import { onExit } from "../../support/on-exit.js";
+import { checkRegister, checkShapeOptions, makeFolder, readShape, withVersion } from "./data-folder/cluster-file.js";
+import { warnOf } from "./data-folder/folder-warnings.js";
+import { lockFolder, trustCopy } from "./data-folder/lock-file.js";
+import { EmbeddedCluster } from "./engine.js";
+import { checkParticipants, distanceOf, requireSafe } from "./machines/options.js";
+import { prepareRegister, registerPlace } from "./machines/register-setup.js";
+import { requireMounted, requireOneMoment } from "./maintenance/folder-checks.js";
 import { makeSocketFolder } from "./node/transport/socket.js";
-import { requireMounted, requireOneMoment } from "./upkeep/folder-checks.js";
 
 export async function openCluster(options: OpenOptions): Promise<Cluster> {
   if (options.detour !== undefined && !(options.chaos && options.hosts === "processes")) {

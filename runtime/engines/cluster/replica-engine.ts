@@ -1,34 +1,34 @@
 /** A cluster as one of its participants sees it: it reads, shows what it knows, and leaves writes to the coordinator. */
 
 import { join } from "node:path";
-import type { Digest } from "../actors/file.js";
-import type { LogRecord } from "../actors/record.js";
-import type { TxnId } from "../actors/transaction.js";
-import type { Cluster, OutcomeAnswer, Status } from "./api/api.js";
-import { type Method, partsFrom } from "./api/calls.js";
-import type { Shape } from "./api/config.js";
-import { AyesError } from "./api/errors.js";
-import { handled } from "./api/handled-promises.js";
-import type { Log } from "./api/log.js";
-import type { ReadOptions } from "./api/reading-api.js";
-import { shownWhy } from "./api/shown.js";
-import { Tally } from "./api/tally.js";
-import type { Life, TraceQuery } from "./api/tracing-api.js";
-import { checkId } from "./api/validation.js";
-import { DoubtService, NO_STORES } from "./cluster/doubts.js";
-import { FaultInjector } from "./cluster/fault-injector.js";
-import { Inspection } from "./cluster/inspection.js";
-import type { Post } from "./cluster/post.js";
-import { statusOf } from "./cluster/status.js";
-import type { TraceBook } from "./cluster/trace-book.js";
+import type { Digest } from "../../../actors/data/file.js";
+import type { LogRecord } from "../../../actors/record.js";
+import type { TxnId } from "../../../actors/transaction.js";
+import type { Life, TraceQuery } from "../../api/cluster/tracing.js";
+import { AyesError } from "../../api/errors.js";
+import type { Log } from "../../api/log.js";
+import type { Cluster, OutcomeAnswer, Status } from "../../api/operations.js";
+import type { ReadOptions } from "../../api/reads.js";
+import { handled } from "../../async/handled-promises.js";
+import { Tally } from "../../diagnostics/transaction-counts.js";
+import { shownWhy } from "../../encoding/user-keys.js";
+import { clusterOf } from "../../transactions/store.js";
+import { checkId } from "../../validation/transactions.js";
+import { type Method, partsFrom } from "../calls/table.js";
+import type { Shape } from "./data-folder/cluster-file.js";
+import { DoubtService, NO_STORES } from "./decisions/in-doubt.js";
 import { FolderKeeper } from "./files/keeper.js";
 import { OpenFiles } from "./files/open-files.js";
+import type { Post } from "./machines/replica-host.js";
+import { BackupService } from "./maintenance/backup/backup-service.js";
+import { type Store, verify } from "./maintenance/verify.js";
 import type { Enrolment } from "./node/hosts/machine.js";
 import { targetOf } from "./node/node-spec.js";
 import { Tasks } from "./node/tasks.js";
-import { BackupService } from "./upkeep/backup-service.js";
-import { type Store, verify } from "./upkeep/verify.js";
-import { clusterOf } from "./verbs/verbs.js";
+import { Inspection } from "./reads/inspection.js";
+import { FaultInjector } from "./supervision/fault-injector.js";
+import { statusOf } from "./supervision/status.js";
+import type { TraceBook } from "./tracing/trace-book.js";
 
 /** The calls that a participant answers by itself. */
 type Own = Partial<Record<Method, (...asked: never[]) => Promise<unknown>>>;

@@ -1,25 +1,25 @@
 /** Runs transactions: those of clients, once they are checked, and those of the cluster itself. */
 
-import { mayExpire } from "../actors/expiry.js";
-import type { Operation as CoreOperation, ProtocolName } from "../actors/transaction.js";
-import type { Operation, Result, TransactOptions } from "./api/api.js";
-import { commitUnlessAborted } from "./api/cancelling.js";
-import { ONLY_3PC, type Shape } from "./api/config.js";
-import { AyesError } from "./api/errors.js";
-import { isUnused, newId, takeUnused } from "./api/ids.js";
-import { notBegun, underFreshId } from "./api/results.js";
-import type { Tally } from "./api/tally.js";
-import { type CheckedTransaction, checkTransaction } from "./api/validation.js";
-import type { BallotBox } from "./cluster/ballot-box.js";
-import type { Barrier } from "./cluster/barrier.js";
-import { withDecision } from "./cluster/decisions.js";
-import { pausesMs, requireSafe } from "./cluster/distance.js";
-import type { Expirer } from "./cluster/expirer.js";
-import type { Demand, Router } from "./cluster/router.js";
-import type { StoreClaims } from "./cluster/store-claims.js";
+import { mayExpire } from "../../../actors/data/expiry.js";
+import type { Operation as CoreOperation, ProtocolName } from "../../../actors/transaction.js";
+import { AyesError } from "../../api/errors.js";
+import type { Operation, Result, TransactOptions } from "../../api/operations.js";
+import { commitUnlessAborted } from "../../async/abort-signals.js";
+import type { Tally } from "../../diagnostics/transaction-counts.js";
+import { isUnused, newId, takeUnused } from "../../encoding/ids.js";
+import { notBegun, underFreshId } from "../../encoding/results.js";
+import { type CheckedTransaction, checkTransaction } from "../../validation/transactions.js";
+import { ONLY_3PC, type Shape } from "./data-folder/cluster-file.js";
+import { withDecision } from "./decisions/decision-log.js";
+import type { Expirer } from "./expiry/expirer.js";
 import type { FileService } from "./files/file-service.js";
+import { pausesMs, requireSafe } from "./machines/options.js";
 import type { Distance } from "./node/hosts/distance.js";
 import { isTraced, type Spans } from "./node/spans.js";
+import type { Barrier } from "./routing/barrier.js";
+import type { StoreClaims } from "./routing/database-decisions.js";
+import type { Demand, Router } from "./routing/router.js";
+import type { BallotBox } from "./validators/ballot-box.js";
 
 /** A checked transaction of a client, or one of the cluster itself. */
 export type Runnable = Omit<CheckedTransaction, "operations"> & { operations: CoreOperation[]; firstPhase?: true };

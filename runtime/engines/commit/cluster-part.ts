@@ -1,11 +1,11 @@
 /** The cluster's part of a transaction over stores: it decides for them, or promises to the one that does. */
 
-import type { Operation, Result, TransactOptions } from "../api/api.js";
-import { AyesError, type Why } from "../api/errors.js";
-import { ofFreshId } from "../api/results.js";
-import { unconfirmed } from "./branch-errors.js";
-import { type DecidedAt, type Send, within } from "./commit.js";
-import type { StoreService } from "./store-service.js";
+import { AyesError, type Why } from "../../api/errors.js";
+import type { Operation, Result, TransactOptions } from "../../api/operations.js";
+import { ofFreshId } from "../../encoding/results.js";
+import { unconfirmed } from "../../participants/branch-errors.js";
+import type { StoreService } from "../../participants/coordinator.js";
+import { type DecidedAt, type Send, within } from "../../participants/voting.js";
 
 export type PartOptions = {
   service: StoreService;

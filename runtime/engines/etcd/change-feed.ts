@@ -1,17 +1,17 @@
 /** Follows the commits of a store in etcd, each revision one event. */
 
-import { isHiddenKey } from "../../../actors/key-order.js";
+import { isHiddenKey } from "../../../actors/data/key-order.js";
 import { AyesError } from "../../api/errors.js";
-import { BEGIN } from "../../api/position.js";
-import { shownKey } from "../../api/shown.js";
-import { decodeValue } from "../../api/value-text.js";
-import type { ChangesPage, WatchEvent } from "../../api/watching-api.js";
-import type { CheckedChanges } from "../../api/watching-query.js";
-import type { EtcdClient } from "../../etcd/client.js";
-import { type EtcdEvent, type EtcdEvents, EventStream } from "../../etcd/event-stream.js";
-import { type History, type Moment, momentIn, textOf } from "./history.js";
-import { after, DATA, DECISIONS, LATEST, PROGRAMS } from "./layout.js";
-import { storedIn } from "./value.js";
+import type { ChangesPage, WatchEvent } from "../../api/watches.js";
+import { BEGIN } from "../../encoding/positions.js";
+import { shownKey } from "../../encoding/user-keys.js";
+import { decodeValue } from "../../encoding/values.js";
+import type { CheckedChanges } from "../../validation/watches.js";
+import type { EtcdClient } from "./client/client.js";
+import { type EtcdEvent, type EtcdEvents, EventStream } from "./client/event-stream.js";
+import { after, DATA, DECISIONS, LATEST, PROGRAMS } from "./key-layout.js";
+import { type History, type Moment, momentIn, textOf } from "./restore-detection.js";
+import { storedIn } from "./values.js";
 
 /** All that changes: outcomes name transactions, and signs of life move idle watches on. */
 const ALL = { key: DATA, end: after(PROGRAMS) };

@@ -1,7 +1,7 @@
 /** Collects outcomes that nobody will ask for, and has the next commit forget them on its way. */
 
-import type { LoopHealth } from "../../api/outages.js";
-import type { EtcdJudge } from "./judge.js";
+import type { LoopHealth } from "../../diagnostics/outages.js";
+import type { EtcdJudge } from "./decision-log.js";
 
 const FORGET_MS = 1000;
 

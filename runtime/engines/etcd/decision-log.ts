@@ -7,13 +7,13 @@
  */
 
 import { asAyesError } from "../../api/errors.js";
-import { programIn } from "../../api/ids.js";
-import type { Decision, Ending, Judge } from "../../api/participant-api.js";
-import type { Answer, EtcdClient } from "../../etcd/client.js";
-import type { Action, EtcdEntry } from "../../etcd/wording.js";
-import { committedText, decisionIn, newScope } from "../decision-rows.js";
-import { after, beginnerOf, DECISIONS, decisionOf, PROGRAMS, SCOPE } from "./layout.js";
-import type { Life } from "./life.js";
+import type { Decision, Ending, Judge } from "../../api/participants.js";
+import { programIn } from "../../encoding/ids.js";
+import { committedText, decisionIn, newScope } from "../../participants/database/decision-rows.js";
+import type { Answer, EtcdClient } from "./client/client.js";
+import type { Action, EtcdEntry } from "./client/messages.js";
+import type { Life } from "./heartbeat.js";
+import { after, beginnerOf, DECISIONS, decisionOf, PROGRAMS, SCOPE } from "./key-layout.js";
 
 const PAGE = 1000;
 /** Entries that one request forgets: a program may be asked for with each. */

@@ -1,15 +1,15 @@
 /** Reads all keys of etcd as they were at one moment. */
 
 import { AyesError } from "../../api/errors.js";
-import { shownKey } from "../../api/shown.js";
-import { decodeValue } from "../../api/value-text.js";
-import type { Answer, EtcdClient } from "../../etcd/client.js";
-import type { EtcdEntry, Found } from "../../etcd/wording.js";
-import type { CopiedEntry } from "../keys/copy.js";
-import type { Moment } from "./history.js";
-import { after, DATA, LATEST } from "./layout.js";
+import { shownKey } from "../../encoding/user-keys.js";
+import { decodeValue } from "../../encoding/values.js";
+import type { CopiedEntry } from "../sql/export.js";
+import type { Answer, EtcdClient } from "./client/client.js";
+import type { EtcdEntry, Found } from "./client/messages.js";
+import { after, DATA, LATEST } from "./key-layout.js";
 import { endOfLease } from "./leases.js";
-import { expiryOf, storedIn } from "./value.js";
+import type { Moment } from "./restore-detection.js";
+import { expiryOf, storedIn } from "./values.js";
 
 const PAGE = 100;
 const NOTHING: Found = { entries: [], more: false };

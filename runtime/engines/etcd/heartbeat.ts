@@ -3,10 +3,10 @@
  * has its entry. So one that has slept for longer cannot commit, and what was ruled out may be forgotten with the entry.
  */
 
-import { namedIds, newProgram, programIn } from "../../api/ids.js";
-import type { LoopHealth } from "../../api/outages.js";
-import type { EtcdClient } from "../../etcd/client.js";
-import { PROGRAMS } from "./layout.js";
+import type { LoopHealth } from "../../diagnostics/outages.js";
+import { namedIds, newProgram, programIn } from "../../encoding/ids.js";
+import type { EtcdClient } from "./client/client.js";
+import { PROGRAMS } from "./key-layout.js";
 import { grantLease, revokeLease } from "./leases.js";
 
 /** How long a program that says nothing counts as alive. */

@@ -1,6 +1,6 @@
 /** Names of entries in etcd, as `etcdctl get --prefix shop/` shows them. */
 
-import { programIn } from "../../api/ids.js";
+import { programIn } from "../../encoding/ids.js";
 
 /** Values of keys. */
 export const DATA = "data/";

@@ -1,8 +1,8 @@
 /** Refuses what etcd cannot do in one transaction, before any store has promised. */
 
-import { pathIn } from "../../../actors/file.js";
+import { pathIn } from "../../../actors/data/file.js";
 import { AyesError } from "../../api/errors.js";
-import type { CheckedTransaction } from "../../api/validation.js";
+import type { CheckedTransaction } from "../../validation/transactions.js";
 
 /** Conditions, and steps, that etcd takes in one transaction. */
 export const STEPS_MOST = 128;

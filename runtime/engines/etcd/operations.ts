@@ -1,12 +1,12 @@
 /** Turns the operations of a transaction into steps of etcd. */
 
+import { addTo } from "../../../actors/data/value.js";
 import type { ClientOperation, Stored, TxnId, Why } from "../../../actors/transaction.js";
-import { addTo } from "../../../actors/value.js";
-import type { EtcdClient } from "../../etcd/client.js";
-import type { Action } from "../../etcd/wording.js";
-import { DATA, DELETED } from "./layout.js";
+import type { EtcdClient } from "./client/client.js";
+import type { Action } from "./client/messages.js";
+import { DATA, DELETED } from "./key-layout.js";
 import { grantLease, type LastingLease } from "./leases.js";
-import { valueText } from "./value.js";
+import { valueText } from "./values.js";
 
 /** `begunAt`: from when keys live, by the clock here. `seen`: the keys to which it adds. `leases`: of keys that expire, by when they do, for all tries. */
 export type Writing = {

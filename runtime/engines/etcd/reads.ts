@@ -1,19 +1,19 @@
 /** Reads keys and ranges of etcd at one revision, if all checks hold at it. */
 
-import { flawIn } from "../../../actors/check.js";
-import { afterKey, compareKeys, countIn, isWithin, type RangeQuery } from "../../../actors/key-order.js";
+import { flawIn } from "../../../actors/data/check.js";
+import { afterKey, compareKeys, countIn, isWithin, type RangeQuery } from "../../../actors/data/key-order.js";
+import { pageOf } from "../../../actors/data/page.js";
 import type { Page } from "../../../actors/message.js";
-import { pageOf } from "../../../actors/page.js";
 import type { Check, Entry, Key, KeyRange, Stored } from "../../../actors/transaction.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
-import type { ReadAnswer } from "../../api/results.js";
-import type { EtcdClient } from "../../etcd/client.js";
-import type { AskOptions } from "../../etcd/gateway.js";
-import type { Action, Condition, EtcdEntry, Found } from "../../etcd/wording.js";
-import type { History } from "./history.js";
-import { type Known, placeOf } from "./known.js";
-import { DATA, LATEST } from "./layout.js";
-import { expiryOf, storedIn } from "./value.js";
+import type { ReadAnswer } from "../../encoding/results.js";
+import type { EtcdClient } from "./client/client.js";
+import type { AskOptions } from "./client/gateway.js";
+import type { Action, Condition, EtcdEntry, Found } from "./client/messages.js";
+import { DATA, LATEST } from "./key-layout.js";
+import type { History } from "./restore-detection.js";
+import { expiryOf, storedIn } from "./values.js";
+import { type Known, placeOf } from "./version-cache.js";
 
 const TRIES = 3;
 /** Reads in one request. */

@@ -5,10 +5,10 @@
 
 import { randomBytes } from "node:crypto";
 import { asAyesError } from "../../api/errors.js";
-import { positionIn, positionText } from "../../api/position.js";
-import type { EtcdClient } from "../../etcd/client.js";
-import type { Action } from "../../etcd/wording.js";
-import { LATEST } from "./layout.js";
+import { positionIn, positionText } from "../../encoding/positions.js";
+import type { EtcdClient } from "./client/client.js";
+import type { Action } from "./client/messages.js";
+import { LATEST } from "./key-layout.js";
 
 /** A revision, and the mark that stood there. Without a mark it is from a program that wrote none. */
 export type Moment = { revision: number; mark: string };

@@ -4,9 +4,9 @@
  */
 
 import type { Check, KeyRange } from "../../../actors/transaction.js";
-import type { Condition, EtcdEntry } from "../../etcd/wording.js";
-import { after, DATA, DELETED } from "./layout.js";
-import { expiryOf, storedIn } from "./value.js";
+import type { Condition, EtcdEntry } from "./client/messages.js";
+import { after, DATA, DELETED } from "./key-layout.js";
+import { expiryOf, storedIn } from "./values.js";
 
 const MOST = 10_000;
 /** How long a range is remembered. Marks of deleted keys stay for longer. */

@@ -2,25 +2,25 @@
 
 import { resolve } from "node:path";
 import type { Value as CoreValue } from "../../../actors/transaction.js";
-import type { Check, Key, Operation, TransactOptions, Value } from "../../api/api.js";
-import type { Ballot } from "../../api/ballot-api.js";
-import { type ArgumentKind, type Method, rowOf } from "../../api/calls.js";
-import { compact } from "../../api/compact.js";
-import { checkChangeOptions, checkKinds, checkRequiredPrefix, checkRules } from "../../api/constraint-rules.js";
+import type { Ballot } from "../../api/cluster/ballots.js";
+import type { ReplaceOptions } from "../../api/cluster/nodes.js";
 import { AyesError } from "../../api/errors.js";
-import { checkPrefix } from "../../api/keys.js";
-import type { ReplaceOptions } from "../../api/nodes-api.js";
-import type { Entry, ReadResult, ScanPage, Snapshot, SnapshotQuery } from "../../api/reading-api.js";
-import { checkForce, checkLimit, checkNode, checkPlan, checkReadOptions } from "../../api/requests.js";
-import { shownKey } from "../../api/shown.js";
-import { checkTraceQuery } from "../../api/trace-query.js";
-import { checkId, OPTION_FIELDS, requireObject } from "../../api/validation.js";
-import { checkRule } from "../../api/validator-rules.js";
-import { decodeValue, encodeValue } from "../../api/value-text.js";
-import type { ChangesPage, ChangesQuery, WatchEvent } from "../../api/watching-api.js";
-import { checkChanges } from "../../api/watching-query.js";
-import { checkResolveOptions, userName } from "../../cluster/doubts.js";
-import { checkSnapshot, scanOf } from "../../cluster/snapshots.js";
+import type { Check, Key, Operation, TransactOptions, Value } from "../../api/operations.js";
+import type { Entry, ReadResult, ScanPage, Snapshot, SnapshotQuery } from "../../api/reads.js";
+import type { ChangesPage, ChangesQuery, WatchEvent } from "../../api/watches.js";
+import { shownKey } from "../../encoding/user-keys.js";
+import { decodeValue, encodeValue } from "../../encoding/values.js";
+import { compact } from "../../support/defined-properties.js";
+import { checkChangeOptions, checkKinds, checkRequiredPrefix, checkRules } from "../../validation/constraints.js";
+import { checkPrefix } from "../../validation/keys.js";
+import { checkSnapshot, scanOf } from "../../validation/reads.js";
+import { checkForce, checkLimit, checkNode, checkPlan, checkReadOptions } from "../../validation/requests.js";
+import { checkTraceQuery } from "../../validation/traces.js";
+import { checkId, OPTION_FIELDS, requireObject } from "../../validation/transactions.js";
+import { checkRule } from "../../validation/validators.js";
+import { checkChanges } from "../../validation/watches.js";
+import { type ArgumentKind, type Method, rowOf } from "../calls/table.js";
+import { checkResolveOptions, userName } from "../cluster/decisions/in-doubt.js";
 
 /** The two ends of something that crosses. What is read may be anything. */
 type Crossing = { write(given: unknown): unknown; read(crossed: unknown): unknown };

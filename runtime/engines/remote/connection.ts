@@ -1,13 +1,13 @@
 /** The client end of a link: numbers calls, sends them in batches, matches replies, and connects again. */
 
 import type { Socket } from "node:net";
-import type { Method } from "../../api/calls.js";
 import type { ConnectOptions } from "../../api/connect-options.js";
-import { isErrorCode } from "../../api/error-table.js";
+import { isErrorCode } from "../../api/error-codes.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
-import type { FrameReader } from "../../node/transport/frames.js";
-import { type DialedLink, dial } from "./link-dial.js";
-import { BACKLOG_BYTES, FAREWELL, isReply, type Reply, weigh, writeBatch } from "./link-wire.js";
+import type { Method } from "../calls/table.js";
+import type { FrameReader } from "../transport/frames.js";
+import { type DialedLink, dial } from "./dial.js";
+import { BACKLOG_BYTES, FAREWELL, isReply, type Reply, weigh, writeBatch } from "./wire-format.js";
 
 /**
  * How much longer than its deadline to wait for a call, so that the cluster's own answer comes first, also from slow

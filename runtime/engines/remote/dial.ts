@@ -4,13 +4,13 @@ import { type IncomingMessage, request as requestPlain } from "node:http";
 import { request as requestTls } from "node:https";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { compact } from "../../api/compact.js";
 import { type ConnectOptions, tlsIn } from "../../api/connect-options.js";
-import { isErrorCode } from "../../api/error-table.js";
+import { isErrorCode } from "../../api/error-codes.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
-import { isLoopback } from "../../api/loopback.js";
-import { FrameReader } from "../../node/transport/frames.js";
-import { isGreeting, LINK_NAME, LINK_PATH, LINK_VERSION } from "./link-wire.js";
+import { compact } from "../../support/defined-properties.js";
+import { isLoopback } from "../../support/loopback.js";
+import { FrameReader } from "../transport/frames.js";
+import { isGreeting, LINK_NAME, LINK_PATH, LINK_VERSION } from "./wire-format.js";
 
 const GREETING_TIMEOUT_MS = 5000;
 const REFUSAL_MOST = 16 * 1024;

@@ -1,22 +1,22 @@
 /** A cluster behind a connection. Ids of transactions are chosen here, so that even a lost answer can be asked for. */
 
-import type { Cluster, Operation, Result, TransactOptions } from "../../api/api.js";
-import { type Method, type Parts, partsFrom, rowOf } from "../../api/calls.js";
-import { commitUnlessAborted } from "../../api/cancelling.js";
 import type { ConnectOptions } from "../../api/connect-options.js";
-import { ERRORS } from "../../api/error-table.js";
+import { ERRORS } from "../../api/error-codes.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
-import { isFileOperation, SOMETHING_STAGED } from "../../api/file-operations.js";
-import { newId } from "../../api/ids.js";
 import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
-import { underFreshId } from "../../api/results.js";
-import { checkTransaction } from "../../api/validation.js";
-import type { ChangesPage, ChangesQuery } from "../../api/watching-api.js";
-import { Retries } from "../../contention/retries.js";
-import { clusterOf } from "../../verbs/verbs.js";
-import { readAnswer, writeArguments } from "./crossing.js";
-import { LinkCalls } from "./link-calls.js";
-import { dialPatiently, parseUrl } from "./link-dial.js";
+import type { Cluster, Operation, Result, TransactOptions } from "../../api/operations.js";
+import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
+import { commitUnlessAborted } from "../../async/abort-signals.js";
+import { newId } from "../../encoding/ids.js";
+import { underFreshId } from "../../encoding/results.js";
+import { clusterOf } from "../../transactions/store.js";
+import { isFileOperation, SOMETHING_STAGED } from "../../validation/file-operations.js";
+import { checkTransaction } from "../../validation/transactions.js";
+import { type Method, type Parts, partsFrom, rowOf } from "../calls/table.js";
+import { Retries } from "../retries.js";
+import { readAnswer, writeArguments } from "./arguments.js";
+import { LinkCalls } from "./connection.js";
+import { dialPatiently, parseUrl } from "./dial.js";
 
 /** How long to wait for a cluster that is being opened. */
 const OPENING_MS = 15_000;

@@ -1,9 +1,9 @@
 /** Wire format of a link: the greeting, then calls and replies in batches. */
 
 import type { Duplex } from "node:stream";
-import { METHODS, type Method } from "../../api/calls.js";
 import type { Why } from "../../api/errors.js";
-import { encodeFrame, FRAME_LIMIT_BYTES } from "../../node/transport/frames.js";
+import { METHODS, type Method } from "../calls/table.js";
+import { encodeFrame, FRAME_LIMIT_BYTES } from "../transport/frames.js";
 
 /** The path at which a connection is upgraded to a link. */
 export const LINK_PATH = "/v1/link";

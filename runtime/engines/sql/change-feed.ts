@@ -1,18 +1,18 @@
 /** Follows the changes of keys in a database, in the order of their numbers. A gap is passed once it is certain to stay one. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { isHiddenKey } from "../../../actors/key-order.js";
+import { isHiddenKey } from "../../../actors/data/key-order.js";
 import { AyesError } from "../../api/errors.js";
-import { BEGIN } from "../../api/position.js";
-import { shownKey } from "../../api/shown.js";
-import { decodeValue } from "../../api/value-text.js";
-import type { ChangesPage, WatchEvent } from "../../api/watching-api.js";
-import type { CheckedChanges } from "../../api/watching-query.js";
+import type { ChangesPage, WatchEvent } from "../../api/watches.js";
+import { BEGIN } from "../../encoding/positions.js";
+import { shownKey } from "../../encoding/user-keys.js";
+import { decodeValue } from "../../encoding/values.js";
+import { CHANGES_TABLE, type KeyTables } from "../../participants/database/key-tables.js";
+import type { CheckedChanges } from "../../validation/watches.js";
 import type { CommitOrder } from "./commit-order.js";
-import { News } from "./news.js";
+import { News } from "./notifications.js";
 import { includes, isExact, type Moment, markOf, momentIn, movedTo, textOf } from "./positions.js";
-import type { KeyReader } from "./reading.js";
-import { CHANGES_TABLE, type KeyTables } from "./tables.js";
+import type { KeyReader } from "./reads.js";
 
 /** The first and the longest wait for a commit in flight that has the next number. */
 const GAP_MS = 5;

@@ -6,8 +6,8 @@
  * any length and any cause, and finding it out writes nothing.
  */
 
+import { type Ask, CHANGES_TABLE, KEPT_MS, type KeyTables, type Row } from "../../participants/database/key-tables.js";
 import { type Moment, markOf, type Run } from "./positions.js";
-import { type Ask, CHANGES_TABLE, KEPT_MS, type KeyTables, type Row } from "./tables.js";
 
 /** The most rows of the change feed that a read fetches to find its position. */
 const TAIL = 1000;

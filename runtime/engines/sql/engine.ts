@@ -1,31 +1,31 @@
 /** A group of databases whose transactions commit together without a cluster: one of them decides, and one keeps the keys. */
 
-import type { Check, Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../api/api.js";
-import type { Doubts } from "../api/doubt-api.js";
-import { AyesError } from "../api/errors.js";
-import type { FileTraffic } from "../api/files-api.js";
-import type { Folders } from "../api/folders-api.js";
-import type { GroupOptions } from "../api/group-api.js";
-import type { Judge, Stores } from "../api/participant-api.js";
-import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reading-api.js";
-import { checkReadOptions } from "../api/requests.js";
-import { readOf } from "../api/results.js";
-import { checkId, checkTransaction } from "../api/validation.js";
-import type { ChangesPage, ChangesQuery } from "../api/watching-api.js";
-import { checkChanges } from "../api/watching-query.js";
-import { checkScan, checkSnapshot, snapshotOf } from "../cluster/snapshots.js";
-import { withStoreDoubts } from "../cluster/store-doubts.js";
-import type { KeyCommit } from "../stores/commit.js";
-import type { CopiedEntry } from "../stores/keys/copy.js";
-import { GroupKeys } from "../stores/keys/group-keys.js";
-import { placeOf } from "../stores/keys/positions.js";
-import type { KeyBranch } from "../stores/keys/tables.js";
-import { LOCKS_MOST } from "../stores/keys/writing.js";
-import { requireStores } from "../stores/members.js";
-import { StoreService } from "../stores/store-service.js";
-import { withAnswer } from "./answers.js";
-import { forgetRemovedStores } from "./removed-stores.js";
-import { Verbs } from "./verbs.js";
+import { AyesError } from "../../api/errors.js";
+import type { FileTraffic } from "../../api/files.js";
+import type { Folders } from "../../api/folders.js";
+import type { Doubts } from "../../api/in-doubt.js";
+import type { GroupOptions } from "../../api/join-options.js";
+import type { Check, Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
+import type { Judge, Stores } from "../../api/participants.js";
+import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
+import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
+import { readOf } from "../../encoding/results.js";
+import { StoreService } from "../../participants/coordinator.js";
+import type { KeyBranch } from "../../participants/database/key-tables.js";
+import { requireStores } from "../../participants/member.js";
+import { withStoreDoubts } from "../../participants/recovery/in-doubt-list.js";
+import { forgetRemovedStores } from "../../participants/removed-participants.js";
+import type { KeyCommit } from "../../participants/voting.js";
+import { withAnswer } from "../../transactions/idempotency.js";
+import { Verbs } from "../../transactions/store.js";
+import { checkScan, checkSnapshot, snapshotOf } from "../../validation/reads.js";
+import { checkReadOptions } from "../../validation/requests.js";
+import { checkId, checkTransaction } from "../../validation/transactions.js";
+import { checkChanges } from "../../validation/watches.js";
+import type { CopiedEntry } from "./export.js";
+import { GroupKeys } from "./keys.js";
+import { placeOf } from "./positions.js";
+import { LOCKS_MOST } from "./writes.js";
 
 /** Opens a group. Rejects with `invalid` when no store can decide, or one cannot take part. */
 export async function joinStores(

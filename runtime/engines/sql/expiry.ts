@@ -1,8 +1,8 @@
 /** Deletes expired keys, in a transaction that watches see, and changes that are too old for watches. */
 
 import type { Key } from "../../../actors/transaction.js";
-import { Rounds } from "../../cluster/rounds.js";
-import { CHANGES_TABLE, KEPT_MS, KEYS_TABLE, type KeyTables, keyIn } from "./tables.js";
+import { Rounds } from "../../async/background-loop.js";
+import { CHANGES_TABLE, KEPT_MS, KEYS_TABLE, type KeyTables, keyIn } from "../../participants/database/key-tables.js";
 
 /** The most keys, and the most changes, that one statement deletes. */
 const KEYS_MOST = 100;

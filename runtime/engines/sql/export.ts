@@ -1,11 +1,11 @@
 /** Reads all keys of a database as they were at one moment. */
 
 import type { Key } from "../../../actors/transaction.js";
-import type { Value } from "../../api/api.js";
-import type { Key as ShownKey } from "../../api/composite.js";
-import { shownKey } from "../../api/shown.js";
-import { decodeValue } from "../../api/value-text.js";
-import { KEYS_TABLE, type KeyBranch, type KeyTables, keyIn } from "./tables.js";
+import type { Key as ShownKey } from "../../api/composite-keys.js";
+import type { Value } from "../../api/operations.js";
+import { shownKey } from "../../encoding/user-keys.js";
+import { decodeValue } from "../../encoding/values.js";
+import { KEYS_TABLE, type KeyBranch, type KeyTables, keyIn } from "../../participants/database/key-tables.js";
 
 const PAGE = 32;
 

@@ -1,29 +1,29 @@
 /** The keys of a group of databases: reads, commits and changes in the one that keeps them. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { fingerprint } from "../../../actors/hash.js";
+import { fingerprint } from "../../../actors/data/hash.js";
 import type { Key, KeyRange } from "../../../actors/transaction.js";
-import type { OutcomeAnswer, Result } from "../../api/api.js";
-import { commitUnlessAborted } from "../../api/cancelling.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
-import { hiddenKey } from "../../api/hidden-keys.js";
-import type { CheckedTransaction } from "../../api/validation.js";
-import type { ChangesPage } from "../../api/watching-api.js";
-import type { CheckedChanges } from "../../api/watching-query.js";
-import { pauseMs } from "../../contention/retries.js";
-import { Branches } from "../branches.js";
-import { type DecidingCluster, type KeyCommit, LATE, within } from "../commit.js";
-import { namedError } from "../naming.js";
-import { isReadOnly, isStandby } from "../read-only.js";
-import type { StoreService } from "../store-service.js";
-import { KeyChanges } from "./changes.js";
-import { type CopiedEntry, entriesIn } from "./copy.js";
-import type { KeyHome } from "./home.js";
-import { KeyMaintenance } from "./maintenance.js";
+import type { OutcomeAnswer, Result } from "../../api/operations.js";
+import type { ChangesPage } from "../../api/watches.js";
+import { commitUnlessAborted } from "../../async/abort-signals.js";
+import { hiddenKey } from "../../encoding/hidden-keys.js";
+import { Branches } from "../../participants/branches.js";
+import type { StoreService } from "../../participants/coordinator.js";
+import { CHANGES_TABLE, type KeyBranch } from "../../participants/database/key-tables.js";
+import { namedError } from "../../participants/error-labels.js";
+import { isReadOnly, isStandby } from "../../participants/read-only.js";
+import { type DecidingCluster, type KeyCommit, LATE, within } from "../../participants/voting.js";
+import type { CheckedTransaction } from "../../validation/transactions.js";
+import type { CheckedChanges } from "../../validation/watches.js";
+import { pauseMs } from "../retries.js";
+import { KeyChanges } from "./change-feed.js";
+import { KeyMaintenance } from "./expiry.js";
+import { type CopiedEntry, entriesIn } from "./export.js";
+import type { KeyHome } from "./key-database.js";
 import { type Moment, markOf, textOf } from "./positions.js";
-import { type Found, KeyReader, type Question } from "./reading.js";
-import { CHANGES_TABLE, type KeyBranch } from "./tables.js";
-import { type KeyPart, KeyWriter, requireKeys } from "./writing.js";
+import { type Found, KeyReader, type Question } from "./reads.js";
+import { type KeyPart, KeyWriter, requireKeys } from "./writes.js";
 
 const PAUSE_MS = 20;
 /** The backoff after a standby has answered. Each attempt opens a new connection. */

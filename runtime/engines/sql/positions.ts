@@ -4,9 +4,9 @@
  * hash of the transaction with that number: after a restore from a backup, another transaction has the number.
  */
 
-import { Hash } from "../../../actors/hash.js";
+import { Hash } from "../../../actors/data/hash.js";
 import { AyesError } from "../../api/errors.js";
-import { positionIn, positionText } from "../../api/position.js";
+import { positionIn, positionText } from "../../encoding/positions.js";
 
 /** Consecutive numbers, including both ends. */
 export type Run = { first: number; last: number };

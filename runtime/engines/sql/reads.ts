@@ -1,15 +1,22 @@
 /** Reads keys and ranges of a database at one moment, by a single statement, and whether what was read earlier still holds. */
 
-import { flawIn } from "../../../actors/check.js";
-import { compareKeys, countIn, isWithin, type RangeQuery } from "../../../actors/key-order.js";
+import { flawIn } from "../../../actors/data/check.js";
+import { compareKeys, countIn, isWithin, type RangeQuery } from "../../../actors/data/key-order.js";
+import { pageOf } from "../../../actors/data/page.js";
 import type { Page } from "../../../actors/message.js";
-import { pageOf } from "../../../actors/page.js";
 import type { Check, Entry, Key, KeyRange, Stored } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
+import {
+  type Ask,
+  type Dialect,
+  KEYS_TABLE,
+  type KeyTables,
+  keyIn,
+  type Row,
+} from "../../participants/database/key-tables.js";
 import type { CommitOrder } from "./commit-order.js";
 import type { Moment } from "./positions.js";
 import { SharedReads } from "./shared-reads.js";
-import { type Ask, type Dialect, KEYS_TABLE, type KeyTables, keyIn, type Row } from "./tables.js";
 
 /** The size of a list that fills a page in any case, and that of a whole answer. */
 const PAGE_BYTES = 8 * 1024 * 1024;

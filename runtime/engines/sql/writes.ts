@@ -3,13 +3,12 @@
  * the number of the change, since only those who hold their locks may take one.
  */
 
-import { pathIn } from "../../../actors/file.js";
-import { isOwnKey } from "../../../actors/key-order.js";
+import { pathIn } from "../../../actors/data/file.js";
+import { isOwnKey } from "../../../actors/data/key-order.js";
+import { addTo } from "../../../actors/data/value.js";
 import type { Check, ClientOperation, Key, Stored } from "../../../actors/transaction.js";
-import { addTo } from "../../../actors/value.js";
 import { AyesError, type Why } from "../../api/errors.js";
-import { shownKey, shownWhy } from "../../api/shown.js";
-import type { KeyReader } from "./reading.js";
+import { shownKey, shownWhy } from "../../encoding/user-keys.js";
 import {
   CHANGES_TABLE,
   KEYS_TABLE,
@@ -18,7 +17,8 @@ import {
   keyIn,
   type Locks,
   type WrittenKey,
-} from "./tables.js";
+} from "../../participants/database/key-tables.js";
+import type { KeyReader } from "./reads.js";
 
 /** Keys that a transaction locks one by one. One with more commits alone: locks take memory of the server. */
 export const LOCKS_MOST = 100;

@@ -11,8 +11,8 @@ import type { PeerCertificate } from "node:tls";
 import { type Fields, isNumber, isOne, isText, record } from "../../../actors/shape.js";
 import type { Millis, NodeId } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
-import { endpointOf, type MachineAddress } from "../../api/machines.js";
-import { messageOf } from "../../api/thrown.js";
+import { messageOf } from "../../support/thrown-values.js";
+import { endpointOf, type MachineAddress } from "../../validation/machine-addresses.js";
 import type { Certificates } from "./certificates.js";
 import { encodeFrame, FrameReader } from "./frames.js";
 

@@ -5,7 +5,7 @@
 
 import zlib from "node:zlib";
 import { Packr } from "msgpackr";
-import { GrowingBuffer } from "../growing-buffer.js";
+import { GrowingBuffer } from "../../support/growing-buffer.js";
 import { requirePlain } from "./plain-msgpack.js";
 
 /** A longer frame is refused by its length, before any of it is kept. */

@@ -3,7 +3,7 @@
  * loaded only when a test runs.
  */
 
-import type { AnyParticipant, BranchId, Finding, Participant } from "../api/participant-api.js";
+import type { AnyParticipant, BranchId, Finding, Participant } from "../../api/participants.js";
 
 /** The function that defines a test: `test` of `node:test` or tap, or `test` or `it` of Vitest, Jest or Mocha. */
 export type TestFunction = (name: string, work: () => Promise<void>) => unknown;
@@ -103,7 +103,7 @@ export function participantContract<Handle>(
   for (const [rule, [name, ...needs]] of Object.entries(RULES) as [Rule, readonly [string, ...Need[]]][]) {
     const lacking = needs.find((need) => (need === "isShared" ? setup.isExclusive : setup[need] === undefined));
     if (lacking !== undefined) skip(test, name, lacking);
-    else test(name, async () => (await import("./contract-rules.js")).keep(rule, setup));
+    else test(name, async () => (await import("./rules.js")).keep(rule, setup));
   }
 }
 

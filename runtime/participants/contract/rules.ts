@@ -1,10 +1,10 @@
 /** What each rule of the contract demands of a participant. */
 
 import { notStrictEqual, ok, strictEqual } from "node:assert";
-import type { AnyParticipant } from "../api/participant-api.js";
+import type { AnyParticipant } from "../../api/participants.js";
+import { type AnyBranch, listPrepared, prepareBranch } from "../method-names.js";
 import type { Rule } from "./contract.js";
-import { newName, type Part, Scene, type Setup } from "./contract-scene.js";
-import { type AnyBranch, listPrepared, prepareBranch } from "./method-names.js";
+import { newName, type Part, Scene, type Setup } from "./scene.js";
 
 type Keeping = <Handle>(scene: Scene<Handle>) => Promise<void>;
 

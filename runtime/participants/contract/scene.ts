@@ -2,10 +2,10 @@
 
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert";
 import { setTimeout as sleep } from "node:timers/promises";
-import { newId } from "../api/ids.js";
-import type { AnyParticipant, BranchId, Ending, PreparedBranch } from "../api/participant-api.js";
+import type { AnyParticipant, BranchId, Ending, PreparedBranch } from "../../api/participants.js";
+import { newId } from "../../encoding/ids.js";
+import { type AnyBranch, listPrepared, prepareBranch } from "../method-names.js";
 import type { OpenedParticipant, ParticipantSetup, PreparedProcess } from "./contract.js";
-import { type AnyBranch, listPrepared, prepareBranch } from "./method-names.js";
 
 const PATIENCE_MS = 60_000;
 const DEADLINE_MS = 10_000;

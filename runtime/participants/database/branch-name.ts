@@ -3,7 +3,7 @@
  * leaves alone all that is not ours.
  */
 
-import type { BranchId } from "../api/participant-api.js";
+import type { BranchId } from "../../api/participants.js";
 
 /** A branch, with the connection that promised it: a short random name, under which that connection holds a lock. */
 export type NamedBranch = BranchId & { owner: string };

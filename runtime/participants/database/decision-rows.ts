@@ -4,8 +4,8 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { AyesError } from "../api/errors.js";
-import type { Decision, Ending } from "../api/participant-api.js";
+import { AyesError } from "../../api/errors.js";
+import type { Decision, Ending } from "../../api/participants.js";
 
 export const DECISIONS_TABLE = "ayes_decisions";
 /** The row that holds the scope of the group. All others have the id of a transaction. */

@@ -2,7 +2,7 @@
 
 import type { Key, Value } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
-import type { Run } from "./positions.js";
+import type { Run } from "../../engines/sql/positions.js";
 
 /** The values of a row, in the order of its columns. */
 export type Row = readonly unknown[];

@@ -1,7 +1,7 @@
 /** Lends the connection of a driver to a function, for as long as its transaction runs. */
 
-import { AyesError } from "../api/errors.js";
-import { type Gate, refused } from "./gate.js";
+import { AyesError } from "../../api/errors.js";
+import { type Gate, refused } from "./statement-gate.js";
 
 type LendingOptions = {
   gate: Gate;

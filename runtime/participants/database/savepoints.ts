@@ -3,7 +3,7 @@
  * otherwise make half of the whole permanent.
  */
 
-import { AyesError } from "../api/errors.js";
+import { AyesError } from "../../api/errors.js";
 
 /** Tells most texts from those that have to be taken apart. */
 const SUSPECT = /\b(?:begin|start|commit|end|rollback|abort|prepare)\b/i;

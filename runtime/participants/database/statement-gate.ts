@@ -3,8 +3,8 @@
  * client, an object of a library, a prepared statement. None passes after the end, and none ends the transaction of all stores.
  */
 
-import { AyesError, asAyesError } from "../api/errors.js";
-import { causesOf } from "./causes.js";
+import { AyesError, asAyesError } from "../../api/errors.js";
+import { causesOf } from "../error-causes.js";
 import { type Dialect, Savepoints } from "./savepoints.js";
 
 const OVER = "the statement was not sent, because the transaction of this connection has already ended";

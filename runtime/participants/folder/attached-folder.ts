@@ -14,12 +14,12 @@
 
 import { readdir } from "node:fs/promises";
 import type { Check, ClientOperation } from "../../../actors/transaction.js";
-import type { Result } from "../../api/api.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
-import type { FolderStatus } from "../../api/folders-api.js";
-import { timeOf } from "../../api/ids.js";
-import type { PreparedBranch } from "../../api/participant-api.js";
-import { Rounds } from "../../cluster/rounds.js";
+import type { FolderStatus } from "../../api/folders.js";
+import type { Result } from "../../api/operations.js";
+import type { PreparedBranch } from "../../api/participants.js";
+import { Rounds } from "../../async/background-loop.js";
+import { timeOf } from "../../encoding/ids.js";
 import type { FolderDraft } from "./draft.js";
 import { dropIntent, type Intent, readIntent, undoable, writeIntent } from "./intent.js";
 import { type Layout, MARK_FILE, missing, onDisk } from "./layout.js";

@@ -1,6 +1,6 @@
 /** The branch of a transaction in an attached folder: it votes and ends as branches in other stores do. */
 
-import type { CustomBranch } from "../../api/participant-api.js";
+import type { CustomBranch } from "../../api/participants.js";
 import type { FolderDraft } from "./draft.js";
 
 export class FolderBranch implements CustomBranch<FolderDraft> {

@@ -1,10 +1,10 @@
 /** Collects what one attempt of a function has read in an attached folder, and what it will write there. */
 
 import { AyesError, type Why } from "../../api/errors.js";
-import type { FileSource } from "../../api/files-api.js";
-import type { FolderFileStat, TransactionFolder } from "../../api/folders-api.js";
-import { handleAll } from "../../api/handled-promises.js";
-import { checkPathPrefix } from "../../api/path.js";
+import type { FileSource } from "../../api/files.js";
+import type { FolderFileStat, TransactionFolder } from "../../api/folders.js";
+import { handleAll } from "../../async/handled-promises.js";
+import { checkPathPrefix } from "../../validation/file-paths.js";
 import type { AttachedFolder } from "./attached-folder.js";
 import { type Layout, onDisk } from "./layout.js";
 import { listFiles } from "./listing.js";

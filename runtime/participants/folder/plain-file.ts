@@ -4,10 +4,10 @@ import { createHash } from "node:crypto";
 import { constants } from "node:fs";
 import { access, type FileHandle, lstat, open } from "node:fs/promises";
 import { join } from "node:path";
-import { CHUNK_BYTES } from "../../api/content.js";
 import { AyesError } from "../../api/errors.js";
-import { bytesBeyond } from "../../api/json-shape.js";
-import { checkPath } from "../../api/path.js";
+import { CHUNK_BYTES } from "../../encoding/file-contents.js";
+import { bytesBeyond } from "../../support/json-shape.js";
+import { checkPath } from "../../validation/file-paths.js";
 import { isOwnName, missing, OWN_FOLDER } from "./layout.js";
 
 const { O_RDONLY, O_NOFOLLOW = 0, O_NONBLOCK = 0, W_OK, X_OK } = constants;

@@ -7,7 +7,7 @@ import type { Stats } from "node:fs";
 import { lstat, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { folderFlushed } from "../../../storage/system.js";
-import { eachOf } from "../../api/each-of.js";
+import { eachOf } from "../../async/each-of.js";
 import { giveSecondName, takeOver } from "./attributes.js";
 import { type Intent, keptFile, retireIntent, type Step } from "./intent.js";
 import { type Layout, missing } from "./layout.js";

@@ -4,12 +4,12 @@
  * transactions, and always knows how the last one ended.
  */
 
-import { OWN } from "../../../actors/key-order.js";
+import { OWN } from "../../../actors/data/key-order.js";
 import type { Check, ClientOperation, Key, Stored, TxnId } from "../../../actors/transaction.js";
-import type { Result } from "../../api/api.js";
-import type { ReadAnswer } from "../../api/results.js";
-import type { CheckedTransaction } from "../../api/validation.js";
-import type { ReadQuestion } from "../../cluster/router.js";
+import type { Result } from "../../api/operations.js";
+import type { ReadAnswer } from "../../encoding/results.js";
+import type { ReadQuestion } from "../../engines/cluster/routing/router.js";
+import type { CheckedTransaction } from "../../validation/transactions.js";
 import type { Intent } from "./intent.js";
 
 /** How long one question waits: a program that needs a folder in doubt learns it soon. */

@@ -4,9 +4,9 @@ import { createHash } from "node:crypto";
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { AyesError } from "../../api/errors.js";
-import type { FileSource } from "../../api/files-api.js";
-import { newId } from "../../api/ids.js";
-import { piecesOf } from "../stage.js";
+import type { FileSource } from "../../api/files.js";
+import { piecesOf } from "../../encoding/file-sources.js";
+import { newId } from "../../encoding/ids.js";
 import { giveSecondName } from "./attributes.js";
 import { type Layout, onDisk } from "./layout.js";
 

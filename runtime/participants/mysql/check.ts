@@ -1,6 +1,6 @@
 /** Finds what keeps a server of MariaDB or MySQL from taking part, or weakens its promises, and says what to change. */
 
-import type { Finding } from "../../api/participant-api.js";
+import type { Finding } from "../../api/participants.js";
 import type { DriverConnection } from "./drivers.js";
 import { numberOf, SERVER_ERRORS } from "./failures.js";
 

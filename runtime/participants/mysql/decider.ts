@@ -9,8 +9,15 @@ import type {
   Ending,
   Finding,
   Isolation,
-} from "../../api/participant-api.js";
-import { DECISIONS_TABLE, decisionIn, MissingTable, newScope, RULED_OUT_S, SCOPE_ROW } from "../decision-rows.js";
+} from "../../api/participants.js";
+import {
+  DECISIONS_TABLE,
+  decisionIn,
+  MissingTable,
+  newScope,
+  RULED_OUT_S,
+  SCOPE_ROW,
+} from "../database/decision-rows.js";
 import { findingsOf } from "./check.js";
 import { MysqlDecidingBranch } from "./deciding-branch.js";
 import { explain, numberOf, SERVER_ERRORS } from "./failures.js";

@@ -1,9 +1,9 @@
 /** The transaction by which MariaDB or MySQL decides for others. */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchOptions, DecidingBranch, Ending } from "../../api/participant-api.js";
-import { committedText, OLDEST_S } from "../decision-rows.js";
-import type { KeyBranch, Row } from "../keys/tables.js";
+import type { BranchOptions, DecidingBranch, Ending } from "../../api/participants.js";
+import { committedText, OLDEST_S } from "../database/decision-rows.js";
+import type { KeyBranch, Row } from "../database/key-tables.js";
 import { explain, isRefusal, numberOf, SERVER_ERRORS } from "./failures.js";
 import { beginPlain, commitPlain, requireNoCommit, rollBackPlain } from "./plain-transaction.js";
 import type { Connection } from "./server.js";

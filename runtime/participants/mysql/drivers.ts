@@ -2,8 +2,8 @@
 
 import { randomBytes } from "node:crypto";
 import { AyesError } from "../../api/errors.js";
-import { describe } from "../../api/json-shape.js";
-import { isWaitedFor } from "../pools.js";
+import { describe } from "../../support/json-shape.js";
+import { isWaitedFor } from "../database/pools.js";
 import { GuardedConnection } from "./guarded-connection.js";
 
 /** A pool from `createPool` of `mysql2/promise`, `mysql2` or `mariadb`. */

@@ -1,7 +1,7 @@
 /** Explains errors of MariaDB, MySQL and their drivers: which are due to others, so that a function runs again. */
 
 import type { Why } from "../../api/errors.js";
-import { failuresIn } from "../causes.js";
+import { failuresIn } from "../error-causes.js";
 import { readOnly } from "../read-only.js";
 
 /** Numbers of the server's errors, as both servers have them. */

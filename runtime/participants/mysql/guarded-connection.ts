@@ -4,8 +4,8 @@
  */
 
 import { Readable } from "node:stream";
-import { Gate, refused } from "../gate.js";
-import { type Call, lend, type Refuse } from "../lent.js";
+import { type Call, lend, type Refuse } from "../database/lent-connection.js";
+import { Gate, refused } from "../database/statement-gate.js";
 import { isReadOnly } from "../read-only.js";
 import { explain } from "./failures.js";
 

@@ -1,13 +1,13 @@
 /** MariaDB and MySQL as stores that take part in transactions, by XA, or decide for others. */
 
-import { warnOfOptions } from "../api/option-rules.js";
-import { type DatabaseParticipant, type Decider, STORE_RULES } from "../api/participant-api.js";
-import { MysqlDecider } from "./mysql/decider.js";
-import { type ConnectionOf, driverPoolOf, type MysqlPool } from "./mysql/drivers.js";
-import { MysqlParticipant } from "./mysql/participant.js";
-import { Server } from "./mysql/server.js";
+import { warnOfOptions } from "../../api/option-rules.js";
+import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../api/participants.js";
+import { MysqlDecider } from "./decider.js";
+import { type ConnectionOf, driverPoolOf, type MysqlPool } from "./drivers.js";
+import { MysqlParticipant } from "./participant.js";
+import { Server } from "./server.js";
 
-export type { MysqlPool } from "./mysql/drivers.js";
+export type { MysqlPool } from "./drivers.js";
 
 /**
  * Makes a MariaDB or MySQL database the deciding database of every transaction that uses it, even if it could prepare

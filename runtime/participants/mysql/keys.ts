@@ -3,13 +3,20 @@
  * first of these is the order of commits.
  */
 
-import { Hash } from "../../../actors/hash.js";
+import { Hash } from "../../../actors/data/hash.js";
 import { AyesError, type Why } from "../../api/errors.js";
-import { propertyOf } from "../../api/thrown.js";
-import { reasonIn } from "../causes.js";
-import type { Run } from "../keys/positions.js";
-import { insert, plainText } from "../keys/statements.js";
-import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type KeyTables, type Row, unsupported } from "../keys/tables.js";
+import type { Run } from "../../engines/sql/positions.js";
+import { propertyOf } from "../../support/thrown-values.js";
+import {
+  CHANGES_TABLE,
+  type Dialect,
+  KEYS_TABLE,
+  type KeyTables,
+  type Row,
+  unsupported,
+} from "../database/key-tables.js";
+import { insert, plainText } from "../database/statements.js";
+import { reasonIn } from "../error-causes.js";
 import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
 import { type Connection, ON_PRIMARY, type Server } from "./server.js";
 

@@ -4,8 +4,8 @@
  */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchId, PreparedBranch } from "../../api/participant-api.js";
-import { reasonIn } from "../causes.js";
+import type { BranchId, PreparedBranch } from "../../api/participants.js";
+import { reasonIn } from "../error-causes.js";
 import type { DriverConnection } from "./drivers.js";
 import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
 

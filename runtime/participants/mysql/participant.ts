@@ -9,7 +9,7 @@ import type {
   Ending,
   Finding,
   PreparedBranch,
-} from "../../api/participant-api.js";
+} from "../../api/participants.js";
 import { MysqlBranch } from "./branch.js";
 import { findingsOf, RESETS } from "./check.js";
 import { MysqlDecider } from "./decider.js";

@@ -4,7 +4,7 @@
  */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchOptions } from "../../api/participant-api.js";
+import type { BranchOptions } from "../../api/participants.js";
 import { type Connection, ON_PRIMARY } from "./server.js";
 import { limit, unlimit } from "./statements.js";
 

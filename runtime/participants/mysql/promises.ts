@@ -1,11 +1,11 @@
 /** Finds and ends promises over any connection, also those of other programs. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { compact } from "../../api/compact.js";
 import { AyesError } from "../../api/errors.js";
-import { timeOf } from "../../api/ids.js";
-import type { BranchId, Ending, PreparedBranch } from "../../api/participant-api.js";
-import { branchIn, type NamedBranch } from "../branch-name.js";
+import type { BranchId, Ending, PreparedBranch } from "../../api/participants.js";
+import { timeOf } from "../../encoding/ids.js";
+import { compact } from "../../support/defined-properties.js";
+import { branchIn, type NamedBranch } from "../database/branch-name.js";
 import type { DriverConnection } from "./drivers.js";
 import { numberOf, SERVER_ERRORS } from "./failures.js";
 import { end, FORMAT_ID, lockOf } from "./statements.js";

@@ -1,9 +1,9 @@
 /** The server behind a pool: its connections, and its kind. */
 
 import { AyesError } from "../../api/errors.js";
-import { LATE, within } from "../commit.js";
-import { withinText } from "../naming.js";
+import { withinText } from "../error-labels.js";
 import { isReadOnly } from "../read-only.js";
+import { LATE, within } from "../voting.js";
 import type { DriverConnection, DriverPool, Row } from "./drivers.js";
 import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
 

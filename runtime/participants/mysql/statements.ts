@@ -1,9 +1,9 @@
 /** The statements of a branch, in as few round trips as the server allows. */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchOptions, Ending } from "../../api/participant-api.js";
-import { branchIn, type NamedBranch, nameOf } from "../branch-name.js";
-import { lockMsOf } from "../lock-time.js";
+import type { BranchOptions, Ending } from "../../api/participants.js";
+import { branchIn, type NamedBranch, nameOf } from "../database/branch-name.js";
+import { lockMsOf } from "../database/lock-timeout.js";
 import type { DriverConnection } from "./drivers.js";
 import { type Connection, ON_PRIMARY } from "./server.js";
 

@@ -1,8 +1,8 @@
 /** Begins a transaction within its time, also where a pool would wait for a free connection for ever. */
 
 import { AyesError } from "../../api/errors.js";
-import { LATE, within } from "../commit.js";
-import { withinText } from "../naming.js";
+import { withinText } from "../error-labels.js";
+import { LATE, within } from "../voting.js";
 import type { BeginOptions, Begun, Database } from "./session.js";
 import { settingsOf } from "./statements.js";
 

@@ -1,8 +1,8 @@
 /** A transaction of PostgreSQL that commits with the others of its whole, or not at all. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { BranchId, DatabaseBranch, Ending } from "../../api/participant-api.js";
-import type { Closing, KeyBranch, Row } from "../keys/tables.js";
+import type { BranchId, DatabaseBranch, Ending } from "../../api/participants.js";
+import type { Closing, KeyBranch, Row } from "../database/key-tables.js";
 import { deprecatedVote, type Vote } from "../method-names.js";
 import { isRefusal, requireIntact, stateOf } from "./failures.js";
 import { refusedIn } from "./key-function.js";

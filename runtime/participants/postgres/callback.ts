@@ -1,10 +1,10 @@
 /** Libraries that run a transaction as a callback: it stays open until the branch ends, and so does the connection. */
 
 import { randomUUID } from "node:crypto";
-import type { BranchOptions } from "../../api/participant-api.js";
-import { within } from "../commit.js";
-import { Gate } from "../gate.js";
+import type { BranchOptions } from "../../api/participants.js";
+import { Gate } from "../database/statement-gate.js";
 import { STANDBY } from "../read-only.js";
+import { within } from "../voting.js";
 import { explain, Unproved } from "./failures.js";
 import { type Answer, answered, type Begun, type Database, type Session } from "./session.js";
 import { LEAVE_STANDBY, opening, type Settings } from "./statements.js";

@@ -1,6 +1,6 @@
 /** Finds what keeps a PostgreSQL from taking part, or from promising, or weakens its word, and says what to change. */
 
-import type { Finding } from "../../api/participant-api.js";
+import type { Finding } from "../../api/participants.js";
 import type { Database } from "./session.js";
 
 /** Whether it promises, or decides for all. */

@@ -1,7 +1,7 @@
 /** PostgreSQL as the database that decides for others: it commits its own work together with the outcome. */
 
 import { AyesError, type Why } from "../../api/errors.js";
-import type { BranchOptions, Decider, DecidingBranch, Decision, Ending, Finding } from "../../api/participant-api.js";
+import type { BranchOptions, Decider, DecidingBranch, Decision, Ending, Finding } from "../../api/participants.js";
 import {
   DECISIONS_TABLE,
   decisionIn,
@@ -10,7 +10,7 @@ import {
   OLDEST_S,
   RULED_OUT_S,
   SCOPE_ROW,
-} from "../decision-rows.js";
+} from "../database/decision-rows.js";
 import { beginIn } from "./begin.js";
 import { findingsOf } from "./check.js";
 import { decisionOf, PostgresDecidingBranch } from "./deciding-branch.js";

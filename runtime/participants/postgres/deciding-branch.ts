@@ -1,9 +1,9 @@
 /** The transaction by which PostgreSQL decides for others. */
 
 import { AyesError } from "../../api/errors.js";
-import type { DecidingBranch, Ending } from "../../api/participant-api.js";
-import { committedText, DECISIONS_TABLE } from "../decision-rows.js";
-import type { Closing, KeyBranch, Row } from "../keys/tables.js";
+import type { DecidingBranch, Ending } from "../../api/participants.js";
+import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
+import type { Closing, KeyBranch, Row } from "../database/key-tables.js";
 import { explain, isRefusal, messageOf, requireIntact, stateOf } from "./failures.js";
 import { refusedIn } from "./key-function.js";
 import { rowsOf } from "./keys.js";

@@ -1,9 +1,9 @@
 /** Errors of PostgreSQL, as libraries wrap them: which are due to others, and which mean that the connection is lost. */
 
 import type { Why } from "../../api/errors.js";
-import { isInstance, messageOf as textOf } from "../../api/thrown.js";
-import { failuresIn } from "../causes.js";
-import type { Gate } from "../gate.js";
+import { isInstance, messageOf as textOf } from "../../support/thrown-values.js";
+import type { Gate } from "../database/statement-gate.js";
+import { failuresIn } from "../error-causes.js";
 import { readOnly, STANDBY } from "../read-only.js";
 import type { Answer } from "./session.js";
 

@@ -1,7 +1,7 @@
 /** A client of `pg` as a function gets it: it can neither end the transaction of all stores, nor give the connection back. */
 
-import { type Gate, refused } from "../gate.js";
-import { type Call, lend, type Refuse } from "../lent.js";
+import { type Call, lend, type Refuse } from "../database/lent-connection.js";
+import { type Gate, refused } from "../database/statement-gate.js";
 import { sendFirst } from "./first-query.js";
 
 const IGNORED = ["release", "end", "connect", Symbol.asyncDispose, Symbol.dispose];

@@ -4,8 +4,8 @@
  */
 
 import { readFile } from "node:fs/promises";
-import { type Gate, refused, refusing } from "../gate.js";
-import { type Call, lend, type Refuse } from "../lent.js";
+import { type Call, lend, type Refuse } from "../database/lent-connection.js";
+import { type Gate, refused, refusing } from "../database/statement-gate.js";
 import { call } from "./call.js";
 import { GuardedClient } from "./guarded-client.js";
 

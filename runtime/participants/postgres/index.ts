@@ -1,16 +1,16 @@
 /** PostgreSQL as a store that takes part in transactions. */
 
-import { AyesError } from "../api/errors.js";
-import { describe } from "../api/json-shape.js";
-import { warnOfOptions } from "../api/option-rules.js";
-import { type DatabaseParticipant, type Decider, STORE_RULES } from "../api/participant-api.js";
-import { CallbackDatabase } from "./postgres/callback.js";
-import { PostgresDecider } from "./postgres/decider.js";
-import { hasAll, libraryOf } from "./postgres/libraries.js";
-import { PostgresParticipant } from "./postgres/participant.js";
-import { type Pool, PoolDatabase } from "./postgres/pool.js";
-import type { Database } from "./postgres/session.js";
-import type { TransactionOf } from "./postgres/transaction-of.js";
+import { AyesError } from "../../api/errors.js";
+import { warnOfOptions } from "../../api/option-rules.js";
+import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../api/participants.js";
+import { describe } from "../../support/json-shape.js";
+import { CallbackDatabase } from "./callback.js";
+import { PostgresDecider } from "./decider.js";
+import { hasAll, libraryOf } from "./libraries.js";
+import { PostgresParticipant } from "./participant.js";
+import { type Pool, PoolDatabase } from "./pool.js";
+import type { Database } from "./session.js";
+import type { TransactionOf } from "./transaction-of.js";
 
 const WANTED =
   "postgres() takes a pg Pool, or a postgres.js, Drizzle, Kysely, Knex, TypeORM or Prisma instance for PostgreSQL";

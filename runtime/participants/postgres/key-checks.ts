@@ -1,7 +1,7 @@
 /** Finds what would make the key tables give wrong answers. */
 
 import { AyesError } from "../../api/errors.js";
-import { CHANGES_TABLE, KEYS_TABLE, unsupported } from "../keys/tables.js";
+import { CHANGES_TABLE, KEYS_TABLE, unsupported } from "../database/key-tables.js";
 import { literalOf } from "./key-dialect.js";
 import type { Database } from "./session.js";
 

@@ -1,8 +1,8 @@
 /** The SQL for keys in PostgreSQL and PGlite. */
 
 import type { Key } from "../../../actors/transaction.js";
-import { insertOrReplace, plainText } from "../keys/statements.js";
-import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type Snapshots } from "../keys/tables.js";
+import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type Snapshots } from "../database/key-tables.js";
+import { insertOrReplace, plainText } from "../database/statements.js";
 import { lockAll } from "./key-locks.js";
 import { highestOf, numberAbove } from "./numbering.js";
 import { onPrimary } from "./statements.js";

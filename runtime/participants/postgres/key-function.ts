@@ -3,11 +3,11 @@
  * keeps the plans of a function. Numbers are added to where they are: nobody waits for their locks while a program computes.
  */
 
-import { Hash } from "../../../actors/hash.js";
+import { Hash } from "../../../actors/data/hash.js";
 import type { AyesError } from "../../api/errors.js";
-import { DECISIONS_TABLE } from "../decision-rows.js";
-import { CHANGES_TABLE, type Closing, KEYS_TABLE, keyIn, type WrittenKey } from "../keys/tables.js";
-import { refusal } from "../keys/writing.js";
+import { refusal } from "../../engines/sql/writes.js";
+import { DECISIONS_TABLE } from "../database/decision-rows.js";
+import { CHANGES_TABLE, type Closing, KEYS_TABLE, keyIn, type WrittenKey } from "../database/key-tables.js";
 import { messageOf } from "./failures.js";
 import { escapeForeign, type Facts, literalOf, NOW, reserving, USES_SNAPSHOT } from "./key-dialect.js";
 import { KEY_LOCKS, ORDER_LOCKS } from "./key-locks.js";

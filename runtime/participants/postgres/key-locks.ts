@@ -1,7 +1,7 @@
 /** The advisory locks by which commits of keys exclude each other in PostgreSQL. Processes of all releases take the same ones. */
 
-import { Hash } from "../../../actors/hash.js";
-import type { Locks } from "../keys/tables.js";
+import { Hash } from "../../../actors/data/hash.js";
+import type { Locks } from "../database/key-tables.js";
 import { stateOf } from "./failures.js";
 import type { Database } from "./session.js";
 import { onPrimary } from "./statements.js";

@@ -1,7 +1,6 @@
 /** Keys in tables of PostgreSQL and PGlite. */
 
 import { AyesError, type Why } from "../../api/errors.js";
-import { LATE, within } from "../commit.js";
 import {
   CHANGES_TABLE,
   type Dialect,
@@ -10,7 +9,8 @@ import {
   type Listening,
   type Row,
   type WriteKeys,
-} from "../keys/tables.js";
+} from "../database/key-tables.js";
+import { LATE, within } from "../voting.js";
 import { beginIn } from "./begin.js";
 import { isPglite } from "./check.js";
 import { explain, messageOf, stateOf } from "./failures.js";

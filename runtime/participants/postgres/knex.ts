@@ -1,6 +1,6 @@
 /** Transactions of Knex. One has a client of its own, which sends the end of the transaction as well as all statements. */
 
-import { type Gate, refused } from "../gate.js";
+import { type Gate, refused } from "../database/statement-gate.js";
 import { call } from "./call.js";
 import { GuardedClient } from "./guarded-client.js";
 import type { Guard } from "./guards.js";

@@ -1,9 +1,9 @@
 /** Libraries with transactions of their own, told apart by their shape: how each begins one, and runs a text in it. */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchOptions } from "../../api/participant-api.js";
-import type { Gate } from "../gate.js";
-import { isWaitedFor } from "../pools.js";
+import type { BranchOptions } from "../../api/participants.js";
+import { isWaitedFor } from "../database/pools.js";
+import type { Gate } from "../database/statement-gate.js";
 import { call } from "./call.js";
 import type { Library } from "./callback.js";
 import { SHARED } from "./check.js";

@@ -10,8 +10,8 @@ import type {
   Ending,
   Finding,
   PreparedBranch,
-} from "../../api/participant-api.js";
-import { branchIn, type NamedBranch } from "../branch-name.js";
+} from "../../api/participants.js";
+import { branchIn, type NamedBranch } from "../database/branch-name.js";
 import { beginIn } from "./begin.js";
 import { PostgresBranch } from "./branch.js";
 import { findingsOf } from "./check.js";

@@ -1,12 +1,12 @@
 /** PGlite, a PostgreSQL inside of this program, as a store that takes part in transactions. */
 
-import { warnOfOptions } from "../api/option-rules.js";
-import { type DatabaseParticipant, type Decider, STORE_RULES } from "../api/participant-api.js";
-import { CallbackDatabase } from "./postgres/callback.js";
-import { PostgresDecider } from "./postgres/decider.js";
-import { guardPglite } from "./postgres/guards.js";
-import { PostgresParticipant } from "./postgres/participant.js";
-import type { Answer } from "./postgres/session.js";
+import { warnOfOptions } from "../../api/option-rules.js";
+import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../api/participants.js";
+import { CallbackDatabase } from "./callback.js";
+import { PostgresDecider } from "./decider.js";
+import { guardPglite } from "./guards.js";
+import { PostgresParticipant } from "./participant.js";
+import type { Answer } from "./session.js";
 
 /** A database or a transaction of PGlite. */
 type Runs = { exec(text: string): Promise<readonly object[]> };

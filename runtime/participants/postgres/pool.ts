@@ -1,9 +1,9 @@
 /** Pools of `pg`, and of all that have their shape: each transaction has a client of its own. */
 
-import { LATE, within } from "../commit.js";
-import { Gate } from "../gate.js";
-import type { Listening } from "../keys/tables.js";
-import { isWaitedFor } from "../pools.js";
+import type { Listening } from "../database/key-tables.js";
+import { isWaitedFor } from "../database/pools.js";
+import { Gate } from "../database/statement-gate.js";
+import { LATE, within } from "../voting.js";
 import { READ_ONLY, stateOf } from "./failures.js";
 import { GuardedClient } from "./guarded-client.js";
 import { listenOn } from "./listener.js";

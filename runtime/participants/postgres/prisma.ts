@@ -1,7 +1,7 @@
 /** Transactions of Prisma, which sends by itself what an operation needs: each operation passes the gate. */
 
-import type { BranchOptions } from "../../api/participant-api.js";
-import type { Gate } from "../gate.js";
+import type { BranchOptions } from "../../api/participants.js";
+import type { Gate } from "../database/statement-gate.js";
 import { call } from "./call.js";
 import { passPieces } from "./guards.js";
 

@@ -1,10 +1,10 @@
 /** What a store needs of any library for PostgreSQL: how a transaction begins, and how a text is run in it and outside of it. */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchOptions } from "../../api/participant-api.js";
-import { LATE, within } from "../commit.js";
-import type { Gate } from "../gate.js";
-import type { Listening } from "../keys/tables.js";
+import type { BranchOptions } from "../../api/participants.js";
+import type { Listening } from "../database/key-tables.js";
+import type { Gate } from "../database/statement-gate.js";
+import { LATE, within } from "../voting.js";
 import type { Settings } from "./statements.js";
 
 export type Answer = {

@@ -4,9 +4,9 @@
  * application can replace the parser of any other type.
  */
 
-import type { Ending } from "../../api/participant-api.js";
-import { type NamedBranch, nameOf } from "../branch-name.js";
-import { lockMsOf } from "../lock-time.js";
+import type { Ending } from "../../api/participants.js";
+import { type NamedBranch, nameOf } from "../database/branch-name.js";
+import { lockMsOf } from "../database/lock-timeout.js";
 
 /** Marks our advisory locks: "ayes" in ASCII. */
 const OURS = 0x61796573;

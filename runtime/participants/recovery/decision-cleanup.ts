@@ -1,6 +1,6 @@
 /** Forgets commits that nobody has to ask for any more, as all of their branches have ended: many at a time. */
 
-import type { Judge } from "../api/participant-api.js";
+import type { Judge } from "../../api/participants.js";
 
 /** How long one may be remembered for the next transaction to forget. */
 const FORGET_MS = 1000;

@@ -1,10 +1,10 @@
 /** Lists transactions that stores outside of the cluster have promised and not ended, beside those of its nodes. */
 
-import type { LeftBranch } from "../api/decisions-api.js";
-import type { Doubt, DoubtEvidence } from "../api/doubt-api.js";
-import { timeOf } from "../api/ids.js";
-import type { Decision } from "../api/participant-api.js";
-import { laneOf, type StoreSeen } from "./store-reports.js";
+import type { LeftBranch } from "../../api/decisions.js";
+import type { Doubt, DoubtEvidence } from "../../api/in-doubt.js";
+import type { Decision } from "../../api/participants.js";
+import { timeOf } from "../../encoding/ids.js";
+import { laneOf, type StoreSeen } from "./reports.js";
 
 /** What a store, or a folder, has promised. */
 export type KnownPromises = Pick<StoreSeen, "store" | "promised" | "strange" | "problem"> & {

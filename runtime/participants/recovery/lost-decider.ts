@@ -1,15 +1,15 @@
 /** Ends promises by hand to a cluster or group that is lost for good, since nobody can say any more how it has decided. */
 
-import type { Doubt, Doubts } from "../api/doubt-api.js";
-import { AyesError } from "../api/errors.js";
-import type { Log } from "../api/log.js";
-import type { AnyParticipant, PreparedBranch } from "../api/participant-api.js";
-import { checkId } from "../api/validation.js";
-import { checkOrder } from "../cluster/doubts.js";
-import { withStoreDoubts } from "../cluster/store-doubts.js";
-import { laneOf } from "../cluster/store-reports.js";
-import type { Member } from "./members.js";
-import { listPrepared } from "./method-names.js";
+import { AyesError } from "../../api/errors.js";
+import type { Doubt, Doubts } from "../../api/in-doubt.js";
+import type { Log } from "../../api/log.js";
+import type { AnyParticipant, PreparedBranch } from "../../api/participants.js";
+import { checkOrder } from "../../engines/cluster/decisions/in-doubt.js";
+import { checkId } from "../../validation/transactions.js";
+import type { Member } from "../member.js";
+import { listPrepared } from "../method-names.js";
+import { withStoreDoubts } from "./in-doubt-list.js";
+import { laneOf } from "./reports.js";
 
 export type LostOptions = {
   members: readonly Member[];

@@ -1,9 +1,9 @@
 /** Logs once when a store goes away, when it is back, and when it does not let go of a promise. */
 
-import type { StoreReport } from "../api/decisions-api.js";
-import type { Log } from "../api/log.js";
-import { type LoopHealth, Outages } from "../api/outages.js";
-import { unavailable } from "./naming.js";
+import type { StoreReport } from "../../api/decisions.js";
+import type { Log } from "../../api/log.js";
+import { type LoopHealth, Outages } from "../../diagnostics/outages.js";
+import { unavailable } from "../error-labels.js";
 
 /** How long a promise may resist: its decider may just be busy. */
 const STUCK_MS = 5000;

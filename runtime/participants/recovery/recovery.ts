@@ -4,17 +4,17 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { compact } from "../api/compact.js";
-import type { Claim, LeftBranch, StoreReport } from "../api/decisions-api.js";
-import { AyesError } from "../api/errors.js";
-import { ageOf } from "../api/ids.js";
-import type { AnyParticipant, Decision, Ending, Judge, PreparedBranch } from "../api/participant-api.js";
-import { Rounds } from "../cluster/rounds.js";
-import { LATE, within } from "./commit.js";
-import { clusterAt, positionIn, RULED_OUT_S } from "./decision-rows.js";
-import type { Member } from "./members.js";
-import { listPrepared } from "./method-names.js";
-import { factsOf, withinText } from "./naming.js";
+import type { Claim, LeftBranch, StoreReport } from "../../api/decisions.js";
+import { AyesError } from "../../api/errors.js";
+import type { AnyParticipant, Decision, Ending, Judge, PreparedBranch } from "../../api/participants.js";
+import { Rounds } from "../../async/background-loop.js";
+import { ageOf } from "../../encoding/ids.js";
+import { compact } from "../../support/defined-properties.js";
+import { clusterAt, positionIn, RULED_OUT_S } from "../database/decision-rows.js";
+import { factsOf, withinText } from "../error-labels.js";
+import type { Member } from "../member.js";
+import { listPrepared } from "../method-names.js";
+import { LATE, within } from "../voting.js";
 
 /**
  * How often to look, also when all is quiet: a store may promise long after nobody waits for it any more, and after a crash a

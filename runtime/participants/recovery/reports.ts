@@ -1,7 +1,7 @@
 /** Remembers what programs last saw in their stores, for the list of doubts and for metrics. */
 
-import type { StoreReport } from "../api/decisions-api.js";
-import type { StoreClaims } from "./store-claims.js";
+import type { StoreReport } from "../../api/decisions.js";
+import type { StoreClaims } from "../../engines/cluster/routing/database-decisions.js";
 
 export type StoreSeen = Omit<StoreReport, "recovered" | "renamed"> & {
   /** Whether no program has told of it for a while: none may have a store of this name any more. */

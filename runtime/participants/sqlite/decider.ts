@@ -1,8 +1,15 @@
 /** A file of SQLite as a database that decides: it commits its own work together with the outcome. */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchOptions, Decider, DecidingBranch, Decision, Ending, Finding } from "../../api/participant-api.js";
-import { abortedText, DECISIONS_TABLE, decisionIn, newScope, RULED_OUT_S, SCOPE_ROW } from "../decision-rows.js";
+import type { BranchOptions, Decider, DecidingBranch, Decision, Ending, Finding } from "../../api/participants.js";
+import {
+  abortedText,
+  DECISIONS_TABLE,
+  decisionIn,
+  newScope,
+  RULED_OUT_S,
+  SCOPE_ROW,
+} from "../database/decision-rows.js";
 import { SqliteDecidingBranch } from "./deciding-branch.js";
 import type { SqliteDatabase } from "./drivers.js";
 import { explain } from "./failures.js";

@@ -1,9 +1,9 @@
 /** The transaction by which a file of SQLite decides. It has the lock of the file from its start: nobody can rule it out. */
 
 import { AyesError } from "../../api/errors.js";
-import type { DecidingBranch, Ending } from "../../api/participant-api.js";
-import { committedText, DECISIONS_TABLE } from "../decision-rows.js";
-import type { KeyBranch, Row } from "../keys/tables.js";
+import type { DecidingBranch, Ending } from "../../api/participants.js";
+import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
+import type { KeyBranch, Row } from "../database/key-tables.js";
 import { type Held, rollBack } from "./file.js";
 import { GuardedConnection } from "./guarded-connection.js";
 import { rowsOf } from "./keys.js";

@@ -1,7 +1,7 @@
 /** Errors of SQLite, as its drivers tell them: which are due to others. */
 
 import type { Why } from "../../api/errors.js";
-import { failuresIn, reasonIn } from "../causes.js";
+import { failuresIn, reasonIn } from "../error-causes.js";
 
 /** By their name and number. */
 const BUSY = [/^SQLITE_(?:BUSY|LOCKED)/, 5, 6] as const;

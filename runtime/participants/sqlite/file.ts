@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../api/errors.js";
-import { withinText } from "../naming.js";
+import { withinText } from "../error-labels.js";
 import type { Opener, SqliteDatabase } from "./drivers.js";
 import { isBusy } from "./failures.js";
 

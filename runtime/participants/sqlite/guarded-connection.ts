@@ -1,6 +1,6 @@
 /** A connection to a file as a function gets it: it can neither end the transaction of all stores, nor close the connection. */
 
-import { Gate } from "../gate.js";
+import { Gate } from "../database/statement-gate.js";
 import type { SqliteDatabase } from "./drivers.js";
 import { isIdle } from "./file.js";
 

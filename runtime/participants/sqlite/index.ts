@@ -1,12 +1,12 @@
 /** A file of SQLite as a store that takes part in transactions. It cannot promise, so it decides in those that use it. */
 
-import { warnOfOptions } from "../api/option-rules.js";
-import { type Decider, STORE_RULES } from "../api/participant-api.js";
-import { SqliteDecider } from "./sqlite/decider.js";
-import { openerOf, type SqliteDatabase } from "./sqlite/drivers.js";
-import { SqliteFile } from "./sqlite/file.js";
+import { warnOfOptions } from "../../api/option-rules.js";
+import { type Decider, STORE_RULES } from "../../api/participants.js";
+import { SqliteDecider } from "./decider.js";
+import { openerOf, type SqliteDatabase } from "./drivers.js";
+import { SqliteFile } from "./file.js";
 
-export type { SqliteDatabase, SqliteStatement } from "./sqlite/drivers.js";
+export type { SqliteDatabase, SqliteStatement } from "./drivers.js";
 
 /** The same type, which is that of the arguments alone: where all stores fit, it would be unknown. */
 type Given<Type> = [Type][Type extends unknown ? 0 : never];

@@ -1,7 +1,7 @@
 /** Keys in tables of a file of SQLite. Who writes has the lock of the file, so it needs no others, and its numbers have no gaps. */
 
-import { insert, insertOrReplace } from "../keys/statements.js";
-import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type KeyTables, type Row } from "../keys/tables.js";
+import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type KeyTables, type Row } from "../database/key-tables.js";
+import { insert, insertOrReplace } from "../database/statements.js";
 import type { SqliteDatabase } from "./drivers.js";
 import type { SqliteFile } from "./file.js";
 

@@ -4,13 +4,21 @@
  */
 
 import type { ClientOperation } from "../../../actors/transaction.js";
-import type { Cluster, Operation } from "../../api/api.js";
-import { type Call, type Parts, partsFrom, partsOf, perform, type Rights, type ScopedCall } from "../../api/calls.js";
-import { isFileOperation, SOMETHING_STAGED } from "../../api/file-operations.js";
-import { Tally } from "../../api/tally.js";
-import { checkTransaction } from "../../api/validation.js";
-import { isStaged } from "../../verbs/files.js";
-import { clusterOf } from "../../verbs/verbs.js";
+import type { Cluster, Operation } from "../../api/operations.js";
+import { Tally } from "../../diagnostics/transaction-counts.js";
+import {
+  type Call,
+  type Parts,
+  partsFrom,
+  partsOf,
+  perform,
+  type Rights,
+  type ScopedCall,
+} from "../../engines/calls/table.js";
+import { isStaged } from "../../transactions/files/files.js";
+import { clusterOf } from "../../transactions/store.js";
+import { isFileOperation, SOMETHING_STAGED } from "../../validation/file-operations.js";
+import { checkTransaction } from "../../validation/transactions.js";
 import { requireCall } from "./rights.js";
 import { Scope } from "./scope.js";
 import {

@@ -1,8 +1,8 @@
 /** Refuses calls that a token may not make, and says what it lacks. */
 
-import { CALLS, type Call, lackFor, type Rights } from "../../api/calls.js";
 import { AyesError } from "../../api/errors.js";
-import { type Grant, includes, type Role } from "../../api/grant.js";
+import { type Grant, includes, type Role } from "../../engines/calls/roles.js";
+import { CALLS, type Call, lackFor, type Rights } from "../../engines/calls/table.js";
 
 /** Throws `no-chaos` or `forbidden`. */
 export function requireCall(rights: Rights, call: Call): void {

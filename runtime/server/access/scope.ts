@@ -1,12 +1,12 @@
 /** The keys and files that begin with a token's prefixes. */
 
-import { fileKey } from "../../../actors/file.js";
-import { compareKeys, isHiddenKey, isWithin, prefixRange } from "../../../actors/key-order.js";
+import { fileKey } from "../../../actors/data/file.js";
+import { compareKeys, isHiddenKey, isWithin, prefixRange } from "../../../actors/data/key-order.js";
 import type { KeyRange } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
-import { checkKey } from "../../api/keys.js";
-import { checkPathPrefix } from "../../api/path.js";
-import { shownKey } from "../../api/shown.js";
+import { shownKey } from "../../encoding/user-keys.js";
+import { checkPathPrefix } from "../../validation/file-paths.js";
+import { checkKey } from "../../validation/keys.js";
 
 /** A range of one prefix, which always has a start. */
 type Part = KeyRange & { start: string };

@@ -1,11 +1,11 @@
 /** Hides keys, files and ranges outside a token's prefixes from answers. */
 
-import { fileKey } from "../../../actors/file.js";
-import type { Cluster, LockStatus, OutcomeAnswer, Range, Result, Status } from "../../api/api.js";
-import type { Key } from "../../api/composite.js";
-import type { Constraint } from "../../api/constraint-api.js";
+import { fileKey } from "../../../actors/data/file.js";
+import type { Constraint } from "../../api/cluster/constraints.js";
+import type { Key } from "../../api/composite-keys.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
-import { coreKey, coreRange, shownRange } from "../../api/shown.js";
+import type { Cluster, LockStatus, OutcomeAnswer, Range, Result, Status } from "../../api/operations.js";
+import { coreKey, coreRange, shownRange } from "../../encoding/user-keys.js";
 import type { Scope } from "./scope.js";
 
 /** The result of the token's own transaction, whose reason may name keys of others. */

@@ -1,15 +1,15 @@
 /** Limits reads and changes to a token's prefixes: foreign keys are refused, and ranges skip them. */
 
-import type { RangeQuery } from "../../../actors/key-order.js";
+import type { RangeQuery } from "../../../actors/data/key-order.js";
 import type { Check as CoreCheck, KeyRange } from "../../../actors/transaction.js";
-import type { Cluster, Key } from "../../api/api.js";
-import { checkPrefix } from "../../api/keys.js";
-import type { ReadOptions, ScanPage, Snapshot, SnapshotQuery, SnapshotScan } from "../../api/reading-api.js";
-import { checkLimit } from "../../api/requests.js";
-import { coreKey, shownKey } from "../../api/shown.js";
-import type { ChangesPage, ChangesQuery, WatchEvent } from "../../api/watching-api.js";
-import { checkChanges } from "../../api/watching-query.js";
-import { checkSnapshot, scanOf } from "../../cluster/snapshots.js";
+import type { Cluster, Key } from "../../api/operations.js";
+import type { ReadOptions, ScanPage, Snapshot, SnapshotQuery, SnapshotScan } from "../../api/reads.js";
+import type { ChangesPage, ChangesQuery, WatchEvent } from "../../api/watches.js";
+import { coreKey, shownKey } from "../../encoding/user-keys.js";
+import { checkPrefix } from "../../validation/keys.js";
+import { checkSnapshot, scanOf } from "../../validation/reads.js";
+import { checkLimit } from "../../validation/requests.js";
+import { checkChanges } from "../../validation/watches.js";
 import type { Scope } from "./scope.js";
 
 export async function scopedSnapshot(

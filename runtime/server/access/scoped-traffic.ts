@@ -4,8 +4,8 @@
  */
 
 import { AyesError } from "../../api/errors.js";
-import type { FileTraffic } from "../../api/files-api.js";
-import { rowKey } from "../../verbs/listing.js";
+import type { FileTraffic } from "../../api/files.js";
+import { rowKey } from "../../transactions/files/listing.js";
 import type { Scope } from "./scope.js";
 
 /** The oldest ids are forgotten first: the cluster drops unused ones after some minutes. */

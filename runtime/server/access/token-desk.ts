@@ -1,11 +1,11 @@
 /** Adds and removes tokens of a data folder. A running cluster notices by itself. */
 
 import { existsSync } from "node:fs";
-import { compact } from "../../api/compact.js";
-import type { Key } from "../../api/composite.js";
+import type { Key } from "../../api/composite-keys.js";
 import { AyesError } from "../../api/errors.js";
-import { ROLES, type Role } from "../../api/grant.js";
-import { describe } from "../../api/json-shape.js";
+import { ROLES, type Role } from "../../engines/calls/roles.js";
+import { compact } from "../../support/defined-properties.js";
+import { describe } from "../../support/json-shape.js";
 import { Scope } from "./scope.js";
 import { digestOf, newSecret } from "./secret.js";
 import { changeTokens, type Token } from "./token-file.js";

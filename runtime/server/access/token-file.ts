@@ -3,11 +3,11 @@
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Key } from "../../api/composite.js";
-import { makeFolder, writeBeside } from "../../api/config.js";
+import type { Key } from "../../api/composite-keys.js";
 import { AyesError } from "../../api/errors.js";
-import { type Grant, ROLES, type Role } from "../../api/grant.js";
-import { lockFolder } from "../../cluster/lock-file.js";
+import { type Grant, ROLES, type Role } from "../../engines/calls/roles.js";
+import { makeFolder, writeBeside } from "../../engines/cluster/data-folder/cluster-file.js";
+import { lockFolder } from "../../engines/cluster/data-folder/lock-file.js";
 
 /** A token as it is stored: without its secret. */
 export type Token = Grant & {

@@ -2,15 +2,15 @@
 
 import type { HttpBindings } from "@hono/node-server";
 import { Hono } from "hono";
-import type { Grant } from "../../api/grant.js";
-import { onBehalfOf } from "../../node/spans.js";
-import { type Answer, answerToError, errorBody } from "./answers.js";
+import type { Grant } from "../../engines/calls/roles.js";
+import { onBehalfOf } from "../../engines/cluster/node/spans.js";
 import type { Authenticator } from "./authenticator.js";
-import { ANY_NAME, type Names, refusalOf, refusalOfPage } from "./guard.js";
 import { HEALTH_PATHS, mountHealth, type Readiness } from "./health.js";
 import { errorForClient } from "./incidents.js";
 import type { Pages } from "./pages.js";
-import { pathOf, type Request } from "./request.js";
+import { type Answer, answerToError, errorBody } from "./protocol/answers.js";
+import { ANY_NAME, type Names, refusalOf, refusalOfPage } from "./protocol/guard.js";
+import { pathOf, type Request } from "./protocol/request.js";
 import { type HttpApp, mount, refusal, send } from "./route.js";
 import { sessionRoutes } from "./routes/session.js";
 

@@ -2,14 +2,14 @@
 
 import type { IncomingMessage, Server } from "node:http";
 import { TLSSocket } from "node:tls";
-import { EVERYTHING, type Grant } from "../../api/grant.js";
 import type { Log } from "../../api/log.js";
+import { EVERYTHING, type Grant } from "../../engines/calls/roles.js";
 import { Sessions } from "../access/sessions.js";
 import type { Token } from "../access/token-file.js";
 import type { Tokens } from "../access/tokens.js";
 import { Tries } from "../access/tries.js";
-import { HttpError } from "./answers.js";
-import { cookieIn, cookieName } from "./cookie.js";
+import { HttpError } from "./protocol/answers.js";
+import { cookieIn, cookieName } from "./protocol/cookie.js";
 
 /** Grant of a client, and its token, which is absent where the server needs none. */
 export type Client = { grant: Grant; token?: Token };

@@ -1,10 +1,10 @@
 /** Answers 503 until there is a cluster, and again when the server stops; in between, requests go to the cluster's application. */
 
-import type { Answer } from "./answers.js";
 import { guardedApp } from "./app.js";
 import type { Authenticator } from "./authenticator.js";
-import type { Names } from "./guard.js";
 import { mountHealth, notYet } from "./health.js";
+import type { Answer } from "./protocol/answers.js";
+import type { Names } from "./protocol/guard.js";
 import { type HttpApp, send } from "./route.js";
 import type { Views } from "./views.js";
 

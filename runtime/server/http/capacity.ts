@@ -9,11 +9,11 @@ import type { Socket } from "node:net";
 import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
 import { networkOf } from "../access/network.js";
-import { type Answer, answerToError, HttpError } from "./answers.js";
-import { checkLimits, type Limits, PATIENCE_MS, toldMost } from "./connection-limits.js";
 import { HEALTHY } from "./health.js";
-import { countUnread } from "./memory.js";
-import { answerRaw } from "./raw-answer.js";
+import { type Answer, answerToError, HttpError } from "./protocol/answers.js";
+import { checkLimits, type Limits, PATIENCE_MS, toldMost } from "./protocol/connection-limits.js";
+import { countUnread } from "./protocol/memory.js";
+import { answerRaw } from "./protocol/raw-answer.js";
 import { refusal } from "./route.js";
 
 /** A connection beyond a limit gets an answer if it sends a request within this time. */

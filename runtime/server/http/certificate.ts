@@ -6,9 +6,9 @@ import type { Server } from "node:https";
 import { isIP } from "node:net";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
-import { messageOf } from "../../api/thrown.js";
+import { messageOf } from "../../support/thrown-values.js";
 import type { Ending } from "./endings.js";
-import type { Names } from "./guard.js";
+import type { Names } from "./protocol/guard.js";
 
 /**
  * Paths of PEM files: the certificate with its chain, and its key. With `ca`, clients prove who they are by a certificate

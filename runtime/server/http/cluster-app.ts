@@ -1,11 +1,11 @@
 /** The HTTP interface of a cluster: all its routes, each of which stands with its answer in a file of `routes/`. */
 
-import { VERSION } from "../../api/version.js";
+import { VERSION } from "../../support/version.js";
 import { requireRole } from "../access/rights.js";
-import { ok } from "./answers.js";
 import { plainApp } from "./app.js";
 import { documentRoute, OPENAPI_PATH } from "./openapi.js";
-import { pathOf, type Request } from "./request.js";
+import { ok } from "./protocol/answers.js";
+import { pathOf, type Request } from "./protocol/request.js";
 import { type HttpApp, mount, type Route, type Served } from "./route.js";
 import { backupRoutes } from "./routes/backup.js";
 import { ballotRoutes } from "./routes/ballots.js";

@@ -1,13 +1,13 @@
 /** Uploads, open files, backups and foreseen transactions of one connection, which end with it. */
 
-import type { Cluster, Operation, TransactOptions } from "../../api/api.js";
-import type { Keeping } from "../../api/backup-api.js";
-import type { Decisions } from "../../api/decisions-api.js";
+import type { Keeping } from "../../api/cluster/backups.js";
+import type { Decisions } from "../../api/decisions.js";
 import { AyesError } from "../../api/errors.js";
-import type { FileTraffic, OpenFile, StagedContent, UploadOptions } from "../../api/files-api.js";
-import { facadeOf } from "../../api/handled-promises.js";
-import { newId } from "../../api/ids.js";
-import type { ReadOptions } from "../../api/reading-api.js";
+import type { FileTraffic, OpenFile, StagedContent, UploadOptions } from "../../api/files.js";
+import type { Cluster, Operation, TransactOptions } from "../../api/operations.js";
+import type { ReadOptions } from "../../api/reads.js";
+import { facadeOf } from "../../async/handled-promises.js";
+import { newId } from "../../encoding/ids.js";
 
 export class ConnectionResources implements FileTraffic {
   readonly #traffic: FileTraffic;

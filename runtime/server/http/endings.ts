@@ -2,7 +2,7 @@
 
 import type { Server } from "node:http";
 import type { Log } from "../../api/log.js";
-import type { Metric } from "../../cluster/exposition.js";
+import type { Metric } from "../../diagnostics/prometheus.js";
 
 /** Something that is good until an instant, in milliseconds since 1970. */
 export type Ending = { is: "certificate" | "authority" | "token"; name: string; since: number; until: number };

@@ -1,8 +1,8 @@
 /** Health checks for supervisors and load balancers: whether the process answers, and whether its cluster serves. They need no token. */
 
-import type { Cluster, NodeStatus, Status } from "../../api/api.js";
-import type { Answer } from "./answers.js";
-import { errorBody } from "./answers.js";
+import type { Cluster, NodeStatus, Status } from "../../api/operations.js";
+import type { Answer } from "./protocol/answers.js";
+import { errorBody } from "./protocol/answers.js";
 import { type HttpApp, send } from "./route.js";
 
 /** Why it does not serve now; undefined when it does. */

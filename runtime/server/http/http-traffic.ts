@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Log } from "../../api/log.js";
-import { type Metric, processText, textOf } from "../../cluster/exposition.js";
+import { type Metric, processText, textOf } from "../../diagnostics/prometheus.js";
 import { ENDINGS_TABLE, type Endings } from "./endings.js";
 import { Refusals } from "./refusals.js";
 

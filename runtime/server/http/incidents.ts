@@ -4,12 +4,12 @@
  */
 
 import { channel } from "node:diagnostics_channel";
-import { ERRORS, type ErrorCode, LOST_DATA } from "../../api/error-table.js";
+import { ERRORS, type ErrorCode, LOST_DATA } from "../../api/error-codes.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
-import { newId } from "../../api/ids.js";
 import type { Log, LogEntry } from "../../api/log.js";
-import { propertyOf, reportOf } from "../../api/thrown.js";
-import { printable } from "../../api/warnings.js";
+import { printable } from "../../diagnostics/warnings.js";
+import { newId } from "../../encoding/ids.js";
+import { propertyOf, reportOf } from "../../support/thrown-values.js";
 
 /** The servers of this process log what is published here. */
 const incidents = channel("ayes:incident");

@@ -4,12 +4,10 @@
  */
 
 import type { Duplex } from "node:stream";
-import type { Cluster } from "../../api/api.js";
-import { type Parts, partsOf, perform } from "../../api/calls.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
-import { encodeFrame, FrameReader } from "../../node/transport/frames.js";
-import { ConnectionResources } from "../link/connection-resources.js";
-import { readArguments, writeAnswer } from "../link/crossing.js";
+import type { Cluster } from "../../api/operations.js";
+import { type Parts, partsOf, perform } from "../../engines/calls/table.js";
+import { readArguments, writeAnswer } from "../../engines/remote/arguments.js";
 import {
   BACKLOG_BYTES,
   FAREWELL,
@@ -23,10 +21,12 @@ import {
   type Weighed,
   weigh,
   writeBatch,
-} from "../link/link-wire.js";
-import { patienceOf } from "./connection-limits.js";
+} from "../../engines/remote/wire-format.js";
+import { encodeFrame, FrameReader } from "../../engines/transport/frames.js";
+import { ConnectionResources } from "./connection-resources.js";
 import { errorForClient } from "./incidents.js";
-import { MEMORY_BYTES, requireRoomToAnswer, Share } from "./memory.js";
+import { patienceOf } from "./protocol/connection-limits.js";
+import { MEMORY_BYTES, requireRoomToAnswer, Share } from "./protocol/memory.js";
 
 /** Calls under way that one connection may have; more are refused at once. */
 const CALLS_LIMIT = 4096;

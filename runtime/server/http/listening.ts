@@ -7,13 +7,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { getRequestListener, RequestError } from "@hono/node-server";
 import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
-import { answerToError } from "./answers.js";
 import { Capacity, type CapacityOptions } from "./capacity.js";
 import type { Certificate } from "./certificate.js";
 import type { HttpTraffic } from "./http-traffic.js";
 import { errorForClient } from "./incidents.js";
 import type { ServedLink } from "./link-server.js";
 import type { CheckedPlace } from "./place.js";
+import { answerToError } from "./protocol/answers.js";
 import type { HttpApp } from "./route.js";
 
 const HEADERS_TIMEOUT_MS = 10_000;

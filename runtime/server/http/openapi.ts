@@ -1,8 +1,8 @@
 /** Describes routes as the OpenAPI document that people and generators read at `/v1/openapi.json`. */
 
 import { OpenAPIHono, type RouteConfig, z } from "@hono/zod-openapi";
-import { VERSION } from "../../api/version.js";
-import { ok } from "./answers.js";
+import { VERSION } from "../../support/version.js";
+import { ok } from "./protocol/answers.js";
 import type { Route } from "./route.js";
 
 type Described = Omit<Route, "answer">;

@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { extname, join } from "node:path";
 import { promisify } from "node:util";
 import { brotliCompress, constants, gzip } from "node:zlib";
-import { pathOf, type Request } from "./request.js";
+import { pathOf, type Request } from "./protocol/request.js";
 import type { HttpApp } from "./route.js";
 
 type Asset = { bytes: Buffer; type: string; tag: string; packed: Map<Coding, Promise<Buffer>> };

@@ -1,8 +1,8 @@
 /** Checks where a server may listen. Where other computers reach it, it needs TLS and tokens. */
 
 import { AyesError } from "../../api/errors.js";
-import { describe } from "../../api/json-shape.js";
-import { isLoopback } from "../../api/loopback.js";
+import { describe } from "../../support/json-shape.js";
+import { isLoopback } from "../../support/loopback.js";
 import { readTokens } from "../access/token-file.js";
 import { Certificate, type TlsFiles } from "./certificate.js";
 

@@ -16,9 +16,9 @@ import { AyesError } from "../../api/errors.js";
 import { isPrivate } from "../access/network.js";
 import { digestOf } from "../access/secret.js";
 import { Tries } from "../access/tries.js";
-import { type Answer, answerToError, HttpError } from "./answers.js";
 import { Capacity } from "./capacity.js";
-import { refusalOf } from "./guard.js";
+import { type Answer, answerToError, HttpError } from "./protocol/answers.js";
+import { refusalOf } from "./protocol/guard.js";
 import { refusal } from "./route.js";
 
 /** The cluster whose room it is. */

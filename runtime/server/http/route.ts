@@ -4,16 +4,16 @@ import type { HttpBindings } from "@hono/node-server";
 import type { RouteConfig } from "@hono/zod-openapi";
 import type { Hono } from "hono";
 import type { ContentfulStatusCode } from "hono/utils/http-status";
-import type { Cluster } from "../../api/api.js";
-import type { Call, Rights } from "../../api/calls.js";
-import { checkNode } from "../../api/requests.js";
+import type { Cluster } from "../../api/operations.js";
+import type { Call, Rights } from "../../engines/calls/table.js";
+import { checkNode } from "../../validation/requests.js";
 import { requireCall } from "../access/rights.js";
 import type { Room } from "../room/room.js";
-import { type Answer, errorBody } from "./answers.js";
-import type { Bodies } from "./body-stream.js";
 import { type HttpTraffic, noteRoute } from "./http-traffic.js";
-import { requireRoomToAnswer } from "./memory.js";
-import { type Request, subjectOf, typeOf } from "./request.js";
+import { type Answer, errorBody } from "./protocol/answers.js";
+import type { Bodies } from "./protocol/body-stream.js";
+import { requireRoomToAnswer } from "./protocol/memory.js";
+import { type Request, subjectOf, typeOf } from "./protocol/request.js";
 
 /** An application that answers requests of Node's HTTP server. */
 export type HttpApp = Hono<{ Bindings: HttpBindings }>;

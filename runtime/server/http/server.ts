@@ -1,27 +1,27 @@
 /** Serves a cluster on one port, over HTTP and to programs that `connect`. */
 
-import type { Cluster } from "../../api/api.js";
-import type { Grant } from "../../api/grant.js";
 import type { Log } from "../../api/log.js";
-import { isLoopback } from "../../api/loopback.js";
-import type { History } from "../../api/past-api.js";
+import type { Cluster } from "../../api/operations.js";
+import type { Grant } from "../../engines/calls/roles.js";
+import type { History } from "../../engines/cluster/history/types.js";
+import { LINK_PATH } from "../../engines/remote/wire-format.js";
+import { isLoopback } from "../../support/loopback.js";
 import { requireCall } from "../access/rights.js";
 import { Tokens } from "../access/tokens.js";
-import { LINK_PATH } from "../link/link-wire.js";
 import { Room } from "../room/room.js";
 import { publicApp } from "./app.js";
 import { Authenticator } from "./authenticator.js";
 import { Availability } from "./availability.js";
 import { PATHS } from "./cluster-app.js";
-import { type Limits, PATIENCE_MS } from "./connection-limits.js";
 import { Endings } from "./endings.js";
-import { LOOPBACK_NAMES, type Names } from "./guard.js";
 import { HEALTH_PATHS, readinessOf } from "./health.js";
 import { HttpTraffic } from "./http-traffic.js";
 import { logIncidents } from "./incidents.js";
 import { endServer, listen, serverOf } from "./listening.js";
 import { Pages } from "./pages.js";
 import { type CheckedPlace, checkPlace, type Place } from "./place.js";
+import { type Limits, PATIENCE_MS } from "./protocol/connection-limits.js";
+import { LOOPBACK_NAMES, type Names } from "./protocol/guard.js";
 import type { Extra } from "./routes/extra.js";
 import { pastApp } from "./routes/past.js";
 import { acceptLinks, type OnLine } from "./upgrade.js";

@@ -4,16 +4,16 @@ import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import type { NodeId } from "../../../actors/transaction.js";
-import { LINE_NAME, Line } from "../../node/transport/line.js";
-import { LINK_NAME, LINK_PATH } from "../link/link-wire.js";
-import { type Answer, answerToError } from "./answers.js";
+import { LINK_NAME, LINK_PATH } from "../../engines/remote/wire-format.js";
+import { LINE_NAME, Line } from "../../engines/transport/connection.js";
 import type { Availability, ServedCluster } from "./availability.js";
 import { refusalOfHead } from "./capacity.js";
-import { type Names, refusalOf } from "./guard.js";
 import type { HttpTraffic } from "./http-traffic.js";
 import { errorForClient } from "./incidents.js";
 import { type ServedLink, serveLink } from "./link-server.js";
-import { answerRaw } from "./raw-answer.js";
+import { type Answer, answerToError } from "./protocol/answers.js";
+import { type Names, refusalOf } from "./protocol/guard.js";
+import { answerRaw } from "./protocol/raw-answer.js";
 import { refusal } from "./route.js";
 
 /** Takes a line from another machine, and the node that its certificate names, if there is one. */

@@ -1,10 +1,10 @@
 /** Makes one restricted cluster with its application for each grant, when it is first needed. */
 
-import type { Cluster } from "../../api/api.js";
-import type { Grant } from "../../api/grant.js";
+import type { Cluster } from "../../api/operations.js";
+import type { Grant } from "../../engines/calls/roles.js";
 import { restricted } from "../access/restricted.js";
-import { Bodies } from "./body-stream.js";
 import { clusterApp } from "./cluster-app.js";
+import { Bodies } from "./protocol/body-stream.js";
 import type { HttpApp, Served } from "./route.js";
 import type { Extra } from "./routes/extra.js";
 

@@ -1,7 +1,7 @@
 /** Checks what people in the room type. Names and texts may be hostile: pages show them as text, never as markup. */
 
 import { AyesError } from "../../api/errors.js";
-import { describe, isWellFormed } from "../../api/json-shape.js";
+import { describe, isWellFormed } from "../../support/json-shape.js";
 import type { Choice, Part } from "./scene.js";
 
 const NAME_CHARACTERS = 40;

@@ -2,7 +2,7 @@
 
 import type { Message } from "../../../actors/message.js";
 import type { NodeId, Outcome, TxnId } from "../../../actors/transaction.js";
-import type { Step, TraceEvent } from "../../api/tracing-api.js";
+import type { Step, TraceEvent } from "../../api/cluster/tracing.js";
 import { listed } from "./round.js";
 
 /** What one node told another one. `voted`: it has merely voted yes. `unvoted`: it had not voted, and so votes no. */

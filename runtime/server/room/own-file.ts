@@ -1,8 +1,8 @@
 /** The file of a person among those of the cluster: `room/NAME.txt`, with a line for each text that was committed. */
 
-import type { Check, Cluster, Operation } from "../../api/api.js";
 import { AyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
+import type { Check, Cluster, Operation } from "../../api/operations.js";
 
 export const FOLDER = "room/";
 

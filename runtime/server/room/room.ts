@@ -2,11 +2,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { homeOf, type NodeId, type Outcome } from "../../../actors/transaction.js";
-import type { Cluster, Status } from "../../api/api.js";
+import type { CrashPoint } from "../../api/cluster/crash-points.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
-import type { CrashPoint } from "../../api/faults.js";
-import { newId } from "../../api/ids.js";
 import type { Log } from "../../api/log.js";
+import type { Cluster, Status } from "../../api/operations.js";
+import { newId } from "../../encoding/ids.js";
 import { Decision } from "./decision.js";
 import { checkChoice, checkMessage, checkName, checkPart, checkProposal, checkSeconds } from "./input.js";
 import { appendTo, readOwnFile } from "./own-file.js";

@@ -4,18 +4,18 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileKey } from "../../actors/file.js";
-import type { Check, Key, Operation, Result, Value } from "../api/api.js";
-import type { Why } from "../api/errors.js";
-import { isFileOperation } from "../api/file-operations.js";
-import { checkKey } from "../api/keys.js";
-import type { ReadResult, Snapshot, SnapshotQuery } from "../api/reading-api.js";
-import { coreKey, shownSubject } from "../api/shown.js";
-import type { Place, Turns } from "../api/turns-api.js";
-import { decodeValue, encodeValue } from "../api/value-text.js";
-import { HotKeys } from "./hot-keys.js";
-import { isAbout, pauseMs } from "./retries.js";
-import { TURN_MS, type TurnService } from "./turn-service.js";
+import { fileKey } from "../../../actors/data/file.js";
+import type { Place, Turns } from "../../api/cluster/turns.js";
+import type { Why } from "../../api/errors.js";
+import type { Check, Key, Operation, Result, Value } from "../../api/operations.js";
+import type { ReadResult, Snapshot, SnapshotQuery } from "../../api/reads.js";
+import { coreKey, shownSubject } from "../../encoding/user-keys.js";
+import { decodeValue, encodeValue } from "../../encoding/values.js";
+import { TURN_MS, type TurnService } from "../../engines/cluster/key-queues/turn-service.js";
+import { HotKeys } from "../../engines/hot-keys.js";
+import { isAbout, pauseMs } from "../../engines/retries.js";
+import { isFileOperation } from "../../validation/file-operations.js";
+import { checkKey } from "../../validation/keys.js";
 
 /** Turns in the program that has the cluster open pass on what a function has written, which need not be read then. */
 type OwnTurns = Pick<TurnService, "left" | "distrust" | "end">;

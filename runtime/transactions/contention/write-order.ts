@@ -4,11 +4,11 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Key, Operation, Result, TransactOptions } from "../api/api.js";
-import { unlessAborted } from "../api/cancelling.js";
-import { DEFAULT_DEADLINE_MS } from "../api/limits.js";
-import type { Turns } from "../api/turns-api.js";
-import { decodeValue, encodeValue } from "../api/value-text.js";
+import type { Turns } from "../../api/cluster/turns.js";
+import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
+import type { Key, Operation, Result, TransactOptions } from "../../api/operations.js";
+import { unlessAborted } from "../../async/abort-signals.js";
+import { decodeValue, encodeValue } from "../../encoding/values.js";
 import { subjectOf, TurnTaking } from "./turn-taking.js";
 
 type Transact = (operations: readonly Operation[], options?: TransactOptions) => Promise<Result>;

@@ -1,8 +1,6 @@
 /** Implements `files` by reads, commits and transfers of bytes. */
 
-import type { Result, TransactOptions } from "../api/api.js";
-import { describedBy } from "../api/content.js";
-import { AyesError } from "../api/errors.js";
+import { AyesError } from "../../api/errors.js";
 import {
   type FileOperation,
   type FilePage,
@@ -17,15 +15,17 @@ import {
   type UploadOptions,
   WRITE_FILE_RULES,
   type WriteFileOptions,
-} from "../api/files-api.js";
-import { warnOfOptions } from "../api/option-rules.js";
-import type { ReadOptions, ScanPage, ScanQuery, Snapshot, SnapshotQuery } from "../api/reading-api.js";
-import { asArgument } from "../api/validation.js";
-import { noFile } from "../files/open-files.js";
-import { type Sent, send, stage } from "../files/stage.js";
+} from "../../api/files.js";
+import type { Result, TransactOptions } from "../../api/operations.js";
+import { warnOfOptions } from "../../api/option-rules.js";
+import type { ReadOptions, ScanPage, ScanQuery, Snapshot, SnapshotQuery } from "../../api/reads.js";
+import { describedBy } from "../../encoding/file-contents.js";
+import { type Sent, send, stage } from "../../encoding/file-sources.js";
+import { noFile } from "../../engines/cluster/files/open-files.js";
+import { asArgument } from "../../validation/transactions.js";
+import { pageOf } from "../scans.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";
 import { readingOf } from "./reading.js";
-import { pageOf } from "./scanning.js";
 
 /** The calls of a cluster that its files are made of. */
 export type FileGround = {

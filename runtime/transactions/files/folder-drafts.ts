@@ -1,10 +1,10 @@
 /** The attached folders that one attempt of a transaction function uses. */
 
 import { AyesError, type Why } from "../../api/errors.js";
-import type { TransactionFolder } from "../../api/folders-api.js";
-import { FolderDraft } from "./draft.js";
-import type { About, FolderPart, FolderService } from "./folder-service.js";
-import { FolderStagings } from "./staging.js";
+import type { TransactionFolder } from "../../api/folders.js";
+import type { About, FolderPart, FolderService } from "../../engines/cluster/folders/folder-service.js";
+import { FolderDraft } from "../../participants/folder/draft.js";
+import { FolderStagings } from "../../participants/folder/staging.js";
 
 const ELSEWHERE = "t.folder() works only in the process that opened the cluster with open(), not over a connection";
 

@@ -1,16 +1,16 @@
 /** Lists files: turns their rows into what programs see. */
 
-import { type FileRow, fileKey, pathIn } from "../../actors/file.js";
-import { compact } from "../api/compact.js";
-import { statOf } from "../api/content.js";
-import { AyesError } from "../api/errors.js";
-import type { FilePage, FileStat, ListFilesQuery } from "../api/files-api.js";
-import { describe } from "../api/json-shape.js";
-import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
-import { checkPath, checkPathPrefix, rangeOfFiles } from "../api/path.js";
-import type { Entry, ReadResult, ScanPage, ScanQuery } from "../api/reading-api.js";
-import { requireFields, requireObject } from "../api/validation.js";
-import { noFile } from "../files/open-files.js";
+import { type FileRow, fileKey, pathIn } from "../../../actors/data/file.js";
+import { AyesError } from "../../api/errors.js";
+import type { FilePage, FileStat, ListFilesQuery } from "../../api/files.js";
+import { DEFAULT_ENTRIES, LIMITS } from "../../api/limits.js";
+import type { Entry, ReadResult, ScanPage, ScanQuery } from "../../api/reads.js";
+import { statOf } from "../../encoding/file-contents.js";
+import { noFile } from "../../engines/cluster/files/open-files.js";
+import { compact } from "../../support/defined-properties.js";
+import { describe } from "../../support/json-shape.js";
+import { checkPath, checkPathPrefix, rangeOfFiles } from "../../validation/file-paths.js";
+import { requireFields, requireObject } from "../../validation/transactions.js";
 
 /** Where a file is to be read, with its path in its proper form. */
 export function rowKey(path: string): { path: string; key: string } {

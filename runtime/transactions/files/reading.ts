@@ -1,11 +1,11 @@
 /** Implements `FileReading`: the bytes of an open file, or of a range of it. */
 
-import { CHUNK_BYTES } from "../api/content.js";
-import { AyesError } from "../api/errors.js";
-import type { ByteRange, FileReading, FileTraffic, OpenFile } from "../api/files-api.js";
-import { handleAll, handled } from "../api/handled-promises.js";
-import { describe } from "../api/json-shape.js";
-import { requireFields, requireObject } from "../api/validation.js";
+import { AyesError } from "../../api/errors.js";
+import type { ByteRange, FileReading, FileTraffic, OpenFile } from "../../api/files.js";
+import { handleAll, handled } from "../../async/handled-promises.js";
+import { CHUNK_BYTES } from "../../encoding/file-contents.js";
+import { describe } from "../../support/json-shape.js";
+import { requireFields, requireObject } from "../../validation/transactions.js";
 
 /** Checks the range of an open file, and closes the file when the range is none of it. */
 export async function readingOf(traffic: FileTraffic, file: OpenFile, asked?: ByteRange): Promise<FileReading> {

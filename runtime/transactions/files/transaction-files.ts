@@ -1,7 +1,6 @@
 /** Files in a transaction function: their rows are read and written like keys; bytes are staged as the function runs. */
 
-import { describedBy, sha256 } from "../api/content.js";
-import { AyesError } from "../api/errors.js";
+import { AyesError } from "../../api/errors.js";
 import {
   type ByteRange,
   type FileOperation,
@@ -15,13 +14,14 @@ import {
   type TransactionFiles,
   WRITE_FILE_RULES,
   type WriteFileOptions,
-} from "../api/files-api.js";
-import { handleAll } from "../api/handled-promises.js";
-import { warnOfOptions } from "../api/option-rules.js";
-import type { ReadResult, ScanPage, ScanQuery } from "../api/reading-api.js";
-import { noFile } from "../files/open-files.js";
-import { type Sent, send } from "../files/stage.js";
-import type { During } from "./collection.js";
+} from "../../api/files.js";
+import { warnOfOptions } from "../../api/option-rules.js";
+import type { ReadResult, ScanPage, ScanQuery } from "../../api/reads.js";
+import { handleAll } from "../../async/handled-promises.js";
+import { describedBy, sha256 } from "../../encoding/file-contents.js";
+import { type Sent, send } from "../../encoding/file-sources.js";
+import { noFile } from "../../engines/cluster/files/open-files.js";
+import type { During } from "../collections.js";
 import { isStaged } from "./files.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";
 import { readingOf } from "./reading.js";

@@ -1,8 +1,8 @@
 /** A row and a key in one PostgreSQL: by `join`, and by hand in one transaction, one and many at a time. */
 
-import { join, postgres } from "../../runtime/client.js";
-import { type Row, ratio } from "./applications.js";
-import { costOf, inTurn } from "./in-turn.js";
+import { join, postgres } from "../../../runtime/client.js";
+import { type Row, ratio } from "../applications.js";
+import { costOf, inTurn } from "../in-turn.js";
 import { byHand, INSERT, MANY, PUT, withDatabases } from "./servers.js";
 
 const WARM_UP = 20_000;

@@ -7,11 +7,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join as joinPath } from "node:path";
 import type { PoolClient } from "pg";
-import { connect, join, mysql, open, postgres, type Transaction } from "../../runtime/client.js";
-import { startAyes } from "../cli/ayes.js";
-import { freePorts } from "../contract/ports.js";
-import { type Row, ratio } from "./applications.js";
-import { costOf, inTurn, type Work } from "./in-turn.js";
+import { connect, join, mysql, open, postgres, type Transaction } from "../../../runtime/client.js";
+import { startAyes } from "../../cli/ayes.js";
+import { freePorts } from "../../contract/ports.js";
+import { type Row, ratio } from "../applications.js";
+import { costOf, inTurn, type Work } from "../in-turn.js";
 import { byHand, COUNT, INSERT, type Pools, PUT, SEND, withDatabases } from "./servers.js";
 
 const AT_ONCE = 8;

@@ -2,9 +2,9 @@
 
 import { createPool, type Pool as MysqlPool } from "mysql2/promise";
 import { Pool } from "pg";
-import { MariadbServer, NO_MARIADB } from "../stores/mariadb-server.js";
-import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
-import type { Row } from "./applications.js";
+import { MariadbServer, NO_MARIADB } from "../../servers/mariadb-server.js";
+import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import type { Row } from "../applications.js";
 
 /** A row of the program's own, in either database. */
 export const INSERT = "insert into entries (text) values ('tea')";

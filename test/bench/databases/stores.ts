@@ -5,9 +5,9 @@
  */
 
 import type { PoolClient } from "pg";
-import { join, mysql, open, postgres, type Transaction } from "../../runtime/client.js";
-import { type Row, ratio } from "./applications.js";
-import { inTurn } from "./in-turn.js";
+import { join, mysql, open, postgres, type Transaction } from "../../../runtime/client.js";
+import { type Row, ratio } from "../applications.js";
+import { inTurn } from "../in-turn.js";
 import { byHand, INSERT, type Pools, SEND, withDatabases } from "./servers.js";
 
 const WARM_UP = 2000;

@@ -7,9 +7,9 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Pool, PoolClient, PoolConfig } from "pg";
-import type { RedisServer } from "../stores/redis-server.js";
+import type { RedisServer } from "../../servers/redis-server.js";
 
-const PROJECTS = fileURLToPath(new URL("../../../test/examples/projects/package.json", import.meta.url));
+const PROJECTS = fileURLToPath(new URL("../../../../test/examples/projects/package.json", import.meta.url));
 const AT_ONCE = 64;
 
 /** Sends jobs, and tells of each that was worked. */

@@ -1,11 +1,11 @@
 /** What it costs to work a job while 100,000 others wait, beside the same with a few hundred, on each way to a store. */
 
-import type { Store } from "../../runtime/client.js";
-import { PLAIN_POSTGRES } from "../jobs/joined.js";
-import { inCluster, inDatabase, inEtcd, type Shop } from "../jobs/shops.js";
-import { NO_ETCD } from "../stores/etcd-server.js";
-import { type Row, ratio } from "./applications.js";
-import { median } from "./median.js";
+import type { Store } from "../../../runtime/client.js";
+import { PLAIN_POSTGRES } from "../../runtime/jobs/joined.js";
+import { inCluster, inDatabase, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
+import { NO_ETCD } from "../../servers/etcd-server.js";
+import { type Row, ratio } from "../applications.js";
+import { median } from "../median.js";
 
 const MANY = 100_000;
 /** Worked in a turn, one after the other. */

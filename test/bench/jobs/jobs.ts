@@ -4,12 +4,12 @@
  */
 
 import { Pool } from "pg";
-import { join, open, postgres } from "../../runtime/client.js";
-import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
-import { NO_REDIS, RedisServer } from "../stores/redis-server.js";
-import { type Row, ratio } from "./applications.js";
+import { join, open, postgres } from "../../../runtime/client.js";
+import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import { NO_REDIS, RedisServer } from "../../servers/redis-server.js";
+import { type Row, ratio } from "../applications.js";
+import { median } from "../median.js";
 import { bullMq, graphileWorker, type Jobs, type Others, others, pgBoss } from "./jobs-others.js";
-import { median } from "./median.js";
 
 const INSERT = "insert into orders (number) values ($1)";
 /** Clients that send one job after the other, and connections of each to PostgreSQL. */

@@ -7,14 +7,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import { connectLink } from "../../runtime/server/link/link.js";
-import { MAIN } from "../cli/ayes.js";
-import type { Row } from "./applications.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import type { Cluster } from "../../../runtime/api/operations.js";
+import { connectLink } from "../../../runtime/engines/remote/engine.js";
+import { MAIN } from "../../cli/ayes.js";
+import type { Row } from "../applications.js";
+import { median } from "../median.js";
 import { type Account, KINDS, type Kind } from "./flood.js";
 import type { FloodData } from "./flood-thread.js";
-import { median } from "./median.js";
 
 const THREAD = new URL("./flood-thread.js", import.meta.url);
 const CONNECTIONS: Record<Kind, number> = {

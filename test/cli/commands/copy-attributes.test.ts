@@ -14,17 +14,17 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { copyWithin } from "../../cli/statements/files/copy.js";
-import { downloadFile, downloadFolder } from "../../cli/statements/files/download.js";
-import { Landing } from "../../cli/statements/files/landing.js";
-import { Outbox } from "../../cli/statements/files/outbox.js";
-import { Transfer } from "../../cli/statements/files/transfer.js";
-import { uploadFolder } from "../../cli/statements/files/upload.js";
-import { open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { MAIN } from "./ayes.js";
-import { contentsIn, contentsOf, make } from "./folders.js";
+import { copyWithin } from "../../../cli/statements/families/files/copy.js";
+import { downloadFile, downloadFolder } from "../../../cli/statements/families/files/download.js";
+import { Landing } from "../../../cli/statements/families/files/landing.js";
+import { Outbox } from "../../../cli/statements/families/files/outbox.js";
+import { Transfer } from "../../../cli/statements/families/files/transfer.js";
+import { uploadFolder } from "../../../cli/statements/families/files/upload.js";
+import { open } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { temporaryFolder } from "../../storage/folder.js";
+import { MAIN } from "../ayes.js";
+import { contentsIn, contentsOf, make } from "../folders.js";
 
 const folder = temporaryFolder(t);
 const cluster = await open({ temporary: true, replicas: 1 });

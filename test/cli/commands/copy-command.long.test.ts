@@ -4,9 +4,9 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { temporaryFolder } from "../storage/folder.js";
-import { contentsOf, make } from "./folders.js";
-import { Shell } from "./shell.js";
+import { temporaryFolder } from "../../storage/folder.js";
+import { contentsOf, make } from "../folders.js";
+import { Shell } from "../shell.js";
 
 const folder = temporaryFolder(t);
 const shell = new Shell(t, folder);

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { Shell } from "./shell.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import { Shell } from "../shell.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-debug-"));
 t.teardown(() => rmSync(folder, { recursive: true, force: true }));

@@ -1,7 +1,7 @@
 /** `ayes demo checkout`: a database, keys and files agree after each death of the program. */
 
 import t from "tap";
-import { runAyes } from "./ayes.js";
+import { runAyes } from "../ayes.js";
 
 t.test("two deaths, and all agree", async (t) => {
   const { code, out } = await runAyes(t.testdir(), ["demo", "checkout", "--json"]);

@@ -16,13 +16,13 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { generate } from "selfsigned";
 import t, { type Test } from "tap";
-import type { Check, CheckResult, Deployment } from "../../cli/commands/doctor/check.js";
-import { flushes, space } from "../../cli/commands/doctor/disk.js";
-import { lock, rights, stores } from "../../cli/commands/doctor/folder.js";
-import { clock, clockVerdict, memoryVerdict, nodeVerdict } from "../../cli/commands/doctor/machine.js";
-import { certificate, port, tokens } from "../../cli/commands/doctor/reach.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { MAIN, runAyes, startAyes } from "./ayes.js";
+import type { Check, CheckResult, Deployment } from "../../../cli/commands/doctor/check.js";
+import { flushes, space } from "../../../cli/commands/doctor/disk.js";
+import { lock, rights, stores } from "../../../cli/commands/doctor/folder.js";
+import { clock, clockVerdict, memoryVerdict, nodeVerdict } from "../../../cli/commands/doctor/machine.js";
+import { certificate, port, tokens } from "../../../cli/commands/doctor/reach.js";
+import { temporaryFolder } from "../../storage/folder.js";
+import { MAIN, runAyes, startAyes } from "../ayes.js";
 
 const folder = temporaryFolder(t);
 const data = join(folder, "data");
@@ -136,7 +136,7 @@ t.test("a folder of somebody else: what cannot be seen is not said to be missing
   const folder = temporaryFolder(t);
   chmodSync(folder, 0o700);
   const program = `
-    const { lock, stores } = await import(${JSON.stringify(new URL("../../cli/commands/doctor/folder.js", import.meta.url).href)});
+    const { lock, stores } = await import(${JSON.stringify(new URL("../../../cli/commands/doctor/folder.js", import.meta.url).href)});
     process.setuid(65534);
     for (const { look } of [lock, stores]) console.log((await look({ folder: ${JSON.stringify(folder)} }))[0].says);
   `;

@@ -4,11 +4,11 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { diagramOf } from "../../cli/diagram/diagram.js";
-import type { Saved } from "../../cli/diagram/saved.js";
-import type { Trace } from "../../runtime/api/tracing-api.js";
-import type { Answered } from "./repeated-program.js";
-import { repeater } from "./repeater.js";
+import { diagramOf } from "../../../cli/diagram/diagram.js";
+import type { Saved } from "../../../cli/diagram/saved.js";
+import type { Trace } from "../../../runtime/api/cluster/tracing.js";
+import type { Answered } from "../repeated-program.js";
+import { repeater } from "../repeater.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-explore-"));
 t.teardown(() => rmSync(folder, { recursive: true, force: true }));

@@ -1,11 +1,11 @@
 /** What `ayes import` takes besides lines of an export, and what it says of files that it does not take. */
 
 import t from "tap";
-import { Importer } from "../../cli/commands/import/importer.js";
-import { type FoundObject, objectsIn } from "../../cli/commands/import/objects.js";
-import { jsonLine } from "../../cli/statements/json.js";
-import { jsonLines } from "../../cli/statements/reply.js";
-import { open } from "../../runtime/client.js";
+import { Importer } from "../../../cli/commands/import/importer.js";
+import { type FoundObject, objectsIn } from "../../../cli/commands/import/objects.js";
+import { jsonLine } from "../../../cli/statements/json.js";
+import { jsonLines } from "../../../cli/statements/reply.js";
+import { open } from "../../../runtime/client.js";
 
 const cluster = await open({ temporary: true, replicas: 1 });
 t.teardown(() => cluster.close());

@@ -3,15 +3,15 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { exported } from "../../cli/commands/export/exporter.js";
-import { Importer } from "../../cli/commands/import/importer.js";
-import { objectsIn } from "../../cli/commands/import/objects.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
-import { readBackup } from "../../runtime/upkeep/backup-format.js";
-import { silentUrl } from "../contract/ports.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { Shell } from "./shell.js";
+import { exported } from "../../../cli/commands/export/exporter.js";
+import { Importer } from "../../../cli/commands/import/importer.js";
+import { objectsIn } from "../../../cli/commands/import/objects.js";
+import type { Cluster } from "../../../runtime/api/operations.js";
+import { open } from "../../../runtime/client.js";
+import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
+import { silentUrl } from "../../contract/ports.js";
+import { temporaryFolder } from "../../storage/folder.js";
+import { Shell } from "../shell.js";
 
 const HOUR_MS = 3_600_000;
 const LARGE = Buffer.alloc(2_500_000, "large");

@@ -5,9 +5,9 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { silentUrl } from "../contract/ports.js";
-import { Shell } from "./shell.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import { silentUrl } from "../../contract/ports.js";
+import { Shell } from "../shell.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-record-"));
 t.teardown(() => rmSync(folder, { recursive: true, force: true }));

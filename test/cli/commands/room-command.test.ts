@@ -2,9 +2,9 @@
 
 import { once } from "node:events";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { Guest } from "../runtime/room-guest.js";
-import { Shell } from "./shell.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import { Guest } from "../../runtime/server/room/room-guest.js";
+import { Shell } from "../shell.js";
 
 const shell = new Shell(t, t.testdir({}));
 

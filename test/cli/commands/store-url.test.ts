@@ -4,11 +4,11 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { Pool } from "pg";
 import t from "tap";
-import { join, postgres } from "../../runtime/client.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
-import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
-import { runAyes } from "./ayes.js";
+import { join, postgres } from "../../../runtime/client.js";
+import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
+import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import { temporaryFolder } from "../../storage/folder.js";
+import { runAyes } from "../ayes.js";
 
 t.test("a PostgreSQL is a place for keys", { skip: NO_POSTGRES }, async (t) => {
   const server = await PostgresServer.start({ max_prepared_transactions: 0 });

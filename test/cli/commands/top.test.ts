@@ -4,12 +4,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { topHeader, topLine, topText } from "../../cli/commands/top.js";
-import { between, type Sample } from "../../cli/statements/rates.js";
-import { open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { silentUrl } from "../contract/ports.js";
-import { Shell } from "./shell.js";
+import { topHeader, topLine, topText } from "../../../cli/commands/top.js";
+import { between, type Sample } from "../../../cli/statements/rates.js";
+import { open } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { silentUrl } from "../../contract/ports.js";
+import { Shell } from "../shell.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-top-"));
 t.teardown(() => rmSync(folder, { recursive: true, force: true }));

@@ -3,17 +3,17 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { type TraceFlags, trace } from "../../cli/commands/trace.js";
-import { diagramOf } from "../../cli/diagram/diagram.js";
-import { svgOf } from "../../cli/diagram/svg.js";
-import { textOf } from "../../cli/diagram/text.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import { embedded } from "../../cli/statements/link.js";
-import { parse } from "../../cli/statements/parse.js";
-import { Session } from "../../cli/statements/session.js";
-import { fileReader } from "../../cli/terminal/values.js";
-import { open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { type TraceFlags, trace } from "../../../cli/commands/trace.js";
+import { diagramOf } from "../../../cli/diagram/diagram.js";
+import { svgOf } from "../../../cli/diagram/svg.js";
+import { textOf } from "../../../cli/diagram/text.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import { embedded } from "../../../cli/statements/link.js";
+import { parse } from "../../../cli/statements/parsing/parse.js";
+import { Session } from "../../../cli/statements/session.js";
+import { fileReader } from "../../../cli/terminal/values.js";
+import { open } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
 
 t.test("on a cluster", async (t) => {
   const cluster = await open({ temporary: true, trace: true });

@@ -5,12 +5,12 @@ import { mkdtempSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { silentUrl } from "../contract/ports.js";
-import { MAIN } from "./ayes.js";
-import type { Answered } from "./repeated-program.js";
-import { repeater } from "./repeater.js";
+import { open } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { silentUrl } from "../../contract/ports.js";
+import { MAIN } from "../ayes.js";
+import type { Answered } from "../repeated-program.js";
+import { repeater } from "../repeater.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-verify-"));
 t.teardown(() => rmSync(folder, { recursive: true, force: true }));

@@ -3,10 +3,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { type Cluster, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { MAIN } from "./ayes.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import { type Cluster, open } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { MAIN } from "../ayes.js";
 
 async function opened(): Promise<Cluster> {
   const cluster = await open({ temporary: true, replicas: 1 });

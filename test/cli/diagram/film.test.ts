@@ -1,16 +1,16 @@
 /** A transaction that plays: its moments, what each participant knows after them, and labels that keep clear of each other. */
 
 import t from "tap";
-import { captionOf } from "../../cli/diagram/captions.js";
-import { type Diagram, diagramOf } from "../../cli/diagram/diagram.js";
-import { type Film, filmOf } from "../../cli/diagram/film.js";
-import { folded } from "../../cli/diagram/folding.js";
-import { sceneAt } from "../../cli/diagram/scene.js";
-import { type Box, labelBox, parcelsOf, stageOf } from "../../cli/diagram/stage.js";
-import { planOf } from "../../cli/prove/simulation/plan.js";
-import { simulate } from "../../cli/prove/simulation/run.js";
-import { type Seen, tracesIn } from "../../cli/prove/traces.js";
-import { summaryOf } from "../../runtime/cluster/trace-summary.js";
+import { captionOf } from "../../../cli/diagram/captions.js";
+import { type Diagram, diagramOf } from "../../../cli/diagram/diagram.js";
+import { type Film, filmOf } from "../../../cli/diagram/film.js";
+import { folded } from "../../../cli/diagram/folding.js";
+import { sceneAt } from "../../../cli/diagram/scene.js";
+import { type Box, labelBox, parcelsOf, stageOf } from "../../../cli/diagram/stage.js";
+import { planOf } from "../../../cli/prove/simulation/plan.js";
+import { simulate } from "../../../cli/prove/simulation/run.js";
+import { type Seen, tracesIn } from "../../../cli/prove/traces.js";
+import { summaryOf } from "../../../runtime/engines/cluster/tracing/trace-summary.js";
 import { PROMISE, Story } from "./story.js";
 
 const YES = { kind: "vote", vote: "yes" };

@@ -1,9 +1,9 @@
 /** Traces that are written by hand, for tests of pictures. */
 
-import type { Message } from "../../actors/message.js";
-import type { LogRecord } from "../../actors/record.js";
-import { type Diagram, diagramOf } from "../../cli/diagram/diagram.js";
-import type { Life, Step, Trace } from "../../runtime/api/tracing-api.js";
+import type { Message } from "../../../actors/message.js";
+import type { LogRecord } from "../../../actors/record.js";
+import { type Diagram, diagramOf } from "../../../cli/diagram/diagram.js";
+import type { Life, Step, Trace } from "../../../runtime/api/cluster/tracing.js";
 
 const TXN = "order-1";
 export const PROMISE = {

@@ -5,14 +5,14 @@ import { existsSync, mkdirSync, readdirSync, rmSync, statSync, symlinkSync, utim
 import { createServer } from "node:net";
 import { join } from "node:path";
 import t from "tap";
-import { copyWithin } from "../../cli/statements/files/copy.js";
-import { downloadFile, downloadFolder } from "../../cli/statements/files/download.js";
-import { Transfer } from "../../cli/statements/files/transfer.js";
-import { uploadFile, uploadFolder } from "../../cli/statements/files/upload.js";
-import { connect, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { contentsIn, contentsOf, make } from "./folders.js";
+import { copyWithin } from "../../../cli/statements/families/files/copy.js";
+import { downloadFile, downloadFolder } from "../../../cli/statements/families/files/download.js";
+import { Transfer } from "../../../cli/statements/families/files/transfer.js";
+import { uploadFile, uploadFolder } from "../../../cli/statements/families/files/upload.js";
+import { connect, open } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { temporaryFolder } from "../../storage/folder.js";
+import { contentsIn, contentsOf, make } from "../folders.js";
 
 const folder = temporaryFolder(t);
 const data = join(folder, "data");

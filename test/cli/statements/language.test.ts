@@ -1,12 +1,12 @@
 /** The language of the prompt: how text becomes words and words become statements, and how mistakes are told. */
 
 import t from "tap";
-import { COMMAND_NAMES, commandNamed, describe, helpText } from "../../cli/statements/grammar.js";
-import { parse, parseWords } from "../../cli/statements/parse.js";
-import { HANDLERS, respelled, type Statement } from "../../cli/statements/statement.js";
-import { tokenize } from "../../cli/statements/tokens.js";
-import { Problem, pointAt } from "../../cli/terminal/problem.js";
-import { nearest } from "../../runtime/api/text/nearest.js";
+import { COMMAND_NAMES, commandNamed, describe, helpText } from "../../../cli/statements/parsing/grammar.js";
+import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
+import { tokenize } from "../../../cli/statements/parsing/tokens.js";
+import { HANDLERS, respelled, type Statement } from "../../../cli/statements/statement.js";
+import { Problem, pointAt } from "../../../cli/terminal/problem.js";
+import { nearest } from "../../../runtime/encoding/text/nearest.js";
 
 function problemOf(text: string): Problem {
   try {

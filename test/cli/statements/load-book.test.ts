@@ -3,9 +3,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { LoadBook } from "../../cli/statements/load-book.js";
-import { type Counted, secondsOf } from "../../cli/statements/rates.js";
-import type { Status } from "../../runtime/api/api.js";
+import { LoadBook } from "../../../cli/statements/load-book.js";
+import { type Counted, secondsOf } from "../../../cli/statements/rates.js";
+import type { Status } from "../../../runtime/api/operations.js";
 
 const HOUR_MS = 3_600_000;
 

@@ -2,18 +2,18 @@
 
 import { PassThrough } from "node:stream";
 import t from "tap";
-import { stepText } from "../../cli/commands/lab.js";
-import { failureText } from "../../cli/statements/failure.js";
-import { commandNamed } from "../../cli/statements/grammar.js";
-import { Printer } from "../../cli/statements/printer.js";
-import { exitCode, type Reply } from "../../cli/statements/reply.js";
-import { stateText } from "../../cli/statements/status.js";
-import { Problem } from "../../cli/terminal/problem.js";
-import { harmless, type View, viewOf } from "../../cli/terminal/view.js";
-import type { Status } from "../../runtime/api/api.js";
-import { ERRORS, type ErrorCode } from "../../runtime/api/error-table.js";
-import { AyesError } from "../../runtime/api/errors.js";
-import type { ReadResult } from "../../runtime/api/reading-api.js";
+import { stepText } from "../../../cli/commands/lab.js";
+import { failureText } from "../../../cli/statements/failure.js";
+import { stateText } from "../../../cli/statements/families/status.js";
+import { commandNamed } from "../../../cli/statements/parsing/grammar.js";
+import { Printer } from "../../../cli/statements/printer.js";
+import { exitCode, type Reply } from "../../../cli/statements/reply.js";
+import { Problem } from "../../../cli/terminal/problem.js";
+import { harmless, type View, viewOf } from "../../../cli/terminal/view.js";
+import { ERRORS, type ErrorCode } from "../../../runtime/api/error-codes.js";
+import { AyesError } from "../../../runtime/api/errors.js";
+import type { Status } from "../../../runtime/api/operations.js";
+import type { ReadResult } from "../../../runtime/api/reads.js";
 
 const PIPE: View = { json: false, quiet: false, terminal: false, colour: false, prefix: "ayes " };
 const TERMINAL: View = { ...PIPE, terminal: true, prefix: "" };

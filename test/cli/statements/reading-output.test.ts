@@ -2,14 +2,14 @@
 
 import { PassThrough } from "node:stream";
 import t from "tap";
-import { Printer } from "../../cli/statements/printer.js";
-import type { Pending } from "../../cli/statements/reads.js";
-import { exitCode, type Reply } from "../../cli/statements/reply.js";
-import type { Account } from "../../cli/statements/transaction.js";
-import type { View } from "../../cli/terminal/view.js";
-import { ERRORS } from "../../runtime/api/error-table.js";
-import { AyesError, explain, type Why } from "../../runtime/api/errors.js";
-import type { Entry, ReadResult, ScanPage } from "../../runtime/api/reading-api.js";
+import type { Pending } from "../../../cli/statements/families/reads.js";
+import type { Account } from "../../../cli/statements/families/transaction.js";
+import { Printer } from "../../../cli/statements/printer.js";
+import { exitCode, type Reply } from "../../../cli/statements/reply.js";
+import type { View } from "../../../cli/terminal/view.js";
+import { ERRORS } from "../../../runtime/api/error-codes.js";
+import { AyesError, explain, type Why } from "../../../runtime/api/errors.js";
+import type { Entry, ReadResult, ScanPage } from "../../../runtime/api/reads.js";
 
 const PIPE: View = { json: false, quiet: false, terminal: false, colour: false, prefix: "ayes " };
 const TERMINAL: View = { ...PIPE, terminal: true, prefix: "" };

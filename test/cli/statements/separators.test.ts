@@ -1,8 +1,8 @@
 /** A missing separator between operations or statements is reported with the corrected line. */
 
 import t from "tap";
-import { parse, parseWords } from "../../cli/statements/parse.js";
-import { Problem } from "../../cli/terminal/problem.js";
+import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
+import { Problem } from "../../../cli/terminal/problem.js";
 
 function problemOf(read: () => unknown): Problem {
   try {

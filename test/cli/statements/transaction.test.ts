@@ -2,14 +2,14 @@
 
 import { PassThrough } from "node:stream";
 import t from "tap";
-import { embedded } from "../../cli/statements/link.js";
-import { parse } from "../../cli/statements/parse.js";
-import { Printer } from "../../cli/statements/printer.js";
-import { exitCode, type Reply } from "../../cli/statements/reply.js";
-import { type Request, Session } from "../../cli/statements/session.js";
-import { fileReader } from "../../cli/terminal/values.js";
-import { connect, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { embedded } from "../../../cli/statements/link.js";
+import { parse } from "../../../cli/statements/parsing/parse.js";
+import { Printer } from "../../../cli/statements/printer.js";
+import { exitCode, type Reply } from "../../../cli/statements/reply.js";
+import { type Request, Session } from "../../../cli/statements/session.js";
+import { fileReader } from "../../../cli/terminal/values.js";
+import { connect, open } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
 
 const cluster = await open({ temporary: true, replicas: 2 });
 const serving = await serve(cluster, { port: 0, chaos: false });

@@ -2,11 +2,11 @@
 
 import { Writable } from "node:stream";
 import t from "tap";
-import { jsonLine } from "../../cli/statements/json.js";
-import { Printer } from "../../cli/statements/printer.js";
-import type { Reply } from "../../cli/statements/reply.js";
-import type { Doubt } from "../../runtime/api/doubt-api.js";
-import { AyesError } from "../../runtime/api/errors.js";
+import { jsonLine } from "../../../cli/statements/json.js";
+import { Printer } from "../../../cli/statements/printer.js";
+import type { Reply } from "../../../cli/statements/reply.js";
+import { AyesError } from "../../../runtime/api/errors.js";
+import type { Doubt } from "../../../runtime/api/in-doubt.js";
 
 const BAD = "a\u001b]0;title\u0007\u001b[2J\u009b1A\u007f\r\nb\u2028c";
 const READING = { replica: "n1", read: "linearizable", waited: false, position: "x.1" } as const;

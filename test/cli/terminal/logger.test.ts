@@ -1,12 +1,12 @@
 /** A line of the log is one line, whoever had a say in it, and says no secret. */
 
 import t from "tap";
-import { LOG_FORMATS } from "../../cli/commands/log.js";
-import { type LogOptions, loggerOf } from "../../cli/terminal/logger.js";
-import { viewOf } from "../../cli/terminal/view.js";
-import type { LogEntry } from "../../runtime/api/log.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { Shell } from "./shell.js";
+import { LOG_FORMATS } from "../../../cli/commands/server/log.js";
+import { type LogOptions, loggerOf } from "../../../cli/terminal/logger.js";
+import { viewOf } from "../../../cli/terminal/view.js";
+import type { LogEntry } from "../../../runtime/api/log.js";
+import { temporaryFolder } from "../../storage/folder.js";
+import { Shell } from "../shell.js";
 
 const SECRET = `ayes_${"x".repeat(43)}`;
 /** An end of a line with a forged one behind it, a cursor that goes up, and a text that reads backwards. */

@@ -1,11 +1,11 @@
 /** Columns on a terminal: letters of two columns, and characters that would turn or move what stands beside them. */
 
 import t from "tap";
-import { type Reply, textOf } from "../../cli/statements/reply.js";
-import { pointAt } from "../../cli/terminal/problem.js";
-import { table } from "../../cli/terminal/table.js";
-import { colouredOnly, paint, type View, viewOf } from "../../cli/terminal/view.js";
-import { widthOf, wrapped } from "../../cli/terminal/width.js";
+import { type Reply, textOf } from "../../../cli/statements/reply.js";
+import { pointAt } from "../../../cli/terminal/problem.js";
+import { table } from "../../../cli/terminal/table.js";
+import { colouredOnly, paint, type View, viewOf } from "../../../cli/terminal/view.js";
+import { widthOf, wrapped } from "../../../cli/terminal/width.js";
 
 const TERMINAL: View = { json: false, quiet: false, terminal: true, colour: true, prefix: "" };
 const PIPE: View = { ...TERMINAL, terminal: false, colour: false };

@@ -1,6 +1,6 @@
 /** `npm run backups -- 100`: the long run of what `backups.long.test.ts` does a bounded slice of. */
 
-import type { OpenOptions } from "../../runtime/client.js";
+import type { OpenOptions } from "../../../runtime/client.js";
 import { backupRounds } from "./backup-rounds.js";
 
 const CLUSTERS: OpenOptions[] = [{ hosts: "processes" }, { protocol: "3pc" }, { membership: "up-set" }];

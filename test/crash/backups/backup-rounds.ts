@@ -4,11 +4,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import { type OpenOptions, open } from "../../runtime/client.js";
-import { writeBackup } from "../../runtime/upkeep/backup-file.js";
-import { restore } from "../../runtime/upkeep/restore.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import type { Cluster } from "../../../runtime/api/operations.js";
+import { type OpenOptions, open } from "../../../runtime/client.js";
+import { writeBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
+import { restore } from "../../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { BackupLoad, flawsIn } from "./backup-load.js";
 
 export type Round = { kills: number; acknowledged: number; flaws: string[] };

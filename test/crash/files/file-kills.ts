@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { Random } from "../../cli/prove/simulation/random.js";
+import { Random } from "../../../cli/prove/simulation/random.js";
 import { FileKiller } from "./file-killer.js";
 import { STEPS, seen } from "./file-steps.js";
 

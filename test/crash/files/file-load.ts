@@ -2,12 +2,12 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { settle } from "../../cli/prove/torture/health.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import { sha256 } from "../../runtime/api/content.js";
-import type { FunctionEnd, Transaction } from "../../runtime/api/function-api.js";
-import type { ReadOptions } from "../../runtime/api/reading-api.js";
-import { contentsFolder, stagedFolder } from "../../storage/contents.js";
+import { settle } from "../../../cli/prove/torture/health.js";
+import type { Cluster } from "../../../runtime/api/operations.js";
+import type { ReadOptions } from "../../../runtime/api/reads.js";
+import type { FunctionEnd, Transaction } from "../../../runtime/api/transactions.js";
+import { sha256 } from "../../../runtime/encoding/file-contents.js";
+import { contentsFolder, stagedFolder } from "../../../storage/contents/contents.js";
 
 /** A folder that is replaced as a whole, and a file that moves on from name to name. */
 export const STORIES = ["site", "turn"] as const;

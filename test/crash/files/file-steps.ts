@@ -2,7 +2,7 @@
 
 import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { contentsFolder, stagedFolder } from "../../storage/contents.js";
+import { contentsFolder, stagedFolder } from "../../../storage/contents/contents.js";
 
 /** What is there at one moment. */
 type Look = { parts: string[]; staged: string[]; kept: string[] };

@@ -1,6 +1,6 @@
 /** A client of a cluster that uploads a file without end, until it is killed. */
 
-import { connect } from "../../runtime/client.js";
+import { connect } from "../../../runtime/client.js";
 
 const [url = "", path = ""] = process.argv.slice(2);
 if (url === "") process.exit(0); // Started by somebody who takes it for a test.

@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { sample } from "../sample.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { sample } from "../../sample.js";
+import { temporaryFolder } from "../../storage/folder.js";
 import { FileKiller } from "./file-killer.js";
 import { STEPS, seen } from "./file-steps.js";
 

@@ -1,7 +1,7 @@
 /** A program that looks whether its files are as they must be, says what it found, and writes until it is killed. */
 
 import { writeSync } from "node:fs";
-import { open } from "../../runtime/client.js";
+import { open } from "../../../runtime/client.js";
 import { fileViolations, type Said, STORIES, type Story, tell, versions } from "./file-load.js";
 
 /** What it says, as one line of JSON. */

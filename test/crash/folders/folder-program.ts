@@ -1,7 +1,7 @@
 /** A program that changes a folder and a key together, again and again, and is killed at a step of the disk or by its parent. */
 
 import { writeSync } from "node:fs";
-import { open } from "../../runtime/client.js";
+import { open } from "../../../runtime/client.js";
 import { DiskSteps } from "./disk-steps.js";
 import { filesOf, flawsOf } from "./folder-load.js";
 

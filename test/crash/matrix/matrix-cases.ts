@@ -1,6 +1,6 @@
 /** Every single fault and every pair of them, found by walking through what happens after the first. */
 
-import type { NodeId } from "../../actors/transaction.js";
+import type { NodeId } from "../../../actors/transaction.js";
 import { type Blow, COORDINATOR, type Ending, KINDS, NODES, play, REPLICAS, type Turns, type Way } from "./matrix.js";
 
 export type Single = { blow: Blow; ending: Ending };

@@ -1,11 +1,11 @@
 /** The single kills of the matrix with real processes: `SIGKILL` in every turn of one transaction, at every moment. */
 
-import type { ProtocolName } from "../../actors/transaction.js";
-import { settle } from "../../cli/prove/torture/health.js";
-import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
-import type { Cluster, Operation } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
+import type { ProtocolName } from "../../../actors/transaction.js";
+import { settle } from "../../../cli/prove/torture/health.js";
+import { nodeOf } from "../../../cli/prove/torture/nodes.js";
+import { readStores, storeViolations } from "../../../cli/prove/torture/stores.js";
+import type { Cluster, Operation } from "../../../runtime/api/operations.js";
+import { open } from "../../../runtime/client.js";
 
 export type RealCell = {
   protocol: ProtocolName;

@@ -2,12 +2,12 @@
 
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { NodeId, ProtocolName } from "../../actors/transaction.js";
+import type { NodeId, ProtocolName } from "../../../actors/transaction.js";
 import { type Ending, KINDS } from "./matrix.js";
 import { type Count, countDoubles, nameOf, type Single, singles } from "./matrix-cases.js";
 import type { RealCell } from "./matrix-real.js";
 
-const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
+const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 export const MATRIX = join(ROOT, "test", "crash", "MATRIX.md");
 
 /** The simulated part: always the same for the same code. Throws when a cell is anything but right. */

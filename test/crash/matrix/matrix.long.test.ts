@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import t from "tap";
-import { sample } from "../sample.js";
+import { sample } from "../../sample.js";
 import { countDoubles, singles } from "./matrix-cases.js";
 import { cellOf, MATRIX, saidIn, singleCellOf, TITLES } from "./matrix-text.js";
 

@@ -1,15 +1,15 @@
 /** One transaction, one fault or two in every place where they can fall, and what becomes of it: in simulation. */
 
-import { rangeVersion } from "../../actors/key-order.js";
-import type { Output } from "../../actors/protocol.js";
-import type { Millis, NodeId, ProtocolName } from "../../actors/transaction.js";
-import { SimulatedClient } from "../../cli/prove/simulation/client.js";
-import { SimulatedCluster } from "../../cli/prove/simulation/cluster.js";
-import { Evidence } from "../../cli/prove/simulation/evidence.js";
-import { History } from "../../cli/prove/simulation/history.js";
-import { judge } from "../../cli/prove/simulation/judge.js";
-import { Random } from "../../cli/prove/simulation/random.js";
-import type { Moment, Strike } from "../../runtime/api/faults.js";
+import { rangeVersion } from "../../../actors/data/key-order.js";
+import type { Output } from "../../../actors/protocol.js";
+import type { Millis, NodeId, ProtocolName } from "../../../actors/transaction.js";
+import { Evidence } from "../../../cli/prove/simulation/checks/evidence.js";
+import { judge } from "../../../cli/prove/simulation/checks/judge.js";
+import { SimulatedClient } from "../../../cli/prove/simulation/client.js";
+import { SimulatedCluster } from "../../../cli/prove/simulation/cluster.js";
+import { History } from "../../../cli/prove/simulation/history.js";
+import { Random } from "../../../cli/prove/simulation/random.js";
+import type { Moment, Strike } from "../../../runtime/api/cluster/crash-points.js";
 
 /**
  * What befalls a node in its n-th turn (those in which nothing happens do not count): of the transaction, where the

@@ -7,10 +7,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Pool } from "pg";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { join, postgres } from "../../runtime/client.js";
-import { rounds } from "../sample.js";
-import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import { join, postgres } from "../../../runtime/client.js";
+import { rounds } from "../../sample.js";
+import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import type { Copy } from "./copy-program.js";
 
 const PROGRAM = fileURLToPath(new URL("copy-program.js", import.meta.url));

@@ -2,7 +2,7 @@
 
 import { writeSync } from "node:fs";
 import { Pool, type PoolConfig } from "pg";
-import { join, postgres } from "../../runtime/client.js";
+import { join, postgres } from "../../../runtime/client.js";
 
 export type Copy = { name: string; options: PoolConfig };
 

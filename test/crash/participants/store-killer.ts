@@ -8,9 +8,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createConnection } from "mysql2/promise";
 import { Client } from "pg";
-import { EtcdServer } from "../stores/etcd-server.js";
-import { MariadbServer } from "../stores/mariadb-server.js";
-import { PostgresServer } from "../stores/postgres-server.js";
+import { EtcdServer } from "../../servers/etcd-server.js";
+import { MariadbServer } from "../../servers/mariadb-server.js";
+import { PostgresServer } from "../../servers/postgres-server.js";
 import { type Decider, type Fate, SERVERLESS, StoreLane } from "./store-lane.js";
 import type { Places } from "./store-load.js";
 

@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { PGlite } from "@electric-sql/pglite";
 import { createPool, type PoolOptions } from "mysql2/promise";
 import { Pool, type PoolConfig } from "pg";
-import { mysql, pglite, postgres, type SqliteDatabase, type Stores, sqlite } from "../../runtime/client.js";
-import { ObjectStore, type Objects } from "../examples/object-store.js";
-import { openSqlite } from "../stores/sqlite-file.js";
+import { mysql, pglite, postgres, type SqliteDatabase, type Stores, sqlite } from "../../../runtime/client.js";
+import { ObjectStore, type Objects } from "../../examples/object-store.js";
+import { openSqlite } from "../../servers/sqlite-file.js";
 
 /** Where the stores of a program are, by name. The one that `decides` does so for all. */
 export type Places = {

@@ -5,9 +5,17 @@
 
 import { writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { PATIENCE_MS } from "../../cli/prove/torture/polling.js";
-import { AyesError, type Cluster, connect, join, open, type Stores, type Transaction } from "../../runtime/client.js";
-import { isEtcd } from "../../runtime/etcd/address.js";
+import { PATIENCE_MS } from "../../../cli/prove/torture/polling.js";
+import {
+  AyesError,
+  type Cluster,
+  connect,
+  join,
+  open,
+  type Stores,
+  type Transaction,
+} from "../../../runtime/client.js";
+import { isEtcd } from "../../../runtime/engines/etcd/client/address.js";
 import { type Contents, filesIn, nameOf, numberOf, openStores, type Places, textOf, WORKERS } from "./store-load.js";
 import { type Step, StoreSteps } from "./store-steps.js";
 

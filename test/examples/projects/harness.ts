@@ -9,7 +9,7 @@ import { join, resolve } from "node:path";
 import { join as joinDatabases, postgres } from "ayes";
 import { Client, Pool } from "pg";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
-import { PostgresServer } from "../../stores/postgres-server.js";
+import { PostgresServer } from "../../servers/postgres-server.js";
 
 export const TIMEOUT_MS = 120_000;
 export const POLLING = { timeout: TIMEOUT_MS / 2, interval: 50 };

@@ -8,7 +8,7 @@ import { Kysely, MysqlDialect, type MysqlPool } from "kysely";
 import { createPool as createCallbackPool, type PoolConnection } from "mysql2";
 import { createPool } from "mysql2/promise";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { MariadbServer, NO_MARIADB } from "../../stores/mariadb-server.js";
+import { MariadbServer, NO_MARIADB } from "../../servers/mariadb-server.js";
 
 const PATIENCE_MS = 60_000;
 const items = mysqlTable("items", { item: varchar("item", { length: 20 }).primaryKey(), n: int("n").notNull() });

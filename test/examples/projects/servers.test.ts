@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "ayes";
 import { describe, expect, test } from "vitest";
-import { NO_POSTGRES } from "../../stores/postgres-server.js";
+import { NO_POSTGRES } from "../../servers/postgres-server.js";
 import {
   compiled,
   lockOrders,

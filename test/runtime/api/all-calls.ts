@@ -1,10 +1,10 @@
 /** One call for each method that the package hands to a program: a method without one does not compile. */
 
-import type { Cluster, Value } from "../../runtime/api/api.js";
-import type { Collection, TransactionCollection } from "../../runtime/api/collection-api.js";
-import type { FileReading } from "../../runtime/api/files-api.js";
-import type { Transaction } from "../../runtime/api/function-api.js";
-import { attach } from "../../runtime/client.js";
+import type { Collection, TransactionCollection } from "../../../runtime/api/collections.js";
+import type { FileReading } from "../../../runtime/api/files.js";
+import type { Cluster, Value } from "../../../runtime/api/operations.js";
+import type { Transaction } from "../../../runtime/api/transactions.js";
+import { attach } from "../../../runtime/client.js";
 
 /** `dir` is a folder to attach. */
 type Calls<Part> = {

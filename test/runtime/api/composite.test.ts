@@ -1,12 +1,12 @@
 /** Composite keys: the order of their encoded form in UTF-8 is the order of their parts, and they come back as given. */
 
 import t from "tap";
-import { Random } from "../../cli/prove/simulation/random.js";
-import { decodeComposite, encodeComposite, type KeyPart } from "../../runtime/api/composite.js";
-import { AyesError } from "../../runtime/api/errors.js";
-import { checkKey, checkPrefix } from "../../runtime/api/keys.js";
-import { shownKey } from "../../runtime/api/shown.js";
-import { checkOperations } from "../../runtime/api/validation.js";
+import { Random } from "../../../cli/prove/simulation/random.js";
+import { decodeComposite, encodeComposite, type KeyPart } from "../../../runtime/api/composite-keys.js";
+import { AyesError } from "../../../runtime/api/errors.js";
+import { shownKey } from "../../../runtime/encoding/user-keys.js";
+import { checkKey, checkPrefix } from "../../../runtime/validation/keys.js";
+import { checkOperations } from "../../../runtime/validation/transactions.js";
 
 type Parts = readonly KeyPart[];
 

@@ -1,10 +1,10 @@
 /** Options that a call does not know: it goes on, as it always has, and says so once. */
 
 import t, { type Test } from "tap";
-import type { LogEntry } from "../../runtime/api/log.js";
-import { warnOfOptions } from "../../runtime/api/option-rules.js";
-import { connect, join, open, pglite, postgres } from "../../runtime/client.js";
-import { OPEN_RULES } from "../../runtime/cluster/open-options.js";
+import { OPEN_RULES } from "../../../runtime/api/cluster/open-options.js";
+import type { LogEntry } from "../../../runtime/api/log.js";
+import { warnOfOptions } from "../../../runtime/api/option-rules.js";
+import { connect, join, open, pglite, postgres } from "../../../runtime/client.js";
 
 /** What is said of options of `open`. */
 function saidOf(options: object): string[] {

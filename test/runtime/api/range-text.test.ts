@@ -1,13 +1,13 @@
 /** Ranges and keys in words, as people would ask for them. */
 
 import t from "tap";
-import type { Range } from "../../runtime/api/api.js";
-import { encodeComposite } from "../../runtime/api/composite.js";
-import { AyesError, explain } from "../../runtime/api/errors.js";
-import { rangeText } from "../../runtime/api/range-text.js";
-import type { ScanQuery } from "../../runtime/api/reading-api.js";
-import { shownText } from "../../runtime/api/shown.js";
-import { open } from "../../runtime/client.js";
+import { encodeComposite } from "../../../runtime/api/composite-keys.js";
+import { AyesError, explain } from "../../../runtime/api/errors.js";
+import type { Range } from "../../../runtime/api/operations.js";
+import { rangeText } from "../../../runtime/api/range-text.js";
+import type { ScanQuery } from "../../../runtime/api/reads.js";
+import { open } from "../../../runtime/client.js";
+import { shownText } from "../../../runtime/encoding/user-keys.js";
 
 const cluster = await open({ temporary: true, replicas: 1 });
 t.teardown(() => cluster.close());

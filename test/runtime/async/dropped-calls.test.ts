@@ -6,9 +6,9 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { connect, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { callsOf } from "./all-calls.js";
+import { connect, open } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { callsOf } from "../api/all-calls.js";
 
 const dir = join(t.testdir({ site: { "index.html": "old" } }), "site");
 const heard: unknown[] = [];

@@ -1,8 +1,8 @@
 /** Work in the background: no wake-up is lost, and never do two rounds run at once. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { Rounds } from "../../runtime/cluster/rounds.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import { Rounds } from "../../../runtime/async/background-loop.js";
 
 const HOUR_MS = 3_600_000;
 

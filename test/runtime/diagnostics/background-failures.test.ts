@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { type LogEntry, open } from "../../runtime/client.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import { type LogEntry, open } from "../../../runtime/client.js";
 
 t.test("expired keys that cannot be removed are logged", async (t) => {
   const entries: LogEntry[] = [];

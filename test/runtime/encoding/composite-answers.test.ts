@@ -1,16 +1,16 @@
 /** Composite keys in a running cluster: they go in as lists everywhere, and every answer names them as lists. */
 
 import t from "tap";
-import { rangeVersion } from "../../actors/key-order.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Key, Proposal } from "../../runtime/api/api.js";
-import { readShape } from "../../runtime/api/config.js";
-import { checkKey } from "../../runtime/api/keys.js";
-import { connect, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { verifyFolder } from "../../runtime/upkeep/verify.js";
-import { openLmdb } from "../../storage/lmdb.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { rangeVersion } from "../../../actors/data/key-order.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import type { Key, Proposal } from "../../../runtime/api/operations.js";
+import { connect, open } from "../../../runtime/client.js";
+import { readShape } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import { verifyFolder } from "../../../runtime/engines/cluster/maintenance/verify.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { checkKey } from "../../../runtime/validation/keys.js";
+import { openLmdb } from "../../../storage/lmdb/lmdb.js";
+import { temporaryFolder } from "../../storage/folder.js";
 
 const data = temporaryFolder(t);
 const cluster = await open({ data, chaos: true });

@@ -1,10 +1,10 @@
 /** Transaction functions with an id of their program: a repeated call is answered, and not done again. */
 
 import t from "tap";
-import { Exporter } from "../../cli/commands/export/exporter.js";
-import { askedBy } from "../../cli/commands/import/line.js";
-import { open, type StoreTransaction } from "../../runtime/client.js";
-import { readBackup } from "../../runtime/upkeep/backup-format.js";
+import { Exporter } from "../../../cli/commands/export/exporter.js";
+import { askedBy } from "../../../cli/commands/import/line.js";
+import { open, type StoreTransaction } from "../../../runtime/client.js";
+import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { everywhere } from "./shops.js";
 
 const DAY_MS = 24 * 60 * 60 * 1000;

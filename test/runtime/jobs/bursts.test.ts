@@ -2,13 +2,13 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { hiddenKey } from "../../runtime/api/hidden-keys.js";
-import { open } from "../../runtime/client.js";
-import { SIGN_MS } from "../../runtime/jobs/program.js";
-import { Queue } from "../../runtime/jobs/queue.js";
-import { waitingKey } from "../../runtime/jobs/rows.js";
-import { TOGETHER } from "../../runtime/jobs/together.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import { open } from "../../../runtime/client.js";
+import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
+import { TOGETHER } from "../../../runtime/jobs/batched-removal.js";
+import { SIGN_MS } from "../../../runtime/jobs/heartbeat.js";
+import { Queue } from "../../../runtime/jobs/polling.js";
+import { waitingKey } from "../../../runtime/jobs/rows.js";
 import { everywhere } from "./shops.js";
 
 everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t, [other, shop]) => {

@@ -1,15 +1,15 @@
 /** Schedules and delayed jobs, with processes whose clocks, time zones or releases differ. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { hiddenKey } from "../../runtime/api/hidden-keys.js";
-import type { Store } from "../../runtime/client.js";
-import { jobsOf } from "../../runtime/jobs/inspection.js";
-import { write } from "../../runtime/jobs/moves.js";
-import { Queue } from "../../runtime/jobs/queue.js";
-import { checkSchedule, checkSent } from "../../runtime/jobs/requests.js";
-import { SCHEDULE, sentKey, waitingKey } from "../../runtime/jobs/rows.js";
-import { schedule } from "../../runtime/jobs/schedule.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import type { Store } from "../../../runtime/client.js";
+import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
+import { jobsOf } from "../../../runtime/jobs/inspection.js";
+import { Queue } from "../../../runtime/jobs/polling.js";
+import { SCHEDULE, sentKey, waitingKey } from "../../../runtime/jobs/rows.js";
+import { schedule } from "../../../runtime/jobs/schedule.js";
+import { write } from "../../../runtime/jobs/transitions.js";
+import { checkSchedule, checkSent } from "../../../runtime/jobs/validation.js";
 import { everywhere, type Tried } from "./shops.js";
 
 const DAY_MS = 24 * 60 * 60 * 1000;

@@ -1,8 +1,8 @@
 /** Jobs: sent with a transaction, and worked until they are done. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Job, Store, Value } from "../../runtime/client.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import type { Job, Store, Value } from "../../../runtime/client.js";
 import { everywhere } from "./shops.js";
 
 /** A worker that notes what it gets. */
@@ -126,7 +126,7 @@ everywhere(t, "a handler that takes too long loses its job", async (t, [shop, ot
 });
 
 t.test("mistakes", async (t) => {
-  const { open } = await import("../../runtime/client.js");
+  const { open } = await import("../../../runtime/client.js");
   const shop = await open({ temporary: true, replicas: 1, aborts: "throw" });
   t.teardown(() => shop.close());
   const job = () => undefined;

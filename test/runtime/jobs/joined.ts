@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { PGlite } from "@electric-sql/pglite";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
-import type { Stores } from "../../runtime/api/participant-api.js";
-import { mysql, pglite, postgres, sqlite } from "../../runtime/client.js";
-import { MariadbServer, NO_MARIADB } from "../stores/mariadb-server.js";
-import { NO_PGLITE } from "../stores/pglite-folder.js";
-import { NO_POSTGRES, PostgresServer } from "../stores/postgres-server.js";
-import { NO_SQLITE, openSqlite } from "../stores/sqlite-file.js";
+import type { Stores } from "../../../runtime/api/participants.js";
+import { mysql, pglite, postgres, sqlite } from "../../../runtime/client.js";
+import { MariadbServer, NO_MARIADB } from "../../servers/mariadb-server.js";
+import { NO_PGLITE } from "../../servers/pglite-folder.js";
+import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 
 /** `stores` makes those of one more program. */
 type Started = { stores(): Stores; end(): Promise<void> };

@@ -4,9 +4,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { Pool, type PoolConfig } from "pg";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Store } from "../../runtime/client.js";
-import { queuesOf } from "../../runtime/jobs/inspection.js";
+import { until } from "../../../cli/prove/torture/polling.js";
+import type { Store } from "../../../runtime/client.js";
+import { queuesOf } from "../../../runtime/jobs/inspection.js";
 import type { Way } from "./orders.js";
 import { type Place, reached } from "./place.js";
 

@@ -1,9 +1,9 @@
 /** Programs are killed while they take orders and work their jobs: no order without its jobs, and no job without its order. */
 
 import t from "tap";
-import { rounds, sample } from "../sample.js";
-import { NO_ETCD } from "../stores/etcd-server.js";
-import { NO_POSTGRES } from "../stores/postgres-server.js";
+import { rounds, sample } from "../../sample.js";
+import { NO_ETCD } from "../../servers/etcd-server.js";
+import { NO_POSTGRES } from "../../servers/postgres-server.js";
 import { killWorkers } from "./killer.js";
 import { WAYS } from "./orders.js";
 

@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join as joinPath } from "node:path";
 import { Pool } from "pg";
-import { connect, join, postgres, type Store } from "../../runtime/client.js";
-import { freePorts } from "../contract/ports.js";
-import { PostgresServer } from "../stores/postgres-server.js";
+import { connect, join, postgres, type Store } from "../../../runtime/client.js";
+import { freePorts } from "../../contract/ports.js";
+import { PostgresServer } from "../../servers/postgres-server.js";
 import type { Place } from "./place.js";
 import { inCluster, inEtcd, type Shop } from "./shops.js";
 

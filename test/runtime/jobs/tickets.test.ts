@@ -3,11 +3,11 @@
 import { request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { connect, open } from "../../runtime/client.js";
-import { type RunningRow, runningKey, signKey } from "../../runtime/jobs/rows.js";
-import { addToken } from "../../runtime/server/access/token-desk.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { connect, open } from "../../../runtime/client.js";
+import { type RunningRow, runningKey, signKey } from "../../../runtime/jobs/rows.js";
+import { addToken } from "../../../runtime/server/access/token-desk.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { temporaryFolder } from "../../storage/folder.js";
 
 type Body = Record<string, unknown> & { jobs: { ticket: string; id: string; attempt: number; data: unknown }[] };
 

@@ -2,8 +2,8 @@
 
 import { writeSync } from "node:fs";
 import { Pool } from "pg";
-import { connect, join, open, postgres, type Store, type StoreTransaction } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { connect, join, open, postgres, type Store, type StoreTransaction } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
 import { type Place, reached, unlessAway } from "./place.js";
 
 /** Without a name it takes no orders. */

@@ -1,8 +1,8 @@
 /** Functions that join stores in different orders, with fewer connections than functions. */
 
 import t from "tap";
-import { join } from "../../runtime/client.js";
-import { DecidingStore, type Entries, PlainStore } from "./plain-store.js";
+import { join } from "../../../runtime/client.js";
+import { DecidingStore, type Entries, PlainStore } from "./memory-participant.js";
 
 /** Gives out so many connections at a time, first come, first served, as pools do. */
 class Places {

@@ -10,7 +10,7 @@ import type {
   Participant,
   ParticipantSetup,
   PromisedBranch,
-} from "../../runtime/client.js";
+} from "../../../runtime/client.js";
 
 /** What it does wrong. */
 export type Fault =

@@ -9,7 +9,7 @@ import type {
   Finding,
   Participant,
   PromisedBranch,
-} from "../../runtime/api/participant-api.js";
+} from "../../../runtime/api/participants.js";
 
 export type Entries = Map<string, unknown>;
 type Promised = PromisedBranch & { writes: Entries };

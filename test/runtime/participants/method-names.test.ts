@@ -2,8 +2,7 @@
 
 import { PGlite } from "@electric-sql/pglite";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { newId } from "../../runtime/api/ids.js";
+import { until } from "../../../cli/prove/torture/polling.js";
 import {
   type AnyParticipant,
   type Branch,
@@ -19,9 +18,10 @@ import {
   type PromisedBranch,
   participantContract,
   pglite,
-} from "../../runtime/client.js";
+} from "../../../runtime/client.js";
+import { newId } from "../../../runtime/encoding/ids.js";
 import { FaultyStore } from "./faulty-store.js";
-import { DecidingStore, PlainStore } from "./plain-store.js";
+import { DecidingStore, PlainStore } from "./memory-participant.js";
 
 /** Its members `prepared` and `prepare` have another meaning, as they may have in code that is older than these names. */
 class OldNames<Handle> implements Participant<Handle> {

@@ -7,8 +7,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import type { BranchId, OpenedParticipant, PromisingProgram } from "../../runtime/client.js";
-import { prepareBranch } from "../../runtime/stores/method-names.js";
+import type { BranchId, OpenedParticipant, PromisingProgram } from "../../../runtime/client.js";
+import { prepareBranch } from "../../../runtime/participants/method-names.js";
 
 /** What a module has to export to be opened here. `options` come as JSON. */
 export type Entries<Options, Handle> = {

@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import t from "tap";
-import { GrowingBuffer } from "../../runtime/node/growing-buffer.js";
+import { GrowingBuffer } from "../../../runtime/support/growing-buffer.js";
 
 /** Smaller and larger than a block, just one, and so large that they are kept as they came. */
 const SIZES = [1, 20, 1024, 1100, 16_384, 70_000];

@@ -4,16 +4,16 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { NODE_VERSIONS } from "../../runtime/api/node-version.js";
-import { programOf } from "../../runtime/node/programs.js";
-import { MAIN } from "../cli/ayes.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { programOf } from "../../../runtime/support/entry-files.js";
+import { NODE_VERSIONS } from "../../../runtime/support/node-version.js";
+import { MAIN } from "../../cli/ayes.js";
+import { temporaryFolder } from "../../storage/folder.js";
 
-const LIBRARY = new URL("runtime-client.js", programOf(new URL("../../runtime/client.js", import.meta.url))).href;
+const LIBRARY = new URL("runtime-client.js", programOf(new URL("../../../runtime/client.js", import.meta.url))).href;
 const SAYS = /ayes does not run on Node [\d.]+: install Node 24, or at least 20\.19 or 22\.2/;
 
 t.test("npm is told the same", async (t) => {
-  const { engines } = JSON.parse(readFileSync(new URL("../../../package.json", import.meta.url), "utf8"));
+  const { engines } = JSON.parse(readFileSync(new URL("../../../../package.json", import.meta.url), "utf8"));
   t.same(engines, { node: NODE_VERSIONS });
 });
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import t from "tap";
-import { bundlesOf, digestOf, isCurrent, MADE_OF, programOf } from "../../runtime/node/programs.js";
+import { bundlesOf, digestOf, isCurrent, MADE_OF, programOf } from "../../../runtime/support/entry-files.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-programs-"));
 t.teardown(() => rmSync(folder, { recursive: true, force: true }));
@@ -36,11 +36,11 @@ t.test("they are current until something is compiled again", async (t) => {
 });
 
 t.test("every program has a file to begin with", async (t) => {
-  const compiled = new URL("../../", import.meta.url);
+  const compiled = new URL("../../../", import.meta.url);
   for (const entry of [
-    "runtime/node/hosts/thread-entry.js",
-    "runtime/node/hosts/process-entry.js",
-    "runtime/node/examiner/examiner-entry.js",
+    "runtime/engines/cluster/node/hosts/thread-entry.js",
+    "runtime/engines/cluster/node/hosts/process-entry.js",
+    "runtime/engines/cluster/node/examiner/examiner-entry.js",
     "cli/main.js",
     "cli/prove/bench/worker.js",
     "cli/prove/simulation/many-worker.js",

@@ -1,11 +1,11 @@
 /** Any thrown value becomes a text that has its reason, and the conversion itself never throws. */
 
 import t from "tap";
-import { asAyesError } from "../../runtime/api/errors.js";
-import { messageOf, reportOf, truncate } from "../../runtime/api/thrown.js";
-import { open } from "../../runtime/client.js";
+import { asAyesError } from "../../../runtime/api/errors.js";
+import { open } from "../../../runtime/client.js";
+import { messageOf, reportOf, truncate } from "../../../runtime/support/thrown-values.js";
+import { ODD_VALUES } from "../api/odd-values.js";
 import { takeWarning, warningsWith } from "../jobs/warnings.js";
-import { ODD_VALUES } from "./odd-values.js";
 
 t.test("odd values become text", async (t) => {
   for (const [name, { make, shows }] of Object.entries(ODD_VALUES)) {

@@ -3,7 +3,7 @@
 import { AsyncLocalStorage, executionAsyncResource } from "node:async_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t from "tap";
-import { open } from "../../runtime/client.js";
+import { open } from "../../../runtime/client.js";
 
 const NESTED = { code: "invalid", message: /transactions cannot be nested/ };
 

@@ -1,12 +1,12 @@
 /** Pages of scans in a transaction function that has written in their range, compared with a plain list. */
 
 import t from "tap";
-import type { Cluster, Json } from "../../runtime/api/api.js";
-import type { Transaction } from "../../runtime/api/function-api.js";
-import type { ScanQuery } from "../../runtime/api/reading-api.js";
-import { connect, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { sample } from "../sample.js";
+import type { Cluster, Json } from "../../../runtime/api/operations.js";
+import type { ScanQuery } from "../../../runtime/api/reads.js";
+import type { Transaction } from "../../../runtime/api/transactions.js";
+import { connect, open } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { sample } from "../../sample.js";
 
 const ROUNDS = 40;
 

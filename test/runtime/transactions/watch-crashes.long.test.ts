@@ -1,9 +1,9 @@
 /** Watching goes on over crashes, restarts and lost connections, without a gap or a copy. */
 
 import t from "tap";
-import { open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { linked, Wire } from "./link-session.js";
+import { open } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { linked, Wire } from "../engines/remote/link-session.js";
 import { commits, opened, take } from "./watching.js";
 
 t.test("nothing is missed and nothing comes twice while replicas crash, whichever is asked", async (t) => {

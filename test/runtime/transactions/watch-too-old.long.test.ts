@@ -5,9 +5,9 @@ import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { promisify } from "node:util";
 import t from "tap";
-import { serve } from "../../runtime/server/http/server.js";
-import { MAIN } from "../cli/ayes.js";
-import { linked } from "./link-session.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { MAIN } from "../../cli/ayes.js";
+import { linked } from "../engines/remote/link-session.js";
 import { aged, outlive, take } from "./watching.js";
 
 const REPLICAS = ["n1", "n2", "n3"];

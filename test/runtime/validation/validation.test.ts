@@ -2,18 +2,18 @@
 
 import { runInNewContext } from "node:vm";
 import t, { type Test } from "tap";
-import type { ErrorCode } from "../../runtime/api/error-table.js";
-import { AyesError } from "../../runtime/api/errors.js";
-import { checkKey, checkPrefix } from "../../runtime/api/keys.js";
-import { checkLimit, checkPlan, checkReadOptions } from "../../runtime/api/requests.js";
+import type { ErrorCode } from "../../../runtime/api/error-codes.js";
+import { AyesError } from "../../../runtime/api/errors.js";
+import { decodeValue, encodeValue } from "../../../runtime/encoding/values.js";
+import { checkKey, checkPrefix } from "../../../runtime/validation/keys.js";
+import { checkLimit, checkPlan, checkReadOptions } from "../../../runtime/validation/requests.js";
 import {
   checkChecks,
   checkDeadline,
   checkId,
   checkOperations,
   checkTransaction,
-} from "../../runtime/api/validation.js";
-import { decodeValue, encodeValue } from "../../runtime/api/value-text.js";
+} from "../../../runtime/validation/transactions.js";
 
 const MIB = 1024 * 1024;
 

@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { messageOf } from "../../../../runtime/api/thrown.js";
+import { messageOf } from "../../../../runtime/support/thrown-values.js";
 import { signal } from "../../../prove/torture/nodes.js";
 import { until } from "../../../prove/torture/polling.js";
 import { type Case, environmentOf, WrongLine } from "../grading.js";

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { messageOf } from "../../../../runtime/api/thrown.js";
+import { messageOf } from "../../../../runtime/support/thrown-values.js";
 import type { Framing } from "../../../compat/lines.js";
 
 const AGAIN_MS = 20;

@@ -1,17 +1,17 @@
 /** The jobs of a queue, failed ones first. Each opens to show its data and its error, and can be tried again or removed. */
 
-import type { JobStatus } from "../../../runtime/jobs/inspection.js";
-import { ask, part, tell } from "../live/ask.js";
-import { now } from "../live/cluster.js";
-import { usePolled } from "../live/polled.js";
-import { may } from "../live/session.js";
-import { agoText, countText, many } from "../parts/amounts.js";
-import { Cell } from "../parts/cell.js";
-import { confirm } from "../parts/confirm.js";
-import { valueText } from "../parts/key.js";
-import { hrefOf, refine, route } from "../parts/route.js";
-import { Scroller } from "../parts/scroller.js";
-import { Alert, Lines, Text } from "../parts/text.js";
+import type { JobStatus } from "../../../../runtime/jobs/inspection.js";
+import { ask, part, tell } from "../../live/ask.js";
+import { now } from "../../live/cluster.js";
+import { usePolled } from "../../live/polled.js";
+import { may } from "../../live/session.js";
+import { agoText, countText, many } from "../../parts/amounts.js";
+import { Cell } from "../../parts/cell.js";
+import { confirm } from "../../parts/confirm.js";
+import { valueText } from "../../parts/key.js";
+import { hrefOf, refine, route } from "../../parts/route.js";
+import { Scroller } from "../../parts/scroller.js";
+import { Alert, Lines, Text } from "../../parts/text.js";
 
 const EVERY_MS = 2000;
 /** Of each kind. */

@@ -1,14 +1,14 @@
 /** Jobs: the queues, how many jobs of each wait, run and have failed; and each queue with its jobs. */
 
-import type { QueueStatus } from "../../../runtime/jobs/inspection.js";
-import { spanText } from "../../diagram/spans.js";
-import { ask } from "../live/ask.js";
-import { usePolled } from "../live/polled.js";
-import { countText, many } from "../parts/amounts.js";
-import { Cell } from "../parts/cell.js";
-import { hrefOf } from "../parts/route.js";
-import { Scroller } from "../parts/scroller.js";
-import { Alert, Text } from "../parts/text.js";
+import type { QueueStatus } from "../../../../runtime/jobs/inspection.js";
+import { spanText } from "../../../diagram/spans.js";
+import { ask } from "../../live/ask.js";
+import { usePolled } from "../../live/polled.js";
+import { countText, many } from "../../parts/amounts.js";
+import { Cell } from "../../parts/cell.js";
+import { hrefOf } from "../../parts/route.js";
+import { Scroller } from "../../parts/scroller.js";
+import { Alert, Text } from "../../parts/text.js";
 import { QueueView } from "./jobs-queue.js";
 
 const EVERY_MS = 2000;

@@ -1,13 +1,13 @@
 /** One vote that a person is asked for: the question, a countdown, and two buttons. */
 
 import { useState } from "preact/hooks";
-import type { Cast } from "../../../runtime/api/ballot-api.js";
-import type { Refusal } from "../live/ask.js";
-import { type Ballot, type BallotEntry, cast } from "../live/ballots.js";
-import { questionIn } from "../live/questions.js";
-import { may } from "../live/session.js";
-import { hrefOf } from "../parts/route.js";
-import { Alert, Text } from "../parts/text.js";
+import type { Cast } from "../../../../runtime/api/cluster/ballots.js";
+import type { Refusal } from "../../live/ask.js";
+import { type Ballot, type BallotEntry, cast } from "../../live/ballots.js";
+import { questionIn } from "../../live/questions.js";
+import { may } from "../../live/session.js";
+import { hrefOf } from "../../parts/route.js";
+import { Alert, Text } from "../../parts/text.js";
 import { Heading, Origin } from "./question.js";
 
 const SOON_MS = 10_000;

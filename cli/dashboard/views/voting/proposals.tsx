@@ -1,13 +1,13 @@
 /** Puts a question to the vote, and lists the texts that were adopted. */
 
 import { useState } from "preact/hooks";
-import { ask, Refusal, tell } from "../live/ask.js";
-import { usePolled } from "../live/polled.js";
-import { operationsFor, TEXTS } from "../live/questions.js";
-import { session } from "../live/session.js";
-import { type Shown, valueText } from "../parts/key.js";
-import { recall, remember } from "../parts/remembered.js";
-import { Alert, Text } from "../parts/text.js";
+import { ask, Refusal, tell } from "../../live/ask.js";
+import { usePolled } from "../../live/polled.js";
+import { operationsFor, TEXTS } from "../../live/questions.js";
+import { session } from "../../live/session.js";
+import { type Shown, valueText } from "../../parts/key.js";
+import { recall, remember } from "../../parts/remembered.js";
+import { Alert, Text } from "../../parts/text.js";
 
 const ADOPTED_EVERY_MS = 2000;
 const PATIENCES = { "20 s": 20_000, "1 min": 60_000, "5 min": 300_000, "10 min": 600_000 } as const;

@@ -1,9 +1,9 @@
 /** A question that was put to the vote: who asked, who voted how, and how it ended. */
 
-import type { Answered, Question, Vote } from "../live/questions.js";
-import { hrefOf } from "../parts/route.js";
-import { Lines, Text } from "../parts/text.js";
-import { Learned } from "./learned.js";
+import type { Answered, Question, Vote } from "../../live/questions.js";
+import { hrefOf } from "../../parts/route.js";
+import { Lines, Text } from "../../parts/text.js";
+import { Learned } from "../learned.js";
 
 const TONES = { committed: "good", aborted: "bad", undecided: "warn" } as const;
 const ENDS = { committed: "committed", aborted: "aborted", undecided: "open" } as const;

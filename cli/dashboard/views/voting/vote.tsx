@@ -1,15 +1,15 @@
 /** Votes by people: a page for each participant, and one for proposals. */
 
-import type { NodeStatus, Validator } from "../../../runtime/api/api.js";
-import { part, type Refusal, tell } from "../live/ask.js";
-import { ballots, useBallots } from "../live/ballots.js";
-import { cluster, hurry } from "../live/cluster.js";
-import { usePolled } from "../live/polled.js";
-import { type Answered, readAnswered } from "../live/questions.js";
-import { may } from "../live/session.js";
-import { confirm } from "../parts/confirm.js";
-import { hrefOf } from "../parts/route.js";
-import { Text } from "../parts/text.js";
+import type { NodeStatus, Validator } from "../../../../runtime/api/operations.js";
+import { part, type Refusal, tell } from "../../live/ask.js";
+import { ballots, useBallots } from "../../live/ballots.js";
+import { cluster, hurry } from "../../live/cluster.js";
+import { usePolled } from "../../live/polled.js";
+import { type Answered, readAnswered } from "../../live/questions.js";
+import { may } from "../../live/session.js";
+import { confirm } from "../../parts/confirm.js";
+import { hrefOf } from "../../parts/route.js";
+import { Text } from "../../parts/text.js";
 import { BallotCard } from "./ballot.js";
 import { Adopted, ProposalForm } from "./proposals.js";
 import { QuestionCard } from "./question.js";

@@ -1,9 +1,9 @@
 /** Checks the promises of replicas about contents: in each turn, at each start, and in the end. */
 
-import { CONTENTS, type Digest, folderKeys, markIn, pathIn } from "../../../actors/file.js";
-import type { Key, NodeId, Stored, TxnId } from "../../../actors/transaction.js";
-import type { JournalLine } from "../../../runtime/api/journal.js";
-import type { Actor } from "./actor.js";
+import { CONTENTS, type Digest, folderKeys, markIn, pathIn } from "../../../../actors/data/file.js";
+import type { Key, NodeId, Stored, TxnId } from "../../../../actors/transaction.js";
+import type { JournalLine } from "../../../../runtime/engines/cluster/node/journal.js";
+import type { Actor } from "../actor.js";
 
 const EVERYTHING = 1_000_000;
 

@@ -1,16 +1,16 @@
 /** Gathers evidence from disks and messages while a run goes on. The judge uses nothing else. */
 
-import { footprintOf } from "../../../actors/ballot.js";
-import { pathIn } from "../../../actors/file.js";
-import { isWithin, prefixRange } from "../../../actors/key-order.js";
-import { decodeView, VIEW_KEY, type View } from "../../../actors/membership/view.js";
-import type { Envelope } from "../../../actors/message.js";
-import { type Concluded, isEnd, type LogRecord, type Prepared, partsIn } from "../../../actors/record.js";
-import type { Footprint, Key, KeyRange, NodeId, Outcome, TxnId, Write } from "../../../actors/transaction.js";
-import { COUNTED } from "../../../actors/two-phase/vote-count.js";
-import type { Membership } from "../../../runtime/api/config.js";
-import type { JournalLine } from "../../../runtime/api/journal.js";
-import type { Reading } from "./history.js";
+import { pathIn } from "../../../../actors/data/file.js";
+import { isWithin, prefixRange } from "../../../../actors/data/key-order.js";
+import { decodeView, VIEW_KEY, type View } from "../../../../actors/membership/view.js";
+import type { Envelope } from "../../../../actors/message.js";
+import { type Concluded, isEnd, type LogRecord, type Prepared, partsIn } from "../../../../actors/record.js";
+import type { Footprint, Key, KeyRange, NodeId, Outcome, TxnId, Write } from "../../../../actors/transaction.js";
+import { COUNTED } from "../../../../actors/two-phase/vote-count.js";
+import { footprintOf } from "../../../../actors/vote.js";
+import type { Membership } from "../../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import type { JournalLine } from "../../../../runtime/engines/cluster/node/journal.js";
+import type { Reading } from "../history.js";
 
 /** Stands for the writer of a key that was never written. */
 export const NOBODY: TxnId = "";

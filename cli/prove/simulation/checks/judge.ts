@@ -1,15 +1,15 @@
 /** Judges whether a run kept every promise. A violation names the promise and says what was seen. */
 
-import { EXPIRIES, expiryIn, expiryKey, isExpiry } from "../../../actors/expiry.js";
-import { prefixRange } from "../../../actors/key-order.js";
-import { VIEW_KEY } from "../../../actors/membership/view.js";
-import type { NodeId, Operation, TxnId, Write } from "../../../actors/transaction.js";
-import type { SimulatedCluster } from "./cluster.js";
+import { EXPIRIES, expiryIn, expiryKey, isExpiry } from "../../../../actors/data/expiry.js";
+import { prefixRange } from "../../../../actors/data/key-order.js";
+import { VIEW_KEY } from "../../../../actors/membership/view.js";
+import type { NodeId, Operation, TxnId, Write } from "../../../../actors/transaction.js";
+import type { SimulatedCluster } from "../cluster.js";
+import { ACCOUNTS } from "../deeds.js";
+import type { SimulatedFollower } from "../follower.js";
+import type { History, Sight } from "../history.js";
 import { strayContents } from "./contents.js";
-import { ACCOUNTS } from "./deeds.js";
 import type { Evidence } from "./evidence.js";
-import type { SimulatedFollower } from "./follower.js";
-import type { History, Sight } from "./history.js";
 import { differences, Model } from "./model.js";
 import { type Act, serialOrder } from "./order.js";
 import { brokenRules, wrongTotal } from "./rules.js";

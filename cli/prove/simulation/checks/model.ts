@@ -1,8 +1,9 @@
 /** The specification that runs are held to: transactions one after the other on one map. */
 
-import { expiryKey } from "../../../actors/expiry.js";
-import { contentIn, markKey, pathIn } from "../../../actors/file.js";
-import { rangeVersion } from "../../../actors/key-order.js";
+import { expiryKey } from "../../../../actors/data/expiry.js";
+import { contentIn, markKey, pathIn } from "../../../../actors/data/file.js";
+import { rangeVersion } from "../../../../actors/data/key-order.js";
+import { addTo, sameValue } from "../../../../actors/data/value.js";
 import type {
   Check,
   Entry,
@@ -13,9 +14,8 @@ import type {
   Stored,
   TxnId,
   Value,
-} from "../../../actors/transaction.js";
-import { addTo, sameValue } from "../../../actors/value.js";
-import type { Sight } from "./history.js";
+} from "../../../../actors/transaction.js";
+import type { Sight } from "../history.js";
 
 export class Model {
   readonly data = new Map<Key, Stored>();

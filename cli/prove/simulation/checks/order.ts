@@ -1,8 +1,8 @@
 /** Checks strict serializability of a run with a known version order: dependencies and real time have no cycle (Adya). */
 
-import type { Key, TxnId } from "../../../actors/transaction.js";
+import type { Key, TxnId } from "../../../../actors/transaction.js";
+import type { History, Reading, Transaction } from "../history.js";
 import type { Evidence } from "./evidence.js";
-import type { History, Reading, Transaction } from "./history.js";
 
 /** A committed transaction or a linearizable reading, with whose writes it found. */
 export type Act = {

@@ -1,9 +1,9 @@
 /** Invariants of the applications. Each of their functions keeps them when it runs alone, so they hold at every moment. */
 
-import { constraintKey } from "../../../actors/constraints.js";
-import type { Key, Stored } from "../../../actors/transaction.js";
+import { constraintKey } from "../../../../actors/data/constraints.js";
+import type { Key, Stored } from "../../../../actors/transaction.js";
+import { ACCOUNT_NAMES, ACCOUNTS, COUNT_OF, OPENING, PAIRS, ROOMS, SEATS, TOTAL } from "../deeds.js";
 import { wrongFiles } from "./contents.js";
-import { ACCOUNT_NAMES, ACCOUNTS, COUNT_OF, OPENING, PAIRS, ROOMS, SEATS, TOTAL } from "./deeds.js";
 
 type Data = ReadonlyMap<Key, Stored>;
 

@@ -1,12 +1,12 @@
 /** Checks the changes that watches got: none missing, none twice, in one order that agrees with real time. */
 
-import { isOwnKey } from "../../../actors/key-order.js";
-import { isChangeId, VIEW_KEY } from "../../../actors/membership/view.js";
-import type { Change, NodeId, Position } from "../../../actors/transaction.js";
-import type { SimulatedCluster } from "./cluster.js";
+import { isOwnKey } from "../../../../actors/data/key-order.js";
+import { isChangeId, VIEW_KEY } from "../../../../actors/membership/view.js";
+import type { Change, NodeId, Position } from "../../../../actors/transaction.js";
+import type { SimulatedCluster } from "../cluster.js";
+import type { SimulatedFollower } from "../follower.js";
+import type { History } from "../history.js";
 import type { Evidence } from "./evidence.js";
-import type { SimulatedFollower } from "./follower.js";
-import type { History } from "./history.js";
 
 /** The changes that a replica can report, and from which position on. */
 type ReportedChanges = { node: NodeId; begin: Position; changes: Change[] };

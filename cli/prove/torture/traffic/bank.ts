@@ -1,9 +1,9 @@
 /** Traffic on a small bank by transaction functions, under the constraint that no account goes below zero. */
 
-import type { Operation } from "../../../runtime/api/api.js";
-import type { Transaction } from "../../../runtime/api/function-api.js";
+import type { Operation } from "../../../../runtime/api/operations.js";
+import type { Transaction } from "../../../../runtime/api/transactions.js";
 
-import type { StoreContents } from "./stores.js";
+import type { StoreContents } from "../stores.js";
 import type { Traffic } from "./traffic.js";
 
 /** The prefix of its accounts, which has a constraint. */

@@ -5,9 +5,9 @@
  * requires the version that was read (or that there is still no list): what it commits on is what was read.
  */
 
-import type { Check, Json, Operation } from "../../../runtime/api/api.js";
-import type { Micro } from "../history/history.js";
-import type { Scribe } from "./scribe.js";
+import type { Check, Json, Operation } from "../../../../runtime/api/operations.js";
+import type { Micro } from "../../history/history.js";
+import type { Scribe } from "../scribe.js";
 import type { Traffic } from "./traffic.js";
 import { Window } from "./window.js";
 

@@ -1,6 +1,6 @@
 /** Traffic on single keys: put, get and delete, with values that are never used twice. */
 
-import type { Scribe } from "./scribe.js";
+import type { Scribe } from "../scribe.js";
 import type { Traffic } from "./traffic.js";
 import { Window } from "./window.js";
 

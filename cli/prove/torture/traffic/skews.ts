@@ -1,8 +1,8 @@
 /** Traffic that is right only if nothing comes between reading and writing: pairs of keys, and rooms with a few guests. */
 
-import type { Transaction } from "../../../runtime/api/function-api.js";
-import type { Micro } from "../history/history.js";
-import type { Scribe } from "./scribe.js";
+import type { Transaction } from "../../../../runtime/api/transactions.js";
+import type { Micro } from "../../history/history.js";
+import type { Scribe } from "../scribe.js";
 import type { Traffic } from "./traffic.js";
 import { Window } from "./window.js";
 

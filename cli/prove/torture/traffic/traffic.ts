@@ -1,12 +1,12 @@
 /** The state that all clients of one round share: the cluster, random numbers, the history, and whether to go on. */
 
-import type { Millis, ProtocolName } from "../../../actors/transaction.js";
-import type { Cluster } from "../../../runtime/api/api.js";
-import type { ReadResult } from "../../../runtime/api/reading-api.js";
-import type { HistoryRecorder } from "../history/history.js";
-import type { Random } from "../simulation/random.js";
-import { Clerk, pause, type Tally } from "./clerk.js";
-import { Numbers, Scribe } from "./scribe.js";
+import type { Millis, ProtocolName } from "../../../../actors/transaction.js";
+import type { Cluster } from "../../../../runtime/api/operations.js";
+import type { ReadResult } from "../../../../runtime/api/reads.js";
+import type { HistoryRecorder } from "../../history/history.js";
+import type { Random } from "../../simulation/random.js";
+import { Clerk, pause, type Tally } from "../clerk.js";
+import { Numbers, Scribe } from "../scribe.js";
 
 const READ_DEADLINE_MS = 2000;
 

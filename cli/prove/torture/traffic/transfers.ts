@@ -1,9 +1,9 @@
 /** Traffic between accounts: what one loses another gains, with a receipt in the same transaction. The sum never changes. */
 
-import type { Check, Operation } from "../../../runtime/api/api.js";
-import { newId } from "../../../runtime/api/ids.js";
-import type { End } from "./clerk.js";
-import type { StoreContents } from "./stores.js";
+import type { Check, Operation } from "../../../../runtime/api/operations.js";
+import { newId } from "../../../../runtime/encoding/ids.js";
+import type { End } from "../clerk.js";
+import type { StoreContents } from "../stores.js";
 import type { Traffic } from "./traffic.js";
 
 const ACCOUNTS = 150;

@@ -1,15 +1,15 @@
 /** Changes files of a cluster in one transaction that depends on the files that are there. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Cluster, FileOperation, Operation } from "../../../runtime/api/api.js";
-import { AyesError } from "../../../runtime/api/errors.js";
-import type { FileStat, ListFilesQuery, TransactionFiles } from "../../../runtime/api/files-api.js";
-import { LIMITS } from "../../../runtime/api/limits.js";
-import { checkPath } from "../../../runtime/api/path.js";
-import { mayPass, pauseMs } from "../../../runtime/contention/retries.js";
-import { Attempt } from "../../../runtime/verbs/attempt.js";
-import { Stagings } from "../../../runtime/verbs/transaction-files.js";
-import { Problem } from "../../terminal/problem.js";
+import { AyesError } from "../../../../runtime/api/errors.js";
+import type { FileStat, ListFilesQuery, TransactionFiles } from "../../../../runtime/api/files.js";
+import { LIMITS } from "../../../../runtime/api/limits.js";
+import type { Cluster, FileOperation, Operation } from "../../../../runtime/api/operations.js";
+import { mayPass, pauseMs } from "../../../../runtime/engines/retries.js";
+import { Attempt } from "../../../../runtime/transactions/attempt.js";
+import { Stagings } from "../../../../runtime/transactions/files/transaction-files.js";
+import { checkPath } from "../../../../runtime/validation/file-paths.js";
+import { Problem } from "../../../terminal/problem.js";
 import type { Ending } from "../transaction.js";
 import { ownFolderIn, type Skipped } from "./folder.js";
 

@@ -1,10 +1,10 @@
 /** Copies files between this computer and a cluster, or within it. Paths of the cluster begin with `ayes:`. */
 
 import { basename, join } from "node:path";
-import type { Cluster, FileOperation } from "../../../runtime/api/api.js";
-import { AyesError } from "../../../runtime/api/errors.js";
-import type { FileStat } from "../../../runtime/api/files-api.js";
-import { Problem } from "../../terminal/problem.js";
+import { AyesError } from "../../../../runtime/api/errors.js";
+import type { FileStat } from "../../../../runtime/api/files.js";
+import type { Cluster, FileOperation } from "../../../../runtime/api/operations.js";
+import { Problem } from "../../../terminal/problem.js";
 import { changeFiles, filesBelow, prefixOf } from "./change.js";
 import { downloadFile, downloadFolder } from "./download.js";
 import type { Skipped } from "./folder.js";

@@ -2,9 +2,9 @@
 
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { isOwnName } from "../../../runtime/files/folders/layout.js";
-import { localProblem } from "../../terminal/local-problem.js";
-import { Problem } from "../../terminal/problem.js";
+import { isOwnName } from "../../../../runtime/participants/folder/layout.js";
+import { localProblem } from "../../../terminal/local-problem.js";
+import { Problem } from "../../../terminal/problem.js";
 import { type LocalEntry, lookAt, requireForeign } from "./ordinary.js";
 
 /** A file: its path within the folder, and its place on this computer. */

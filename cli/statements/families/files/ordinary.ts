@@ -4,9 +4,9 @@ import { createHash } from "node:crypto";
 import { constants, type Stats } from "node:fs";
 import { type FileHandle, lstat, open } from "node:fs/promises";
 import { join, resolve, sep } from "node:path";
-import { isOwnName, MARK_FILE } from "../../../runtime/files/folders/layout.js";
-import { localProblem } from "../../terminal/local-problem.js";
-import { Problem } from "../../terminal/problem.js";
+import { isOwnName, MARK_FILE } from "../../../../runtime/participants/folder/layout.js";
+import { localProblem } from "../../../terminal/local-problem.js";
+import { Problem } from "../../../terminal/problem.js";
 
 const { O_RDONLY, O_NOFOLLOW = 0, O_NONBLOCK = 0 } = constants;
 /** Permissions within the mode of a file. */

@@ -1,12 +1,12 @@
 /** Sends files of this computer that a cluster does not have yet: several at a time, and each content once. */
 
-import type { Cluster, FileOperation } from "../../../runtime/api/api.js";
-import { describedBy, sha256 } from "../../../runtime/api/content.js";
-import { eachOf } from "../../../runtime/api/each-of.js";
-import type { FileStat, StagedContent } from "../../../runtime/api/files-api.js";
-import { send } from "../../../runtime/files/stage.js";
-import { isStaged } from "../../../runtime/verbs/files.js";
-import { Problem } from "../../terminal/problem.js";
+import type { FileStat, StagedContent } from "../../../../runtime/api/files.js";
+import type { Cluster, FileOperation } from "../../../../runtime/api/operations.js";
+import { eachOf } from "../../../../runtime/async/each-of.js";
+import { describedBy, sha256 } from "../../../../runtime/encoding/file-contents.js";
+import { send } from "../../../../runtime/encoding/file-sources.js";
+import { isStaged } from "../../../../runtime/transactions/files/files.js";
+import { Problem } from "../../../terminal/problem.js";
 import { type Files, IN_PARTS } from "./change.js";
 import { contentTypeOf } from "./content-type.js";
 import { digestOf, readSteadily } from "./ordinary.js";

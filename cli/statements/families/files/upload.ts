@@ -1,10 +1,10 @@
 /** Uploads files of this computer: one, or all of a folder in one transaction. */
 
-import type { Cluster, FileOperation } from "../../../runtime/api/api.js";
-import { AyesError } from "../../../runtime/api/errors.js";
-import { checkPath } from "../../../runtime/api/path.js";
-import { partly } from "../../terminal/local-problem.js";
-import { Problem } from "../../terminal/problem.js";
+import { AyesError } from "../../../../runtime/api/errors.js";
+import type { Cluster, FileOperation } from "../../../../runtime/api/operations.js";
+import { checkPath } from "../../../../runtime/validation/file-paths.js";
+import { partly } from "../../../terminal/local-problem.js";
+import { Problem } from "../../../terminal/problem.js";
 import { changeFiles, filesBelow, requireCommitted } from "./change.js";
 import { type LocalFile, type Skipped, walk } from "./folder.js";
 import { lookAt } from "./ordinary.js";

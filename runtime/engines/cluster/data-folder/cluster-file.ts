@@ -3,12 +3,12 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { NodeId, ProtocolName } from "../../actors/transaction.js";
-import { isFile, readText, writeDurably } from "../../storage/guard.js";
-import { AyesError, asAyesError } from "./errors.js";
-import type { MachineAddress } from "./machines.js";
-import { messageOf } from "./thrown.js";
-import { VERSION } from "./version.js";
+import type { NodeId, ProtocolName } from "../../../../actors/transaction.js";
+import { isFile, readText, writeDurably } from "../../../../storage/guard.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
+import { messageOf } from "../../../support/thrown-values.js";
+import { VERSION } from "../../../support/version.js";
+import type { MachineAddress } from "../../../validation/machine-addresses.js";
 
 export type Shape = {
   /** 2: it has a register, or replicas on other machines, of which earlier versions do not know. */

@@ -1,7 +1,7 @@
 /** Remembers the last incarnation of each node outside of its data, which shows when these are an older copy. */
 
-import type { NodeId } from "../../actors/transaction.js";
-import { readEpochs, writeEpochs } from "../api/config.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { readEpochs, writeEpochs } from "./cluster-file.js";
 
 export class Epochs {
   readonly #folder: string;

@@ -1,8 +1,8 @@
 /** Warns of a data folder that others may read, or that lies on a network. */
 
 import { statSync } from "node:fs";
-import { fileSystemOf } from "../../storage/file-system.js";
-import type { Log } from "../api/log.js";
+import { fileSystemOf } from "../../../../storage/file-system.js";
+import type { Log } from "../../../api/log.js";
 
 const OTHERS = 0o077;
 

@@ -17,12 +17,12 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { fileOf } from "../../storage/environment.js";
-import { openLocked, pause, removeLocked } from "../../storage/system.js";
-import { ERRORS } from "../api/error-table.js";
-import { AyesError } from "../api/errors.js";
-import { messageOf } from "../api/thrown.js";
-import { nodeEnvironment, programOf } from "../node/programs.js";
+import { fileOf } from "../../../../storage/lmdb/environment.js";
+import { openLocked, pause, removeLocked } from "../../../../storage/system.js";
+import { ERRORS } from "../../../api/error-codes.js";
+import { AyesError } from "../../../api/errors.js";
+import { nodeEnvironment, programOf } from "../../../support/entry-files.js";
+import { messageOf } from "../../../support/thrown-values.js";
 
 /** Content of the lock file, written by the owner. Earlier releases know `pid` and `startedAt` only. */
 type Note = Owner & {

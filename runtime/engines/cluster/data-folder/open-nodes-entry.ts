@@ -3,7 +3,7 @@
  * ten seconds.
  */
 
-import { isOpenElsewhere } from "../../storage/environment.js";
+import { isOpenElsewhere } from "../../../../storage/lmdb/environment.js";
 
 const isOpen = process.argv.slice(2).some(isOpenElsewhere);
 process.exit(isOpen ? 1 : 0);

@@ -4,24 +4,24 @@
  * a database may be down for longer than any limit.
  */
 
-import { OWN, prefixRange } from "../../actors/key-order.js";
-import type { Check, ClientOperation, Position, Stored } from "../../actors/transaction.js";
-import type { Operation, Result, TransactOptions } from "../api/api.js";
-import { checkReports, checkSteps, checkTxns } from "../api/decision-requests.js";
-import type { Claim, Decisions, StoreReport, StoreStep } from "../api/decisions-api.js";
-import type { Doubt } from "../api/doubt-api.js";
-import { AyesError } from "../api/errors.js";
-import { timeOf } from "../api/ids.js";
-import { describe } from "../api/json-shape.js";
-import type { Decision, Ending } from "../api/participant-api.js";
-import { positionIn, positionText } from "../api/position.js";
-import { type CheckedTransaction, checkId } from "../api/validation.js";
-import { type Ask, questionFor, rowPages } from "./row-pages.js";
-import type { Awaited, StoreClaims } from "./store-claims.js";
-import { type KnownPromises, withStoreDoubts } from "./store-doubts.js";
-import type { StoreReports } from "./store-reports.js";
-import { lineOf } from "./store-steps.js";
-import type { Tracer } from "./tracer.js";
+import { OWN, prefixRange } from "../../../../actors/data/key-order.js";
+import type { Check, ClientOperation, Position, Stored } from "../../../../actors/transaction.js";
+import type { Claim, Decisions, StoreReport, StoreStep } from "../../../api/decisions.js";
+import { AyesError } from "../../../api/errors.js";
+import type { Doubt } from "../../../api/in-doubt.js";
+import type { Operation, Result, TransactOptions } from "../../../api/operations.js";
+import type { Decision, Ending } from "../../../api/participants.js";
+import { timeOf } from "../../../encoding/ids.js";
+import { positionIn, positionText } from "../../../encoding/positions.js";
+import { type KnownPromises, withStoreDoubts } from "../../../participants/recovery/in-doubt-list.js";
+import type { StoreReports } from "../../../participants/recovery/reports.js";
+import { describe } from "../../../support/json-shape.js";
+import { checkReports, checkSteps, checkTxns } from "../../../validation/decisions.js";
+import { type CheckedTransaction, checkId } from "../../../validation/transactions.js";
+import { type Ask, questionFor, rowPages } from "../reads/row-pages.js";
+import type { Awaited, StoreClaims } from "../routing/database-decisions.js";
+import { lineOf } from "../tracing/participant-steps.js";
+import type { Tracer } from "../tracing/tracer.js";
 
 const ROWS = `${OWN}decision/`;
 const PAGE = 1000;

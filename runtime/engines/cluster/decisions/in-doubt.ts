@@ -11,19 +11,19 @@ import {
   type ParticipantEvidence,
   type Promised,
   promiseIn,
-} from "../../actors/doubt.js";
-import type { Outcome, Position, TxnId } from "../../actors/transaction.js";
-import type { Doubt, DoubtEvidence, Doubts, ForcedOutcome, Order, ResolveOptions } from "../api/doubt-api.js";
-import { AyesError } from "../api/errors.js";
-import type { Log } from "../api/log.js";
-import { checkNode, checkReason } from "../api/requests.js";
-import { shownLocks } from "../api/shown.js";
-import { checkId, requireObject } from "../api/validation.js";
+} from "../../../../actors/doubt.js";
+import type { Outcome, Position, TxnId } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
+import type { Doubt, DoubtEvidence, Doubts, ForcedOutcome, Order, ResolveOptions } from "../../../api/in-doubt.js";
+import type { Log } from "../../../api/log.js";
+import { shownLocks } from "../../../encoding/user-keys.js";
+import { laneOf } from "../../../participants/recovery/reports.js";
+import { checkNode, checkReason } from "../../../validation/requests.js";
+import { checkId, requireObject } from "../../../validation/transactions.js";
 import type { Call, NodeDoubts } from "../node/control.js";
-import type { Child } from "./child.js";
-import type { FaultInjector } from "./fault-injector.js";
-import { laneOf } from "./store-reports.js";
-import type { Supervisor } from "./supervisor.js";
+import type { Child } from "../supervision/child.js";
+import type { FaultInjector } from "../supervision/fault-injector.js";
+import type { Supervisor } from "../supervision/supervisor.js";
 
 const OUTCOMES: Readonly<Record<Order, Outcome>> = { commit: "committed", abort: "aborted" };
 const UNKNOWN_USER = "somebody";

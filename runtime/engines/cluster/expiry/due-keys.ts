@@ -3,9 +3,9 @@
  * expire at once. Nobody reads them after their end, or finds them in the way.
  */
 
-import type { Expire, Key, Millis, TxnId } from "../../actors/transaction.js";
-import type { ReadResult, Snapshot } from "../api/reading-api.js";
-import { coreKey } from "../api/shown.js";
+import type { Expire, Key, Millis, TxnId } from "../../../../actors/transaction.js";
+import type { ReadResult, Snapshot } from "../../../api/reads.js";
+import { coreKey } from "../../../encoding/user-keys.js";
 
 /** The version tells whether the key was written again. */
 export type Due = Expire & { version: TxnId };

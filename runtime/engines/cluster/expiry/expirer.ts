@@ -1,19 +1,19 @@
 /** Removes keys whose time to live is over, by transactions of the cluster. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { dueAt, EXPIRIES, expiryIn, expiryKey } from "../../actors/expiry.js";
-import { afterKey } from "../../actors/key-order.js";
-import { withExpiry } from "../../actors/timestamps.js";
-import type { Check, Expire, Key, KeyRange, Millis, Operation, TxnId } from "../../actors/transaction.js";
-import type { Result } from "../api/api.js";
-import { ERRORS } from "../api/error-table.js";
-import { AyesError } from "../api/errors.js";
-import type { Log } from "../api/log.js";
-import { type LoopHealth, Outages } from "../api/outages.js";
-import type { ReadAnswer } from "../api/results.js";
+import { dueAt, EXPIRIES, expiryIn, expiryKey } from "../../../../actors/data/expiry.js";
+import { afterKey } from "../../../../actors/data/key-order.js";
+import { withExpiry } from "../../../../actors/data/timestamps.js";
+import type { Check, Expire, Key, KeyRange, Millis, Operation, TxnId } from "../../../../actors/transaction.js";
+import { ERRORS } from "../../../api/error-codes.js";
+import { AyesError } from "../../../api/errors.js";
+import type { Log } from "../../../api/log.js";
+import type { Result } from "../../../api/operations.js";
+import { Rounds } from "../../../async/background-loop.js";
+import { type LoopHealth, Outages } from "../../../diagnostics/outages.js";
+import type { ReadAnswer } from "../../../encoding/results.js";
+import type { ReadQuestion } from "../routing/router.js";
 import { type Due, DueKeys } from "./due-keys.js";
-import { Rounds } from "./rounds.js";
-import type { ReadQuestion } from "./router.js";
 
 export type ExpirerOptions = {
   ask(question: ReadQuestion): Promise<ReadAnswer>;

@@ -3,12 +3,12 @@
  * votes. A content is a stream of pieces, each answered when it is written.
  */
 
-import { isCount, isOne, isText, optional, record, type Shape } from "../../actors/shape.js";
-import type { Content } from "../api/content.js";
-import { isErrorCode } from "../api/error-table.js";
-import { AyesError } from "../api/errors.js";
+import { isCount, isOne, isText, optional, record, type Shape } from "../../../../actors/shape.js";
+import { isErrorCode } from "../../../api/error-codes.js";
+import { AyesError } from "../../../api/errors.js";
+import type { Content } from "../../../encoding/file-contents.js";
+import type { Line } from "../../transport/connection.js";
 import type { Flaw } from "../node/content-examination.js";
-import type { Line } from "../node/transport/line.js";
 import type { Place, Room } from "./keeper.js";
 
 /** What a participant answers. It gives a number to each content that is staged or read. */

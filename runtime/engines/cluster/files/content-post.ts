@@ -4,11 +4,11 @@
  */
 
 import { createHash, type Hash } from "node:crypto";
-import type { NodeId } from "../../actors/transaction.js";
-import { clearStaged } from "../../storage/staging.js";
-import { CHUNK_BYTES } from "../api/content.js";
-import { AyesError } from "../api/errors.js";
-import type { Line } from "../node/transport/line.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { clearStaged } from "../../../../storage/contents/staging.js";
+import { AyesError } from "../../../api/errors.js";
+import { CHUNK_BYTES } from "../../../encoding/file-contents.js";
+import type { Line } from "../../transport/connection.js";
 import { type Answer, type Ask, type ContentCalls, type Failure, isAsk } from "./content-line.js";
 import { FolderKeeper, type Reading, type Staging } from "./keeper.js";
 

@@ -1,11 +1,11 @@
 /** A replica on another machine as a keeper of contents. Its line is dialled when it is needed, and again when it is lost. */
 
-import type { NodeId } from "../../actors/transaction.js";
-import type { Content } from "../api/content.js";
-import { AyesError } from "../api/errors.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
+import type { Content } from "../../../encoding/file-contents.js";
+import { dialPatiently } from "../../transport/connection.js";
 import type { Flaw } from "../node/content-examination.js";
 import type { Distance } from "../node/hosts/distance.js";
-import { dialPatiently } from "../node/transport/line.js";
 import { type ContentCalls, ContentLine } from "./content-line.js";
 import type { Keeper, Place, Reading, Room, Staging } from "./keeper.js";
 

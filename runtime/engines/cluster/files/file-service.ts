@@ -2,13 +2,13 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { contentIn, pathIn } from "../../actors/file.js";
-import type { Millis, NodeId, Operation } from "../../actors/transaction.js";
-import { clearStaged } from "../../storage/staging.js";
-import type { FileTraffic } from "../api/files-api.js";
-import type { Log } from "../api/log.js";
-import { Outages } from "../api/outages.js";
-import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reading-api.js";
+import { contentIn, pathIn } from "../../../../actors/data/file.js";
+import type { Millis, NodeId, Operation } from "../../../../actors/transaction.js";
+import { clearStaged } from "../../../../storage/contents/staging.js";
+import type { FileTraffic } from "../../../api/files.js";
+import type { Log } from "../../../api/log.js";
+import type { ReadOptions, Snapshot, SnapshotQuery } from "../../../api/reads.js";
+import { Outages } from "../../../diagnostics/outages.js";
 import type { Distance } from "../node/hosts/distance.js";
 import type { Host } from "../node/hosts/host.js";
 import { DistantKeeper } from "./distant-keeper.js";

@@ -3,12 +3,12 @@
 import { existsSync } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
-import type { Digest } from "../../actors/file.js";
-import type { NodeId } from "../../actors/transaction.js";
-import { ContentReader } from "../../storage/content-reader.js";
-import { contentsFolder, stagedFolder } from "../../storage/contents.js";
-import { canStage, StagedFile, unstage } from "../../storage/staging.js";
-import type { Content } from "../api/content.js";
+import type { Digest } from "../../../../actors/data/file.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { ContentReader } from "../../../../storage/contents/content-reader.js";
+import { contentsFolder, stagedFolder } from "../../../../storage/contents/contents.js";
+import { canStage, StagedFile, unstage } from "../../../../storage/contents/staging.js";
+import type { Content } from "../../../encoding/file-contents.js";
 import { type Flaw, flawIn } from "../node/content-examination.js";
 
 /** A content on its way to a replica. */

@@ -3,14 +3,14 @@
  * digest, stages them like an upload, and lets the node take them over if a file still needs them.
  */
 
-import type { Digest } from "../../actors/file.js";
-import type { NodeId } from "../../actors/transaction.js";
-import { mendingName } from "../../storage/contents.js";
-import type { Content } from "../api/content.js";
-import { AyesError, asAyesError } from "../api/errors.js";
-import type { Task } from "../api/healing-api.js";
-import { newId } from "../api/ids.js";
-import type { LoopHealth } from "../api/outages.js";
+import type { Digest } from "../../../../actors/data/file.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { mendingName } from "../../../../storage/contents/contents.js";
+import type { Task } from "../../../api/cluster/repair.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
+import type { LoopHealth } from "../../../diagnostics/outages.js";
+import type { Content } from "../../../encoding/file-contents.js";
+import { newId } from "../../../encoding/ids.js";
 import type { Host } from "../node/hosts/host.js";
 import type { Keeper } from "./keeper.js";
 import { VerifiedContent } from "./verified.js";

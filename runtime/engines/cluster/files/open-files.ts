@@ -1,14 +1,14 @@
 /** Keeps files open that are being read, so that a reader sees the same bytes when the file is replaced or deleted. */
 
-import { type FileRow, fileKey } from "../../actors/file.js";
-import { statOf } from "../api/content.js";
-import { AyesError } from "../api/errors.js";
-import type { FileTraffic, OpenFile } from "../api/files-api.js";
-import { handled } from "../api/handled-promises.js";
-import { newId } from "../api/ids.js";
-import { describe } from "../api/json-shape.js";
-import { checkPath } from "../api/path.js";
-import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reading-api.js";
+import { type FileRow, fileKey } from "../../../../actors/data/file.js";
+import { AyesError } from "../../../api/errors.js";
+import type { FileTraffic, OpenFile } from "../../../api/files.js";
+import type { ReadOptions, Snapshot, SnapshotQuery } from "../../../api/reads.js";
+import { handled } from "../../../async/handled-promises.js";
+import { statOf } from "../../../encoding/file-contents.js";
+import { newId } from "../../../encoding/ids.js";
+import { describe } from "../../../support/json-shape.js";
+import { checkPath } from "../../../validation/file-paths.js";
 import type { Keeper } from "./keeper.js";
 import { type OnDamage, VerifiedContent } from "./verified.js";
 

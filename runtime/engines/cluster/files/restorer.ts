@@ -4,10 +4,10 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Digest, FILES, type FileRow, fileKey, pathIn } from "../../actors/file.js";
-import type { Key, NodeId } from "../../actors/transaction.js";
-import { AyesError } from "../api/errors.js";
-import type { ReadOptions, ScanQuery, Snapshot, SnapshotQuery } from "../api/reading-api.js";
+import { type Digest, FILES, type FileRow, fileKey, pathIn } from "../../../../actors/data/file.js";
+import type { Key, NodeId } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
+import type { ReadOptions, ScanQuery, Snapshot, SnapshotQuery } from "../../../api/reads.js";
 import type { Host } from "../node/hosts/host.js";
 import type { Lack, LackPage } from "../node/node-contents.js";
 import type { Mender } from "./mender.js";

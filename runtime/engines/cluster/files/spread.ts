@@ -1,8 +1,8 @@
 /** Copies staged contents to replicas that lack them: they have joined, or were away, since the upload came. */
 
-import { CHUNK_BYTES } from "../api/content.js";
-import { AyesError } from "../api/errors.js";
-import { newId } from "../api/ids.js";
+import { AyesError } from "../../../api/errors.js";
+import { CHUNK_BYTES } from "../../../encoding/file-contents.js";
+import { newId } from "../../../encoding/ids.js";
 import { forEach, type Keeper, type Reading } from "./keeper.js";
 
 export async function spread(name: string, keepers: readonly Keeper[]): Promise<void> {

@@ -1,10 +1,10 @@
 /** Writes one upload to every replica, in chunks, and compares it with the declared size and digest. */
 
 import { createHash } from "node:crypto";
-import type { Digest } from "../../actors/file.js";
-import { CHUNK_BYTES, type Content, inlineContent, sha256 } from "../api/content.js";
-import { AyesError } from "../api/errors.js";
-import { inUnits, LIMITS } from "../api/limits.js";
+import type { Digest } from "../../../../actors/data/file.js";
+import { AyesError } from "../../../api/errors.js";
+import { inUnits, LIMITS } from "../../../api/limits.js";
+import { CHUNK_BYTES, type Content, inlineContent, sha256 } from "../../../encoding/file-contents.js";
 import { forEach, type Keeper, type Staging } from "./keeper.js";
 
 /** Chunks of one upload that are written at once: this limits its memory. */

@@ -1,13 +1,13 @@
 /** Keeps the uploads of a cluster until a transaction takes them, they are dropped, or they are not used for ten minutes. */
 
-import type { Content } from "../api/content.js";
-import { AyesError } from "../api/errors.js";
-import type { FileTraffic, StagedContent } from "../api/files-api.js";
-import { handled } from "../api/handled-promises.js";
-import { newId } from "../api/ids.js";
-import { describe } from "../api/json-shape.js";
-import { inUnits, LIMITS } from "../api/limits.js";
-import { requireObject } from "../api/validation.js";
+import { AyesError } from "../../../api/errors.js";
+import type { FileTraffic, StagedContent } from "../../../api/files.js";
+import { inUnits, LIMITS } from "../../../api/limits.js";
+import { handled } from "../../../async/handled-promises.js";
+import type { Content } from "../../../encoding/file-contents.js";
+import { newId } from "../../../encoding/ids.js";
+import { describe } from "../../../support/json-shape.js";
+import { requireObject } from "../../../validation/transactions.js";
 import { forEach, type Keeper, type Room } from "./keeper.js";
 import { spread } from "./spread.js";
 import { Upload } from "./upload.js";

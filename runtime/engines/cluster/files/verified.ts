@@ -1,7 +1,7 @@
 /** Reads a content in chunks, compares each with its digest, and goes on at another replica when one has lost or damaged it. */
 
-import { CHUNK_BYTES, type Content, chunkDigests, chunkSize, sha256 } from "../api/content.js";
-import { AyesError } from "../api/errors.js";
+import { AyesError } from "../../../api/errors.js";
+import { CHUNK_BYTES, type Content, chunkDigests, chunkSize, sha256 } from "../../../encoding/file-contents.js";
 import type { Keeper, Reading } from "./keeper.js";
 
 /** Called with a replica that has lost or damaged a content which another one has. */

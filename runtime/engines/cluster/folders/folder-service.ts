@@ -2,27 +2,27 @@
 
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { ProtocolName } from "../../../actors/transaction.js";
-import type { Operation, Result, TransactOptions } from "../../api/api.js";
-import { AyesError } from "../../api/errors.js";
-import type { FolderStatus, Folders } from "../../api/folders-api.js";
-import { newId } from "../../api/ids.js";
-import { describe } from "../../api/json-shape.js";
-import { checkName } from "../../api/names.js";
-import { ofFreshId } from "../../api/results.js";
-import { type CheckedTransaction, checkOptions } from "../../api/validation.js";
-import type { KnownPromises } from "../../cluster/store-doubts.js";
-import { commitTogether, type Send, type Voter } from "../../stores/commit.js";
-import { AttachedFolder } from "./attached-folder.js";
-import { FolderBranch } from "./branch.js";
-import { FolderDraft } from "./draft.js";
-import { keptFile, undoable } from "./intent.js";
-import { Layout } from "./layout.js";
-import { digest } from "./plain-file.js";
+import type { ProtocolName } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
+import type { FolderStatus, Folders } from "../../../api/folders.js";
+import type { Operation, Result, TransactOptions } from "../../../api/operations.js";
+import { newId } from "../../../encoding/ids.js";
+import { ofFreshId } from "../../../encoding/results.js";
+import { AttachedFolder } from "../../../participants/folder/attached-folder.js";
+import { FolderBranch } from "../../../participants/folder/branch.js";
+import { FolderDraft } from "../../../participants/folder/draft.js";
+import { keptFile, undoable } from "../../../participants/folder/intent.js";
+import { Layout } from "../../../participants/folder/layout.js";
+import { digest } from "../../../participants/folder/plain-file.js";
+import type { RowGround } from "../../../participants/folder/row.js";
+import { FolderStagings } from "../../../participants/folder/staging.js";
+import { requireEmptied } from "../../../participants/folder/vote.js";
+import type { KnownPromises } from "../../../participants/recovery/in-doubt-list.js";
+import { commitTogether, type Send, type Voter } from "../../../participants/voting.js";
+import { describe } from "../../../support/json-shape.js";
+import { checkName } from "../../../validation/names.js";
+import { type CheckedTransaction, checkOptions } from "../../../validation/transactions.js";
 import { checkPlace, type Registered, readFolders, writeFolders } from "./registry.js";
-import type { RowGround } from "./row.js";
-import { FolderStagings } from "./staging.js";
-import { requireEmptied } from "./vote.js";
 
 export type FolderServiceOptions = RowGround & {
   /** The data folder, and the cluster in it. */

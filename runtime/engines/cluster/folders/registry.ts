@@ -2,11 +2,11 @@
 
 import { lstatSync, realpathSync } from "node:fs";
 import { join, resolve, sep } from "node:path";
-import { sealText, unsealText } from "../../../storage/codec.js";
-import { readText } from "../../../storage/guard.js";
-import { writeBeside } from "../../api/config.js";
-import { AyesError } from "../../api/errors.js";
-import { describe } from "../../api/json-shape.js";
+import { sealText, unsealText } from "../../../../storage/codec.js";
+import { readText } from "../../../../storage/guard.js";
+import { AyesError } from "../../../api/errors.js";
+import { describe } from "../../../support/json-shape.js";
+import { writeBeside } from "../data-folder/cluster-file.js";
 
 /** A folder as it is remembered. Its id is a name that no other folder has, and that its row in the cluster has. */
 export type Registered = { name: string; id: string; dir: string };

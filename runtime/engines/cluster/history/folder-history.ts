@@ -1,19 +1,19 @@
 /** Shows the past of a cluster that does not run, from its durable logs. A step is a commit. */
 
-import { Node } from "../../actors/node.js";
-import { isLast, type LogRecord } from "../../actors/record.js";
-import { SETTINGS } from "../../actors/timeouts.js";
-import type { Change, NodeId, Stored, TxnId } from "../../actors/transaction.js";
-import { roleOf, type Shape } from "../api/config.js";
-import { AyesError } from "../api/errors.js";
-import type { History, Past, PastDoubt, PastLock, PastMoment, PastNode, PastQuery } from "../api/past-api.js";
-import { shownKey, shownLocks } from "../api/shown.js";
-import type { Trace, TraceQuery, TraceSummary } from "../api/tracing-api.js";
-import { checkId } from "../api/validation.js";
-import { TraceBook } from "../cluster/trace-book.js";
-import { summaryOf } from "../cluster/trace-summary.js";
+import { Node } from "../../../../actors/node.js";
+import { isLast, type LogRecord } from "../../../../actors/record.js";
+import { SETTINGS } from "../../../../actors/timeouts.js";
+import type { Change, NodeId, Stored, TxnId } from "../../../../actors/transaction.js";
+import type { Trace, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
+import { AyesError } from "../../../api/errors.js";
+import { shownKey, shownLocks } from "../../../encoding/user-keys.js";
+import { checkId } from "../../../validation/transactions.js";
+import { roleOf, type Shape } from "../data-folder/cluster-file.js";
+import { TraceBook } from "../tracing/trace-book.js";
+import { summaryOf } from "../tracing/trace-summary.js";
 import { LogBook } from "./log-book.js";
 import { type ReadFolder, type ReadStore, readStores } from "./stores.js";
+import type { History, Past, PastDoubt, PastLock, PastMoment, PastNode, PastQuery } from "./types.js";
 import { pageOf, Values } from "./values.js";
 
 /** Reads a folder. Rejects with `no-cluster` and with `in-use`. */

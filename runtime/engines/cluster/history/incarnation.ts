@@ -1,14 +1,14 @@
 /** Runs one incarnation of a recorded node again: the real core on a store in memory, with the recorded inputs. */
 
-import { Node } from "../../actors/node.js";
-import type { LogRecord } from "../../actors/record.js";
-import { ALWAYS } from "../../actors/validator.js";
-import { MemoryStorage } from "../../storage/memory.js";
-import { MemoryDisk } from "../../storage/memory-disk.js";
-import { type JournalLine, released } from "../api/journal.js";
-import { replayAnswers } from "../api/recorded-world.js";
-import { type Heading, type Standpoint, type StoredRow, textOf } from "../api/recording.js";
+import { Node } from "../../../../actors/node.js";
+import type { LogRecord } from "../../../../actors/record.js";
+import { ALWAYS } from "../../../../actors/validator.js";
+import { MemoryStorage } from "../../../../storage/memory.js";
+import { MemoryDisk } from "../../../../storage/memory-disk.js";
+import { type Heading, type Standpoint, type StoredRow, textOf } from "../../../api/cluster/recording.js";
+import { type JournalLine, released } from "../node/journal.js";
 import { ROUTER } from "../node/node-spec.js";
+import { replayAnswers } from "../node/recorded-world.js";
 import { worldOf } from "../node/world.js";
 
 /** A standpoint with all its rows. */

@@ -1,12 +1,12 @@
 /** Collects the transactions in the logs and changes of a folder. */
 
-import type { LogRecord } from "../../actors/record.js";
-import type { Change, NodeId, Position, TxnId } from "../../actors/transaction.js";
-import { AyesError } from "../api/errors.js";
-import { shownLocks } from "../api/shown.js";
-import type { Step, Trace, TraceQuery, TraceSummary } from "../api/tracing-api.js";
-import { checkId } from "../api/validation.js";
-import { findTraces, provenStep, summaryOf } from "../cluster/trace-summary.js";
+import type { LogRecord } from "../../../../actors/record.js";
+import type { Change, NodeId, Position, TxnId } from "../../../../actors/transaction.js";
+import type { Step, Trace, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
+import { AyesError } from "../../../api/errors.js";
+import { shownLocks } from "../../../encoding/user-keys.js";
+import { checkId } from "../../../validation/transactions.js";
+import { findTraces, provenStep, summaryOf } from "../tracing/trace-summary.js";
 
 /** `near` is its position or, if it has none, the last one that a log had when it was written there. */
 type Item = { records: [NodeId, LogRecord][]; change: Change | undefined; near: Position };

@@ -1,20 +1,20 @@
 /** Shows the past of a recorded cluster: nodes, locks and values after every turn. A step is a turn of a node. */
 
-import { compareKeys } from "../../actors/key-order.js";
-import type { TransactionRecord } from "../../actors/record.js";
-import type { Key, NodeId, TxnId } from "../../actors/transaction.js";
-import { roleOf } from "../api/config.js";
-import { AyesError } from "../api/errors.js";
-import type { JournalLine } from "../api/journal.js";
-import type { History, Past, PastDoubt, PastMoment, PastQuery } from "../api/past-api.js";
-import type { Heading, RecordingEntry } from "../api/recording.js";
-import { shownLocks } from "../api/shown.js";
-import type { Step, Trace, TraceQuery, TraceSummary } from "../api/tracing-api.js";
-import { checkId } from "../api/validation.js";
-import { findTraces, summaryOf } from "../cluster/trace-summary.js";
+import { compareKeys } from "../../../../actors/data/key-order.js";
+import type { TransactionRecord } from "../../../../actors/record.js";
+import type { Key, NodeId, TxnId } from "../../../../actors/transaction.js";
+import type { Heading, RecordingEntry } from "../../../api/cluster/recording.js";
+import type { Step, Trace, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
+import { AyesError } from "../../../api/errors.js";
+import { shownLocks } from "../../../encoding/user-keys.js";
+import { checkId } from "../../../validation/transactions.js";
+import { roleOf } from "../data-folder/cluster-file.js";
+import type { JournalLine } from "../node/journal.js";
 import { journalText } from "../node/journal-text.js";
 import { cutLine, partOf, subjectsOf } from "../node/trace-filter.js";
+import { findTraces, summaryOf } from "../tracing/trace-summary.js";
 import { RecordedNode } from "./recorded-node.js";
+import type { History, Past, PastDoubt, PastMoment, PastQuery } from "./types.js";
 import { isShown, pageOf } from "./values.js";
 
 /** Reads a recording as far as it goes. Rejects with `invalid` for what is none. */

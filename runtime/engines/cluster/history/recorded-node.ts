@@ -1,14 +1,14 @@
 /** Follows one node of a recording turn by turn: its promises, its data, and whether it ran. */
 
-import { isOwnKey } from "../../actors/key-order.js";
-import { type LogRecord, roleOf, type TransactionRecord } from "../../actors/record.js";
-import type { Key, NodeId, Stored, TxnId } from "../../actors/transaction.js";
-import type { Role } from "../api/config.js";
-import type { JournalLine } from "../api/journal.js";
-import type { PastLock, PastNode } from "../api/past-api.js";
-import type { Rows, Standpoint } from "../api/recording.js";
-import { shownKey } from "../api/shown.js";
-import type { Life } from "../api/tracing-api.js";
+import { isOwnKey } from "../../../../actors/data/key-order.js";
+import { type LogRecord, roleOf, type TransactionRecord } from "../../../../actors/record.js";
+import type { Key, NodeId, Stored, TxnId } from "../../../../actors/transaction.js";
+import type { Rows, Standpoint } from "../../../api/cluster/recording.js";
+import type { Life } from "../../../api/cluster/tracing.js";
+import { shownKey } from "../../../encoding/user-keys.js";
+import type { Role } from "../data-folder/cluster-file.js";
+import type { JournalLine } from "../node/journal.js";
+import type { PastLock, PastNode } from "./types.js";
 
 export class RecordedNode {
   readonly id: NodeId;

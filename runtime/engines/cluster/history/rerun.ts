@@ -1,11 +1,11 @@
 /** Replays a recording: runs every turn of every node again, and compares the results. */
 
 import { createHash } from "node:crypto";
-import { isOwnKey } from "../../actors/key-order.js";
-import type { NodeId } from "../../actors/transaction.js";
-import { LEAP } from "../../storage/copy.js";
-import { FORMAT, type Heading, type RecordingEntry, type Standpoint, textOf } from "../api/recording.js";
-import { messageOf } from "../api/thrown.js";
+import { isOwnKey } from "../../../../actors/data/key-order.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { LEAP } from "../../../../storage/maintenance/copy.js";
+import { FORMAT, type Heading, type RecordingEntry, type Standpoint, textOf } from "../../../api/cluster/recording.js";
+import { messageOf } from "../../../support/thrown-values.js";
 import { type Begun, type Contents, type Deviation, RecordedLife } from "./incarnation.js";
 
 /** The turn of a node that differs from the recording. */

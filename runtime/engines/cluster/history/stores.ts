@@ -1,14 +1,14 @@
 /** Reads the stores of a folder, each in a process of its own, and changes nothing. */
 
-import type { Change, NodeId, TxnId } from "../../actors/transaction.js";
-import type { StoreHistory } from "../../storage/history.js";
-import { readEpochs, readShape, type Shape } from "../api/config.js";
-import { asAyesError } from "../api/errors.js";
-import { requireFree } from "../cluster/lock-file.js";
+import type { Change, NodeId, TxnId } from "../../../../actors/transaction.js";
+import type { StoreHistory } from "../../../../storage/maintenance/history.js";
+import { asAyesError } from "../../../api/errors.js";
+import { readEpochs, readShape, type Shape } from "../data-folder/cluster-file.js";
+import { requireFree } from "../data-folder/lock-file.js";
+import { requireCluster } from "../maintenance/folder-checks.js";
 import { Examiner } from "../node/examiner/examiner.js";
 import { targetOf } from "../node/node-spec.js";
 import { storedSpecsOf } from "../node/specs.js";
-import { requireCluster } from "../upkeep/folder-checks.js";
 
 export type ReadStore = { node: NodeId; past: StoreHistory | undefined; problem: string | undefined };
 

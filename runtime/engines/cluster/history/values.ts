@@ -1,14 +1,14 @@
 /** Finds the value of a key after each change, from the changes that are kept and the data at the end. */
 
-import { pathIn } from "../../actors/file.js";
-import { compareKeys, isOwnKey } from "../../actors/key-order.js";
-import { partitionPoint } from "../../actors/partition-point.js";
-import type { Change, Key as CoreKey, Key, Stored } from "../../actors/transaction.js";
-import { checkPrefix } from "../api/keys.js";
-import type { PastMoment, PastQuery, PastValue } from "../api/past-api.js";
-import { checkLimit } from "../api/requests.js";
-import { shownKey } from "../api/shown.js";
-import { decodeValue } from "../api/value-text.js";
+import { partitionPoint } from "../../../../actors/collections/partition-point.js";
+import { pathIn } from "../../../../actors/data/file.js";
+import { compareKeys, isOwnKey } from "../../../../actors/data/key-order.js";
+import type { Change, Key as CoreKey, Key, Stored } from "../../../../actors/transaction.js";
+import { shownKey } from "../../../encoding/user-keys.js";
+import { decodeValue } from "../../../encoding/values.js";
+import { checkPrefix } from "../../../validation/keys.js";
+import { checkLimit } from "../../../validation/requests.js";
+import type { PastMoment, PastQuery, PastValue } from "./types.js";
 
 /** `undefined`: there is no value. `unknown`: the changes that would tell are not kept. */
 export type Known = Stored | undefined | "unknown";

@@ -7,9 +7,9 @@
  * additions share, and no sums that are still open.
  */
 
-import type { Begin } from "../../actors/message.js";
-import type { Key, Millis, TxnId } from "../../actors/transaction.js";
-import type { Result } from "../api/api.js";
+import type { Begin } from "../../../../actors/message.js";
+import type { Key, Millis, TxnId } from "../../../../actors/transaction.js";
+import type { Result } from "../../../api/operations.js";
 
 export type Asked = Pick<Begin, "txn" | "operations" | "deadlineMs" | "firstPhase">;
 /** How a transaction of several ended; undefined if it has to go again. */

@@ -3,10 +3,10 @@
  * turn is no lock: protocols know nothing of it, and the first transaction to arrive still wins.
  */
 
-import { newId } from "../api/ids.js";
-import type { ReadResult } from "../api/reading-api.js";
-import type { Place, Turns } from "../api/turns-api.js";
-import { checkDeadline, requireList } from "../api/validation.js";
+import type { Place, Turns } from "../../../api/cluster/turns.js";
+import type { ReadResult } from "../../../api/reads.js";
+import { newId } from "../../../encoding/ids.js";
+import { checkDeadline, requireList } from "../../../validation/transactions.js";
 
 /** Functions that may wait at all keys together. */
 const MOST = 10_000;

@@ -2,10 +2,10 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { NodeId } from "../../actors/transaction.js";
-import { isFile, readText } from "../../storage/guard.js";
-import { PARTICIPANT_FILE, SHAPE_FILE, writeBeside } from "../api/config.js";
-import { AyesError } from "../api/errors.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { isFile, readText } from "../../../../storage/guard.js";
+import { AyesError } from "../../../api/errors.js";
+import { PARTICIPANT_FILE, SHAPE_FILE, writeBeside } from "../data-folder/cluster-file.js";
 import type { Enrolment } from "../node/hosts/machine.js";
 
 /** Undefined in a new folder. Throws `wrong-cluster` for the folder of a whole cluster, or of another node. */

@@ -1,16 +1,16 @@
 /** Reads at the one replica of this machine, for clients of its participant: also while the coordinator is gone. */
 
 import type { MessagePort } from "node:worker_threads";
-import type { NodeId } from "../../actors/transaction.js";
-import type { Cluster } from "../api/api.js";
-import { HotKeys } from "../contention/hot-keys.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { Cluster } from "../../../api/operations.js";
+import { HotKeys } from "../../hot-keys.js";
 import { PausableClock, SystemClock } from "../node/clock.js";
 import type { StartHost } from "../node/hosts/host.js";
 import type { NodeSpec } from "../node/node-spec.js";
 import { PortTransport } from "../node/transport/transport.js";
-import { Feed } from "./feed.js";
-import { Router } from "./router.js";
-import { Sharing } from "./sharing.js";
+import { Feed } from "../reads/change-feed.js";
+import { Sharing } from "../reads/sharing.js";
+import { Router } from "../routing/router.js";
 
 /** The address of these clients. That of the router belongs to the coordinator's machine. */
 export const READER = "reader";

@@ -1,12 +1,12 @@
 /** The lines of a participant to the others of its cluster: over them nodes in doubt ask each other, and learn who is up. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeId } from "../../actors/transaction.js";
-import type { Log } from "../api/log.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { Log } from "../../../api/log.js";
+import type { Certificates } from "../../transport/certificates.js";
+import { dialPatiently, type Line, type LineEvents } from "../../transport/connection.js";
 import type { Enrolment } from "../node/hosts/machine.js";
-import type { Certificates } from "../node/transport/certificates.js";
-import { dialPatiently, type Line, type LineEvents } from "../node/transport/line.js";
-import type { Child } from "./child.js";
+import type { Child } from "../supervision/child.js";
 import type { Switchboard } from "./switchboard.js";
 
 export type NeighbourOptions = {

@@ -1,14 +1,14 @@
 /** Checks the options of a cluster whose replicas are on machines of their own. */
 
-import { SETTINGS, type Settings } from "../../actors/timeouts.js";
-import type { Millis, NodeId, ProtocolName } from "../../actors/transaction.js";
-import { MOST_NODES, type Shape } from "../api/config.js";
-import { AyesError } from "../api/errors.js";
-import { endpointOf, requireProof } from "../api/machines.js";
-import { checkNodeId } from "../api/names.js";
+import { SETTINGS, type Settings } from "../../../../actors/timeouts.js";
+import type { Millis, NodeId, ProtocolName } from "../../../../actors/transaction.js";
+import type { OpenOptions } from "../../../api/cluster/open-options.js";
+import { AyesError } from "../../../api/errors.js";
+import { endpointOf, requireProof } from "../../../validation/machine-addresses.js";
+import { checkNodeId } from "../../../validation/names.js";
+import { type Certificates, readCertificates } from "../../transport/certificates.js";
+import { MOST_NODES, type Shape } from "../data-folder/cluster-file.js";
 import type { Distance } from "../node/hosts/distance.js";
-import { type Certificates, readCertificates } from "../node/transport/certificates.js";
-import type { OpenOptions } from "./open-options.js";
 
 /** What a service on two machines is told when it asks for three-phase commit. */
 const UNSAFE =

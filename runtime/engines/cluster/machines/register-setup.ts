@@ -1,11 +1,11 @@
 /** Prepares the register of a cluster before its nodes start. */
 
-import type { Shape } from "../api/config.js";
-import { etcdAddress } from "../etcd/address.js";
-import { EtcdClient } from "../etcd/client.js";
+import type { OpenOptions } from "../../../api/cluster/open-options.js";
+import { etcdAddress } from "../../etcd/client/address.js";
+import { EtcdClient } from "../../etcd/client/client.js";
+import type { Shape } from "../data-folder/cluster-file.js";
 import type { RegisterPlace } from "../node/node-spec.js";
 import { markOf } from "../node/transport/register-link.js";
-import type { OpenOptions } from "./open-options.js";
 
 /** Where it is, if there is one. Throws for what is no address of etcd. */
 export function registerPlace({ register: url, registerCa: ca }: OpenOptions): RegisterPlace | undefined {

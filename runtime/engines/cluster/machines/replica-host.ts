@@ -4,14 +4,17 @@
  */
 
 import { join } from "node:path";
-import type { Millis, NodeId } from "../../actors/transaction.js";
-import { ALWAYS } from "../../actors/validator.js";
-import type { Copy } from "../../storage/copy.js";
-import type { Target } from "../../storage/snapshot.js";
-import { AyesError, asAyesError } from "../api/errors.js";
-import type { Log } from "../api/log.js";
-import type { MachineAddress } from "../api/machines.js";
-import type { Life } from "../api/tracing-api.js";
+import type { Millis, NodeId } from "../../../../actors/transaction.js";
+import { ALWAYS } from "../../../../actors/validator.js";
+import type { Copy } from "../../../../storage/maintenance/copy.js";
+import type { Target } from "../../../../storage/maintenance/snapshot.js";
+import type { Life } from "../../../api/cluster/tracing.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
+import type { Log } from "../../../api/log.js";
+import type { MachineAddress } from "../../../validation/machine-addresses.js";
+import type { Certificates } from "../../transport/certificates.js";
+import { dialPatiently, type Greeting, type Line, readGreeting } from "../../transport/connection.js";
+import { Epochs } from "../data-folder/epochs.js";
 import { exposeControl, type NodeControl, type RemoteControl } from "../node/control.js";
 import { lendExaminer } from "../node/examiner/distant.js";
 import { Examiners } from "../node/examiner/examiner.js";
@@ -20,17 +23,14 @@ import type { Enrolment } from "../node/hosts/machine.js";
 import { startThread } from "../node/hosts/thread.js";
 import { type NodeSpec, ROUTER, targetOf } from "../node/node-spec.js";
 import type { TraceFilter } from "../node/trace-filter.js";
-import type { Certificates } from "../node/transport/certificates.js";
-import { dialPatiently, type Greeting, type Line, readGreeting } from "../node/transport/line.js";
-import type { Child } from "./child.js";
+import type { Child } from "../supervision/child.js";
+import { Supervisor } from "../supervision/supervisor.js";
+import type { TraceBook } from "../tracing/trace-book.js";
 import { readEnrolment, requireFit, writeEnrolment } from "./enrolment.js";
-import { Epochs } from "./epochs.js";
+import { OwnReads, READER } from "./local-reads.js";
 import { Neighbours } from "./neighbours.js";
-import { OwnReads, READER } from "./own-reads.js";
 import { relayedControl } from "./relayed-control.js";
-import { Supervisor } from "./supervisor.js";
 import { Switchboard } from "./switchboard.js";
-import type { TraceBook } from "./trace-book.js";
 
 export type PostOptions = {
   id: NodeId;

@@ -1,10 +1,10 @@
 /** Passes envelopes between the node of this machine, which runs in a thread, and nodes on other machines. */
 
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import type { Address, NodeId } from "../../actors/transaction.js";
-import type { Life } from "../api/tracing-api.js";
+import type { Address, NodeId } from "../../../../actors/transaction.js";
+import type { Life } from "../../../api/cluster/tracing.js";
+import type { Line } from "../../transport/connection.js";
 import type { Host } from "../node/hosts/host.js";
-import type { Line } from "../node/transport/line.js";
 import { isEnvelope } from "../node/transport/message-shape.js";
 import { hearFrom, sendOver } from "../node/transport/port.js";
 

@@ -3,13 +3,13 @@
  * a disk can lose what it holds, and a damaged tree would answer "not found".
  */
 
-import { vouchFor } from "../../storage/untouched.js";
-import type { ErrorCode } from "../api/error-table.js";
-import { asAyesError } from "../api/errors.js";
-import type { Supervisor } from "../cluster/supervisor.js";
+import { vouchFor } from "../../../../storage/lmdb/untouched.js";
+import type { ErrorCode } from "../../../api/error-codes.js";
+import { asAyesError } from "../../../api/errors.js";
 import type { Examiners } from "../node/examiner/examiner.js";
 import { type NodeSpec, targetOf } from "../node/node-spec.js";
 import { requireRoom } from "../node/room-for-copy.js";
+import type { Supervisor } from "../supervision/supervisor.js";
 
 /** Programs that are soon over need not pay for it. */
 const AFTER_MS = 60_000;

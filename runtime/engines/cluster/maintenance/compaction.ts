@@ -5,20 +5,20 @@
 
 import { rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { fileOf } from "../../storage/environment.js";
-import { usedBytes } from "../../storage/free-pages.js";
-import type { Target } from "../../storage/snapshot.js";
-import { dropReserve, reserveFor } from "../../storage/space.js";
-import { adopt } from "../../storage/store-draft.js";
-import type { Compacted } from "../api/backup-api.js";
-import { readEpochs, readShape } from "../api/config.js";
-import { AyesError, asAyesError } from "../api/errors.js";
-import { lockFolder } from "../cluster/lock-file.js";
-import type { Supervisor } from "../cluster/supervisor.js";
+import { fileOf } from "../../../../storage/lmdb/environment.js";
+import { usedBytes } from "../../../../storage/lmdb/free-pages.js";
+import { dropReserve, reserveFor } from "../../../../storage/lmdb/space.js";
+import type { Target } from "../../../../storage/maintenance/snapshot.js";
+import { adopt } from "../../../../storage/maintenance/store-draft.js";
+import type { Compacted } from "../../../api/cluster/backups.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
+import { readEpochs, readShape } from "../data-folder/cluster-file.js";
+import { lockFolder } from "../data-folder/lock-file.js";
 import { Examiner } from "../node/examiner/examiner.js";
 import { targetOf } from "../node/node-spec.js";
 import { requireRoom } from "../node/room-for-copy.js";
 import { storedSpecsOf } from "../node/specs.js";
+import type { Supervisor } from "../supervision/supervisor.js";
 import { requireCluster, requireOneMoment } from "./folder-checks.js";
 
 /** The copy, in the folder of the node. One that a crash has left is replaced by the next. */

@@ -3,9 +3,9 @@
  * is neither damaged nor different, and does not count when replicas disagree.
  */
 
-import { type Founders, lastToFail, type MemberReport } from "../../actors/membership/view.js";
-import type { NodeId } from "../../actors/transaction.js";
-import type { Examination } from "../../storage/examination.js";
+import { type Founders, lastToFail, type MemberReport } from "../../../../actors/membership/view.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { Examination } from "../../../../storage/maintenance/examination.js";
 
 /** A replica, and what was found in its store, if that could be read. */
 export type Looked = { node: NodeId; found: Examination | undefined };

@@ -11,20 +11,20 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { beginningAt } from "../../actors/forgotten-ids.js";
-import type { Concluded, Horizon, LogRecord, Prepared } from "../../actors/record.js";
-import type { NodeId, Position, TxnId } from "../../actors/transaction.js";
-import { StoreDraft } from "../../storage/store-draft.js";
-import type { Shape } from "../api/config.js";
-import type { Doubt, Doubts } from "../api/doubt-api.js";
-import { DAMAGES } from "../api/error-table.js";
-import { AyesError, asAyesError } from "../api/errors.js";
-import type { Repaired } from "../api/healing-api.js";
-import type { Barrier } from "../cluster/barrier.js";
-import { isDecision } from "../cluster/decisions.js";
-import type { Supervisor } from "../cluster/supervisor.js";
+import { beginningAt } from "../../../../actors/forgotten-ids.js";
+import type { Concluded, Horizon, LogRecord, Prepared } from "../../../../actors/record.js";
+import type { NodeId, Position, TxnId } from "../../../../actors/transaction.js";
+import { StoreDraft } from "../../../../storage/maintenance/store-draft.js";
+import type { Repaired } from "../../../api/cluster/repair.js";
+import { DAMAGES } from "../../../api/error-codes.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
+import type { Doubt, Doubts } from "../../../api/in-doubt.js";
+import type { Shape } from "../data-folder/cluster-file.js";
+import { isDecision } from "../decisions/decision-log.js";
 import type { Examiner } from "../node/examiner/examiner.js";
 import { targetOf } from "../node/node-spec.js";
+import type { Barrier } from "../routing/barrier.js";
+import type { Supervisor } from "../supervision/supervisor.js";
 import { logOf } from "./node-log.js";
 import { draftOf, place } from "./placement.js";
 import { inStandstill } from "./standstill.js";

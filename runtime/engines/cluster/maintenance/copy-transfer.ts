@@ -5,12 +5,12 @@
 
 import { closeSync, createReadStream, fsyncSync, mkdirSync, openSync, rmSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { Copy } from "../../storage/copy.js";
-import type { Target } from "../../storage/snapshot.js";
-import { flushFolder } from "../../storage/system.js";
-import { AyesError, asAyesError } from "../api/errors.js";
+import type { Copy } from "../../../../storage/maintenance/copy.js";
+import type { Target } from "../../../../storage/maintenance/snapshot.js";
+import { flushFolder } from "../../../../storage/system.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
+import type { Line } from "../../transport/connection.js";
 import { Examiner } from "../node/examiner/examiner.js";
-import type { Line } from "../node/transport/line.js";
 import { draftOf, place } from "./placement.js";
 
 /** The files of a store. That with its identity comes last: before it, a store cannot be opened. */

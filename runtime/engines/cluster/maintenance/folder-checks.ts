@@ -4,13 +4,13 @@
  */
 
 import { join } from "node:path";
-import { isEnd, type LogRecord, partsIn } from "../../actors/record.js";
-import type { NodeId, TxnId } from "../../actors/transaction.js";
-import { COUNTED } from "../../actors/two-phase/vote-count.js";
-import { isFile } from "../../storage/guard.js";
-import { PARTICIPANT_FILE, readEpochs, readShape, SHAPE_FILE, type Shape } from "../api/config.js";
-import { AyesError, asAyesError } from "../api/errors.js";
-import { isDoubtfulCopy } from "../cluster/lock-file.js";
+import { isEnd, type LogRecord, partsIn } from "../../../../actors/record.js";
+import type { NodeId, TxnId } from "../../../../actors/transaction.js";
+import { COUNTED } from "../../../../actors/two-phase/vote-count.js";
+import { isFile } from "../../../../storage/guard.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
+import { PARTICIPANT_FILE, readEpochs, readShape, SHAPE_FILE, type Shape } from "../data-folder/cluster-file.js";
+import { isDoubtfulCopy } from "../data-folder/lock-file.js";
 import { Examiner } from "../node/examiner/examiner.js";
 import { targetOf } from "../node/node-spec.js";
 import { storedSpecsOf } from "../node/specs.js";

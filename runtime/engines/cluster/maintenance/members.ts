@@ -1,12 +1,12 @@
 /** Checks and changes the members of a cluster, in this program and at its nodes. */
 
-import type { NodeId } from "../../actors/transaction.js";
-import { isIrreplaceable, MOST_NODES, type Shape } from "../api/config.js";
-import { AyesError } from "../api/errors.js";
-import { describe } from "../api/json-shape.js";
-import { checkNode } from "../api/requests.js";
-import type { Supervisor } from "../cluster/supervisor.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
+import { describe } from "../../../support/json-shape.js";
+import { checkNode } from "../../../validation/requests.js";
+import { isIrreplaceable, MOST_NODES, type Shape } from "../data-folder/cluster-file.js";
 import { ROUTER } from "../node/node-spec.js";
+import type { Supervisor } from "../supervision/supervisor.js";
 
 export type Members = Pick<Shape, "coordinators" | "replicas">;
 

@@ -17,26 +17,32 @@
  */
 
 import { dirname } from "node:path";
-import type { NodeId } from "../../actors/transaction.js";
-import { writeMembers } from "../api/config.js";
-import { AyesError } from "../api/errors.js";
-import type { Task } from "../api/healing-api.js";
-import { type Added, type Nodes, REPLACE_RULES, type Removed, type ReplaceOptions } from "../api/nodes-api.js";
-import { warnOfOptions } from "../api/option-rules.js";
-import type { Barrier } from "../cluster/barrier.js";
-import type { Epochs } from "../cluster/epochs.js";
-import type { Parts } from "../cluster/open-options.js";
-import { registerPlace } from "../cluster/register-setup.js";
-import { requireOthers } from "../cluster/serving.js";
-import type { StepControl } from "../cluster/step-control.js";
-import type { Supervisor } from "../cluster/supervisor.js";
-import type { Validators } from "../cluster/validators.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import {
+  type Added,
+  type Nodes,
+  REPLACE_RULES,
+  type Removed,
+  type ReplaceOptions,
+} from "../../../api/cluster/nodes.js";
+import type { Parts } from "../../../api/cluster/open-options.js";
+import type { Task } from "../../../api/cluster/repair.js";
+import { AyesError } from "../../../api/errors.js";
+import { warnOfOptions } from "../../../api/option-rules.js";
+import { writeMembers } from "../data-folder/cluster-file.js";
+import type { Epochs } from "../data-folder/epochs.js";
 import type { FileService } from "../files/file-service.js";
+import { registerPlace } from "../machines/register-setup.js";
 import type { Examiners } from "../node/examiner/examiner.js";
 import type { NodeSpec } from "../node/node-spec.js";
 import { requireRoom } from "../node/room-for-copy.js";
 import { specsOf } from "../node/specs.js";
 import type { Tasks } from "../node/tasks.js";
+import type { Barrier } from "../routing/barrier.js";
+import { requireOthers } from "../supervision/serving-replicas.js";
+import type { StepControl } from "../supervision/step-control.js";
+import type { Supervisor } from "../supervision/supervisor.js";
+import type { Validators } from "../validators/validators.js";
 import { assignMembers, checkMember, checkNewcomer, enroll, type Members, membersWith } from "./members.js";
 import { draftOf, place, requireMovable } from "./placement.js";
 import { inStandstill, requireAbsent } from "./standstill.js";

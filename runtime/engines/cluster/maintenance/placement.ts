@@ -8,10 +8,10 @@
 
 import { existsSync, lstatSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { NodeId } from "../../actors/transaction.js";
-import { flushFolder } from "../../storage/system.js";
-import { AyesError } from "../api/errors.js";
-import { messageOf } from "../api/thrown.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { flushFolder } from "../../../../storage/system.js";
+import { AyesError } from "../../../api/errors.js";
+import { messageOf } from "../../../support/thrown-values.js";
 
 /** Refuses a mounted folder, which cannot be moved, before a store is copied. */
 export function requireMovable(folder: string): void {

@@ -20,22 +20,22 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeId } from "../../actors/transaction.js";
-import type { Examination } from "../../storage/examination.js";
-import type { Target } from "../../storage/snapshot.js";
-import type { Shape } from "../api/config.js";
-import type { ErrorCode } from "../api/error-table.js";
-import { AyesError } from "../api/errors.js";
-import type { Repaired, Task } from "../api/healing-api.js";
-import type { Child } from "../cluster/child.js";
-import type { Router } from "../cluster/router.js";
-import { lackOf, requireOthers } from "../cluster/serving.js";
-import type { Supervisor } from "../cluster/supervisor.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { Examination } from "../../../../storage/maintenance/examination.js";
+import type { Target } from "../../../../storage/maintenance/snapshot.js";
+import type { Repaired, Task } from "../../../api/cluster/repair.js";
+import type { ErrorCode } from "../../../api/error-codes.js";
+import { AyesError } from "../../../api/errors.js";
+import type { Shape } from "../data-folder/cluster-file.js";
 import type { Mender } from "../files/mender.js";
 import type { Restored, Restorer } from "../files/restorer.js";
 import type { FlawedContent } from "../node/content-examination.js";
 import type { Examiner } from "../node/examiner/examiner.js";
 import { targetOf } from "../node/node-spec.js";
+import type { Router } from "../routing/router.js";
+import type { Child } from "../supervision/child.js";
+import { lackOf, requireOthers } from "../supervision/serving-replicas.js";
+import type { Supervisor } from "../supervision/supervisor.js";
 import { draftOf, place } from "./placement.js";
 import { StoreCopy } from "./store-copy.js";
 import { checkContents, type FindContentStatus } from "./verify.js";

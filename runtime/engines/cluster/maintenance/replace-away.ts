@@ -6,15 +6,15 @@
  * other participants: they take no line from a machine that is not where they know it (`Post`).
  */
 
-import type { NodeId } from "../../actors/transaction.js";
-import { moveReplica } from "../api/config.js";
-import { AyesError } from "../api/errors.js";
-import { type MachineAddress, requireProof } from "../api/machines.js";
-import type { Added } from "../api/nodes-api.js";
-import { requireOthers } from "../cluster/serving.js";
-import type { Supervisor } from "../cluster/supervisor.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { Added } from "../../../api/cluster/nodes.js";
+import { AyesError } from "../../../api/errors.js";
+import { type MachineAddress, requireProof } from "../../../validation/machine-addresses.js";
+import { dialPatiently } from "../../transport/connection.js";
+import { moveReplica } from "../data-folder/cluster-file.js";
 import type { Distance } from "../node/hosts/distance.js";
-import { dialPatiently } from "../node/transport/line.js";
+import { requireOthers } from "../supervision/serving-replicas.js";
+import type { Supervisor } from "../supervision/supervisor.js";
 import { checkMember } from "./members.js";
 import { type RepairParts, repairAway } from "./repair.js";
 

@@ -1,13 +1,13 @@
 /** Waits for a moment in which no transaction is under way at any node; new ones wait at the router until it is over. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { InDoubt } from "../../actors/doubt.js";
-import type { Millis, NodeId, TxnId } from "../../actors/transaction.js";
-import { AyesError } from "../api/errors.js";
-import type { Barrier } from "../cluster/barrier.js";
-import type { Child } from "../cluster/child.js";
-import { requireOthers } from "../cluster/serving.js";
-import type { Supervisor } from "../cluster/supervisor.js";
+import type { InDoubt } from "../../../../actors/doubt.js";
+import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
+import type { Barrier } from "../routing/barrier.js";
+import type { Child } from "../supervision/child.js";
+import { requireOthers } from "../supervision/serving-replicas.js";
+import type { Supervisor } from "../supervision/supervisor.js";
 
 /** How long new transactions wait for others to end. Then they go on, and it is tried again. */
 const REST_WITHIN_MS = 2000;

@@ -1,13 +1,13 @@
 /** Copies the store of a replica that serves for another node, and brings the copy up to date. */
 
-import type { NodeId } from "../../actors/transaction.js";
-import type { Copied, Copy } from "../../storage/copy.js";
-import type { Identity } from "../../storage/guard.js";
-import { AyesError, asAyesError } from "../api/errors.js";
-import type { Task } from "../api/healing-api.js";
-import { openServing } from "../cluster/serving.js";
-import type { Supervisor } from "../cluster/supervisor.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { Identity } from "../../../../storage/guard.js";
+import type { Copied, Copy } from "../../../../storage/maintenance/copy.js";
+import type { Task } from "../../../api/cluster/repair.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Examiner } from "../node/examiner/examiner.js";
+import { openServing } from "../supervision/serving-replicas.js";
+import type { Supervisor } from "../supervision/supervisor.js";
 
 export type StoreCopyOptions = {
   /** Where the copy is made. */

@@ -1,14 +1,20 @@
 /** Verifies the stores of a cluster and compares the replicas. */
 
 import { createHash } from "node:crypto";
-import type { Digest } from "../../actors/file.js";
-import type { Key, NodeId, Position } from "../../actors/transaction.js";
-import type { Examination } from "../../storage/examination.js";
-import type { Target } from "../../storage/snapshot.js";
-import { readEpochs, readShape } from "../api/config.js";
-import { asAyesError } from "../api/errors.js";
-import type { NodeVerdict, Task, Verification } from "../api/healing-api.js";
-import { shownEntry, shownText } from "../api/shown.js";
+import type { Digest } from "../../../../actors/data/file.js";
+import type { Key, NodeId, Position } from "../../../../actors/transaction.js";
+import type { Examination } from "../../../../storage/maintenance/examination.js";
+import type { Target } from "../../../../storage/maintenance/snapshot.js";
+import type { NodeVerdict, Task, Verification } from "../../../api/cluster/repair.js";
+import { asAyesError } from "../../../api/errors.js";
+import { shownEntry, shownText } from "../../../encoding/user-keys.js";
+import { readEpochs, readShape } from "../data-folder/cluster-file.js";
+import { lockFolder } from "../data-folder/lock-file.js";
+import type { ContentExamination, FlawedContent } from "../node/content-examination.js";
+import { Examiner } from "../node/examiner/examiner.js";
+import type { ContentStatus } from "../node/node-contents.js";
+import { targetOf } from "../node/node-spec.js";
+import { storedSpecsOf } from "../node/specs.js";
 import {
   ADVICE_FOR_RIGHTS,
   adviceFor,
@@ -16,14 +22,8 @@ import {
   adviceForCoordinator,
   adviceForFiles,
   adviceForOdd,
-} from "../cluster/advice.js";
-import { lockFolder } from "../cluster/lock-file.js";
-import { readRules } from "../cluster/validators.js";
-import type { ContentExamination, FlawedContent } from "../node/content-examination.js";
-import { Examiner } from "../node/examiner/examiner.js";
-import type { ContentStatus } from "../node/node-contents.js";
-import { targetOf } from "../node/node-spec.js";
-import { storedSpecsOf } from "../node/specs.js";
+} from "../supervision/advice.js";
+import { readRules } from "../validators/validators.js";
 import { behindIn, type UpSet } from "./completeness.js";
 import { requireCluster, requireOneMoment } from "./folder-checks.js";
 

@@ -1,7 +1,7 @@
 /** Clocks: the time, one alarm, and "as soon as the mailbox has filled". */
 
 import { performance } from "node:perf_hooks";
-import type { Millis } from "../../actors/transaction.js";
+import type { Millis } from "../../../../actors/transaction.js";
 
 export interface Clock {
   /** For all that is waited for: it only runs forward. */

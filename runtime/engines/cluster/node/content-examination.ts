@@ -1,13 +1,13 @@
 /** Checks the file contents of a replica against the digests in its rows. */
 
 import { readdirSync } from "node:fs";
-import { contentIn, type Digest, type FileRow, markIn, pathIn } from "../../actors/file.js";
-import type { Key } from "../../actors/transaction.js";
-import { decodeStored } from "../../storage/codec.js";
-import { ContentReader } from "../../storage/content-reader.js";
-import { contentsFolder } from "../../storage/contents.js";
-import type { Snapshot } from "../../storage/snapshot.js";
-import { CHUNK_BYTES, type Content, chunkDigests, chunkSize, sha256 } from "../api/content.js";
+import { contentIn, type Digest, type FileRow, markIn, pathIn } from "../../../../actors/data/file.js";
+import type { Key } from "../../../../actors/transaction.js";
+import { decodeStored } from "../../../../storage/codec.js";
+import { ContentReader } from "../../../../storage/contents/content-reader.js";
+import { contentsFolder } from "../../../../storage/contents/contents.js";
+import type { Snapshot } from "../../../../storage/maintenance/snapshot.js";
+import { CHUNK_BYTES, type Content, chunkDigests, chunkSize, sha256 } from "../../../encoding/file-contents.js";
 
 /** A content with one of the files that need it. */
 export type Needed = { path: string; content: Content };

@@ -1,15 +1,15 @@
 /** A journal line as text: what came in `<`, was forced `!` or noted `~`, changed `=`, and went out `>`. */
 
-import { constraintAt, kindText } from "../../actors/constraints.js";
-import { expiryIn, isExpiry } from "../../actors/expiry.js";
-import { markIn, pathIn } from "../../actors/file.js";
-import { VIEW_KEY } from "../../actors/membership/view.js";
-import type { MembershipMessage, Message, Page, Read, Values } from "../../actors/message.js";
-import type { Event } from "../../actors/protocol.js";
-import type { LogRecord } from "../../actors/record.js";
-import type { Key, KeyRange, Stored, TransactionStatus, Why } from "../../actors/transaction.js";
-import { JOINT } from "../../actors/two-phase/joint-ballot.js";
-import type { JournalLine } from "../api/journal.js";
+import { constraintAt, kindText } from "../../../../actors/data/constraints.js";
+import { expiryIn, isExpiry } from "../../../../actors/data/expiry.js";
+import { markIn, pathIn } from "../../../../actors/data/file.js";
+import { VIEW_KEY } from "../../../../actors/membership/view.js";
+import type { MembershipMessage, Message, Page, Read, Values } from "../../../../actors/message.js";
+import type { Event } from "../../../../actors/protocol.js";
+import type { LogRecord } from "../../../../actors/record.js";
+import type { Key, KeyRange, Stored, TransactionStatus, Why } from "../../../../actors/transaction.js";
+import { JOINT } from "../../../../actors/two-phase/joint-ballot.js";
+import type { JournalLine } from "./journal.js";
 
 const DIGEST_SHOWN = 8;
 const SHOWN_MOST = 8;

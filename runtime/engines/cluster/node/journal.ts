@@ -3,11 +3,11 @@
  * costs nothing.
  */
 
-import type { Message } from "../../actors/message.js";
-import type { Event, Outgoing } from "../../actors/protocol.js";
-import type { Append } from "../../actors/record.js";
-import type { Address, Effect, Key, Millis, NodeId } from "../../actors/transaction.js";
-import type { Validator } from "../../actors/validator.js";
+import type { Message } from "../../../../actors/message.js";
+import type { Event, Outgoing } from "../../../../actors/protocol.js";
+import type { Append } from "../../../../actors/record.js";
+import type { Address, Effect, Key, Millis, NodeId } from "../../../../actors/transaction.js";
+import type { Validator } from "../../../../actors/validator.js";
 import type { WorldAnswers } from "./recorded-world.js";
 
 /** A turn as it happened. The only format behind golden conversations, traces and diagrams. */

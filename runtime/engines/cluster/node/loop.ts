@@ -3,18 +3,18 @@
  * that order.
  */
 
-import type { Envelope, Message } from "../../actors/message.js";
-import type { Node } from "../../actors/node.js";
-import type { Event, Outgoing, TurnOutput } from "../../actors/protocol.js";
-import type { LogRecord } from "../../actors/record.js";
-import type { Address, Millis, NodeId } from "../../actors/transaction.js";
-import type { Storage } from "../../storage/storage.js";
-import type { Faults, Moment, Strike } from "../api/faults.js";
-import { type Journal, released, type Whole } from "../api/journal.js";
-import { noteAnswers, type WorldAnswers } from "../api/recorded-world.js";
+import type { Envelope, Message } from "../../../../actors/message.js";
+import type { Node } from "../../../../actors/node.js";
+import type { Event, Outgoing, TurnOutput } from "../../../../actors/protocol.js";
+import type { LogRecord } from "../../../../actors/record.js";
+import type { Address, Millis, NodeId } from "../../../../actors/transaction.js";
+import type { Storage } from "../../../../storage/storage.js";
+import type { Faults, Moment, Strike } from "../../../api/cluster/crash-points.js";
 import type { Clock } from "./clock.js";
+import { type Journal, released, type Whole } from "./journal.js";
 import { Mailbox } from "./mailbox.js";
 import type { NodeContents } from "./node-contents.js";
+import { noteAnswers, type WorldAnswers } from "./recorded-world.js";
 import type { SignalWriter } from "./signals.js";
 import type { Flushes } from "./slow-disks.js";
 import type { SteppingGate } from "./stepping-gate.js";

@@ -5,9 +5,9 @@
  * order: messages of an incarnation come after the report that it is up, and none after the report that it is down.
  */
 
-import type { Envelope } from "../../actors/message.js";
-import type { Event } from "../../actors/protocol.js";
-import type { Address, NodeId } from "../../actors/transaction.js";
+import type { Envelope } from "../../../../actors/message.js";
+import type { Event } from "../../../../actors/protocol.js";
+import type { Address, NodeId } from "../../../../actors/transaction.js";
 
 /** Beyond so many messages, those of clients are dropped: they will ask again. */
 const CAPACITY = 100_000;

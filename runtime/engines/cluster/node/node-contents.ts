@@ -4,14 +4,14 @@
  * on.
  */
 
-import { CONTENTS, type Digest, markIn, marksOf } from "../../actors/file.js";
-import { afterKey } from "../../actors/key-order.js";
-import type { HeldLocks } from "../../actors/locks.js";
-import type { Output } from "../../actors/protocol.js";
-import { letsGo } from "../../actors/record.js";
-import type { Key } from "../../actors/transaction.js";
-import type { Contents } from "../../storage/contents.js";
-import type { Storage } from "../../storage/storage.js";
+import { CONTENTS, type Digest, markIn, marksOf } from "../../../../actors/data/file.js";
+import { afterKey } from "../../../../actors/data/key-order.js";
+import type { HeldLocks } from "../../../../actors/locks.js";
+import type { Output } from "../../../../actors/protocol.js";
+import { letsGo } from "../../../../actors/record.js";
+import type { Key } from "../../../../actors/transaction.js";
+import type { Contents } from "../../../../storage/contents/contents.js";
+import type { Storage } from "../../../../storage/storage.js";
 
 export type Promises = { locks(): readonly HeldLocks[] };
 

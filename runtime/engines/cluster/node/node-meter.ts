@@ -1,9 +1,9 @@
 /** Measures a node: its disk, its event loop, and the phases of the transactions that it coordinates. */
 
 import { isMainThread } from "node:worker_threads";
-import type { Millis, NodeId } from "../../actors/transaction.js";
-import { Buckets, type Durations } from "../api/buckets.js";
-import type { Log } from "../api/log.js";
+import type { Millis, NodeId } from "../../../../actors/transaction.js";
+import type { Log } from "../../../api/log.js";
+import { Buckets, type Durations } from "../../../diagnostics/histogram.js";
 import { type Phase, Phases, type TimedPhase } from "./phases.js";
 import { DiskLag, Flushes, FlushSign } from "./slow-disks.js";
 import type { Transport } from "./transport/transport.js";

@@ -1,12 +1,12 @@
 /** Describes a node to the thread or process that runs it, and to those who examine its data. */
 
 import { dirname, join } from "node:path";
-import type { Settings } from "../../actors/timeouts.js";
-import type { Address, NodeId } from "../../actors/transaction.js";
-import type { Validator } from "../../actors/validator.js";
-import type { Target } from "../../storage/snapshot.js";
-import type { MachineAddress } from "../api/machines.js";
-import type { StepPlan } from "../api/stepping-api.js";
+import type { Settings } from "../../../../actors/timeouts.js";
+import type { Address, NodeId } from "../../../../actors/transaction.js";
+import type { Validator } from "../../../../actors/validator.js";
+import type { Target } from "../../../../storage/maintenance/snapshot.js";
+import type { StepPlan } from "../../../api/cluster/stepping.js";
+import type { MachineAddress } from "../../../validation/machine-addresses.js";
 import type { TraceFilter } from "./trace-filter.js";
 import type { LinkFaults } from "./transport/transport.js";
 

@@ -1,11 +1,11 @@
 /** Measures the phases of transactions at their coordinator, from outside of the core. */
 
-import { Node, type NodeOptions } from "../../actors/node.js";
-import { PassingMap } from "../../actors/passing-map.js";
-import type { Event, Output, TurnOutput, World } from "../../actors/protocol.js";
-import type { LogRecord } from "../../actors/record.js";
-import type { Millis, TxnId } from "../../actors/transaction.js";
-import { Buckets, type Durations } from "../api/buckets.js";
+import { PassingMap } from "../../../../actors/collections/passing-map.js";
+import { Node, type NodeOptions } from "../../../../actors/node.js";
+import type { Event, Output, TurnOutput, World } from "../../../../actors/protocol.js";
+import type { LogRecord } from "../../../../actors/record.js";
+import type { Millis, TxnId } from "../../../../actors/transaction.js";
+import { Buckets, type Durations } from "../../../diagnostics/histogram.js";
 
 /**
  * `vote`: until the last vote is in, or the only replica has decided. `decision`: until the commit is on disk. `acknowledgement`: until all have

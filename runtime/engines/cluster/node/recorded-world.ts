@@ -3,8 +3,8 @@
  * again.
  */
 
-import type { World } from "../../actors/protocol.js";
-import type { ChangesFound, Millis } from "../../actors/transaction.js";
+import type { World } from "../../../../actors/protocol.js";
+import type { ChangesFound, Millis } from "../../../../actors/transaction.js";
 
 /** Answers, in the order of the questions. */
 export type WorldAnswers = {

@@ -2,9 +2,9 @@
 
 import { existsSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
-import { fileOf } from "../../storage/environment.js";
-import { usedBytes } from "../../storage/free-pages.js";
-import { AyesError } from "../api/errors.js";
+import { fileOf } from "../../../../storage/lmdb/environment.js";
+import { usedBytes } from "../../../../storage/lmdb/free-pages.js";
+import { AyesError } from "../../../api/errors.js";
 
 /** Bytes to leave free beside a copy that stays. */
 const RESERVE_BYTES = 64 * 1024 * 1024;

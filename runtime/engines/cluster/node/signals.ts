@@ -7,11 +7,11 @@
  * A zero is certain, anything else only likely.
  */
 
-import type { Node } from "../../actors/node.js";
-import { PassingMap } from "../../actors/passing-map.js";
-import type { TurnOutput } from "../../actors/protocol.js";
-import { type LogRecord, letsGo } from "../../actors/record.js";
-import type { Key, Position, TxnId } from "../../actors/transaction.js";
+import { PassingMap } from "../../../../actors/collections/passing-map.js";
+import type { Node } from "../../../../actors/node.js";
+import type { TurnOutput } from "../../../../actors/protocol.js";
+import { type LogRecord, letsGo } from "../../../../actors/record.js";
+import type { Key, Position, TxnId } from "../../../../actors/transaction.js";
 
 const STATE = 0;
 const CHANGES = 1;

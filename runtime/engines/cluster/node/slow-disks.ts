@@ -9,9 +9,9 @@ import { randomUUID } from "node:crypto";
 import { closeSync, existsSync, openSync, readSync, unlinkSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Envelope } from "../../actors/message.js";
-import type { Address, Millis } from "../../actors/transaction.js";
-import { Buckets } from "../api/buckets.js";
+import type { Envelope } from "../../../../actors/message.js";
+import type { Address, Millis } from "../../../../actors/transaction.js";
+import { Buckets } from "../../../diagnostics/histogram.js";
 import type { Transport } from "./transport/transport.js";
 
 /** Flushes from which the speed of the disk is taken. */

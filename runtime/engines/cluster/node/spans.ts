@@ -5,9 +5,9 @@
 
 import { createRequire } from "node:module";
 import type { Context, Span, Tracer } from "@opentelemetry/api";
-import type { NodeId, ProtocolName, TxnId } from "../../actors/transaction.js";
-import type { Result } from "../api/api.js";
-import { VERSION } from "../api/version.js";
+import type { NodeId, ProtocolName, TxnId } from "../../../../actors/transaction.js";
+import type { Result } from "../../../api/operations.js";
+import { VERSION } from "../../../support/version.js";
 import type { TimedPhase } from "./phases.js";
 
 export type About = { protocol: ProtocolName; replicas: readonly NodeId[]; operations: number };

@@ -1,10 +1,10 @@
 /** Makes the specification of each node of a cluster: what it starts with. */
 
 import { join } from "node:path";
-import { SETTINGS, type Settings } from "../../actors/timeouts.js";
-import type { NodeId } from "../../actors/transaction.js";
-import type { Validator } from "../../actors/validator.js";
-import type { Shape } from "../api/config.js";
+import { SETTINGS, type Settings } from "../../../../actors/timeouts.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { Validator } from "../../../../actors/validator.js";
+import type { Shape } from "../data-folder/cluster-file.js";
 import type { NodeSpec, RegisterPlace } from "./node-spec.js";
 import { isTraced } from "./spans.js";
 

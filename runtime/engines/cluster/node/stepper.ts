@@ -1,10 +1,10 @@
 /** Steps through transactions at one node: what the gate lets go becomes turns, and time stands still meanwhile. */
 
-import type { Message } from "../../actors/message.js";
-import type { Output } from "../../actors/protocol.js";
-import type { Check, Operation } from "../../actors/transaction.js";
-import { shownLocks, shownSubject, shownText, shownWhy } from "../api/shown.js";
-import type { Held, StepPlan } from "../api/stepping-api.js";
+import type { Message } from "../../../../actors/message.js";
+import type { Output } from "../../../../actors/protocol.js";
+import type { Check, Operation } from "../../../../actors/transaction.js";
+import type { Held, StepPlan } from "../../../api/cluster/stepping.js";
+import { shownLocks, shownSubject, shownText, shownWhy } from "../../../encoding/user-keys.js";
 import type { PausableClock } from "./clock.js";
 import { messageText, recordText } from "./journal-text.js";
 import type { Loop } from "./loop.js";

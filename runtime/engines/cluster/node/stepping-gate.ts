@@ -5,10 +5,10 @@
  * failure detector. When a source goes down, what is held of it is lost, as in a network.
  */
 
-import type { Envelope, Message } from "../../actors/message.js";
-import type { Output } from "../../actors/protocol.js";
-import type { Address, Millis, NodeId } from "../../actors/transaction.js";
-import type { StepPlan } from "../api/stepping-api.js";
+import type { Envelope, Message } from "../../../../actors/message.js";
+import type { Output } from "../../../../actors/protocol.js";
+import type { Address, Millis, NodeId } from "../../../../actors/transaction.js";
+import type { StepPlan } from "../../../api/cluster/stepping.js";
 
 /**
  * A held message or commit, numbered within this incarnation of the node. `after`: the number of one that has to go

@@ -1,6 +1,6 @@
 /** Lists work that takes long, with how far it is. */
 
-import type { Task } from "../api/healing-api.js";
+import type { Task } from "../../../api/cluster/repair.js";
 
 export class Tasks {
   readonly #running = new Set<Task>();

@@ -1,11 +1,11 @@
 /** Filters the journal of a node for traces: a share of all transactions, with long values cut. */
 
-import { Hash } from "../../actors/hash.js";
-import type { Message } from "../../actors/message.js";
-import type { Event } from "../../actors/protocol.js";
-import type { LogRecord } from "../../actors/record.js";
-import type { Check, Operation, TxnId } from "../../actors/transaction.js";
-import type { JournalLine } from "../api/journal.js";
+import { Hash } from "../../../../actors/data/hash.js";
+import type { Message } from "../../../../actors/message.js";
+import type { Event } from "../../../../actors/protocol.js";
+import type { LogRecord } from "../../../../actors/record.js";
+import type { Check, Operation, TxnId } from "../../../../actors/transaction.js";
+import type { JournalLine } from "./journal.js";
 
 /**
  * `whole`: all lines as they are. `recorded`: all, after a standpoint. `share`: this part of all transactions, cut to

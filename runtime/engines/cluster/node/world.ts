@@ -1,9 +1,9 @@
 /** What the core of a node can see. */
 
-import type { World } from "../../actors/protocol.js";
-import type { Millis } from "../../actors/transaction.js";
-import type { Storage } from "../../storage/storage.js";
-import { misfit } from "../api/schema.js";
+import type { World } from "../../../../actors/protocol.js";
+import type { Millis } from "../../../../actors/transaction.js";
+import type { Storage } from "../../../../storage/storage.js";
+import { misfit } from "../../../validation/json-schema.js";
 import type { NodeContents } from "./node-contents.js";
 
 /** Inputs of the core in a turn: the time, the store, and the contents of files. */

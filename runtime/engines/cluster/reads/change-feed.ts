@@ -1,14 +1,14 @@
 /** Changes as programs see them: pages of events, each with its position. */
 
-import type { Change } from "../../actors/transaction.js";
-import type { Value } from "../api/api.js";
-import { BEGIN, positionIn, positionText } from "../api/position.js";
-import { shownKey } from "../api/shown.js";
-import { decodeValue } from "../api/value-text.js";
-import type { ChangesPage, ChangesQuery, WatchEvent } from "../api/watching-api.js";
-import { checkChanges } from "../api/watching-query.js";
+import type { Change } from "../../../../actors/transaction.js";
+import type { Value } from "../../../api/operations.js";
+import type { ChangesPage, ChangesQuery, WatchEvent } from "../../../api/watches.js";
+import { BEGIN, positionIn, positionText } from "../../../encoding/positions.js";
+import { shownKey } from "../../../encoding/user-keys.js";
+import { decodeValue } from "../../../encoding/values.js";
+import { checkChanges } from "../../../validation/watches.js";
+import type { Router, RouterOptions } from "../routing/router.js";
 import { type ChangeBatch, ChangeStream, sourceOf } from "./change-stream.js";
-import type { Router, RouterOptions } from "./router.js";
 
 export class Feed {
   readonly #cluster: string;

@@ -6,14 +6,14 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { isHiddenKey } from "../../actors/key-order.js";
-import type { Follow } from "../../actors/message.js";
-import { partitionPoint } from "../../actors/partition-point.js";
-import { COPIED } from "../../actors/positions.js";
-import type { Change, NodeId, Position } from "../../actors/transaction.js";
-import { AyesError, asAyesError } from "../api/errors.js";
-import { LIMITS } from "../api/limits.js";
-import type { FollowQuestion, Router, RouterOptions } from "./router.js";
+import { partitionPoint } from "../../../../actors/collections/partition-point.js";
+import { isHiddenKey } from "../../../../actors/data/key-order.js";
+import type { Follow } from "../../../../actors/message.js";
+import { COPIED } from "../../../../actors/positions.js";
+import type { Change, NodeId, Position } from "../../../../actors/transaction.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
+import { LIMITS } from "../../../api/limits.js";
+import type { FollowQuestion, Router, RouterOptions } from "../routing/router.js";
 
 const PATIENCE_MS = 5000;
 const PAUSE_MS = 50;

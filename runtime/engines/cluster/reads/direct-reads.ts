@@ -1,14 +1,14 @@
 /** Reads without a message: from the data of a replica that runs in a thread of the same program. */
 
-import type { Page } from "../../actors/message.js";
-import type { NodeId } from "../../actors/transaction.js";
-import { AyesError } from "../api/errors.js";
-import type { Snapshot } from "../api/reading-api.js";
-import type { CheckedRead } from "../api/requests.js";
-import { type ReadAnswer, readOf } from "../api/results.js";
+import type { Page } from "../../../../actors/message.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
+import type { Snapshot } from "../../../api/reads.js";
+import { type ReadAnswer, readOf } from "../../../encoding/results.js";
+import { type CheckedSnapshot, questionOf, snapshotOf } from "../../../validation/reads.js";
+import type { CheckedRead } from "../../../validation/requests.js";
+import type { ReadQuestion } from "../routing/router.js";
 import { type Readable, ReplicaView } from "./replica-view.js";
-import type { ReadQuestion } from "./router.js";
-import { type CheckedSnapshot, questionOf, snapshotOf } from "./snapshots.js";
 
 export class DirectReads {
   readonly #cluster: string;

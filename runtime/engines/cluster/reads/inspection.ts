@@ -1,14 +1,14 @@
 /** Shows the keys, locks and log of single nodes, over the control plane: it answers also while the protocol is blocked. */
 
-import type { LogRecord } from "../../actors/record.js";
-import type { NodeId, TxnId } from "../../actors/transaction.js";
-import type { Key, LockStatus } from "../api/api.js";
-import { AyesError } from "../api/errors.js";
-import { checkPrefix } from "../api/keys.js";
-import { checkLimit, checkNode } from "../api/requests.js";
-import { shownKey, shownLocks, shownRange, shownRecord } from "../api/shown.js";
+import type { LogRecord } from "../../../../actors/record.js";
+import type { NodeId, TxnId } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
+import type { Key, LockStatus } from "../../../api/operations.js";
+import { shownKey, shownLocks, shownRange, shownRecord } from "../../../encoding/user-keys.js";
+import { checkPrefix } from "../../../validation/keys.js";
+import { checkLimit, checkNode } from "../../../validation/requests.js";
 import type { Host } from "../node/hosts/host.js";
-import type { Supervisor } from "./supervisor.js";
+import type { Supervisor } from "../supervision/supervisor.js";
 
 export class Inspection {
   readonly #supervisor: Supervisor;

@@ -1,10 +1,10 @@
 /** Reads a range of rows page by page, undecided ones when they are decided. */
 
-import { afterKey } from "../../actors/key-order.js";
-import type { Page } from "../../actors/message.js";
-import type { KeyRange, Millis, Position } from "../../actors/transaction.js";
-import type { ReadAnswer } from "../api/results.js";
-import type { ReadQuestion } from "./router.js";
+import { afterKey } from "../../../../actors/data/key-order.js";
+import type { Page } from "../../../../actors/message.js";
+import type { KeyRange, Millis, Position } from "../../../../actors/transaction.js";
+import type { ReadAnswer } from "../../../encoding/results.js";
+import type { ReadQuestion } from "../routing/router.js";
 
 export type Ask = (question: ReadQuestion) => Promise<ReadAnswer>;
 type RowPage = Pick<Page, "entries" | "more"> & { position: Position | undefined };

@@ -4,20 +4,20 @@
  */
 
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { countIn } from "../../actors/key-order.js";
-import type { KeyRange, NodeId } from "../../actors/transaction.js";
-import type { Key } from "../api/api.js";
-import { AyesError, asAyesError, type Why } from "../api/errors.js";
-import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reading-api.js";
-import { checkReadOptions } from "../api/requests.js";
-import type { ReadAnswer } from "../api/results.js";
-import type { SharedCluster } from "../api/sharing-api.js";
+import { countIn } from "../../../../actors/data/key-order.js";
+import type { KeyRange, NodeId } from "../../../../actors/transaction.js";
+import type { SharedCluster } from "../../../api/cluster/sharing.js";
+import { AyesError, asAyesError, type Why } from "../../../api/errors.js";
+import type { Key } from "../../../api/operations.js";
+import type { ReadOptions, Snapshot, SnapshotQuery } from "../../../api/reads.js";
+import type { ReadAnswer } from "../../../encoding/results.js";
+import { checkScan, checkSnapshot, snapshotOf } from "../../../validation/reads.js";
+import { checkReadOptions } from "../../../validation/requests.js";
 import type { StartHost } from "../node/hosts/host.js";
 import { Signals } from "../node/signals.js";
+import type { ReadQuestion } from "../routing/router.js";
 import { DirectReads } from "./direct-reads.js";
 import type { Readable } from "./replica-view.js";
-import type { ReadQuestion } from "./router.js";
-import { checkScan, checkSnapshot, snapshotOf } from "./snapshots.js";
 
 export type SharedRequest = { request: number; query: SnapshotQuery; options: ReadOptions | undefined };
 

@@ -1,6 +1,6 @@
 /** Makes transactions wait for a moment while the cluster changes its members. */
 
-import type { Millis } from "../../actors/transaction.js";
+import type { Millis } from "../../../../actors/transaction.js";
 
 /** Transactions that may wait. More are refused at once. */
 const MOST = 10_000;

@@ -4,12 +4,12 @@
  * has ended.
  */
 
-import type { Ack, Decide, Inquire } from "../../actors/message.js";
-import type { Millis, NodeId, Position, TxnId } from "../../actors/transaction.js";
-import { type Counted, decisionAt } from "../../actors/two-phase/vote-count.js";
-import type { Claim } from "../api/decisions-api.js";
-import { AyesError } from "../api/errors.js";
-import type { Ending } from "../api/participant-api.js";
+import type { Ack, Decide, Inquire } from "../../../../actors/message.js";
+import type { Millis, NodeId, Position, TxnId } from "../../../../actors/transaction.js";
+import { type Counted, decisionAt } from "../../../../actors/two-phase/vote-count.js";
+import type { Claim } from "../../../api/decisions.js";
+import { AyesError } from "../../../api/errors.js";
+import type { Ending } from "../../../api/participants.js";
 import type { End } from "./vote-counter.js";
 
 /** `store`: its name in the program that has begun. */

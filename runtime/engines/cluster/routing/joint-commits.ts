@@ -1,14 +1,14 @@
 /** Commits several transactions by one promise (JOINT1). The rules are in `actors/two-phase/joint-ballot.ts`. */
 
-import { isTimeOrdered } from "../../actors/forgotten-ids.js";
-import { isHiddenKey, isOwnKey } from "../../actors/key-order.js";
-import type { Ask, OutcomeReport } from "../../actors/message.js";
-import type { Key, Millis, NodeId, TxnId, Why } from "../../actors/transaction.js";
-import { jointOf, standingOf } from "../../actors/two-phase/vote-count.js";
-import type { Result } from "../api/api.js";
-import { Bounded } from "../api/bounded.js";
-import { newId } from "../api/ids.js";
-import type { Commits, Ending } from "../contention/addition-line.js";
+import { isHiddenKey, isOwnKey } from "../../../../actors/data/key-order.js";
+import { isTimeOrdered } from "../../../../actors/forgotten-ids.js";
+import type { Ask, OutcomeReport } from "../../../../actors/message.js";
+import type { Key, Millis, NodeId, TxnId, Why } from "../../../../actors/transaction.js";
+import { jointOf, standingOf } from "../../../../actors/two-phase/vote-count.js";
+import type { Result } from "../../../api/operations.js";
+import { newId } from "../../../encoding/ids.js";
+import { Bounded } from "../../../support/bounded-map.js";
+import type { Commits, Ending } from "../key-queues/additions.js";
 import type { Clock } from "../node/clock.js";
 import type { Demand, RouterOptions } from "./router.js";
 import type { End, VoteCounter } from "./vote-counter.js";

@@ -3,8 +3,8 @@
  * event loop leave as one envelope for each node.
  */
 
-import type { Message } from "../../actors/message.js";
-import type { NodeId } from "../../actors/transaction.js";
+import type { Message } from "../../../../actors/message.js";
+import type { NodeId } from "../../../../actors/transaction.js";
 import type { Transport } from "../node/transport/transport.js";
 
 export type OutboxOptions = { address: string; epoch: number; transport: Transport };

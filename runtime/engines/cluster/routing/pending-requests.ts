@@ -1,8 +1,8 @@
 /** The questions of clients that nodes have not answered yet, each with a number and a time limit. */
 
-import type { Answer } from "../../actors/message.js";
-import { PassingMap } from "../../actors/passing-map.js";
-import type { Millis, NodeId } from "../../actors/transaction.js";
+import { PassingMap } from "../../../../actors/collections/passing-map.js";
+import type { Answer } from "../../../../actors/message.js";
+import type { Millis, NodeId } from "../../../../actors/transaction.js";
 import type { Responders } from "./outbox.js";
 
 /**

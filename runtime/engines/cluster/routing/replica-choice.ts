@@ -1,10 +1,10 @@
 /** Asks one replica, and also another one when that is down or silent, unless it was named. The first answer counts. */
 
-import type { Answer, Follow, Message, Read } from "../../actors/message.js";
-import type { Millis, NodeId } from "../../actors/transaction.js";
-import { AyesError } from "../api/errors.js";
-import type { Handlers, OpenQuestions } from "./open-questions.js";
+import type { Answer, Follow, Message, Read } from "../../../../actors/message.js";
+import type { Millis, NodeId } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
 import type { Responders } from "./outbox.js";
+import type { Handlers, OpenQuestions } from "./pending-requests.js";
 
 type Unnumbered = Omit<Read, "request"> | Omit<Follow, "request">;
 

@@ -10,25 +10,41 @@ import type {
   OutcomeReport,
   Read,
   Values,
-} from "../../actors/message.js";
-import type { Millis, NodeId, Position, ProtocolName, TransactionStatus, TxnId } from "../../actors/transaction.js";
-import { unavailable } from "../../actors/two-phase/coordinator-state.js";
-import type { Counted } from "../../actors/two-phase/vote-count.js";
-import type { OutcomeAnswer, Result } from "../api/api.js";
-import type { Membership } from "../api/config.js";
-import { AyesError } from "../api/errors.js";
-import { answerOf, isDown, notBegun, positionOf, type ReadAnswer, readOf, refuse, resultOf } from "../api/results.js";
-import { AdditionLine } from "../contention/addition-line.js";
-import type { HotKeys } from "../contention/hot-keys.js";
+} from "../../../../actors/message.js";
+import type {
+  Millis,
+  NodeId,
+  Position,
+  ProtocolName,
+  TransactionStatus,
+  TxnId,
+} from "../../../../actors/transaction.js";
+import { unavailable } from "../../../../actors/two-phase/coordinator-state.js";
+import type { Counted } from "../../../../actors/two-phase/vote-count.js";
+import { AyesError } from "../../../api/errors.js";
+import type { OutcomeAnswer, Result } from "../../../api/operations.js";
+import {
+  answerOf,
+  isDown,
+  notBegun,
+  positionOf,
+  type ReadAnswer,
+  readOf,
+  refuse,
+  resultOf,
+} from "../../../encoding/results.js";
+import type { HotKeys } from "../../hot-keys.js";
+import type { Membership } from "../data-folder/cluster-file.js";
+import { AdditionLine } from "../key-queues/additions.js";
 import type { Clock } from "../node/clock.js";
 import { DiskLag } from "../node/slow-disks.js";
 import type { Transport } from "../node/transport/transport.js";
 import { Coordinators } from "./coordinators.js";
+import type { StoreClaims } from "./database-decisions.js";
 import { type Joinable, jointCommits } from "./joint-commits.js";
-import { type Handlers, OpenQuestions } from "./open-questions.js";
 import { Outbox, Responders } from "./outbox.js";
-import { Replicas } from "./replicas.js";
-import type { StoreClaims } from "./store-claims.js";
+import { type Handlers, OpenQuestions } from "./pending-requests.js";
+import { Replicas } from "./replica-choice.js";
 import { type End, VoteCounter } from "./vote-counter.js";
 
 export type RouterOptions = {

@@ -3,10 +3,10 @@
  * rules are in `actors/two-phase/by-votes.ts`.
  */
 
-import type { Decide, Message, OutcomeReport, Unfit, VoteReport } from "../../actors/message.js";
-import { PassingMap } from "../../actors/passing-map.js";
-import type { Millis, NodeId, TxnId, Why } from "../../actors/transaction.js";
-import { unavailable } from "../../actors/two-phase/coordinator-state.js";
+import { PassingMap } from "../../../../actors/collections/passing-map.js";
+import type { Decide, Message, OutcomeReport, Unfit, VoteReport } from "../../../../actors/message.js";
+import type { Millis, NodeId, TxnId, Why } from "../../../../actors/transaction.js";
+import { unavailable } from "../../../../actors/two-phase/coordinator-state.js";
 import {
   type Count,
   type Counted,
@@ -14,8 +14,8 @@ import {
   decisionOf,
   isComplete,
   requestOf,
-} from "../../actors/two-phase/vote-count.js";
-import { Buckets } from "../api/buckets.js";
+} from "../../../../actors/two-phase/vote-count.js";
+import { Buckets } from "../../../diagnostics/histogram.js";
 import type { Clock } from "../node/clock.js";
 
 /** How a transaction ended; undefined if nobody has said so in time. Where a store decides, a commit says only that all have promised. */

@@ -1,6 +1,6 @@
 /** Advice for an operator whose node does not come back by itself. Following it must never lose what was committed. */
 
-import type { NodeId } from "../../actors/transaction.js";
+import type { NodeId } from "../../../../actors/transaction.js";
 
 export type Helpers = {
   /** Whether another replica has all data. */

@@ -1,11 +1,11 @@
 /** A node as its supervisor knows it: its state, and who waits for a change of it. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeId } from "../../actors/transaction.js";
-import type { NodeState } from "../api/api.js";
-import type { ErrorCode } from "../api/error-table.js";
-import type { CrashPoint } from "../api/faults.js";
-import type { Life } from "../api/tracing-api.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { CrashPoint } from "../../../api/cluster/crash-points.js";
+import type { Life } from "../../../api/cluster/tracing.js";
+import type { ErrorCode } from "../../../api/error-codes.js";
+import type { NodeState } from "../../../api/operations.js";
 import type { Host } from "../node/hosts/host.js";
 import type { NodeSpec } from "../node/node-spec.js";
 import type { TraceFilter } from "../node/trace-filter.js";

@@ -1,13 +1,13 @@
 /** Injects faults into a running cluster: nodes that crash or pause, links that lose or delay messages. */
 
-import type { NodeId } from "../../actors/transaction.js";
-import { REGISTER } from "../../actors/two-phase/register.js";
-import type { Shape } from "../api/config.js";
-import type { Disturbing, LinkStatus } from "../api/disturbing-api.js";
-import { AyesError } from "../api/errors.js";
-import type { CrashPlan } from "../api/faults.js";
-import { describe } from "../api/json-shape.js";
-import { checkNode, checkPlanFor } from "../api/requests.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { REGISTER } from "../../../../actors/two-phase/register.js";
+import type { CrashPlan } from "../../../api/cluster/crash-points.js";
+import type { Disturbing, LinkStatus } from "../../../api/cluster/fault-injection.js";
+import { AyesError } from "../../../api/errors.js";
+import { describe } from "../../../support/json-shape.js";
+import { checkNode, checkPlanFor } from "../../../validation/requests.js";
+import type { Shape } from "../data-folder/cluster-file.js";
 import type { Host } from "../node/hosts/host.js";
 import type { LinkFaults } from "../node/transport/transport.js";
 import type { Supervisor } from "./supervisor.js";

@@ -1,7 +1,7 @@
 /** Decides about a node that has ended: it is started again after a while, held down, or given up. */
 
-import type { Millis } from "../../actors/transaction.js";
-import { DAMAGES, type ErrorCode } from "../api/error-table.js";
+import type { Millis } from "../../../../actors/transaction.js";
+import { DAMAGES, type ErrorCode } from "../../../api/error-codes.js";
 
 export type Death = {
   code: ErrorCode | undefined;

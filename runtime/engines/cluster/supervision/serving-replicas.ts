@@ -4,9 +4,9 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { MembershipStatus } from "../../actors/membership/view.js";
-import type { NodeId } from "../../actors/transaction.js";
-import { AyesError } from "../api/errors.js";
+import type { MembershipStatus } from "../../../../actors/membership/view.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
 import type { NodeReport } from "../node/control.js";
 import type { Examiner } from "../node/examiner/examiner.js";
 import { targetOf } from "../node/node-spec.js";

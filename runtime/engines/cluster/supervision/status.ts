@@ -1,16 +1,16 @@
 /** The status of a running cluster: its nodes, and every transaction in doubt with the nodes that it waits for. */
 
-import type { InDoubt } from "../../actors/doubt.js";
-import { ALWAYS } from "../../actors/validator.js";
-import type { InDoubtStatus, NodeStatus, Status } from "../api/api.js";
-import { isIrreplaceable, roleOf, type Shape } from "../api/config.js";
-import { LOST_DATA } from "../api/error-table.js";
-import { shownLocks } from "../api/shown.js";
+import type { InDoubt } from "../../../../actors/doubt.js";
+import { ALWAYS } from "../../../../actors/validator.js";
+import { LOST_DATA } from "../../../api/error-codes.js";
+import type { InDoubtStatus, NodeStatus, Status } from "../../../api/operations.js";
+import { shownLocks } from "../../../encoding/user-keys.js";
+import { isIrreplaceable, roleOf, type Shape } from "../data-folder/cluster-file.js";
 import { ANSWER_MS, type NodeReport } from "../node/control.js";
 import type { Host } from "../node/hosts/host.js";
 import { ADVICE_FOR_RIGHTS, adviceFor, adviceForCoordinator } from "./advice.js";
 import type { Child } from "./child.js";
-import { isServing, waitText } from "./serving.js";
+import { isServing, waitText } from "./serving-replicas.js";
 
 /** Asks every node that is up. One that does not answer has no details, nor has any with `isBrief`. */
 export async function statusOf(

@@ -3,10 +3,10 @@
  * comes.
  */
 
-import type { NodeId } from "../../actors/transaction.js";
-import { AyesError } from "../api/errors.js";
-import { checkHeldId, checkStepPlan } from "../api/requests.js";
-import type { Held, HeldList, StepPlan } from "../api/stepping-api.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { Held, HeldList, StepPlan } from "../../../api/cluster/stepping.js";
+import { AyesError } from "../../../api/errors.js";
+import { checkHeldId, checkStepPlan } from "../../../validation/requests.js";
 import type { PausableClock } from "../node/clock.js";
 import type { HeldAtNode } from "../node/stepper.js";
 import type { Supervisor } from "./supervisor.js";

@@ -1,10 +1,10 @@
 /** Turns steps of a store into lines of a journal, so that it has its lane in traces like a node. */
 
-import type { Message, Prepare } from "../../actors/message.js";
-import type { TxnId } from "../../actors/transaction.js";
-import type { StoreStep } from "../api/decisions-api.js";
-import type { JournalLine } from "../api/journal.js";
-import { laneOf } from "./store-reports.js";
+import type { Message, Prepare } from "../../../../actors/message.js";
+import type { TxnId } from "../../../../actors/transaction.js";
+import type { StoreStep } from "../../../api/decisions.js";
+import { laneOf } from "../../../participants/recovery/reports.js";
+import type { JournalLine } from "../node/journal.js";
 
 /** The sender of all questions to stores: the program, which is a client of the cluster. */
 const PROGRAM = "program";

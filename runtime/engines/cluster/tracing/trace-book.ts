@@ -1,14 +1,14 @@
 /** Keeps the steps of the latest transactions, and shows each of them as a trace. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Message } from "../../actors/message.js";
-import type { Append, LogRecord } from "../../actors/record.js";
-import type { Millis, NodeId, TxnId } from "../../actors/transaction.js";
-import { AyesError } from "../api/errors.js";
-import type { JournalLine } from "../api/journal.js";
-import { textOf } from "../api/recording.js";
-import type { Life, Step, Trace, TraceQuery, TraceSummary } from "../api/tracing-api.js";
-import { checkId } from "../api/validation.js";
+import type { Message } from "../../../../actors/message.js";
+import type { Append, LogRecord } from "../../../../actors/record.js";
+import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
+import { textOf } from "../../../api/cluster/recording.js";
+import type { Life, Step, Trace, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
+import { AyesError } from "../../../api/errors.js";
+import { checkId } from "../../../validation/transactions.js";
+import type { JournalLine } from "../node/journal.js";
 import { cutLine, partOf, subjectsOf } from "../node/trace-filter.js";
 import { livesIn, TraceFile } from "./trace-file.js";
 import { findTraces, provenStep, summaryOf } from "./trace-summary.js";

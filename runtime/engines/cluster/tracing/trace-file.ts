@@ -4,10 +4,10 @@
  */
 
 import { join } from "node:path";
-import type { NodeId, TxnId } from "../../actors/transaction.js";
-import { dataIn, textOf } from "../api/recording.js";
-import type { Life, Step } from "../api/tracing-api.js";
-import { RollingFile } from "./rolling-file.js";
+import type { NodeId, TxnId } from "../../../../actors/transaction.js";
+import { dataIn, textOf } from "../../../api/cluster/recording.js";
+import type { Life, Step } from "../../../api/cluster/tracing.js";
+import { RollingFile } from "../data-folder/rolling-file.js";
 
 export type TraceEntry = { txn: TxnId; step: Step } | { life: Life };
 

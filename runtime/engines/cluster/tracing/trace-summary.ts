@@ -1,13 +1,13 @@
 /** Sums up traced transactions by their steps, whether these come from the journal, a recording or logs. */
 
-import type { Message, OutcomeReport } from "../../actors/message.js";
-import { type LogRecord, wayOf } from "../../actors/record.js";
-import type { Key, Millis, NodeId, Outcome, ProtocolName, TxnId, Way, Why } from "../../actors/transaction.js";
-import { isTurnedAway, shownLocks, shownWhy } from "../api/shown.js";
-import { checkTraceQuery, fitsTraceQuery } from "../api/trace-query.js";
-import type { Step, TraceQuery, TraceSummary } from "../api/tracing-api.js";
+import type { Message, OutcomeReport } from "../../../../actors/message.js";
+import { type LogRecord, wayOf } from "../../../../actors/record.js";
+import type { Key, Millis, NodeId, Outcome, ProtocolName, TxnId, Way, Why } from "../../../../actors/transaction.js";
+import type { Step, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
+import { isTurnedAway, shownLocks, shownWhy } from "../../../encoding/user-keys.js";
+import { isStoreLane } from "../../../participants/recovery/reports.js";
+import { checkTraceQuery, fitsTraceQuery } from "../../../validation/traces.js";
 import { cutLine } from "../node/trace-filter.js";
-import { isStoreLane } from "./store-reports.js";
 
 type Findings = {
   protocol: ProtocolName | undefined;

@@ -5,18 +5,18 @@
  * becomes a no shortly before the coordinator gives up, so that the client is told the reason.
  */
 
-import type { Consider, VerdictReport } from "../../actors/message.js";
-import { PassingMap } from "../../actors/passing-map.js";
-import type { Millis, NodeId, TxnId } from "../../actors/transaction.js";
-import { type Validator, validatorText } from "../../actors/validator.js";
-import type { Ballot, Cast } from "../api/ballot-api.js";
-import { Bounded } from "../api/bounded.js";
-import { AyesError } from "../api/errors.js";
-import { proposalOf } from "../api/proposal.js";
-import { checkFlag, checkReason } from "../api/requests.js";
-import { checkId } from "../api/validation.js";
-import { checkVoter } from "../api/validator-rules.js";
+import { PassingMap } from "../../../../actors/collections/passing-map.js";
+import type { Consider, VerdictReport } from "../../../../actors/message.js";
+import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
+import { type Validator, validatorText } from "../../../../actors/validator.js";
+import type { Ballot, Cast } from "../../../api/cluster/ballots.js";
+import { AyesError } from "../../../api/errors.js";
+import { Bounded } from "../../../support/bounded-map.js";
+import { checkFlag, checkReason } from "../../../validation/requests.js";
+import { checkId } from "../../../validation/transactions.js";
+import { checkVoter } from "../../../validation/validators.js";
 import { type Clock, dateBy } from "../node/clock.js";
+import { proposalOf } from "./proposal.js";
 
 export type BallotBoxOptions = {
   shape: { coordinators: readonly NodeId[]; replicas: readonly NodeId[] };

@@ -9,17 +9,21 @@ import {
   LOOKED,
   type Objection,
   Violators,
-} from "../../actors/constraints.js";
-import { prefixRange } from "../../actors/key-order.js";
-import type { Check, ClientOperation, Entry, Position } from "../../actors/transaction.js";
-import type { Key, Result } from "../api/api.js";
+} from "../../../../actors/data/constraints.js";
+import { prefixRange } from "../../../../actors/data/key-order.js";
+import type { Check, ClientOperation, Entry, Position } from "../../../../actors/transaction.js";
 import type {
   ChangeOptions,
   Constraining,
   Constraint,
   ConstraintKind,
   ConstraintRules,
-} from "../api/constraint-api.js";
+} from "../../../api/cluster/constraints.js";
+import { AyesError } from "../../../api/errors.js";
+import { DEFAULT_DEADLINE_MS } from "../../../api/limits.js";
+import type { Key, Result } from "../../../api/operations.js";
+import { newId } from "../../../encoding/ids.js";
+import { shownWhy } from "../../../encoding/user-keys.js";
 import {
   type CheckedChange,
   checkChangeOptions,
@@ -28,15 +32,11 @@ import {
   checkRules,
   grouped,
   operationsFor,
-} from "../api/constraint-rules.js";
-import { AyesError } from "../api/errors.js";
-import { newId } from "../api/ids.js";
-import { checkPrefix } from "../api/keys.js";
-import { DEFAULT_DEADLINE_MS } from "../api/limits.js";
-import { misfit } from "../api/schema.js";
-import { shownWhy } from "../api/shown.js";
-import type { CheckedTransaction } from "../api/validation.js";
-import { type Ask, rowPages } from "./row-pages.js";
+} from "../../../validation/constraints.js";
+import { misfit } from "../../../validation/json-schema.js";
+import { checkPrefix } from "../../../validation/keys.js";
+import type { CheckedTransaction } from "../../../validation/transactions.js";
+import { type Ask, rowPages } from "../reads/row-pages.js";
 
 const PAGE = 1000;
 /** Keys that a new rule is compared with at once. */

@@ -1,12 +1,12 @@
 /** Shows a transaction before a vote to a validator, as a program would write it. */
 
-import { isOwnKey } from "../../actors/key-order.js";
-import type { Consider } from "../../actors/message.js";
-import type { NodeId } from "../../actors/transaction.js";
-import type { Check, Operation, Proposal, Value } from "./api.js";
-import { shownFileCheck, shownOperation } from "./file-operations.js";
-import { shownEntry, shownRange } from "./shown.js";
-import { decodeValue } from "./value-text.js";
+import { isOwnKey } from "../../../../actors/data/key-order.js";
+import type { Consider } from "../../../../actors/message.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { Check, Operation, Proposal, Value } from "../../../api/operations.js";
+import { shownEntry, shownRange } from "../../../encoding/user-keys.js";
+import { decodeValue } from "../../../encoding/values.js";
+import { shownFileCheck, shownOperation } from "../../../validation/file-operations.js";
 
 /** Leaves out rows of the cluster's own. */
 export function proposalOf({ txn, operations, checks }: Consider, node: NodeId): Proposal {

@@ -1,22 +1,22 @@
 /** Sets the rules for the votes of each node: rules that outlive the program, functions of the program, and people. */
 
 import { join } from "node:path";
-import type { Consider, Lapsed, VerdictReport } from "../../actors/message.js";
-import type { NodeId } from "../../actors/transaction.js";
-import { ALWAYS, succeed, type Validator } from "../../actors/validator.js";
-import { sealText, unsealText } from "../../storage/codec.js";
-import { readText } from "../../storage/guard.js";
-import type { ValidatorFunction } from "../api/api.js";
-import { type Shape, writeBeside } from "../api/config.js";
-import { AyesError } from "../api/errors.js";
-import { describe } from "../api/json-shape.js";
-import { LIMITS } from "../api/limits.js";
-import { proposalOf } from "../api/proposal.js";
-import { messageOf, truncate } from "../api/thrown.js";
-import { checkRule, checkVoter } from "../api/validator-rules.js";
+import type { Consider, Lapsed, VerdictReport } from "../../../../actors/message.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { ALWAYS, succeed, type Validator } from "../../../../actors/validator.js";
+import { sealText, unsealText } from "../../../../storage/codec.js";
+import { readText } from "../../../../storage/guard.js";
+import { AyesError } from "../../../api/errors.js";
+import { LIMITS } from "../../../api/limits.js";
+import type { ValidatorFunction } from "../../../api/operations.js";
+import { describe } from "../../../support/json-shape.js";
+import { messageOf, truncate } from "../../../support/thrown-values.js";
+import { checkRule, checkVoter } from "../../../validation/validators.js";
+import { type Shape, writeBeside } from "../data-folder/cluster-file.js";
 import type { Clock } from "../node/clock.js";
+import type { Supervisor } from "../supervision/supervisor.js";
 import { BallotBox } from "./ballot-box.js";
-import type { Supervisor } from "./supervisor.js";
+import { proposalOf } from "./proposal.js";
 
 export type ValidatorsOptions = {
   folder: string;

@@ -1,7 +1,7 @@
 /** Addresses of etcd clusters: `etcd://10.0.0.1:2379,10.0.0.2:2379/shop`, or `etcds://` for TLS. */
 
-import { AyesError } from "../api/errors.js";
-import { isLoopback } from "../api/loopback.js";
+import { AyesError } from "../../../api/errors.js";
+import { isLoopback } from "../../../support/loopback.js";
 
 export type EtcdAddress = {
   /** The URLs of its members. */

@@ -2,7 +2,7 @@
 
 import { type EtcdAddress, etcdAddress } from "./address.js";
 import { type AskOptions, EtcdGateway, type GatewayOptions } from "./gateway.js";
-import { type Action, type Condition, type Found, Wording } from "./wording.js";
+import { type Action, type Condition, type Found, Wording } from "./messages.js";
 
 /** Whether the conditions held, and what the actions have found, in their order. */
 export type Answer = { held: boolean; revision: number; found: Found[] };

@@ -4,10 +4,10 @@ import type { IncomingMessage } from "node:http";
 import type { Interface } from "node:readline";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { AyesError } from "../api/errors.js";
+import { AyesError } from "../../../api/errors.js";
 import type { EtcdClient } from "./client.js";
 import { answerIn } from "./failures.js";
-import type { EtcdEntry, WireEntry } from "./wording.js";
+import type { EtcdEntry, WireEntry } from "./messages.js";
 
 /** `isDeleted`: then `changed` is when that was, and there is no value. */
 export type EtcdEvent = EtcdEntry & { isDeleted: boolean };

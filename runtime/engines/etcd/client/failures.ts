@@ -3,8 +3,8 @@
  * a proof that nothing was written. All else may come after the write: a balancer's page, a cut answer, a stopped server.
  */
 
-import type { ErrorCode } from "../api/error-table.js";
-import { AyesError } from "../api/errors.js";
+import type { ErrorCode } from "../../../api/error-codes.js";
+import { AyesError } from "../../../api/errors.js";
 
 export type Failure = {
   error: AyesError;

@@ -1,11 +1,11 @@
 /** Turns results, errors and values into HTTP answers: statuses come from the error table, bytes become base64. */
 
-import type { OutcomeAnswer, Result, Value } from "../../api/api.js";
-import type { Ballot } from "../../api/ballot-api.js";
-import { ERRORS, type ErrorCode } from "../../api/error-table.js";
-import { AyesError, nextAfter, type Why } from "../../api/errors.js";
-import type { ReadResult } from "../../api/reading-api.js";
-import type { WatchEvent } from "../../api/watching-api.js";
+import type { Ballot } from "../../../api/cluster/ballots.js";
+import { ERRORS, type ErrorCode } from "../../../api/error-codes.js";
+import { AyesError, nextAfter, type Why } from "../../../api/errors.js";
+import type { OutcomeAnswer, Result, Value } from "../../../api/operations.js";
+import type { ReadResult } from "../../../api/reads.js";
+import type { WatchEvent } from "../../../api/watches.js";
 
 export type Answer = { status: number; body: object; headers?: Record<string, string> };
 

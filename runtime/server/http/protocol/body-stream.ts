@@ -1,7 +1,7 @@
 /** Streams request bodies, as fast as they are read, from clients that must not fall silent. */
 
 import type { HttpBindings } from "@hono/node-server";
-import { AyesError } from "../../api/errors.js";
+import { AyesError } from "../../../api/errors.js";
 import { HttpError } from "./answers.js";
 
 /** A client must send this much in each `patienceMs`. */

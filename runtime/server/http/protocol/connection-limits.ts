@@ -3,9 +3,9 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { AyesError } from "../../api/errors.js";
-import { describe } from "../../api/json-shape.js";
-import { requireFields, requireObject } from "../../api/validation.js";
+import { AyesError } from "../../../api/errors.js";
+import { describe } from "../../../support/json-shape.js";
+import { requireFields, requireObject } from "../../../validation/transactions.js";
 
 export type Limits = {
   /** Connections: 20,000, but no more than three quarters of the files that this process may have open, and 100 less. */

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
-import { isLoopback } from "../../api/loopback.js";
+import { isLoopback } from "../../../support/loopback.js";
 
 /** Why a request is turned away. */
 export type Refusal = { status: number; message: string; next: string };

@@ -4,7 +4,7 @@
  */
 
 import type { Writable } from "node:stream";
-import { AyesError } from "../../api/errors.js";
+import { AyesError } from "../../../api/errors.js";
 
 /** For all clients of this process together. */
 export const MEMORY_BYTES = 256 * 1024 * 1024;

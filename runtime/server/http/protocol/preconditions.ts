@@ -4,8 +4,8 @@
  */
 
 import type { IncomingHttpHeaders } from "node:http";
-import { AyesError } from "../../api/errors.js";
-import type { FileCheck, FileStat } from "../../api/files-api.js";
+import { AyesError } from "../../../api/errors.js";
+import type { FileCheck, FileStat } from "../../../api/files.js";
 import { HttpError } from "./answers.js";
 
 /** Tags in a header; `*` is any file. */

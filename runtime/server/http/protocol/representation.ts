@@ -1,7 +1,7 @@
 /** Decides which bytes of a file are sent, and their headers. */
 
 import type { IncomingHttpHeaders } from "node:http";
-import type { FileStat } from "../../api/files-api.js";
+import type { FileStat } from "../../../api/files.js";
 import { HttpError } from "./answers.js";
 import { isKnown, isSameFor, preconditionsIn, tagOf } from "./preconditions.js";
 

@@ -2,11 +2,11 @@
 
 import type { HttpBindings } from "@hono/node-server";
 import type { Context } from "hono";
-import type { Key, TransactOptions } from "../../api/api.js";
-import { AyesError } from "../../api/errors.js";
-import type { ReadOptions } from "../../api/reading-api.js";
-import { checkReadOptions } from "../../api/requests.js";
-import { checkDeadline, checkId, checkProtocol, requireObject } from "../../api/validation.js";
+import { AyesError } from "../../../api/errors.js";
+import type { Key, TransactOptions } from "../../../api/operations.js";
+import type { ReadOptions } from "../../../api/reads.js";
+import { checkReadOptions } from "../../../validation/requests.js";
+import { checkDeadline, checkId, checkProtocol, requireObject } from "../../../validation/transactions.js";
 import { BODY_BYTES, parseJson, parseText, readBody } from "./body.js";
 
 /** A request as Node's HTTP server sees it, within the framework. */

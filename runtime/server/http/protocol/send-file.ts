@@ -3,8 +3,8 @@
 import { pipeline } from "node:stream/promises";
 import type { HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
-import type { FileTraffic, OpenFile } from "../../api/files-api.js";
-import { readingOf } from "../../verbs/reading.js";
+import type { FileTraffic, OpenFile } from "../../../api/files.js";
+import { readingOf } from "../../../transactions/files/reading.js";
 import type { Representation } from "./representation.js";
 
 /** How often the file is touched: one that is not read for a minute is closed, and a slow client may take longer. */

@@ -1,8 +1,8 @@
 /** Reads size, type and digest from the headers of an upload. What cannot be kept or compared is refused. */
 
 import type { IncomingHttpHeaders } from "node:http";
-import { AyesError } from "../../api/errors.js";
-import { checkType } from "../../api/file-operations.js";
+import { AyesError } from "../../../api/errors.js";
+import { checkType } from "../../../validation/file-operations.js";
 import { HttpError } from "./answers.js";
 
 export type Declared = { size?: number; digest?: string; type?: string };

@@ -2,12 +2,12 @@
 
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
 import { z } from "@hono/zod-openapi";
-import { checkNode } from "../../../api/requests.js";
-import { ok } from "../answers.js";
-import { type Request, readObject } from "../request.js";
+import { checkNode } from "../../../validation/requests.js";
+import { ok } from "../protocol/answers.js";
+import { type Request, readObject } from "../protocol/request.js";
+import { sendPieces } from "../protocol/send-file.js";
 import type { Route } from "../route.js";
 import { BAD, json, Problem } from "../schemas.js";
-import { sendPieces } from "../send-file.js";
 
 const Compacted = z
   .object({

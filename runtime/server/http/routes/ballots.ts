@@ -2,10 +2,10 @@
 
 import { z } from "@hono/zod-openapi";
 import { AyesError } from "../../../api/errors.js";
-import { describe } from "../../../api/json-shape.js";
 import { LIMITS } from "../../../api/limits.js";
-import { ballotBody, ok } from "../answers.js";
-import { queryOf, readObject } from "../request.js";
+import { describe } from "../../../support/json-shape.js";
+import { ballotBody, ok } from "../protocol/answers.js";
+import { queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { BAD, Check, Id, json, NOT_JSON, Operation, Problem } from "../schemas.js";
 

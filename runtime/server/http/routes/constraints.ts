@@ -1,13 +1,18 @@
 /** Routes for constraints on the keys with a prefix. */
 
 import { z } from "@hono/zod-openapi";
-import { VALUE_TYPES } from "../../../../actors/value-rules.js";
-import type { Key } from "../../../api/api.js";
-import type { ChangeOptions } from "../../../api/constraint-api.js";
-import { checkChangeOptions, checkConstraint, checkKinds, checkRequiredPrefix } from "../../../api/constraint-rules.js";
+import { VALUE_TYPES } from "../../../../actors/data/value-rules.js";
+import type { ChangeOptions } from "../../../api/cluster/constraints.js";
 import { inUnits, LIMITS } from "../../../api/limits.js";
-import { answerToResult, ok } from "../answers.js";
-import { jsonName, keysIn, numberOf, queryOf, readObject } from "../request.js";
+import type { Key } from "../../../api/operations.js";
+import {
+  checkChangeOptions,
+  checkConstraint,
+  checkKinds,
+  checkRequiredPrefix,
+} from "../../../validation/constraints.js";
+import { answerToResult, ok } from "../protocol/answers.js";
+import { jsonName, keysIn, numberOf, queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import {
   BAD,

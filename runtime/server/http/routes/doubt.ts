@@ -1,10 +1,10 @@
 /** Routes for transactions in doubt: what they are, and what a person forces. */
 
 import { z } from "@hono/zod-openapi";
-import type { Order, ResolveOptions } from "../../../api/doubt-api.js";
+import type { Order, ResolveOptions } from "../../../api/in-doubt.js";
 import { LIMITS } from "../../../api/limits.js";
-import { ok } from "../answers.js";
-import { queryOf, readObject } from "../request.js";
+import { ok } from "../protocol/answers.js";
+import { queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { BAD, Id, IdPath, json, Key, NOT_JSON, Problem } from "../schemas.js";
 

@@ -2,8 +2,8 @@
 
 import { z } from "@hono/zod-openapi";
 import { requireRole } from "../../access/rights.js";
-import { ok } from "../answers.js";
-import { readObject } from "../request.js";
+import { ok } from "../protocol/answers.js";
+import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { Anything, BAD, DOWN, Id, json } from "../schemas.js";
 

@@ -1,10 +1,10 @@
 /** Routes for faults on purpose, where a cluster allows them. */
 
 import { z } from "@hono/zod-openapi";
-import { POINTS, type Point } from "../../../api/faults.js";
-import { checkDamage, checkPlan } from "../../../api/requests.js";
-import { ok } from "../answers.js";
-import { readObject } from "../request.js";
+import { POINTS, type Point } from "../../../api/cluster/crash-points.js";
+import { checkDamage, checkPlan } from "../../../validation/requests.js";
+import { ok } from "../protocol/answers.js";
+import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { BAD, DOWN, Id, json, NOT_JSON, NodePath, Problem } from "../schemas.js";
 

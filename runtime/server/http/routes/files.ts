@@ -1,14 +1,14 @@
 /** Routes for files: bodies stream through, and preconditions hold when a write commits. */
 
 import { z } from "@hono/zod-openapi";
-import type { Cluster, Result, TransactOptions } from "../../../api/api.js";
-import { sha256 } from "../../../api/content.js";
 import { AyesError } from "../../../api/errors.js";
-import type { FileStat, ListFilesQuery, StagedContent } from "../../../api/files-api.js";
-import { checkPath } from "../../../api/path.js";
-import { type Sent, send, stage } from "../../../files/stage.js";
-import { isStaged } from "../../../verbs/files.js";
-import { type Answer, answerToResult, ok } from "../answers.js";
+import type { FileStat, ListFilesQuery, StagedContent } from "../../../api/files.js";
+import type { Cluster, Result, TransactOptions } from "../../../api/operations.js";
+import { sha256 } from "../../../encoding/file-contents.js";
+import { type Sent, send, stage } from "../../../encoding/file-sources.js";
+import { isStaged } from "../../../transactions/files/files.js";
+import { checkPath } from "../../../validation/file-paths.js";
+import { type Answer, answerToResult, ok } from "../protocol/answers.js";
 import {
   checksFor,
   isBare,
@@ -18,8 +18,8 @@ import {
   preconditionsIn,
   requireWritable,
   tagOf,
-} from "../preconditions.js";
-import { digestField, representationFor } from "../representation.js";
+} from "../protocol/preconditions.js";
+import { digestField, representationFor } from "../protocol/representation.js";
 import {
   numberOf,
   queryOf,
@@ -28,7 +28,9 @@ import {
   readOptionsOf,
   WRITE_FIELDS,
   writeOptionsFrom,
-} from "../request.js";
+} from "../protocol/request.js";
+import { sendFile } from "../protocol/send-file.js";
+import { declaredIn } from "../protocol/upload-headers.js";
 import type { Route, Served } from "../route.js";
 import {
   BAD,
@@ -50,8 +52,6 @@ import {
   WRITTEN,
   WriteQuery,
 } from "../schemas.js";
-import { sendFile } from "../send-file.js";
-import { declaredIn } from "../upload-headers.js";
 
 const Tag = z.string().meta({ description: "The file's ETag: its digest in quotes." });
 const Octets = z.string().meta({ format: "binary" });

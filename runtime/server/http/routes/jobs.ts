@@ -1,16 +1,16 @@
 /** Routes for jobs: for programs in any language that send and work them, and for people who look at them. */
 
 import { z } from "@hono/zod-openapi";
-import type { Value } from "../../../api/api.js";
 import { AyesError } from "../../../api/errors.js";
-import type { SendOptions } from "../../../api/jobs-api.js";
-import { describe } from "../../../api/json-shape.js";
+import type { SendOptions } from "../../../api/jobs.js";
 import { LIMITS } from "../../../api/limits.js";
+import type { Value } from "../../../api/operations.js";
 import { jobOf, jobsOf, queuesOf, remove, retry } from "../../../jobs/inspection.js";
 import { failTicket, finishTicket, takeTickets } from "../../../jobs/tickets.js";
-import { answerToResult, ok, valueBody, withBytes } from "../answers.js";
-import { BODY_BYTES } from "../body.js";
-import { numberOf, queryOf, readObject } from "../request.js";
+import { describe } from "../../../support/json-shape.js";
+import { answerToResult, ok, valueBody, withBytes } from "../protocol/answers.js";
+import { BODY_BYTES } from "../protocol/body.js";
+import { numberOf, queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { Anything, BAD, Bytes, DOWN, Id, Json, json, LARGE, LATE, Limit, Problem, WRITTEN } from "../schemas.js";
 

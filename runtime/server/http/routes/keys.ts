@@ -1,10 +1,10 @@
 /** Routes for single keys: read, put and delete, with the key in the path or, if it may be composite, in the query. */
 
 import { z } from "@hono/zod-openapi";
-import type { Key, PutOptions, Value } from "../../../api/api.js";
 import { AyesError } from "../../../api/errors.js";
-import { answerToRead, answerToResult } from "../answers.js";
-import { BODY_BYTES, parseJson, parseText, readBody } from "../body.js";
+import type { Key, PutOptions, Value } from "../../../api/operations.js";
+import { answerToRead, answerToResult } from "../protocol/answers.js";
+import { BODY_BYTES, parseJson, parseText, readBody } from "../protocol/body.js";
 import {
   numberOf,
   pathOf,
@@ -15,7 +15,7 @@ import {
   typeOf,
   WRITE_FIELDS,
   writeOptionsFrom,
-} from "../request.js";
+} from "../protocol/request.js";
 import type { Route } from "../route.js";
 import {
   BAD,

@@ -1,8 +1,8 @@
 /** The route for Prometheus: all figures of the cluster and of the server in front of it. */
 
 import { z } from "@hono/zod-openapi";
-import { CONTENT_TYPE } from "../../../cluster/exposition.js";
-import { queryOf } from "../request.js";
+import { CONTENT_TYPE } from "../../../diagnostics/prometheus.js";
+import { queryOf } from "../protocol/request.js";
 import type { Route } from "../route.js";
 
 export const metricRoutes: readonly Route[] = [

@@ -1,8 +1,8 @@
 /** Routes for replicas that come and go: add, remove and replace one. */
 
 import { z } from "@hono/zod-openapi";
-import { ok } from "../answers.js";
-import { readObject } from "../request.js";
+import { ok } from "../protocol/answers.js";
+import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { BAD, DOWN, json, NO_NODE, NOT_JSON, NodePath, Problem } from "../schemas.js";
 

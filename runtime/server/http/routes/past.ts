@@ -1,11 +1,11 @@
 /** Serves the past of a cluster to the dashboard, read-only. */
 
 import { z } from "@hono/zod-openapi";
-import type { Status } from "../../../api/api.js";
-import type { History, Past, PastValue } from "../../../api/past-api.js";
-import { ok, valueBody } from "../answers.js";
+import type { Status } from "../../../api/operations.js";
+import type { History, Past, PastValue } from "../../../engines/cluster/history/types.js";
 import { plainApp } from "../app.js";
-import { keysIn, numberOf, queryOf, type Request } from "../request.js";
+import { ok, valueBody } from "../protocol/answers.js";
+import { keysIn, numberOf, queryOf, type Request } from "../protocol/request.js";
 import { type HttpApp, mount, type Route } from "../route.js";
 import { BAD, json, NO_NODE } from "../schemas.js";
 import { type Traced, traceRoutes } from "./traces.js";

@@ -2,9 +2,8 @@
 
 import { z } from "@hono/zod-openapi";
 import { stream } from "hono/streaming";
-import type { Cluster } from "../../../api/api.js";
-import { compact } from "../../../api/compact.js";
 import { LIMITS } from "../../../api/limits.js";
+import type { Cluster } from "../../../api/operations.js";
 import type {
   Entry,
   ReadOptions,
@@ -13,10 +12,11 @@ import type {
   ScanQuery,
   SnapshotQuery,
   SnapshotScan,
-} from "../../../api/reading-api.js";
-import { answerToError, answerToResult, ok, valueBody, withBytes } from "../answers.js";
-import { BODY_BYTES } from "../body.js";
+} from "../../../api/reads.js";
+import { compact } from "../../../support/defined-properties.js";
 import { errorForClient } from "../incidents.js";
+import { answerToError, answerToResult, ok, valueBody, withBytes } from "../protocol/answers.js";
+import { BODY_BYTES } from "../protocol/body.js";
 import {
   jsonName,
   keysIn,
@@ -27,7 +27,7 @@ import {
   readObject,
   readOptionsOf,
   writeOptionsFrom,
-} from "../request.js";
+} from "../protocol/request.js";
 import type { Route } from "../route.js";
 import {
   BAD,

@@ -2,10 +2,10 @@
 
 import { z } from "@hono/zod-openapi";
 import { stream } from "hono/streaming";
-import type { Cluster } from "../../../api/api.js";
-import { lineOf, type RecordingEntry } from "../../../api/recording.js";
+import { lineOf, type RecordingEntry } from "../../../api/cluster/recording.js";
+import type { Cluster } from "../../../api/operations.js";
 import { noteStream } from "../http-traffic.js";
-import { type Request, readObject } from "../request.js";
+import { type Request, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { BAD, json, Problem } from "../schemas.js";
 

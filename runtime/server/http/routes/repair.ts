@@ -1,9 +1,9 @@
 /** Routes for damaged stores: verify all nodes, and repair one. */
 
 import { z } from "@hono/zod-openapi";
-import { checkForce } from "../../../api/requests.js";
-import { ok } from "../answers.js";
-import { readObject } from "../request.js";
+import { checkForce } from "../../../validation/requests.js";
+import { ok } from "../protocol/answers.js";
+import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { Anything, BAD, DOWN, json, NO_NODE, NOT_JSON, NodePath } from "../schemas.js";
 

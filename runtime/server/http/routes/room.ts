@@ -1,18 +1,18 @@
 /** Routes of the room's page: logging in, talking, voting, and the stream of what happens. */
 
 import { streamSSE } from "hono/streaming";
-import { fileKey } from "../../../../actors/file.js";
-import type { Rights } from "../../../api/calls.js";
+import { fileKey } from "../../../../actors/data/file.js";
 import { AyesError } from "../../../api/errors.js";
-import { requireObject } from "../../../api/validation.js";
+import type { Rights } from "../../../engines/calls/table.js";
+import { requireObject } from "../../../validation/transactions.js";
 import { Scope } from "../../access/scope.js";
 import { FOLDER } from "../../room/own-file.js";
 import { requestText } from "../../room/request-text.js";
 import type { Room } from "../../room/room.js";
-import { type Answer, ok } from "../answers.js";
-import { BODY_BYTES, parseJson, readBody } from "../body.js";
 import { noteStream } from "../http-traffic.js";
-import { numberOf, queryOf, type Request } from "../request.js";
+import { type Answer, ok } from "../protocol/answers.js";
+import { BODY_BYTES, parseJson, readBody } from "../protocol/body.js";
+import { numberOf, queryOf, type Request } from "../protocol/request.js";
 import type { Route } from "../route.js";
 
 type Served = { room: Room; rights: Rights };

@@ -2,13 +2,13 @@
 
 import { z } from "@hono/zod-openapi";
 import { AyesError } from "../../../api/errors.js";
-import { ROLES } from "../../../api/grant.js";
+import { ROLES } from "../../../engines/calls/roles.js";
 import { SESSION_MS } from "../../access/sessions.js";
-import { ok } from "../answers.js";
 import type { Authenticator, Client } from "../authenticator.js";
-import { BODY_BYTES } from "../body.js";
-import { cookieFor, cookieIn } from "../cookie.js";
-import { readObject } from "../request.js";
+import { ok } from "../protocol/answers.js";
+import { BODY_BYTES } from "../protocol/body.js";
+import { cookieFor, cookieIn } from "../protocol/cookie.js";
+import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { BAD, json, Key, Problem } from "../schemas.js";
 

@@ -1,8 +1,8 @@
 /** Routes that show how the cluster is: its nodes, their locks and their logs. */
 
 import { z } from "@hono/zod-openapi";
-import { ok } from "../answers.js";
-import { numberOf, queryOf } from "../request.js";
+import { ok } from "../protocol/answers.js";
+import { numberOf, queryOf } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { Anything, BAD, DOWN, json, Limit, NO_NODE, NodePath } from "../schemas.js";
 

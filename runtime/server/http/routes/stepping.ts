@@ -1,10 +1,10 @@
 /** Routes for going through the protocol by hand: what is held, on and off, and letting one go. */
 
 import { z } from "@hono/zod-openapi";
-import { checkFlag } from "../../../api/requests.js";
-import { requireFields } from "../../../api/validation.js";
-import { ok } from "../answers.js";
-import { queryOf, readObject } from "../request.js";
+import { checkFlag } from "../../../validation/requests.js";
+import { requireFields } from "../../../validation/transactions.js";
+import { ok } from "../protocol/answers.js";
+import { queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { BAD, Id, json, NOT_JSON, Problem } from "../schemas.js";
 

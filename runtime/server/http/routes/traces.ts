@@ -2,12 +2,12 @@
 
 import { z } from "@hono/zod-openapi";
 import { streamSSE } from "hono/streaming";
+import type { TraceEvent, TraceQuery, Tracing } from "../../../api/cluster/tracing.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../../../api/limits.js";
-import type { TraceEvent, TraceQuery, Tracing } from "../../../api/tracing-api.js";
-import { checkId } from "../../../api/validation.js";
-import { ok } from "../answers.js";
+import { checkId } from "../../../validation/transactions.js";
 import { noteStream } from "../http-traffic.js";
-import { numberOf, queryOf, type Request } from "../request.js";
+import { ok } from "../protocol/answers.js";
+import { numberOf, queryOf, type Request } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { BAD, DOWN, IdPath, json, Key, Problem } from "../schemas.js";
 

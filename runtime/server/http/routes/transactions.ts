@@ -1,13 +1,13 @@
 /** Routes for transactions: commit one, and ask for the outcome of one. */
 
 import { z } from "@hono/zod-openapi";
-import type { Operation as AnyOperation, TransactOptions } from "../../../api/api.js";
 import { AyesError } from "../../../api/errors.js";
 import { grouped, LIMITS } from "../../../api/limits.js";
-import { checkId } from "../../../api/validation.js";
-import { answerToOutcome, answerToResult, withBytes } from "../answers.js";
-import { BODY_BYTES } from "../body.js";
-import { queryOf, readObject } from "../request.js";
+import type { Operation as AnyOperation, TransactOptions } from "../../../api/operations.js";
+import { checkId } from "../../../validation/transactions.js";
+import { answerToOutcome, answerToResult, withBytes } from "../protocol/answers.js";
+import { BODY_BYTES } from "../protocol/body.js";
+import { queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import {
   BAD,

@@ -1,9 +1,9 @@
 /** Routes for validators: the rule by which a node votes. */
 
 import { z } from "@hono/zod-openapi";
-import { checkRule } from "../../../api/validator-rules.js";
-import { ok } from "../answers.js";
-import { readObject } from "../request.js";
+import { checkRule } from "../../../validation/validators.js";
+import { ok } from "../protocol/answers.js";
+import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { BAD, DOWN, json, NodePath, Problem } from "../schemas.js";
 

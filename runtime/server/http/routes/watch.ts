@@ -2,12 +2,12 @@
 
 import { z } from "@hono/zod-openapi";
 import { streamSSE } from "hono/streaming";
-import type { Cluster } from "../../../api/api.js";
-import type { WatchEvent, WatchOptions } from "../../../api/watching-api.js";
-import { answerToError, eventBody } from "../answers.js";
+import type { Cluster } from "../../../api/operations.js";
+import type { WatchEvent, WatchOptions } from "../../../api/watches.js";
 import { noteStream } from "../http-traffic.js";
 import { errorForClient } from "../incidents.js";
-import { queryOf, type Request } from "../request.js";
+import { answerToError, eventBody } from "../protocol/answers.js";
+import { queryOf, type Request } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { BAD, DOWN, json, Problem } from "../schemas.js";
 

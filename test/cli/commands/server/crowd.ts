@@ -1,10 +1,10 @@
 /** Programs that write through links and over HTTP, each key once, and remember what they were told of it. */
 
 import { Agent, request } from "node:http";
-import type { Cluster } from "../../runtime/api/api.js";
-import { ERRORS } from "../../runtime/api/error-table.js";
-import { AyesError } from "../../runtime/api/errors.js";
-import { connect } from "../../runtime/client.js";
+import { ERRORS } from "../../../../runtime/api/error-codes.js";
+import { AyesError } from "../../../../runtime/api/errors.js";
+import type { Cluster } from "../../../../runtime/api/operations.js";
+import { connect } from "../../../../runtime/client.js";
 
 /** What a program may conclude about one of its writes. */
 export type Told = "committed" | "refused" | "unknown";

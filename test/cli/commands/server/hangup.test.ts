@@ -5,9 +5,9 @@ import { once } from "node:events";
 import { existsSync, openSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { MAIN } from "./ayes.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { temporaryFolder } from "../../../storage/folder.js";
+import { MAIN } from "../../ayes.js";
 
 const UP = [MAIN, "up", "--data", "data", "--port", "0", "--replicas", "1"];
 

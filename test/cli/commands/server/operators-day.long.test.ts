@@ -5,12 +5,12 @@ import { once } from "node:events";
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import { type Cluster, connect } from "../../runtime/client.js";
-import { killHard } from "../crash/kill-hard.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { MAIN, runAyes } from "./ayes.js";
+import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { type Cluster, connect } from "../../../../runtime/client.js";
+import { killHard } from "../../../crash/kill-hard.js";
+import { temporaryFolder } from "../../../storage/folder.js";
+import { MAIN, runAyes } from "../../ayes.js";
 import { Crowd } from "./crowd.js";
 
 /** Far fewer than usual, and still enough for a small cluster and its clients. */

@@ -2,11 +2,11 @@
 
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { open } from "../../runtime/client.js";
-import { sample } from "../sample.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { startAyes } from "./ayes.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { open } from "../../../../runtime/client.js";
+import { sample } from "../../../sample.js";
+import { temporaryFolder } from "../../../storage/folder.js";
+import { startAyes } from "../../ayes.js";
 import { Crowd } from "./crowd.js";
 
 const ENOUGH = 50;

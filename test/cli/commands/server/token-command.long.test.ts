@@ -3,8 +3,8 @@
 import { chmodSync, existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { CLOSED_URL } from "./ayes.js";
-import { Shell } from "./shell.js";
+import { CLOSED_URL } from "../../ayes.js";
+import { Shell } from "../../shell.js";
 
 const folder = t.testdir({});
 const shell = new Shell(t, folder);

@@ -1,12 +1,12 @@
 /** The explorer finds what is published, what the theory says, and no violation in the shipped core. */
 
 import t from "tap";
-import { explore } from "../../cli/prove/exploration/breadth-first.js";
-import type { ClusterOptions } from "../../cli/prove/exploration/cluster.js";
-import { exploreCluster, exploreSpecification } from "../../cli/prove/exploration/report.js";
-import type { TransitionSystem } from "../../cli/prove/exploration/transition-system.js";
-import { play } from "../golden/script.js";
-import { rounds } from "../sample.js";
+import { explore } from "../../../../cli/prove/exploration/breadth-first.js";
+import type { ClusterOptions } from "../../../../cli/prove/exploration/cluster.js";
+import { exploreCluster, exploreSpecification } from "../../../../cli/prove/exploration/report.js";
+import type { TransitionSystem } from "../../../../cli/prove/exploration/transition-system.js";
+import { play } from "../../../golden/script.js";
+import { rounds } from "../../../sample.js";
 
 const SMALL: ClusterOptions = { participants: 2, crashes: 1 };
 

@@ -2,10 +2,10 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import t from "tap";
-import { exploreProcesses } from "../../cli/prove/exploration/report.js";
-import { COUNTEREXAMPLES } from "../golden/folder.js";
-import { play } from "../golden/script.js";
-import { rounds } from "../sample.js";
+import { exploreProcesses } from "../../../../cli/prove/exploration/report.js";
+import { COUNTEREXAMPLES } from "../../../golden/folder.js";
+import { play } from "../../../golden/script.js";
+import { rounds } from "../../../sample.js";
 import { THREE_PHASE_MUTANTS } from "./three-phase-mutants.js";
 
 for (const { name, explored, member, violates, file } of THREE_PHASE_MUTANTS) {

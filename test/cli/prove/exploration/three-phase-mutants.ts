@@ -1,12 +1,12 @@
 /** Rules of three-phase commit broken on purpose, one at a time, for the explorer to find. */
 
-import type { Env, Event, Role } from "../../actors/protocol.js";
-import type { LogRecord, ParticipantRecord } from "../../actors/record.js";
-import { member } from "../../actors/three-phase/member.js";
-import { isOperational, type ProcessState, type Report, type Step } from "../../actors/three-phase/state.js";
-import { lastGroup } from "../../actors/three-phase/up-set.js";
-import type { NodeId, Outcome } from "../../actors/transaction.js";
-import type { ProcessesOptions } from "../../cli/prove/exploration/three-phase/processes.js";
+import type { Env, Event, Role } from "../../../../actors/protocol.js";
+import type { LogRecord, ParticipantRecord } from "../../../../actors/record.js";
+import { member } from "../../../../actors/three-phase/member.js";
+import { isOperational, type ProcessState, type Report, type Step } from "../../../../actors/three-phase/state.js";
+import { lastGroup } from "../../../../actors/three-phase/up-set.js";
+import type { NodeId, Outcome } from "../../../../actors/transaction.js";
+import type { ProcessesOptions } from "../../../../cli/prove/exploration/three-phase/processes.js";
 
 type Member = Role<ProcessState, ParticipantRecord>;
 

@@ -3,12 +3,12 @@
  * done at once and nothing left out. To see that the explorer's shortcuts lose nothing.
  */
 
-import type { NodeId } from "../../actors/transaction.js";
-import type { DetectorReport, Happening } from "../../cli/prove/exploration/actor.js";
-import { type Cast, CLIENT } from "../../cli/prove/exploration/cast.js";
-import type { Processes } from "../../cli/prove/exploration/three-phase/processes.js";
-import { settle } from "../../cli/prove/exploration/three-phase/request.js";
-import type { Transition, TransitionSystem } from "../../cli/prove/exploration/transition-system.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import type { DetectorReport, Happening } from "../../../../cli/prove/exploration/actor.js";
+import { type Cast, CLIENT } from "../../../../cli/prove/exploration/cast.js";
+import type { Processes } from "../../../../cli/prove/exploration/three-phase/processes.js";
+import { settle } from "../../../../cli/prove/exploration/three-phase/request.js";
+import type { Transition, TransitionSystem } from "../../../../cli/prove/exploration/transition-system.js";
 
 /** Letters to the present lives of their receivers, which stay until those end. */
 export type NaiveState = { actors: readonly number[]; letters: readonly number[] };

@@ -1,13 +1,13 @@
 /** Every order in which all processes fail, and every order in which they come back, at every state of the protocol. */
 
-import type { ThreePhaseMessage } from "../../actors/message.js";
-import { isEnd } from "../../actors/record.js";
-import { awaited } from "../../actors/three-phase/recovery.js";
-import type { Roles } from "../../actors/transactions.js";
-import { canonicalText } from "../../cli/prove/exploration/canonical.js";
-import { permutations } from "../../cli/prove/exploration/symmetry.js";
-import { Company } from "../../cli/prove/exploration/three-phase/company.js";
-import { Processes } from "../../cli/prove/exploration/three-phase/processes.js";
+import type { ThreePhaseMessage } from "../../../../actors/message.js";
+import { isEnd } from "../../../../actors/record.js";
+import { awaited } from "../../../../actors/three-phase/recovery.js";
+import type { Roles } from "../../../../actors/transactions.js";
+import { canonicalText } from "../../../../cli/prove/exploration/canonical.js";
+import { permutations } from "../../../../cli/prove/exploration/symmetry.js";
+import { Company } from "../../../../cli/prove/exploration/three-phase/company.js";
+import { Processes } from "../../../../cli/prove/exploration/three-phase/processes.js";
 
 /** What is delivered before all fail: letters of this kind and the earlier ones, of the last kind only to so many. */
 export type Moment = { last: (typeof KINDS)[number]; reaches: number };

@@ -1,6 +1,6 @@
 /** Histories for tests: written down by hand, drawn at random, and judged by trying every order. */
 
-import type { HistoryEvent, Micro, Request } from "../../cli/prove/history/history.js";
+import type { HistoryEvent, Micro, Request } from "../../../../cli/prove/history/history.js";
 
 /** An operation with its place in time. Without an end nobody knows what became of it. */
 export type Span = {

@@ -5,10 +5,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { checkHistory } from "../../cli/prove/history/check.js";
-import { parseLine } from "../../cli/prove/history/lines.js";
-import { Problem } from "../../cli/terminal/problem.js";
-import { MAIN } from "./ayes.js";
+import { checkHistory } from "../../../../cli/prove/history/check.js";
+import { parseLine } from "../../../../cli/prove/history/lines.js";
+import { Problem } from "../../../../cli/terminal/problem.js";
+import { MAIN } from "../../ayes.js";
 import { goodHistory } from "./histories.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-check-"));

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { type HistoryEvent, HistoryRecorder } from "../../cli/prove/history/history.js";
+import { type HistoryEvent, HistoryRecorder } from "../../../../cli/prove/history/history.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-history-"));
 const file = join(folder, "history.jsonl");

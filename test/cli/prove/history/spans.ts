@@ -1,6 +1,6 @@
 /** Operations of histories in few words. */
 
-import type { Micro } from "../../cli/prove/history/history.js";
+import type { Micro } from "../../../../cli/prove/history/history.js";
 import type { Span } from "./histories.js";
 
 type Times = readonly [begin: number, end?: number];

@@ -1,15 +1,15 @@
 /** Some writes in simulation, while one kind of message is late on one link, and nothing else is wrong. */
 
-import type { Envelope, Message } from "../../actors/message.js";
-import type { Address, Millis, NodeId, ProtocolName } from "../../actors/transaction.js";
-import { SimulatedClient } from "../../cli/prove/simulation/client.js";
-import { SimulatedCluster } from "../../cli/prove/simulation/cluster.js";
-import { Evidence } from "../../cli/prove/simulation/evidence.js";
-import { History } from "../../cli/prove/simulation/history.js";
-import { judge } from "../../cli/prove/simulation/judge.js";
-import { Random } from "../../cli/prove/simulation/random.js";
-import type { TransactRequest } from "../../cli/prove/simulation/workload.js";
-import type { Membership } from "../../runtime/api/config.js";
+import type { Envelope, Message } from "../../../../actors/message.js";
+import type { Address, Millis, NodeId, ProtocolName } from "../../../../actors/transaction.js";
+import { Evidence } from "../../../../cli/prove/simulation/checks/evidence.js";
+import { judge } from "../../../../cli/prove/simulation/checks/judge.js";
+import { SimulatedClient } from "../../../../cli/prove/simulation/client.js";
+import { SimulatedCluster } from "../../../../cli/prove/simulation/cluster.js";
+import { History } from "../../../../cli/prove/simulation/history.js";
+import { Random } from "../../../../cli/prove/simulation/random.js";
+import type { TransactRequest } from "../../../../cli/prove/simulation/workload.js";
+import type { Membership } from "../../../../runtime/engines/cluster/data-folder/cluster-file.js";
 
 /** How commits are reached. */
 export type Way = {

@@ -4,7 +4,7 @@
  */
 
 import t from "tap";
-import { sample } from "../sample.js";
+import { sample } from "../../../sample.js";
 import { DEADLINE_MS, type Late, latePlaces, playLate, WAYS } from "./late-messages.js";
 
 /**

@@ -3,21 +3,21 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import type { LogRecord } from "../../actors/record.js";
-import type { Write } from "../../actors/transaction.js";
-import { HistoryRecorder } from "../../cli/prove/history/history.js";
-import { Random } from "../../cli/prove/simulation/random.js";
-import { audit, strayFiles } from "../../cli/prove/torture/audit.js";
-import { bankOpening } from "../../cli/prove/torture/bank.js";
-import { Tally } from "../../cli/prove/torture/clerk.js";
-import { settle } from "../../cli/prove/torture/health.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import { commit } from "../../cli/prove/torture/torture.js";
-import { Traffic } from "../../cli/prove/torture/traffic.js";
-import { Accounts, Transfers } from "../../cli/prove/torture/transfers.js";
-import { open } from "../../runtime/client.js";
-import { openLmdb } from "../../storage/lmdb.js";
-import { temporaryFolder } from "../storage/folder.js";
+import type { LogRecord } from "../../../../actors/record.js";
+import type { Write } from "../../../../actors/transaction.js";
+import { HistoryRecorder } from "../../../../cli/prove/history/history.js";
+import { Random } from "../../../../cli/prove/simulation/random.js";
+import { audit, strayFiles } from "../../../../cli/prove/torture/audit.js";
+import { Tally } from "../../../../cli/prove/torture/clerk.js";
+import { settle } from "../../../../cli/prove/torture/health.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { commit } from "../../../../cli/prove/torture/torture.js";
+import { bankOpening } from "../../../../cli/prove/torture/traffic/bank.js";
+import { Traffic } from "../../../../cli/prove/torture/traffic/traffic.js";
+import { Accounts, Transfers } from "../../../../cli/prove/torture/traffic/transfers.js";
+import { open } from "../../../../runtime/client.js";
+import { openLmdb } from "../../../../storage/lmdb/lmdb.js";
+import { temporaryFolder } from "../../../storage/folder.js";
 
 const COMMITS = 100;
 

@@ -1,9 +1,15 @@
 /** The plan of faults: the same for the same seed, and everything comes in turn. */
 
 import t from "tap";
-import { Random } from "../../cli/prove/simulation/random.js";
-import { describeFault, type Fault, FaultDeck, type FaultKind, type Victims } from "../../cli/prove/torture/faults.js";
-import { checkPlanFor } from "../../runtime/api/requests.js";
+import { Random } from "../../../../cli/prove/simulation/random.js";
+import {
+  describeFault,
+  type Fault,
+  FaultDeck,
+  type FaultKind,
+  type Victims,
+} from "../../../../cli/prove/torture/faults.js";
+import { checkPlanFor } from "../../../../runtime/validation/requests.js";
 
 const COORDINATORS = ["c1", "c2"];
 const REPLICAS = ["n1", "n2", "n3"];

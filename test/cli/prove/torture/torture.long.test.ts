@@ -5,8 +5,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { strayProcesses } from "../../cli/prove/torture/audit.js";
-import { MAIN } from "./ayes.js";
+import { strayProcesses } from "../../../../cli/prove/torture/audit.js";
+import { MAIN } from "../../ayes.js";
 
 const temporary = mkdtempSync(join(tmpdir(), "ayes-t-"));
 t.teardown(() => rmSync(temporary, { recursive: true, force: true }));

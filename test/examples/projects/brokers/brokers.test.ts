@@ -7,7 +7,7 @@ import { connect as connectRabbit } from "amqplib";
 import { connect } from "ayes";
 import { createClient } from "redis";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { NO_REDIS, RedisServer } from "../../../stores/redis-server.js";
+import { NO_REDIS, RedisServer } from "../../../servers/redis-server.js";
 import { NO_RABBITMQ, RabbitServer } from "./rabbitmq-server.js";
 
 const PATIENCE_MS = 120_000;

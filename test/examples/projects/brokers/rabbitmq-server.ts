@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { freePorts } from "../../../contract/ports.js";
 import { skipWithout } from "../../../requirements.js";
-import { ServerProcess } from "../../../stores/server-process.js";
+import { ServerProcess } from "../../../servers/server-process.js";
 
 const PROGRAM = "/usr/lib/rabbitmq/bin/rabbitmq-server";
 

@@ -6,7 +6,7 @@ import { drizzle } from "drizzle-orm/node-postgres";
 import { Pool } from "pg";
 import { expect, onTestFinished, test } from "vitest";
 import { ReplicatedPostgres } from "../../../failover/postgres.js";
-import { NO_POSTGRES } from "../../../stores/postgres-server.js";
+import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 
 const PATIENCE_MS = 30_000;
 

@@ -5,7 +5,7 @@ import { PrismaClient } from "@prisma/client";
 import { join, postgres } from "ayes";
 import { expect, onTestFinished, test } from "vitest";
 import { SinglePostgres } from "../../../failover/postgres.js";
-import { NO_POSTGRES } from "../../../stores/postgres-server.js";
+import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 
 const PATIENCE_MS = 30_000;
 

@@ -9,7 +9,7 @@ import { pgTable, text } from "drizzle-orm/pg-core";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { ReplicatedPostgres } from "../../../failover/postgres.js";
-import { NO_POSTGRES } from "../../../stores/postgres-server.js";
+import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 
 const STOCK = 30;
 const CUSTOMERS = 6;

@@ -10,8 +10,8 @@ import { createPool, type Pool as MariadbPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { sample } from "../../../sample.js";
-import { MariadbServer, NO_MARIADB } from "../../../stores/mariadb-server.js";
-import { NO_POSTGRES, PostgresServer } from "../../../stores/postgres-server.js";
+import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { CASES, LATE_MS } from "./cases.js";
 import { LIBRARIES, type Library } from "./libraries.js";
 

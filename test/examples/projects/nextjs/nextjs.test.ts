@@ -3,7 +3,7 @@
 import { appendFileSync, cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, expect, test } from "vitest";
-import { NO_POSTGRES } from "../../../stores/postgres-server.js";
+import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import {
   ORDERS,
   POLLING,

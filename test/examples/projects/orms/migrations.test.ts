@@ -4,7 +4,7 @@ import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { DataSource, EntitySchema } from "typeorm";
 import { describe, expect, test } from "vitest";
-import { NO_POSTGRES } from "../../../stores/postgres-server.js";
+import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import {
   AYES,
   compiled,

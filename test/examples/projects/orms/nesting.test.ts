@@ -10,7 +10,7 @@ import { Kysely, PostgresDialect } from "kysely";
 import { Pool } from "pg";
 import { DataSource } from "typeorm";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { NO_POSTGRES } from "../../../stores/postgres-server.js";
+import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { type Database, ORDERS, TIMEOUT_MS, usePostgres } from "../harness.js";
 
 /** Runs a statement in a nested transaction, and calls `then` before that transaction ends. */

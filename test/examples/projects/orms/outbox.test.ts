@@ -3,7 +3,7 @@
 import { join, postgres } from "ayes";
 import { Pool } from "pg";
 import { describe, expect, test } from "vitest";
-import { NO_POSTGRES } from "../../../stores/postgres-server.js";
+import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { compiled, type Database, ORDERS, POLLING, run, start, TIMEOUT_MS, usePostgres } from "../harness.js";
 
 /** Makes the COMMIT fail, after the row and the job were both written. */

@@ -14,7 +14,7 @@ import connectTo from "postgres";
 import { DataSource } from "typeorm";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { Address } from "../../../failover/address.js";
-import { NO_POSTGRES, PostgresServer } from "../../../stores/postgres-server.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { PATIENCE_MS } from "./server.js";
 
 type Options = { host: string; port?: number; user: string; database: string };

@@ -11,8 +11,8 @@ import { Pool } from "pg";
 import connectTo from "postgres";
 import { DataSource } from "typeorm";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { NO_PGBOUNCER, PgBouncerServer } from "../../../stores/pgbouncer-server.js";
-import { NO_POSTGRES, PostgresServer } from "../../../stores/postgres-server.js";
+import { NO_PGBOUNCER, PgBouncerServer } from "../../../servers/pgbouncer-server.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { ORDERS, POLLING, TIMEOUT_MS } from "../harness.js";
 
 type Options = PgBouncerServer["options"];

@@ -1,7 +1,7 @@
 /** A server for each library, with an empty table of orders. */
 
 import { Client } from "pg";
-import { NO_POSTGRES, PostgresServer } from "../../../stores/postgres-server.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 
 export { NO_POSTGRES };
 export const PATIENCE_MS = 120_000;

@@ -4,7 +4,7 @@ import { copyFileSync, existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { describe, expect, test } from "vitest";
-import { NO_POSTGRES } from "../../../stores/postgres-server.js";
+import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { ORDERS, run, startCluster, TIMEOUT_MS, temporaryFolder, usePostgres } from "../harness.js";
 
 const CHECK = "runtimes/check.ts";

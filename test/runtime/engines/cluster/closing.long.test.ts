@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { open } from "../../runtime/client.js";
-import { historyOfFolder } from "../../runtime/history/folder-history.js";
-import { holds } from "./steps.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { open } from "../../../../runtime/client.js";
+import { historyOfFolder } from "../../../../runtime/engines/cluster/history/folder-history.js";
+import { holds } from "./supervision/steps.js";
 
 const root = mkdtempSync(join(tmpdir(), "ayes-closing-"));
 t.teardown(() => rmSync(root, { recursive: true, force: true }));

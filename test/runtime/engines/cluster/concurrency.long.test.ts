@@ -1,13 +1,13 @@
 /** Many clients at once: who wins, who is told whom he lost to, and that nothing is counted twice. */
 
 import t, { type Test } from "tap";
-import { settle } from "../../cli/prove/torture/health.js";
-import type { Cluster, Result } from "../../runtime/api/api.js";
-import { connect, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { violations } from "../crash/invariants.js";
-import { Load } from "../crash/load.js";
-import { rounds } from "../sample.js";
+import { settle } from "../../../../cli/prove/torture/health.js";
+import type { Cluster, Result } from "../../../../runtime/api/operations.js";
+import { connect, open } from "../../../../runtime/client.js";
+import { serve } from "../../../../runtime/server/http/server.js";
+import { violations } from "../../../crash/invariants.js";
+import { Load } from "../../../crash/load.js";
+import { rounds } from "../../../sample.js";
 
 async function cluster(t: Test, options: Parameters<typeof open>[0] = {}): Promise<Cluster> {
   const opened = await open({ temporary: true, ...options });

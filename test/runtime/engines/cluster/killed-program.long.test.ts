@@ -5,10 +5,10 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import t from "tap";
-import { open } from "../../runtime/client.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { open } from "../../../../runtime/client.js";
+import { temporaryFolder } from "../../../storage/folder.js";
 
-const CLIENT = new URL("../../runtime/client.js", import.meta.url).href;
+const CLIENT = new URL("../../../../runtime/client.js", import.meta.url).href;
 /** Tracing has its nodes tell much: some of it is on its way when nobody hears it any more. */
 const PROGRAM = `const { open } = await import(${JSON.stringify(CLIENT)});
   const cluster = await open({ data: process.argv[1], hosts: "processes", trace: true });

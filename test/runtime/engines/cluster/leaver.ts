@@ -1,7 +1,7 @@
 /** A program that ends by `process.exit` while its cluster, in threads, writes as much as it can. */
 
-import type { Operation } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
+import type { Operation } from "../../../../runtime/api/operations.js";
+import { open } from "../../../../runtime/client.js";
 
 const [data = ""] = process.argv.slice(2);
 if (data === "") process.exit(0); // Started by somebody who takes it for a test.

@@ -1,11 +1,11 @@
 /** What Prometheus is told is what was done: transactions by outcome and reason, phases, flushes, and nodes that restart. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { open } from "../../runtime/client.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { open } from "../../../../runtime/client.js";
 import { type Exposed, readExposition, sumOf } from "./exposed.js";
-import { COMMITTED } from "./ruled-cluster.js";
-import { holds, letGo } from "./steps.js";
+import { holds, letGo } from "./supervision/steps.js";
+import { COMMITTED } from "./validators/ruled-cluster.js";
 
 const COMMITS = 7;
 const CONFLICTS = 2;

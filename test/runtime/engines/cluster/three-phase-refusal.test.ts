@@ -1,10 +1,10 @@
 /** Three-phase commit between machines is off by default, and the refusal says how to turn it on and why it is off. */
 
 import t from "tap";
-import { AyesError, explain } from "../../runtime/api/errors.js";
-import { open } from "../../runtime/client.js";
-import { startParticipant } from "../../runtime/participant.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { AyesError, explain } from "../../../../runtime/api/errors.js";
+import { open } from "../../../../runtime/client.js";
+import { startParticipant } from "../../../../runtime/server/replica-server.js";
+import { temporaryFolder } from "../../../storage/folder.js";
 
 const folder = temporaryFolder(t);
 const participant = await startParticipant({ id: "B", listen: "127.0.0.1:0", data: `${folder}/b` });

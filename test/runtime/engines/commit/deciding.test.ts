@@ -1,11 +1,11 @@
 /** A store that cannot promise decides for keys and files, embedded and over a connection. */
 
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { newId } from "../../runtime/api/ids.js";
-import { connect, open, type ThrowingCluster } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { DecidingStore, PlainStore } from "./plain-store.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { connect, open, type ThrowingCluster } from "../../../../runtime/client.js";
+import { newId } from "../../../../runtime/encoding/ids.js";
+import { serve } from "../../../../runtime/server/http/server.js";
+import { DecidingStore, PlainStore } from "../../participants/memory-participant.js";
 
 type Joined = { orders: DecidingStore; cart: DecidingStore; stock: PlainStore };
 

@@ -5,11 +5,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { type Cluster, connect, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { sample } from "../sample.js";
-import { PlainStore } from "./plain-store.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { type Cluster, connect, open } from "../../../../runtime/client.js";
+import { serve } from "../../../../runtime/server/http/server.js";
+import { sample } from "../../../sample.js";
+import { PlainStore } from "../../participants/memory-participant.js";
 
 type Scene = {
   shop: Cluster<{ orders: PlainStore }>;

@@ -1,15 +1,15 @@
 /** Transactions over a cluster and stores of the program, embedded and over a connection. */
 
 import t, { type Test } from "tap";
-import { diagramOf } from "../../cli/diagram/diagram.js";
-import { textOf } from "../../cli/diagram/text.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import { AyesError, connect, open, type ThrowingCluster } from "../../runtime/client.js";
-import { restricted } from "../../runtime/server/access/restricted.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { withStores } from "../../runtime/verbs/stores.js";
-import { sample } from "../sample.js";
-import { Deadlock, PlainStore } from "./plain-store.js";
+import { diagramOf } from "../../../../cli/diagram/diagram.js";
+import { textOf } from "../../../../cli/diagram/text.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { AyesError, connect, open, type ThrowingCluster } from "../../../../runtime/client.js";
+import { withStores } from "../../../../runtime/engines/with-participants.js";
+import { restricted } from "../../../../runtime/server/access/restricted.js";
+import { serve } from "../../../../runtime/server/http/server.js";
+import { sample } from "../../../sample.js";
+import { Deadlock, PlainStore } from "../../participants/memory-participant.js";
 
 type Shop = ThrowingCluster<{ orders: PlainStore; stock: PlainStore }>;
 type Scene = { shop: Shop; orders: PlainStore; stock: PlainStore };

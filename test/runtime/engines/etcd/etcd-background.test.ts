@@ -1,14 +1,14 @@
 /** With etcd: a commit that waits for a database which was removed, and the warning when etcd is down. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { doubtsText } from "../../cli/statements/doubt.js";
-import type { View } from "../../cli/terminal/view.js";
-import type { LogEntry } from "../../runtime/client.js";
-import { committedText } from "../../runtime/stores/decision-rows.js";
-import { decisionOf } from "../../runtime/stores/etcd/layout.js";
-import { connectEtcd } from "../../runtime/verbs/etcd-store.js";
-import { EtcdServer, NO_ETCD } from "./etcd-server.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { doubtsText } from "../../../../cli/statements/families/doubt.js";
+import type { View } from "../../../../cli/terminal/view.js";
+import type { LogEntry } from "../../../../runtime/client.js";
+import { connectEtcd } from "../../../../runtime/engines/etcd/engine.js";
+import { decisionOf } from "../../../../runtime/engines/etcd/key-layout.js";
+import { committedText } from "../../../../runtime/participants/database/decision-rows.js";
+import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 
 /** The id of a transaction of the year 2024. */
 const OLD = "01JDXK7C9P3Q0000000000000A";

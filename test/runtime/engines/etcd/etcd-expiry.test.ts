@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { connect, type EtcdUrl } from "../../runtime/client.js";
-import { connectEtcd } from "../../runtime/verbs/etcd-store.js";
-import { EtcdServer, NO_ETCD } from "./etcd-server.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { connect, type EtcdUrl } from "../../../../runtime/client.js";
+import { connectEtcd } from "../../../../runtime/engines/etcd/engine.js";
+import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 
 t.test("what has expired", { skip: NO_ETCD }, async (t) => {
   const server = await EtcdServer.start();

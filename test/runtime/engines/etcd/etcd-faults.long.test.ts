@@ -1,11 +1,11 @@
 /** Decisions and keys in etcd while its members die, hang and lose answers, and while programs sleep. */
 
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { connect, type EtcdUrl, type Store } from "../../runtime/client.js";
-import { EtcdServer, NO_ETCD } from "./etcd-server.js";
-import { MuteLine } from "./mute-line.js";
-import { PlainStore } from "./plain-store.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { connect, type EtcdUrl, type Store } from "../../../../runtime/client.js";
+import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
+import { MuteLine } from "../../../servers/mute-line.js";
+import { PlainStore } from "../../participants/memory-participant.js";
 
 /** Adds to one key from several sides, and requires that what was told is true. */
 async function requireSums(t: Test, store: Store, key: string, meanwhile: () => Promise<unknown>): Promise<void> {

@@ -2,17 +2,17 @@
 
 import { Readable } from "node:stream";
 import t from "tap";
-import { exportedFrom } from "../../cli/commands/export/of-store.js";
-import { Importer, type Target } from "../../cli/commands/import/importer.js";
-import { objectsIn } from "../../cli/commands/import/objects.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import { type Cluster, connect, type EtcdUrl, open, type Store, type Transaction } from "../../runtime/client.js";
-import { connectEtcd } from "../../runtime/verbs/etcd-store.js";
-import { runAyes } from "../cli/ayes.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { EtcdLine } from "./etcd-line.js";
-import { EtcdServer, NO_ETCD } from "./etcd-server.js";
-import { DecidingStore, PlainStore } from "./plain-store.js";
+import { exportedFrom } from "../../../../cli/commands/export/of-store.js";
+import { Importer, type Target } from "../../../../cli/commands/import/importer.js";
+import { objectsIn } from "../../../../cli/commands/import/objects.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { type Cluster, connect, type EtcdUrl, open, type Store, type Transaction } from "../../../../runtime/client.js";
+import { connectEtcd } from "../../../../runtime/engines/etcd/engine.js";
+import { runAyes } from "../../../cli/ayes.js";
+import { EtcdLine } from "../../../servers/etcd-line.js";
+import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
+import { temporaryFolder } from "../../../storage/folder.js";
+import { DecidingStore, PlainStore } from "../../participants/memory-participant.js";
 
 t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {
   const server = await EtcdServer.start();
@@ -93,8 +93,8 @@ t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {
       (_, number) => ({ op: "put", key: ["n", number], value: number }) as const,
     );
     await cluster.transact([...operations, { op: "put", key: "bytes", value: Buffer.from("b"), ttlMs: 3_600_000 }]);
-    const { exported } = await import("../../cli/commands/export/exporter.js");
-    const { readBackup } = await import("../../runtime/upkeep/backup-format.js");
+    const { exported } = await import("../../../../cli/commands/export/exporter.js");
+    const { readBackup } = await import("../../../../runtime/engines/cluster/maintenance/backup/backup-format.js");
     const move = (lines: AsyncIterable<string>, to: Target) => new Importer(to, 0).run(objectsIn(Readable.from(lines)));
     t.match(await move(exported(readBackup(cluster.keeping.backup())), target), { keys: 151 });
     // A cluster is a store, too.

@@ -3,12 +3,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { connect, type EtcdUrl } from "../../runtime/client.js";
-import { EtcdClient } from "../../runtime/etcd/client.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { EtcdLine, TROUBLES } from "./etcd-line.js";
-import { EtcdServer, NO_ETCD } from "./etcd-server.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { connect, type EtcdUrl } from "../../../../runtime/client.js";
+import { EtcdClient } from "../../../../runtime/engines/etcd/client/client.js";
+import { EtcdLine, TROUBLES } from "../../../servers/etcd-line.js";
+import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
+import { temporaryFolder } from "../../../storage/folder.js";
 
 async function linked(t: Test, options?: Parameters<typeof EtcdServer.start>[1]) {
   const server = await EtcdServer.start(1, options);

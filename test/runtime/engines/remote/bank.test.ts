@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import t from "tap";
-import { open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { open } from "../../../../runtime/client.js";
+import { serve } from "../../../../runtime/server/http/server.js";
 
 const PROGRAM = fileURLToPath(new URL("bank.js", import.meta.url));
 

@@ -1,7 +1,7 @@
 /** A bank on the cluster at a URL: `open` makes its accounts, `audit` sums them up, and without a word it makes transfers. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { AyesError, connect } from "../../runtime/client.js";
+import { AyesError, connect } from "../../../../runtime/client.js";
 
 const AMOUNT = 60;
 const accounts = Array.from({ length: 10 }, (_, number) => ["accounts", number]);

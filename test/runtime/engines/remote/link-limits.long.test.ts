@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { encodeFrame, FRAME_LIMIT_BYTES } from "../../runtime/node/transport/frames.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { encodeFrame, FRAME_LIMIT_BYTES } from "../../../../runtime/engines/transport/frames.js";
+import { serve } from "../../../../runtime/server/http/server.js";
 import { linked, rawLink, startLinks } from "./link-session.js";
 
 const PATIENCE_MS = 400;

@@ -4,12 +4,12 @@ import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { open } from "../../runtime/client.js";
-import { encodeFrame } from "../../runtime/node/transport/frames.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { connectLink } from "../../runtime/server/link/link.js";
-import { LINK_VERSION } from "../../runtime/server/link/link-wire.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { open } from "../../../../runtime/client.js";
+import { connectLink } from "../../../../runtime/engines/remote/engine.js";
+import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
+import { encodeFrame } from "../../../../runtime/engines/transport/frames.js";
+import { serve } from "../../../../runtime/server/http/server.js";
 import { hasNoticed, linked, passing, rawLink, startLinks, Wire } from "./link-session.js";
 
 const { cluster, serving } = await startLinks();

@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { createServer, request } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { connect, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { connect, open } from "../../../../runtime/client.js";
+import { serve } from "../../../../runtime/server/http/server.js";
 
 t.test("a reverse proxy", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1 });

@@ -4,13 +4,13 @@ import { once } from "node:events";
 import { request } from "node:http";
 import { type AddressInfo, connect as connectSocket, createServer, type Server, type Socket } from "node:net";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import type { AyesError } from "../../runtime/api/errors.js";
-import { open } from "../../runtime/client.js";
-import { FrameReader } from "../../runtime/node/transport/frames.js";
-import { type Serving, serve } from "../../runtime/server/http/server.js";
-import { connectLink } from "../../runtime/server/link/link.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import type { AyesError } from "../../../../runtime/api/errors.js";
+import type { Cluster } from "../../../../runtime/api/operations.js";
+import { open } from "../../../../runtime/client.js";
+import { connectLink } from "../../../../runtime/engines/remote/engine.js";
+import { FrameReader } from "../../../../runtime/engines/transport/frames.js";
+import { type Serving, serve } from "../../../../runtime/server/http/server.js";
 
 /** One real cluster, served. */
 export type LinkSession = { cluster: Cluster; serving: Serving };

@@ -2,9 +2,9 @@
 
 import { request } from "node:http";
 import t from "tap";
-import { encodeFrame } from "../../runtime/node/transport/frames.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { LINK_VERSION } from "../../runtime/server/link/link-wire.js";
+import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
+import { encodeFrame } from "../../../../runtime/engines/transport/frames.js";
+import { serve } from "../../../../runtime/server/http/server.js";
 import { linked, passing, rawLink, startLinks } from "./link-session.js";
 
 /** For thousands of calls at once, on a machine that does other things besides. */

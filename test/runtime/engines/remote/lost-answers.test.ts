@@ -1,10 +1,10 @@
 /** Answers that are lost on their way back: nothing is done twice, whatever the caller does then. */
 
 import t from "tap";
-import type { Result } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { type Ground, runFunction } from "../../runtime/verbs/run.js";
+import type { Result } from "../../../../runtime/api/operations.js";
+import { open } from "../../../../runtime/client.js";
+import { serve } from "../../../../runtime/server/http/server.js";
+import { type Ground, runFunction } from "../../../../runtime/transactions/retry-loop.js";
 import { hasNoticed, linked, passing, Wire } from "./link-session.js";
 
 const cluster = await open({ temporary: true, replicas: 2 });

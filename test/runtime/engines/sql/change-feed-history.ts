@@ -1,10 +1,10 @@
 /** Makes a random history of commits, gaps, jumps of the sequence and late commits, and notes positions along the way. */
 
-import type { Random } from "../../cli/prove/simulation/random.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import { type Group, join, type Stores, type Transaction } from "../../runtime/client.js";
-import { PlainStore } from "./plain-store.js";
-import type { Database, Kind } from "./sql-servers.js";
+import type { Random } from "../../../../cli/prove/simulation/random.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { type Group, join, type Stores, type Transaction } from "../../../../runtime/client.js";
+import type { Database, Kind } from "../../../servers/sql-servers.js";
+import { PlainStore } from "../../participants/memory-participant.js";
 
 const PATIENT = { deadlineMs: 120_000 };
 const KEYS = ["a", "b", "c", "d", "e", "f"];

@@ -1,8 +1,8 @@
 /** Positions of the SQL change feed: their texts, and those that the release e813e223 has made. */
 
 import t from "tap";
-import { Random } from "../../cli/prove/simulation/random.js";
-import { isExact, type Moment, momentIn, textOf } from "../../runtime/stores/keys/positions.js";
+import { Random } from "../../../../cli/prove/simulation/random.js";
+import { isExact, type Moment, momentIn, textOf } from "../../../../runtime/engines/sql/positions.js";
 
 const SCOPE = "Zm9v-YmFy_YmF6MT";
 

@@ -1,12 +1,12 @@
 /** From any position, a watch reports each later commit once and in order, whatever happens to the numbers of the change feed. */
 
 import t from "tap";
-import { Random } from "../../cli/prove/simulation/random.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Group, Stores, WatchEvent } from "../../runtime/client.js";
-import { rounds } from "../sample.js";
+import { Random } from "../../../../cli/prove/simulation/random.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import type { Group, Stores, WatchEvent } from "../../../../runtime/client.js";
+import { rounds } from "../../../sample.js";
+import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Counts, History } from "./change-feed-history.js";
-import { KINDS, SKIP, startSqlServer } from "./sql-servers.js";
 
 const STEPS = 70;
 

@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import t from "tap";
-import { join, postgres, type Transaction } from "../../runtime/client.js";
-import { PlainStore } from "./plain-store.js";
-import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";
+import { join, postgres, type Transaction } from "../../../../runtime/client.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { PlainStore } from "../../participants/memory-participant.js";
 
 /** The machine may be busy. */
 const PATIENT = { deadlineMs: 60_000 };

@@ -1,10 +1,10 @@
 /** Databases that commit together without a cluster. */
 
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { newId } from "../../runtime/api/ids.js";
-import { AyesError, type BranchId, join, open } from "../../runtime/client.js";
-import { DecidingStore, PlainStore } from "./plain-store.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { AyesError, type BranchId, join, open } from "../../../../runtime/client.js";
+import { newId } from "../../../../runtime/encoding/ids.js";
+import { DecidingStore, PlainStore } from "../../participants/memory-participant.js";
 
 async function groupOf(t: Test) {
   const stores = { orders: new DecidingStore(), stock: new PlainStore() };

@@ -1,10 +1,10 @@
 /** Keys stay right under the settings that a database or a pool can have, or they are refused by name. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { join, type Transaction } from "../../runtime/client.js";
-import { ODD_VALUES } from "../runtime/odd-values.js";
-import { KINDS, SKIP, startSqlServer } from "./sql-servers.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { join, type Transaction } from "../../../../runtime/client.js";
+import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { ODD_VALUES } from "../../api/odd-values.js";
 
 const PATIENT = { deadlineMs: 60_000 };
 const NAME = "𠮷田 😀 é \\u20ac";

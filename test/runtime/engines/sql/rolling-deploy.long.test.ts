@@ -5,12 +5,12 @@ import { mkdirSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "esbuild";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import * as current from "../../runtime/client.js";
-import { KINDS, SKIP, startSqlServer } from "./sql-servers.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import * as current from "../../../../runtime/client.js";
+import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 
 const RELEASE = "e813e223";
-const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
+const ROOT = fileURLToPath(new URL("../../../../../", import.meta.url));
 const PATIENT = { deadlineMs: 60_000 };
 const ORDERS = 60;
 

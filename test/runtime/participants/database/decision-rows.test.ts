@@ -1,7 +1,7 @@
 /** Rows of decisions are read as they were written. */
 
 import t from "tap";
-import { abortedText, committedText, decisionIn } from "../../runtime/stores/decision-rows.js";
+import { abortedText, committedText, decisionIn } from "../../../../runtime/participants/database/decision-rows.js";
 
 t.test("a row is read as it was written", async (t) => {
   t.same(decisionIn("A", committedText(["orders", "stock"])), {

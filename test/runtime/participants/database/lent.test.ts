@@ -1,9 +1,9 @@
 /** A lent connection works like the driver's own until it is taken back, and errors are found in what wraps them. */
 
 import t from "tap";
-import { causesOf } from "../../runtime/stores/causes.js";
-import { Gate } from "../../runtime/stores/gate.js";
-import { lend } from "../../runtime/stores/lent.js";
+import { lend } from "../../../../runtime/participants/database/lent-connection.js";
+import { Gate } from "../../../../runtime/participants/database/statement-gate.js";
+import { causesOf } from "../../../../runtime/participants/error-causes.js";
 
 class Connection {
   readonly sent: string[] = [];

@@ -3,10 +3,10 @@
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import t, { type Test } from "tap";
-import type { Stores } from "../../runtime/api/participant-api.js";
-import { type AyesError, join, mysql, postgres } from "../../runtime/client.js";
-import { MariadbServer, NO_MARIADB } from "./mariadb-server.js";
-import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";
+import type { Stores } from "../../../../runtime/api/participants.js";
+import { type AyesError, join, mysql, postgres } from "../../../../runtime/client.js";
+import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 
 /** Reads, writes and deletes keys, and works a job. */
 async function use(stores: Stores): Promise<void> {

@@ -1,7 +1,7 @@
 /** Statements that would end the transaction of all stores become savepoints, and all others stay as they are. */
 
 import t from "tap";
-import { Savepoints } from "../../runtime/stores/savepoints.js";
+import { Savepoints } from "../../../../runtime/participants/database/savepoints.js";
 
 t.test("a transaction in the transaction is a savepoint", async (t) => {
   const savepoints = new Savepoints("postgres");

@@ -1,10 +1,10 @@
 /** Tries the cases in which a database fails, in one of its two roles, and compares both afterwards. */
 
 import t from "tap";
-import { sample } from "../sample.js";
+import { sample } from "../../../sample.js";
+import { NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { casesOf, FailingServer, type Kind, type Role } from "./failing-server.js";
-import { NO_MARIADB } from "./mariadb-server.js";
-import { NO_POSTGRES } from "./postgres-server.js";
 
 export function failEverywhere(kind: Kind, role: Role): void {
   t.test(`${kind} ${role}`, { skip: NO_MARIADB || NO_POSTGRES }, async (t) => {

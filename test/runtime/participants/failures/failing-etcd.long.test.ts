@@ -1,10 +1,10 @@
 /** The other side fails while it answers: at each step, an answer of etcd is lost or replaced, etcd is killed, or its disk fails. */
 
 import t from "tap";
-import { sample } from "../sample.js";
-import { NO_ETCD } from "./etcd-server.js";
+import { sample } from "../../../sample.js";
+import { NO_ETCD } from "../../../servers/etcd-server.js";
+import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { CASES, FailingEtcd } from "./failing-etcd.js";
-import { NO_POSTGRES } from "./postgres-server.js";
 
 t.test("keys in etcd beside a database that promises", { skip: NO_ETCD || NO_POSTGRES }, async (t) => {
   const scene = await FailingEtcd.start();

@@ -4,12 +4,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { until } from "../../cli/prove/torture/polling.js";
-import { connect, postgres } from "../../runtime/client.js";
-import { type Asked, EtcdLine, TROUBLES, type Trouble } from "./etcd-line.js";
-import { EtcdServer } from "./etcd-server.js";
-import { PostgresServer } from "./postgres-server.js";
-import { CAN_FAIL_FLUSHES, CAN_FILL_DISKS, failFlushes, fillDisk } from "./server-faults.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { connect, postgres } from "../../../../runtime/client.js";
+import { type Asked, EtcdLine, TROUBLES, type Trouble } from "../../../servers/etcd-line.js";
+import { EtcdServer } from "../../../servers/etcd-server.js";
+import { PostgresServer } from "../../../servers/postgres-server.js";
+import { CAN_FAIL_FLUSHES, CAN_FILL_DISKS, failFlushes, fillDisk } from "../../../servers/server-faults.js";
 
 /** What is asked in each step. `isCut`: commits do not arrive for as long as an order lasts, so that the step is reached. */
 const STEPS = {

@@ -2,10 +2,10 @@
 
 import { Pool } from "pg";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { join, postgres } from "../../runtime/client.js";
-import { type Lie, LyingLine } from "./lying-line.js";
-import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { join, postgres } from "../../../../runtime/client.js";
+import { type Lie, LyingLine } from "../../../servers/lying-line.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 
 const LIES: Readonly<Record<string, Lie | "nothing">> = {
   "a panic": { severity: "PANIC", code: "58030" },

@@ -3,11 +3,11 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
-import type { Cluster } from "../../runtime/api/api.js";
-import type { FolderStatus } from "../../runtime/api/folders-api.js";
-import type { TransactionFunction } from "../../runtime/api/function-api.js";
-import { type OpenOptions, open } from "../../runtime/client.js";
-import { temporaryFolder } from "../storage/folder.js";
+import type { FolderStatus } from "../../../../runtime/api/folders.js";
+import type { Cluster } from "../../../../runtime/api/operations.js";
+import type { TransactionFunction } from "../../../../runtime/api/transactions.js";
+import { type OpenOptions, open } from "../../../../runtime/client.js";
+import { temporaryFolder } from "../../../storage/folder.js";
 
 export const text = (...path: string[]) => readFileSync(join(...path), "utf8");
 

@@ -3,7 +3,7 @@
 import { mkdirSync, statSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { TransactionFolder } from "../../runtime/api/folders-api.js";
+import type { TransactionFolder } from "../../../../runtime/api/folders.js";
 import type {
   BranchId,
   CustomParticipant,
@@ -11,14 +11,14 @@ import type {
   Finding,
   OpenedParticipant,
   PreparedBranch,
-} from "../../runtime/client.js";
-import { AttachedFolder } from "../../runtime/files/folders/attached-folder.js";
-import { FolderBranch } from "../../runtime/files/folders/branch.js";
-import { FolderDraft } from "../../runtime/files/folders/draft.js";
-import { readIntent } from "../../runtime/files/folders/intent.js";
-import { Layout, missing } from "../../runtime/files/folders/layout.js";
-import type { RowGround } from "../../runtime/files/folders/row.js";
-import { FolderStagings } from "../../runtime/files/folders/staging.js";
+} from "../../../../runtime/client.js";
+import { AttachedFolder } from "../../../../runtime/participants/folder/attached-folder.js";
+import { FolderBranch } from "../../../../runtime/participants/folder/branch.js";
+import { FolderDraft } from "../../../../runtime/participants/folder/draft.js";
+import { readIntent } from "../../../../runtime/participants/folder/intent.js";
+import { Layout, missing } from "../../../../runtime/participants/folder/layout.js";
+import type { RowGround } from "../../../../runtime/participants/folder/row.js";
+import { FolderStagings } from "../../../../runtime/participants/folder/staging.js";
 
 export type FolderPlace = { dir: string; scope: string; store: string };
 

@@ -3,10 +3,10 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { participantContract } from "../../runtime/client.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { participantContract } from "../../../../runtime/client.js";
+import { temporaryFolder } from "../../../storage/folder.js";
+import { startProgram } from "../promising-program.js";
 import { type FolderPlace, open, outside, write } from "./folder-entries.js";
-import { startProgram } from "./promising-program.js";
 
 const dir = temporaryFolder(t);
 /** The folder of the test that runs. */

@@ -4,8 +4,8 @@ import { readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { mkdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { temporaryFolder } from "../../../storage/folder.js";
 import { deploy, reopen, siteIn, status, text } from "./deployed-folder.js";
 
 /** On a busy machine, too, it is not run again. */

@@ -6,11 +6,11 @@ import { chmod, readdir, rename, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import t, { type Test } from "tap";
-import type { Cluster } from "../../runtime/api/api.js";
-import type { TransactionFolder } from "../../runtime/api/folders-api.js";
-import { connect, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { temporaryFolder } from "../storage/folder.js";
+import type { TransactionFolder } from "../../../../runtime/api/folders.js";
+import type { Cluster } from "../../../../runtime/api/operations.js";
+import { connect, open } from "../../../../runtime/client.js";
+import { serve } from "../../../../runtime/server/http/server.js";
+import { temporaryFolder } from "../../../storage/folder.js";
 
 const cluster: Cluster = await open({ temporary: true, replicas: 2 });
 t.teardown(() => cluster.close());

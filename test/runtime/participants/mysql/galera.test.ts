@@ -3,11 +3,11 @@
 import { existsSync } from "node:fs";
 import { createPool } from "mysql2/promise";
 import t from "tap";
-import { join, type LogEntry, mysql } from "../../runtime/client.js";
-import { freePorts } from "../contract/ports.js";
-import { skipWithout } from "../requirements.js";
-import { MariadbServer, NO_MARIADB } from "./mariadb-server.js";
-import { PlainStore } from "./plain-store.js";
+import { join, type LogEntry, mysql } from "../../../../runtime/client.js";
+import { freePorts } from "../../../contract/ports.js";
+import { skipWithout } from "../../../requirements.js";
+import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { PlainStore } from "../memory-participant.js";
 
 const PROVIDER = "/usr/lib/galera/libgalera_smm.so";
 const skip = NO_MARIADB || skipWithout("Galera", existsSync(PROVIDER));

@@ -3,11 +3,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createPool } from "mysql2/promise";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { newId } from "../../runtime/api/ids.js";
-import { join, mysql } from "../../runtime/client.js";
-import { MariadbServer, NO_MARIADB } from "./mariadb-server.js";
-import { MuteLine } from "./mute-line.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { join, mysql } from "../../../../runtime/client.js";
+import { newId } from "../../../../runtime/encoding/ids.js";
+import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { MuteLine } from "../../../servers/mute-line.js";
 
 const OPTIONS = { deadlineMs: 20_000 };
 const DAY_S = 24 * 60 * 60;

@@ -3,11 +3,11 @@
 import { createPool as createMariadbPool } from "mariadb";
 import { createPool, type Pool, type PoolConnection, type RowDataPacket } from "mysql2/promise";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { newId } from "../../runtime/api/ids.js";
-import { type BranchOptions, mysql } from "../../runtime/client.js";
-import { MariadbServer, NO_MARIADB } from "./mariadb-server.js";
-import { MuteLine } from "./mute-line.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { type BranchOptions, mysql } from "../../../../runtime/client.js";
+import { newId } from "../../../../runtime/encoding/ids.js";
+import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { MuteLine } from "../../../servers/mute-line.js";
 
 const SCOPE = "0123456789abcdef";
 

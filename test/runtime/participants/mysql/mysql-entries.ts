@@ -3,7 +3,7 @@
 import { createPool as createMariadbPool } from "mariadb";
 import { createPool as createCallbackPool } from "mysql2";
 import { createPool } from "mysql2/promise";
-import { mysql, type OpenedParticipant } from "../../runtime/client.js";
+import { mysql, type OpenedParticipant } from "../../../../runtime/client.js";
 
 export const DRIVERS = ["mysql2/promise", "mysql2", "mariadb"] as const;
 

@@ -2,10 +2,10 @@
 
 import { createPool } from "mysql2/promise";
 import type { Test } from "tap";
-import { participantContract } from "../../runtime/client.js";
-import type { MariadbServer } from "./mariadb-server.js";
+import { participantContract } from "../../../../runtime/client.js";
+import type { MariadbServer } from "../../../servers/mariadb-server.js";
+import { startProgram } from "../promising-program.js";
 import { asked, type Driver, open, read, TABLE, write } from "./mysql-entries.js";
-import { startProgram } from "./promising-program.js";
 
 const ENTRIES = new URL("./mysql-entries.js", import.meta.url);
 /** The option by which a pool resets its connections. */

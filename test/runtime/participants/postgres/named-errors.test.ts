@@ -3,9 +3,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { Pool, type PoolConfig } from "pg";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { join, postgres } from "../../runtime/client.js";
-import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { join, postgres } from "../../../../runtime/client.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 
 const THROW = { aborts: "throw" } as const;
 

@@ -1,9 +1,9 @@
 /** A program stands still between two promises, and another one rules its transaction out: then it does not commit. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { open } from "../../runtime/client.js";
-import { PlainStore } from "./plain-store.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { open } from "../../../../runtime/client.js";
+import { PlainStore } from "../memory-participant.js";
 
 t.test("what was ruled out does not commit, also when all have promised since", async (t) => {
   const stores = { orders: new PlainStore(), stock: new PlainStore() };

@@ -2,12 +2,12 @@
 
 import { Pool } from "pg";
 import t, { type Test } from "tap";
-import { join, postgres } from "../../runtime/client.js";
-import { NO_PGBOUNCER, PgBouncerServer } from "./pgbouncer-server.js";
-import { PlainStore } from "./plain-store.js";
+import { join, postgres } from "../../../../runtime/client.js";
+import { NO_PGBOUNCER, PgBouncerServer } from "../../../servers/pgbouncer-server.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { PlainStore } from "../memory-participant.js";
 import { keepsContract } from "./postgres-contract.js";
 import { TABLE, write } from "./postgres-entries.js";
-import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";
 
 const skip = NO_POSTGRES || NO_PGBOUNCER;
 

@@ -1,7 +1,7 @@
 /** Entries of the contract in a table of PGlite, in a folder. */
 
 import { PGlite, protocol, type Transaction } from "@electric-sql/pglite";
-import { type OpenedParticipant, pglite } from "../../runtime/client.js";
+import { type OpenedParticipant, pglite } from "../../../../runtime/client.js";
 import { TABLE } from "./postgres-entries.js";
 
 const WRITE = "insert into entries values ($1, $2) on conflict (name) do update set text = excluded.text";

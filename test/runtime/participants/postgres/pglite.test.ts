@@ -3,10 +3,10 @@
 import { rmSync } from "node:fs";
 import type { PGlite } from "@electric-sql/pglite";
 import t from "tap";
-import { participantContract, pglite } from "../../runtime/client.js";
+import { participantContract, pglite } from "../../../../runtime/client.js";
+import { NO_PGLITE, newPgliteFolder } from "../../../servers/pglite-folder.js";
+import { startProgram } from "../promising-program.js";
 import { openPglite, read, readBeside, write } from "./pglite-entries.js";
-import { NO_PGLITE, newPgliteFolder } from "./pglite-folder.js";
-import { startProgram } from "./promising-program.js";
 
 /** A start takes a second of processor time, and more on a busy machine. */
 const PATIENCE_MS = 300_000;

@@ -4,11 +4,11 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { Pool, type PoolClient, type PoolConfig } from "pg";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { newId } from "../../runtime/api/ids.js";
-import { type Branch, join, type Participant, postgres } from "../../runtime/client.js";
-import { FLUSHED } from "../../runtime/stores/postgres/statements.js";
-import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { type Branch, join, type Participant, postgres } from "../../../../runtime/client.js";
+import { newId } from "../../../../runtime/encoding/ids.js";
+import { FLUSHED } from "../../../../runtime/participants/postgres/statements.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 
 const DEADLINE_MS = 60_000;
 const SCOPE = "0123456789abcdef";

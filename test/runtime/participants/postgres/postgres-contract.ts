@@ -2,10 +2,10 @@
 
 import type { Pool, PoolConfig } from "pg";
 import type { Test } from "tap";
-import { type Finding, participantContract } from "../../runtime/client.js";
+import { type Finding, participantContract } from "../../../../runtime/client.js";
+import type { PostgresServer } from "../../../servers/postgres-server.js";
+import { startProgram } from "../promising-program.js";
 import { open, read, write } from "./postgres-entries.js";
-import type { PostgresServer } from "./postgres-server.js";
-import { startProgram } from "./promising-program.js";
 
 /** Programs and servers start in these tests, on a busy machine too. */
 const PATIENCE_MS = 300_000;

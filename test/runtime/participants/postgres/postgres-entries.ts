@@ -1,7 +1,7 @@
 /** Entries of the contract in a table of PostgreSQL, over a pool of `pg`. */
 
 import { Pool, type PoolClient, type PoolConfig } from "pg";
-import { type OpenedParticipant, postgres } from "../../runtime/client.js";
+import { type OpenedParticipant, postgres } from "../../../../runtime/client.js";
 
 export const TABLE = "create table if not exists entries (name text primary key, text text)";
 const WRITE = "insert into entries values ($1, $2) on conflict (name) do update set text = excluded.text";

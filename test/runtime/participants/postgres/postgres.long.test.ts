@@ -2,10 +2,10 @@
 
 import { Pool } from "pg";
 import t from "tap";
-import { postgres } from "../../runtime/client.js";
+import { postgres } from "../../../../runtime/client.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { keepsContract } from "./postgres-contract.js";
 import { TABLE } from "./postgres-entries.js";
-import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";
 
 t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
   const server = await PostgresServer.start();

@@ -4,8 +4,8 @@
  */
 
 import { Pool, type PoolConfig } from "pg";
-import { join, postgres } from "../../runtime/client.js";
-import { StoreSteps } from "../crash/store-steps.js";
+import { join, postgres } from "../../../../runtime/client.js";
+import { StoreSteps } from "../../../crash/participants/store-steps.js";
 
 const [told] = process.argv.slice(2);
 if (told === undefined) process.exit(0); // Started by somebody who takes it for a test.

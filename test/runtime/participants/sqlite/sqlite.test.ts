@@ -3,11 +3,11 @@
 import { join as pathOf } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { newId } from "../../runtime/api/ids.js";
-import { join, type SqliteDatabase, sqlite } from "../../runtime/client.js";
-import { PlainStore } from "./plain-store.js";
-import { NO_SQLITE, openSqlite } from "./sqlite-file.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { join, type SqliteDatabase, sqlite } from "../../../../runtime/client.js";
+import { newId } from "../../../../runtime/encoding/ids.js";
+import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
+import { PlainStore } from "../memory-participant.js";
 
 const skip = NO_SQLITE;
 

@@ -1,9 +1,9 @@
 /** Requests of web pages: only the cluster's own pages may send them, with a session that ends. */
 
 import t from "tap";
-import { removeToken } from "../../runtime/server/access/token-desk.js";
+import { removeToken } from "../../../../runtime/server/access/token-desk.js";
+import { HttpSession } from "../http/http-session.js";
 import { GuardedCluster } from "./guarded-cluster.js";
-import { HttpSession } from "./http-session.js";
 
 const http = await HttpSession.start();
 const guarded = await GuardedCluster.start();

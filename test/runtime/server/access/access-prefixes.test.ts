@@ -1,11 +1,11 @@
 /** Tokens with prefixes see nothing of other keys, over HTTP and links. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster, Key } from "../../runtime/api/api.js";
-import { connect } from "../../runtime/client.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import type { Cluster, Key } from "../../../../runtime/api/operations.js";
+import { connect } from "../../../../runtime/client.js";
+import { COMMITTED } from "../../engines/cluster/validators/ruled-cluster.js";
 import { GuardedCluster } from "./guarded-cluster.js";
-import { COMMITTED } from "./ruled-cluster.js";
 
 const guarded = await GuardedCluster.start();
 const { cluster, serving } = guarded;

@@ -3,11 +3,11 @@
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Role } from "../../runtime/api/grant.js";
-import { connect } from "../../runtime/client.js";
-import { removeToken } from "../../runtime/server/access/token-desk.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { connect } from "../../../../runtime/client.js";
+import type { Role } from "../../../../runtime/engines/calls/roles.js";
+import { removeToken } from "../../../../runtime/server/access/token-desk.js";
+import { serve } from "../../../../runtime/server/http/server.js";
 import { type Asked, codeIn, GuardedCluster } from "./guarded-cluster.js";
 
 const guarded = await GuardedCluster.start();

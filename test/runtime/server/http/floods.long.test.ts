@@ -1,11 +1,11 @@
 /** A small flood of each kind: what is answered to whom, that others are served meanwhile, and that nothing is left. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { Flood, KINDS, type Kind } from "../bench/flood.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { serve } from "../../../../runtime/server/http/server.js";
+import { Flood, KINDS, type Kind } from "../../../bench/overload/flood.js";
+import { linked } from "../../engines/remote/link-session.js";
 import { HttpSession } from "./http-session.js";
-import { linked } from "./link-session.js";
 
 const http = await HttpSession.start();
 const serving = await serve(http.cluster, { port: 0, chaos: false, patienceMs: 3000, limits: { connections: 350 } });

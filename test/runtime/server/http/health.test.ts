@@ -3,16 +3,16 @@
 import { once } from "node:events";
 import { request } from "node:http";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { LogEntry } from "../../runtime/api/log.js";
-import { open } from "../../runtime/client.js";
-import { STORE_METRICS } from "../../runtime/cluster/metrics.js";
-import { JOB_METRICS } from "../../runtime/jobs/metrics.js";
-import { listenFirst } from "../../runtime/server/http/server.js";
-import { connectLink } from "../../runtime/server/link/link.js";
-import { textOf } from "../documents/pages.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { readExposition, sumOf } from "./exposed.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import type { LogEntry } from "../../../../runtime/api/log.js";
+import { open } from "../../../../runtime/client.js";
+import { STORE_METRICS } from "../../../../runtime/engines/cluster/metrics.js";
+import { connectLink } from "../../../../runtime/engines/remote/engine.js";
+import { JOB_METRICS } from "../../../../runtime/jobs/metrics.js";
+import { listenFirst } from "../../../../runtime/server/http/server.js";
+import { textOf } from "../../../documents/pages.js";
+import { temporaryFolder } from "../../../storage/folder.js";
+import { readExposition, sumOf } from "../../engines/cluster/exposed.js";
 
 t.test("from before there is a cluster until after it", async (t) => {
   const data = temporaryFolder(t);

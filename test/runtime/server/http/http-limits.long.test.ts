@@ -5,12 +5,12 @@ import { connect, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { LogEntry } from "../../runtime/api/log.js";
-import { MEMORY_BYTES, Share } from "../../runtime/server/http/memory.js";
-import { type ServeOptions, type Serving, serve } from "../../runtime/server/http/server.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import type { LogEntry } from "../../../../runtime/api/log.js";
+import { MEMORY_BYTES, Share } from "../../../../runtime/server/http/protocol/memory.js";
+import { type ServeOptions, type Serving, serve } from "../../../../runtime/server/http/server.js";
+import { linked } from "../../engines/remote/link-session.js";
 import { HttpSession } from "./http-session.js";
-import { linked } from "./link-session.js";
 
 const MIB = 1024 * 1024;
 const http = await HttpSession.start();

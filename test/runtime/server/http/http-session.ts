@@ -2,9 +2,9 @@
 
 import { request as httpRequest } from "node:http";
 import t, { type Test } from "tap";
-import type { Cluster } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
-import { type Serving, serve } from "../../runtime/server/http/server.js";
+import type { Cluster } from "../../../../runtime/api/operations.js";
+import { open } from "../../../../runtime/client.js";
+import { type Serving, serve } from "../../../../runtime/server/http/server.js";
 
 /** An answer, its body parsed. */
 export type Reply = {

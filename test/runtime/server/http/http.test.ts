@@ -1,7 +1,7 @@
 /** The HTTP interface over a real cluster: its table of requests, each with its answers and statuses. */
 
 import t from "tap";
-import { serve } from "../../runtime/server/http/server.js";
+import { serve } from "../../../../runtime/server/http/server.js";
 import { CHAOS, HttpSession } from "./http-session.js";
 
 const http = await HttpSession.start();

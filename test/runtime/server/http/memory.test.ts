@@ -2,7 +2,12 @@
 
 import { Writable } from "node:stream";
 import t from "tap";
-import { countUnread, MEMORY_BYTES, requireMemory, requireRoomToAnswer } from "../../runtime/server/http/memory.js";
+import {
+  countUnread,
+  MEMORY_BYTES,
+  requireMemory,
+  requireRoomToAnswer,
+} from "../../../../runtime/server/http/protocol/memory.js";
 
 const MIB = 1024 * 1024;
 

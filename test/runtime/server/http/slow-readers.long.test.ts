@@ -3,8 +3,8 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import t from "tap";
-import { open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { open } from "../../../../runtime/client.js";
+import { serve } from "../../../../runtime/server/http/server.js";
 
 // Whoever hears the whole journal has each step told to everybody, however many there are.
 const cluster = await open({ temporary: true, replicas: 1, journal: () => undefined });

@@ -2,11 +2,11 @@
 
 import { request } from "node:http";
 import t from "tap";
-import { ownAddress } from "../../cli/commands/room/own-address.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import { isPrivate } from "../../runtime/server/access/network.js";
-import { openDoor } from "../../runtime/server/http/room-door.js";
-import { GuardedCluster } from "./guarded-cluster.js";
+import { ownAddress } from "../../../../cli/commands/room/own-address.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { isPrivate } from "../../../../runtime/server/access/network.js";
+import { openDoor } from "../../../../runtime/server/http/room-door.js";
+import { GuardedCluster } from "../access/guarded-cluster.js";
 import { Guest } from "./room-guest.js";
 
 const guarded = await GuardedCluster.start();

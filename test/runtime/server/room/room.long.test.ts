@@ -1,8 +1,8 @@
 /** The room: people vote, and a transaction of the cluster does what they say. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { HttpSession } from "./http-session.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { HttpSession } from "../http/http-session.js";
 import { Guest } from "./room-guest.js";
 
 const http = await HttpSession.start();

@@ -1,10 +1,10 @@
 /** Many add to one key at once: none loses it to another, each has an end of its own, and all replicas tell the same. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster, Result } from "../../runtime/api/api.js";
-import { newId } from "../../runtime/api/ids.js";
-import { open } from "../../runtime/client.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import type { Cluster, Result } from "../../../../runtime/api/operations.js";
+import { open } from "../../../../runtime/client.js";
+import { newId } from "../../../../runtime/encoding/ids.js";
 
 const CALLERS = 40;
 

@@ -3,10 +3,10 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import t, { type Test } from "tap";
-import { type Cluster, connect, open, type Result } from "../../runtime/client.js";
-import { withPlainWrites } from "../../runtime/contention/plain-writes.js";
-import { openCluster } from "../../runtime/open.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { type Cluster, connect, open, type Result } from "../../../../runtime/client.js";
+import { openCluster } from "../../../../runtime/engines/cluster/open.js";
+import { serve } from "../../../../runtime/server/http/server.js";
+import { withPlainWrites } from "../../../../runtime/transactions/contention/write-order.js";
 
 /** Long enough for all that wait for each other, also on a busy machine. */
 const PATIENT = { deadlineMs: 120_000 };

@@ -5,11 +5,11 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { open } from "../../runtime/client.js";
-import { readingOf } from "../../runtime/verbs/reading.js";
-import { contentsFolder, stagedFolder } from "../../storage/contents.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { open } from "../../../../runtime/client.js";
+import { readingOf } from "../../../../runtime/transactions/files/reading.js";
+import { contentsFolder, stagedFolder } from "../../../../storage/contents/contents.js";
+import { temporaryFolder } from "../../../storage/folder.js";
 
 const data = temporaryFolder(t);
 const cluster = await open({ data, replicas: 3 });

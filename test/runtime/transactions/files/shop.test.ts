@@ -6,9 +6,9 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import t from "tap";
-import { rounds } from "../sample.js";
+import { rounds } from "../../../sample.js";
 
-const ROOT = new URL("../../../", import.meta.url).pathname;
+const ROOT = new URL("../../../../../", import.meta.url).pathname;
 const KILLS = rounds(3, 10);
 
 t.test("killed between any two steps, it is right every time", async (t) => {

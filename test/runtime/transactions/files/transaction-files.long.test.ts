@@ -2,10 +2,10 @@
 
 import { randomBytes } from "node:crypto";
 import t, { type Test } from "tap";
-import type { Cluster } from "../../runtime/api/api.js";
-import { connect, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { sample } from "../sample.js";
+import type { Cluster } from "../../../../runtime/api/operations.js";
+import { connect, open } from "../../../../runtime/client.js";
+import { serve } from "../../../../runtime/server/http/server.js";
+import { sample } from "../../../sample.js";
 
 const LARGE = 200_000;
 

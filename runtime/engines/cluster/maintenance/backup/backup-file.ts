@@ -4,8 +4,8 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { open, rename, rm } from "node:fs/promises";
 import { dirname, resolve as resolvePath } from "node:path";
-import { flushFolder } from "../../storage/system.js";
-import { AyesError } from "../api/errors.js";
+import { flushFolder } from "../../../../../storage/system.js";
+import { AyesError } from "../../../../api/errors.js";
 
 /** `digest`: SHA-256 of the file, as `sha256sum` says it. */
 export type Written = { file: string; bytes: number; digest: string };

@@ -1,15 +1,15 @@
 /** Backs up a running cluster, and compacts its stores, one at a time. */
 
-import type { Compacted, Keeping } from "../api/backup-api.js";
-import type { Shape } from "../api/config.js";
-import { waitUntilServing } from "../cluster/serving.js";
-import type { Supervisor } from "../cluster/supervisor.js";
-import type { Examiners } from "../node/examiner/examiner.js";
-import type { Tasks } from "../node/tasks.js";
+import type { Compacted, Keeping } from "../../../../api/cluster/backups.js";
+import type { Shape } from "../../data-folder/cluster-file.js";
+import type { Examiners } from "../../node/examiner/examiner.js";
+import type { Tasks } from "../../node/tasks.js";
+import { waitUntilServing } from "../../supervision/serving-replicas.js";
+import type { Supervisor } from "../../supervision/supervisor.js";
+import { compactNode, oneByOne } from "../compaction.js";
 import { backupOf } from "./backup.js";
 import { BackupWriter } from "./backup-format.js";
 import { KeptContents } from "./cluster-snapshot.js";
-import { compactNode, oneByOne } from "./compaction.js";
 
 export type BackupServiceOptions = {
   folder: string;

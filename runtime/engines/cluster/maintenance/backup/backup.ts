@@ -1,18 +1,18 @@
 /** Makes the entries of a backup: all rows of one moment, then the ends of transactions, then the bytes of files. */
 
-import { type FileRow, pathIn } from "../../actors/file.js";
-import { VIEW_KEY } from "../../actors/membership/view.js";
-import { decodeStored } from "../../storage/codec.js";
-import type { RowPage } from "../../storage/settled-snapshot.js";
-import type { Shape } from "../api/config.js";
-import type { Content } from "../api/content.js";
-import { AyesError } from "../api/errors.js";
-import type { Task } from "../api/healing-api.js";
-import { VERSION } from "../api/version.js";
-import { readRules } from "../cluster/validators.js";
-import { FOLDER_ROWS } from "../files/folders/row.js";
-import { FolderKeeper } from "../files/keeper.js";
-import { VerifiedContent } from "../files/verified.js";
+import { type FileRow, pathIn } from "../../../../../actors/data/file.js";
+import { VIEW_KEY } from "../../../../../actors/membership/view.js";
+import { decodeStored } from "../../../../../storage/codec.js";
+import type { RowPage } from "../../../../../storage/maintenance/settled-snapshot.js";
+import type { Task } from "../../../../api/cluster/repair.js";
+import { AyesError } from "../../../../api/errors.js";
+import type { Content } from "../../../../encoding/file-contents.js";
+import { FOLDER_ROWS } from "../../../../participants/folder/row.js";
+import { VERSION } from "../../../../support/version.js";
+import type { Shape } from "../../data-folder/cluster-file.js";
+import { FolderKeeper } from "../../files/keeper.js";
+import { VerifiedContent } from "../../files/verified.js";
+import { readRules } from "../../validators/validators.js";
 import { BACKUP_FORMAT, type BackupEntry, type Beginning } from "./backup-format.js";
 import { type Moment, type MomentParts, takeMoment } from "./cluster-snapshot.js";
 

@@ -7,21 +7,27 @@ import { randomBytes } from "node:crypto";
 import { constants, existsSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { copyFile, type FileHandle, mkdir, open } from "node:fs/promises";
 import { join, resolve as resolvePath } from "node:path";
-import type { Concluded, Forced } from "../../actors/record.js";
-import type { NodeId } from "../../actors/transaction.js";
-import { contentsFolder } from "../../storage/contents.js";
-import { writeDurably } from "../../storage/guard.js";
-import { StoreDraft } from "../../storage/store-draft.js";
-import { flushFolder } from "../../storage/system.js";
-import type { Restored, RestoreOptions } from "../api/backup-api.js";
-import { checkShapeOptions, makeFolder, RESTORING_FILE, SHAPE_FILE, type Shape } from "../api/config.js";
-import { AyesError } from "../api/errors.js";
-import type { Task } from "../api/healing-api.js";
-import { VERSION } from "../api/version.js";
-import { lockFolder } from "../cluster/lock-file.js";
-import { writeRules } from "../cluster/validators.js";
+import type { Concluded, Forced } from "../../../../../actors/record.js";
+import type { NodeId } from "../../../../../actors/transaction.js";
+import { contentsFolder } from "../../../../../storage/contents/contents.js";
+import { writeDurably } from "../../../../../storage/guard.js";
+import { StoreDraft } from "../../../../../storage/maintenance/store-draft.js";
+import { flushFolder } from "../../../../../storage/system.js";
+import type { Restored, RestoreOptions } from "../../../../api/cluster/backups.js";
+import type { Task } from "../../../../api/cluster/repair.js";
+import { AyesError } from "../../../../api/errors.js";
+import { VERSION } from "../../../../support/version.js";
+import {
+  checkShapeOptions,
+  makeFolder,
+  RESTORING_FILE,
+  SHAPE_FILE,
+  type Shape,
+} from "../../data-folder/cluster-file.js";
+import { lockFolder } from "../../data-folder/lock-file.js";
+import { writeRules } from "../../validators/validators.js";
+import { logOf } from "../node-log.js";
 import type { BackupEntry, Beginning } from "./backup-format.js";
-import { logOf } from "./node-log.js";
 import { entriesOf, verifyBackup } from "./verified-backup.js";
 
 /** Names that an empty folder may have. */

@@ -2,11 +2,11 @@
 
 import { createHash, type Hash } from "node:crypto";
 import { createReadStream, statSync } from "node:fs";
-import { type FileRow, pathIn } from "../../actors/file.js";
-import { decodeStored } from "../../storage/codec.js";
-import type { RowPage } from "../../storage/settled-snapshot.js";
-import { AyesError } from "../api/errors.js";
-import type { Task } from "../api/healing-api.js";
+import { type FileRow, pathIn } from "../../../../../actors/data/file.js";
+import { decodeStored } from "../../../../../storage/codec.js";
+import type { RowPage } from "../../../../../storage/maintenance/settled-snapshot.js";
+import type { Task } from "../../../../api/cluster/repair.js";
+import { AyesError } from "../../../../api/errors.js";
 import { type BackupEntry, type Beginning, readBackup } from "./backup-format.js";
 
 export type Inventory = { beginning: Beginning; keys: number; files: number; contents: number; bytes: number };

@@ -1,9 +1,9 @@
 /** Examines the store of a participant for its coordinator: the process runs there, and its messages go over a line. */
 
-import type { Target } from "../../../storage/snapshot.js";
-import { isErrorCode } from "../../api/error-table.js";
-import { AyesError } from "../../api/errors.js";
-import { type Dialled, dialPatiently, type Line } from "../transport/line.js";
+import type { Target } from "../../../../../storage/maintenance/snapshot.js";
+import { isErrorCode } from "../../../../api/error-codes.js";
+import { AyesError } from "../../../../api/errors.js";
+import { type Dialled, dialPatiently, type Line } from "../../../transport/connection.js";
 import { examineHere, type StartExaminer } from "./examiner.js";
 import type { ExaminerMessage, Order } from "./examiner-entry.js";
 

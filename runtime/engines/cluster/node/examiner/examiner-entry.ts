@@ -2,16 +2,16 @@
 
 import { constants, setPriority } from "node:os";
 import { setImmediate as breathe } from "node:timers/promises";
-import { Broken } from "../../../actors/protocol.js";
-import type { Key, Position, TxnId } from "../../../actors/transaction.js";
-import { packed } from "../../../storage/codec.js";
-import { type Copied, type Copy, compactStore, copyStore, renewCopy } from "../../../storage/copy.js";
-import { type Examination, entriesIn, examine } from "../../../storage/examination.js";
-import { historyOf, latestOf, type Wanted } from "../../../storage/history.js";
-import { type Memory, type RowPage, SettledSnapshot } from "../../../storage/settled-snapshot.js";
-import { Snapshot, type Target } from "../../../storage/snapshot.js";
-import type { ErrorCode } from "../../api/error-table.js";
-import { asAyesError } from "../../api/errors.js";
+import { Broken } from "../../../../../actors/protocol.js";
+import type { Key, Position, TxnId } from "../../../../../actors/transaction.js";
+import { packed } from "../../../../../storage/codec.js";
+import { type Copied, type Copy, compactStore, copyStore, renewCopy } from "../../../../../storage/maintenance/copy.js";
+import { type Examination, entriesIn, examine } from "../../../../../storage/maintenance/examination.js";
+import { historyOf, latestOf, type Wanted } from "../../../../../storage/maintenance/history.js";
+import { type Memory, type RowPage, SettledSnapshot } from "../../../../../storage/maintenance/settled-snapshot.js";
+import { Snapshot, type Target } from "../../../../../storage/maintenance/snapshot.js";
+import type { ErrorCode } from "../../../../api/error-codes.js";
+import { asAyesError } from "../../../../api/errors.js";
 import { type ContentExamination, examineContents, type Needed, neededBy } from "../content-examination.js";
 
 /** Orders: first `open`, then one after the other. All are carried out on one snapshot. */

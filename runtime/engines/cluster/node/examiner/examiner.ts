@@ -1,15 +1,15 @@
 /** Examines stores through processes of their own, so that a damaged page is an answer and not the end of the program. */
 
 import { fork } from "node:child_process";
-import type { Key, NodeId, TxnId } from "../../../actors/transaction.js";
-import { unpacked } from "../../../storage/codec.js";
-import type { Copy } from "../../../storage/copy.js";
-import type { StoreHistory, Wanted } from "../../../storage/history.js";
-import type { Target } from "../../../storage/snapshot.js";
-import { readEpochs, readShape } from "../../api/config.js";
-import { AyesError, asAyesError } from "../../api/errors.js";
+import type { Key, NodeId, TxnId } from "../../../../../actors/transaction.js";
+import { unpacked } from "../../../../../storage/codec.js";
+import type { Copy } from "../../../../../storage/maintenance/copy.js";
+import type { StoreHistory, Wanted } from "../../../../../storage/maintenance/history.js";
+import type { Target } from "../../../../../storage/maintenance/snapshot.js";
+import { AyesError, asAyesError } from "../../../../api/errors.js";
+import { isDamageSignal, nodeEnvironment, programOf } from "../../../../support/entry-files.js";
+import { readEpochs, readShape } from "../../data-folder/cluster-file.js";
 import { type NodeSpec, targetOf } from "../node-spec.js";
-import { isDamageSignal, nodeEnvironment, programOf } from "../programs.js";
 import { storedSpecsOf } from "../specs.js";
 import type { Answers, ExaminerMessage, Order } from "./examiner-entry.js";
 

@@ -11,8 +11,8 @@
  */
 
 import { setImmediate } from "node:timers/promises";
-import type { Envelope, Message } from "../../../actors/message.js";
-import type { NodeId } from "../../../actors/transaction.js";
+import type { Envelope, Message } from "../../../../../actors/message.js";
+import type { NodeId } from "../../../../../actors/transaction.js";
 import type { Loop } from "../loop.js";
 
 const QUESTIONS: ReadonlySet<Message["kind"]> = new Set(["inquire", "consult", "state-request"]);

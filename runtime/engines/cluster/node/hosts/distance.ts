@@ -1,8 +1,8 @@
 /** What a coordinator knows of the other machines. Programs see this type: it imports nothing that they may not have. */
 
-import type { Millis, NodeId } from "../../../actors/transaction.js";
-import type { MachineAddress } from "../../api/machines.js";
-import type { Certificates } from "../transport/certificates.js";
+import type { Millis, NodeId } from "../../../../../actors/transaction.js";
+import type { MachineAddress } from "../../../../validation/machine-addresses.js";
+import type { Certificates } from "../../../transport/certificates.js";
 
 export type Distance = {
   machines: Readonly<Record<NodeId, MachineAddress>>;

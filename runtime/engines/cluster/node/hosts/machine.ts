@@ -4,14 +4,14 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
-import type { Envelope, Message } from "../../../actors/message.js";
-import type { Address, Millis, NodeId } from "../../../actors/transaction.js";
-import { isErrorCode } from "../../api/error-table.js";
-import { AyesError } from "../../api/errors.js";
-import type { MachineAddress } from "../../api/machines.js";
+import type { Envelope, Message } from "../../../../../actors/message.js";
+import type { Address, Millis, NodeId } from "../../../../../actors/transaction.js";
+import { isErrorCode } from "../../../../api/error-codes.js";
+import { AyesError } from "../../../../api/errors.js";
+import type { MachineAddress } from "../../../../validation/machine-addresses.js";
+import { dialPatiently, type Line } from "../../../transport/connection.js";
 import { type ControlPort, RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
-import { dialPatiently, type Line } from "../transport/line.js";
 import { isEnvelope } from "../transport/message-shape.js";
 import { hearFrom, sendOver } from "../transport/port.js";
 import type { Distance } from "./distance.js";

@@ -1,6 +1,6 @@
 /** The entry of a node's process. */
 
-import { openLmdb } from "../../../storage/lmdb.js";
+import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
 import { exposeControl } from "../control.js";
 import { type NodeSpec, othersOf } from "../node-spec.js";
 import { SocketTransport } from "../transport/socket.js";

@@ -1,10 +1,10 @@
 /** Runs a node in a child process, so that a crash is a real one. */
 
 import { fork } from "node:child_process";
-import { AyesError } from "../../api/errors.js";
+import { AyesError } from "../../../../api/errors.js";
+import { isDamageSignal, nodeEnvironment, programOf } from "../../../../support/entry-files.js";
 import { RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
-import { isDamageSignal, nodeEnvironment, programOf } from "../programs.js";
 import { FlushSignReader } from "../slow-disks.js";
 import { type Host, type HostEvents, NoticeBoard, ROOMY, YOUNG_MB } from "./host.js";
 import type { PipeMessage } from "./process-entry.js";

@@ -2,10 +2,10 @@
 
 import { setFlagsFromString } from "node:v8";
 import { MessageChannel, Worker } from "node:worker_threads";
-import { AyesError } from "../../api/errors.js";
+import { AyesError } from "../../../../api/errors.js";
+import { nodeEnvironment, programOf } from "../../../../support/entry-files.js";
 import { RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
-import { nodeEnvironment, programOf } from "../programs.js";
 import { SharedSignReader } from "../slow-disks.js";
 import { type Host, type HostEvents, type Notice, NoticeBoard, ROOMY, YOUNG_MB } from "./host.js";
 import type { ThreadData } from "./thread-entry.js";

@@ -1,7 +1,7 @@
 /** The write gate: keeps a thread from being ended while it is inside its storage, which can hang the whole process. */
 
-import type { Storage } from "../../../storage/storage.js";
-import { onExit } from "../on-exit.js";
+import type { Storage } from "../../../../../storage/storage.js";
+import { onExit } from "../../../../support/on-exit.js";
 
 const OPEN = 0;
 const TAKEN = 1;

@@ -1,8 +1,8 @@
 /** Checks that what came over a stream is a message with all fields of its kind: the core takes nothing else. */
 
-import type { RangeQuery } from "../../../actors/key-order.js";
-import type { Envelope, Message, Page, Part, Unfit } from "../../../actors/message.js";
-import type { Concluded } from "../../../actors/record.js";
+import type { RangeQuery } from "../../../../../actors/data/key-order.js";
+import type { Envelope, Message, Page, Part, Unfit } from "../../../../../actors/message.js";
+import type { Concluded } from "../../../../../actors/record.js";
 import {
   type Fields,
   isCount,
@@ -15,7 +15,7 @@ import {
   record,
   type Shape,
   variants,
-} from "../../../actors/shape.js";
+} from "../../../../../actors/shape.js";
 import type {
   Change,
   Check,
@@ -25,7 +25,7 @@ import type {
   Stored,
   TransactionStatus,
   Why,
-} from "../../../actors/transaction.js";
+} from "../../../../../actors/transaction.js";
 
 /** The fields of each kind of message. */
 type Kinds = { readonly [K in Message["kind"]]: Fields<Omit<Extract<Message, { kind: K }>, "kind">> };

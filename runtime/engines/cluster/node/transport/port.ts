@@ -4,9 +4,9 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
-import type { Begin, Envelope, Message, Prepare } from "../../../actors/message.js";
-import { countOf } from "../../../actors/shape.js";
-import type { Check, Operation, Value } from "../../../actors/transaction.js";
+import type { Begin, Envelope, Message, Prepare } from "../../../../../actors/message.js";
+import { countOf } from "../../../../../actors/shape.js";
+import type { Check, Operation, Value } from "../../../../../actors/transaction.js";
 
 type Cell = Value | number | Operation | Check;
 /** Like messages in a row: the first one, and the cells of the others. If the first one is bare, the cells are of all. */

@@ -6,14 +6,14 @@
  * its sender knew it. So one that etcd gets late, when its entry has gone, writes nothing.
  */
 
-import type { Claim, Envelope, Message } from "../../../actors/message.js";
-import { type Fields, isCount, isOne, isText, optional, record } from "../../../actors/shape.js";
-import type { NodeId, TxnId } from "../../../actors/transaction.js";
-import { REGISTER, standing } from "../../../actors/two-phase/register.js";
-import { AyesError } from "../../api/errors.js";
-import type { Log } from "../../api/log.js";
-import { messageOf } from "../../api/thrown.js";
-import { EtcdClient } from "../../etcd/client.js";
+import type { Claim, Envelope, Message } from "../../../../../actors/message.js";
+import { type Fields, isCount, isOne, isText, optional, record } from "../../../../../actors/shape.js";
+import type { NodeId, TxnId } from "../../../../../actors/transaction.js";
+import { REGISTER, standing } from "../../../../../actors/two-phase/register.js";
+import { AyesError } from "../../../../api/errors.js";
+import type { Log } from "../../../../api/log.js";
+import { messageOf } from "../../../../support/thrown-values.js";
+import { EtcdClient } from "../../../etcd/client/client.js";
 import type { Deliver, Transport } from "./transport.js";
 
 type Entry = Pick<Claim, "attempt" | "coordinator" | "outcome" | "position" | "why">;

@@ -5,11 +5,11 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer, connect as dial, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Envelope } from "../../../actors/message.js";
-import { type Fields, isCount, isOne, isText, record } from "../../../actors/shape.js";
-import type { Address } from "../../../actors/transaction.js";
-import { socketPath } from "../../../storage/system.js";
-import { encodeFrame, FrameReader } from "./frames.js";
+import type { Envelope } from "../../../../../actors/message.js";
+import { type Fields, isCount, isOne, isText, record } from "../../../../../actors/shape.js";
+import type { Address } from "../../../../../actors/transaction.js";
+import { socketPath } from "../../../../../storage/system.js";
+import { encodeFrame, FrameReader } from "../../../transport/frames.js";
 import { isEnvelope } from "./message-shape.js";
 import type { Deliver, Transport } from "./transport.js";
 

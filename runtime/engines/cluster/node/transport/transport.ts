@@ -1,8 +1,8 @@
 /** The links of a node: what every kind of link does, links between threads, and faulty links for tests. */
 
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import type { Envelope } from "../../../actors/message.js";
-import type { Address, Millis } from "../../../actors/transaction.js";
+import type { Envelope } from "../../../../../actors/message.js";
+import type { Address, Millis } from "../../../../../actors/transaction.js";
 import { hearFrom, sendOver } from "./port.js";
 
 /**

@@ -12,18 +12,18 @@ import {
   ownProcess,
   requireFree,
   trustCopy,
-} from "../../runtime/cluster/lock-file.js";
-import { temporaryFolder } from "../storage/folder.js";
+} from "../../../../../runtime/engines/cluster/data-folder/lock-file.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 
-const LOCK = new URL("../../runtime/cluster/lock-file.js", import.meta.url).href;
-const STORE = new URL("../../storage/lmdb.js", import.meta.url).href;
+const LOCK = new URL("../../../../../runtime/engines/cluster/data-folder/lock-file.js", import.meta.url).href;
+const STORE = new URL("../../../../../storage/lmdb/lmdb.js", import.meta.url).href;
 /** Takes a folder, says so or why not, and keeps it. */
 const TAKER = `import { lockFolder } from ${JSON.stringify(LOCK)};
   try { lockFolder(process.argv[1]); console.log("taken"); } catch (error) { console.log(error.code); }
   setInterval(() => {}, 1000);`;
 /** As 405bbbb has a folder open: with a note and no lock, and with a store. */
 const EARLIER = `import { writeFileSync } from "node:fs"; import { openLmdb } from ${JSON.stringify(STORE)};
-  import { ownProcess } from ${JSON.stringify(new URL("../../runtime/cluster/lock-file.js", import.meta.url).href)};
+  import { ownProcess } from ${JSON.stringify(new URL("../../../../../runtime/engines/cluster/data-folder/lock-file.js", import.meta.url).href)};
   const [folder] = process.argv.slice(1); const { pid, startedAt } = ownProcess();
   writeFileSync(folder + "/lock", JSON.stringify({ pid, startedAt }));
   const store = openLmdb({ folder: folder + "/nodes/n1", identity: { cluster: "c", node: "n1" }, create: true });

@@ -8,19 +8,19 @@ import { once } from "node:events";
 import { cpSync, existsSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import type { ErrorCode } from "../../runtime/api/error-table.js";
-import { AyesError } from "../../runtime/api/errors.js";
-import { open } from "../../runtime/client.js";
-import type { OpenOptions } from "../../runtime/cluster/open-options.js";
-import { sealText } from "../../storage/codec.js";
-import { openLmdb } from "../../storage/lmdb.js";
-import { runAyes } from "../cli/ayes.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { inverted } from "../storage/snapshot.js";
-import { copyOf } from "./damaged-cluster.js";
+import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
+import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
+import type { ErrorCode } from "../../../../../runtime/api/error-codes.js";
+import { AyesError } from "../../../../../runtime/api/errors.js";
+import { open } from "../../../../../runtime/client.js";
+import { sealText } from "../../../../../storage/codec.js";
+import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
+import { runAyes } from "../../../../cli/ayes.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
+import { inverted } from "../../../../storage/snapshot.js";
+import { copyOf } from "../maintenance/damaged-cluster.js";
 
-const CLIENT = new URL("../../runtime/client.js", import.meta.url).href;
+const CLIENT = new URL("../../../../../runtime/client.js", import.meta.url).href;
 
 /** The folder of a closed cluster with some data, of which each test has a copy. */
 const template = temporaryFolder(t);

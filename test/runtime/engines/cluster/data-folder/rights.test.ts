@@ -7,10 +7,10 @@ import { chmodSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } fro
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import t from "tap";
-import type { LogEntry } from "../../runtime/api/log.js";
-import { open } from "../../runtime/client.js";
-import { connectLink } from "../../runtime/server/link/link.js";
-import { MAIN } from "../cli/ayes.js";
+import type { LogEntry } from "../../../../../runtime/api/log.js";
+import { open } from "../../../../../runtime/client.js";
+import { connectLink } from "../../../../../runtime/engines/remote/engine.js";
+import { MAIN } from "../../../../cli/ayes.js";
 
 const place = mkdtempSync(join(tmpdir(), "ayes-rights-"));
 const data = join(place, "data");

@@ -1,19 +1,19 @@
 /** Transactions in doubt: what is listed and refused, what a person forces, and what becomes of it. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { doubtsText } from "../../cli/statements/doubt.js";
-import { embedded } from "../../cli/statements/link.js";
-import { parse } from "../../cli/statements/parse.js";
-import { exitCode, type Reply } from "../../cli/statements/reply.js";
-import { type Request, Session } from "../../cli/statements/session.js";
-import { fileReader } from "../../cli/terminal/values.js";
-import { viewOf } from "../../cli/terminal/view.js";
-import type { Doubt } from "../../runtime/api/doubt-api.js";
-import type { CrashPlan } from "../../runtime/api/faults.js";
-import { open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { connectLink } from "../../runtime/server/link/link.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { doubtsText } from "../../../../../cli/statements/families/doubt.js";
+import { embedded } from "../../../../../cli/statements/link.js";
+import { parse } from "../../../../../cli/statements/parsing/parse.js";
+import { exitCode, type Reply } from "../../../../../cli/statements/reply.js";
+import { type Request, Session } from "../../../../../cli/statements/session.js";
+import { fileReader } from "../../../../../cli/terminal/values.js";
+import { viewOf } from "../../../../../cli/terminal/view.js";
+import type { CrashPlan } from "../../../../../runtime/api/cluster/crash-points.js";
+import type { Doubt } from "../../../../../runtime/api/in-doubt.js";
+import { open } from "../../../../../runtime/client.js";
+import { connectLink } from "../../../../../runtime/engines/remote/engine.js";
+import { serve } from "../../../../../runtime/server/http/server.js";
 
 const MEANT = { "content-type": "application/json", "x-ayes": "doubt" };
 const cluster = await open({ temporary: true, chaos: true });

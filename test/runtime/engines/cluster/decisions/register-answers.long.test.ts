@@ -1,11 +1,11 @@
 /** The other side fails while it answers: whatever is said in place of the register, all replicas and the program agree. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { open } from "../../runtime/client.js";
-import { sample } from "../sample.js";
-import { type Asked, EtcdLine, TROUBLES } from "../stores/etcd-line.js";
-import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { open } from "../../../../../runtime/client.js";
+import { sample } from "../../../../sample.js";
+import { type Asked, EtcdLine, TROUBLES } from "../../../../servers/etcd-line.js";
+import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 
 /** What nodes ask of the register. */
 const STEPS: Readonly<Record<string, RegExp>> = {

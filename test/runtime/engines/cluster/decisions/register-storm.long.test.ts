@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
-import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Cluster } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 
 const REPLICAS = ["n1", "n2", "n3"];
 const NODES = ["c1", ...REPLICAS];

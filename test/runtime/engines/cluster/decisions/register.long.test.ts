@@ -1,14 +1,14 @@
 /** A cluster whose decisions are in etcd: nobody waits for a dead coordinator, and a late one obeys. */
 
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster, Result } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
-import type { OpenOptions } from "../../runtime/cluster/open-options.js";
-import { runAyes } from "../cli/ayes.js";
-import { newAuthority, serverCertificate } from "../contract/certificates.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { EtcdServer, NO_ETCD } from "../stores/etcd-server.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
+import type { Cluster, Result } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { runAyes } from "../../../../cli/ayes.js";
+import { newAuthority, serverCertificate } from "../../../../contract/certificates.js";
+import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 
 const folder = temporaryFolder(t);
 const etcd = NO_ETCD ? undefined : await EtcdServer.start(1);

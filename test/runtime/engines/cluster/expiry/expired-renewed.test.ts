@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { open } from "../../runtime/client.js";
+import { open } from "../../../../../runtime/client.js";
 
 const cluster = await open({ temporary: true, replicas: 2, aborts: "throw" });
 t.teardown(() => cluster.close());

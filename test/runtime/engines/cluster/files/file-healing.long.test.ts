@@ -2,8 +2,8 @@
 
 import { rmSync } from "node:fs";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { sample } from "../sample.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { sample } from "../../../../sample.js";
 import {
   bytesOf,
   clusterOfFiles,

@@ -3,10 +3,10 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import { verifyFolder } from "../../runtime/upkeep/verify.js";
-import { task } from "./damaged-cluster.js";
+import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
+import { task } from "../maintenance/damaged-cluster.js";
 import {
   bytesOf,
   clusterOfFiles,

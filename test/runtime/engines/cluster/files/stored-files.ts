@@ -14,13 +14,13 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import { sha256 } from "../../runtime/api/content.js";
-import { open } from "../../runtime/client.js";
-import type { OpenOptions } from "../../runtime/cluster/open-options.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { QUICK } from "./damaged-cluster.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
+import type { Cluster } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { sha256 } from "../../../../../runtime/encoding/file-contents.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
+import { QUICK } from "../maintenance/damaged-cluster.js";
 
 const MIB = 1024 * 1024;
 export const REPLICAS = ["n1", "n2", "n3"];

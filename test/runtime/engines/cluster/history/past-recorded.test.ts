@@ -1,11 +1,11 @@
 /** A recording at random turns: nodes, locks and values as an independent run of the same prefix has them. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { entryIn, type RecordingEntry } from "../../runtime/api/recording.js";
-import { open } from "../../runtime/client.js";
-import { historyOfRecording } from "../../runtime/history/recorded-history.js";
-import { Rerun } from "../../runtime/history/rerun.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { entryIn, type RecordingEntry } from "../../../../../runtime/api/cluster/recording.js";
+import { open } from "../../../../../runtime/client.js";
+import { historyOfRecording } from "../../../../../runtime/engines/cluster/history/recorded-history.js";
+import { Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
 import { recorded, work } from "./recorded.js";
 
 async function* each(entries: readonly RecordingEntry[]): AsyncIterable<RecordingEntry> {

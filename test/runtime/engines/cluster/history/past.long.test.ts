@@ -4,11 +4,11 @@ import { mkdtempSync, readFileSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster, Operation } from "../../runtime/api/api.js";
-import type { History, PastValue } from "../../runtime/api/past-api.js";
-import { open } from "../../runtime/client.js";
-import { historyOfFolder, traceOfFolder } from "../../runtime/history/folder-history.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Cluster, Operation } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { historyOfFolder, traceOfFolder } from "../../../../../runtime/engines/cluster/history/folder-history.js";
+import type { History, PastValue } from "../../../../../runtime/engines/cluster/history/types.js";
 
 const root = mkdtempSync(join(tmpdir(), "ayes-past-"));
 t.teardown(() => rmSync(root, { recursive: true, force: true }));

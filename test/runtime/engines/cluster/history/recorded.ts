@@ -1,9 +1,9 @@
 /** A recording in memory, a run to record, and the same run again. */
 
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import { entryIn, lineOf, type RecordingEntry } from "../../runtime/api/recording.js";
-import { type Difference, type NodeReport, Rerun } from "../../runtime/history/rerun.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { entryIn, lineOf, type RecordingEntry } from "../../../../../runtime/api/cluster/recording.js";
+import type { Cluster } from "../../../../../runtime/api/operations.js";
+import { type Difference, type NodeReport, Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
 
 export type Recorded = { lines: string[]; record(entry: RecordingEntry): void };
 

@@ -4,11 +4,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import { entryIn } from "../../runtime/api/recording.js";
-import { open } from "../../runtime/client.js";
-import { Rerun } from "../../runtime/history/rerun.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { entryIn } from "../../../../../runtime/api/cluster/recording.js";
+import type { Cluster } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
 import { recorded, reportsOf, rerun, work } from "./recorded.js";
 
 async function dataOf(cluster: Cluster): Promise<number> {

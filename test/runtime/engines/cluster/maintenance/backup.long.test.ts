@@ -3,13 +3,13 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { connect, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { writeBackup } from "../../runtime/upkeep/backup-file.js";
-import { restore } from "../../runtime/upkeep/restore.js";
-import { verifyBackup } from "../../runtime/upkeep/verified-backup.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { connect, open } from "../../../../../runtime/client.js";
+import { writeBackup } from "../../../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
+import { restore } from "../../../../../runtime/engines/cluster/maintenance/backup/restore.js";
+import { verifyBackup } from "../../../../../runtime/engines/cluster/maintenance/backup/verified-backup.js";
+import { serve } from "../../../../../runtime/server/http/server.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 
 const TASK = { what: "restore", done: 0, of: 0 };
 const HOUR_MS = 3_600_000;

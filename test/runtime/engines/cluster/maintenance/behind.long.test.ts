@@ -1,16 +1,16 @@
 /** A replica of an up-set that is behind: nothing is copied from it, and it is neither called right nor wrong. */
 
 import t, { type Test } from "tap";
-import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import { embedded } from "../../cli/statements/link.js";
-import { parse } from "../../cli/statements/parse.js";
-import { type Request, Session } from "../../cli/statements/session.js";
-import { fileReader } from "../../cli/terminal/values.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
-import { verifyFolder } from "../../runtime/upkeep/verify.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { embedded } from "../../../../../cli/statements/link.js";
+import { parse } from "../../../../../cli/statements/parsing/parse.js";
+import { type Request, Session } from "../../../../../cli/statements/session.js";
+import { fileReader } from "../../../../../cli/terminal/values.js";
+import type { Cluster } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 import { flip, journalOf, QUICK, task } from "./damaged-cluster.js";
 
 const LAST = "the-last-one";

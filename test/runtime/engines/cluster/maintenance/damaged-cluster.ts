@@ -3,15 +3,15 @@
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
-import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import type { Task } from "../../runtime/api/healing-api.js";
-import { open } from "../../runtime/client.js";
-import { verifyFolder } from "../../runtime/upkeep/verify.js";
-import { readMark } from "../../storage/guard.js";
-import { openLmdb } from "../../storage/lmdb.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { inverted } from "../storage/snapshot.js";
+import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
+import type { Task } from "../../../../../runtime/api/cluster/repair.js";
+import type { Cluster } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
+import { readMark } from "../../../../../storage/guard.js";
+import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
+import { inverted } from "../../../../storage/snapshot.js";
 
 export const QUICK = { resendAfterMs: 100, inquireAfterMs: 100 };
 const PAGE_BYTES = 4096;

@@ -3,17 +3,17 @@
 import { join } from "node:path";
 import { MessageChannel } from "node:worker_threads";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { readShape } from "../../runtime/api/config.js";
-import { open } from "../../runtime/client.js";
-import { Supervisor } from "../../runtime/cluster/supervisor.js";
-import { Examiners } from "../../runtime/node/examiner/examiner.js";
-import { startThread } from "../../runtime/node/hosts/thread.js";
-import { specsOf } from "../../runtime/node/specs.js";
-import { LaterLook } from "../../runtime/upkeep/later-look.js";
-import { stamped, vouchFor } from "../../storage/untouched.js";
-import { temporaryFolder } from "../storage/folder.js";
-import { harm } from "../storage/harm.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { open } from "../../../../../runtime/client.js";
+import { readShape } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import { LaterLook } from "../../../../../runtime/engines/cluster/maintenance/background-scrub.js";
+import { Examiners } from "../../../../../runtime/engines/cluster/node/examiner/examiner.js";
+import { startThread } from "../../../../../runtime/engines/cluster/node/hosts/thread.js";
+import { specsOf } from "../../../../../runtime/engines/cluster/node/specs.js";
+import { Supervisor } from "../../../../../runtime/engines/cluster/supervision/supervisor.js";
+import { stamped, vouchFor } from "../../../../../storage/lmdb/untouched.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
+import { harm } from "../../../../storage/harm.js";
 
 t.test("the node is given up, and the others serve on", async (t) => {
   const data = temporaryFolder(t);

@@ -7,17 +7,17 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import t, { type Test } from "tap";
-import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster, Result } from "../../runtime/api/api.js";
-import type { CrashPlan } from "../../runtime/api/faults.js";
-import { newId } from "../../runtime/api/ids.js";
-import { open } from "../../runtime/client.js";
-import { type History, receiptOf } from "../crash/load.js";
-import { sample } from "../sample.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { CrashPlan } from "../../../../../runtime/api/cluster/crash-points.js";
+import type { Cluster, Result } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { newId } from "../../../../../runtime/encoding/ids.js";
+import { type History, receiptOf } from "../../../../crash/load.js";
+import { sample } from "../../../../sample.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 
-const PROGRAM = fileURLToPath(new URL("../crash/program.js", import.meta.url));
+const PROGRAM = fileURLToPath(new URL("../../../../crash/program.js", import.meta.url));
 const COMMITS = 100;
 const QUICK = { inquireAfterMs: 100, resendAfterMs: 100 };
 

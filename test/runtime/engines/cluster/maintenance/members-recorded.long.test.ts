@@ -1,10 +1,10 @@
 /** Members change in an up-set of processes, and under each protocol; a recording of it can be run again. */
 
 import t from "tap";
-import type { Status } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
+import type { Status } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { recorded, reportsOf } from "../history/recorded.js";
 import { Writers } from "./members.js";
-import { recorded, reportsOf } from "./recorded.js";
 
 const names = ({ nodes }: Status) => nodes.map(({ id }) => id).join(" ");
 

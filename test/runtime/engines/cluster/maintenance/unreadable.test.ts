@@ -3,15 +3,15 @@
 import { chmodSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { readEpochs, readShape, writeEpochs } from "../../runtime/api/config.js";
-import { asAyesError } from "../../runtime/api/errors.js";
-import { readEnrolment } from "../../runtime/cluster/enrolment.js";
-import { readRules, writeRules } from "../../runtime/cluster/validators.js";
-import { readFolders, writeFolders } from "../../runtime/files/folders/registry.js";
-import { readTokens } from "../../runtime/server/access/token-file.js";
-import { entriesOf } from "../../runtime/upkeep/verified-backup.js";
-import { readMark } from "../../storage/guard.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { asAyesError } from "../../../../../runtime/api/errors.js";
+import { readEpochs, readShape, writeEpochs } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import { readFolders, writeFolders } from "../../../../../runtime/engines/cluster/folders/registry.js";
+import { readEnrolment } from "../../../../../runtime/engines/cluster/machines/enrolment.js";
+import { entriesOf } from "../../../../../runtime/engines/cluster/maintenance/backup/verified-backup.js";
+import { readRules, writeRules } from "../../../../../runtime/engines/cluster/validators/validators.js";
+import { readTokens } from "../../../../../runtime/server/access/token-file.js";
+import { readMark } from "../../../../../storage/guard.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 
 const READERS: Readonly<Record<string, (folder: string) => unknown>> = {
   "cluster.json": (folder) => readShape(folder, {}),

@@ -2,13 +2,13 @@
 
 import { join } from "node:path";
 import t from "tap";
-import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import { readShape } from "../../runtime/api/config.js";
-import { open } from "../../runtime/client.js";
-import { verifyFolder } from "../../runtime/upkeep/verify.js";
-import { Load } from "../crash/load.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { open } from "../../../../../runtime/client.js";
+import { readShape } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
+import { Load } from "../../../../crash/load.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 import { copyOf, diverge, fileOf, flip, makeTemplate, QUICK, task } from "./damaged-cluster.js";
 
 const template = await makeTemplate(t);

@@ -1,11 +1,11 @@
 /** Crash plans: the point, the transaction, the n-th time. */
 
 import t from "tap";
-import type { Message } from "../../actors/message.js";
-import type { Output } from "../../actors/protocol.js";
-import type { LogRecord } from "../../actors/record.js";
-import { CRASH_POINTS, type CrashPoint, FaultPlan, pointsOf } from "../../runtime/api/faults.js";
-import { concluded, decided, prepared } from "../contract/records.js";
+import type { Message } from "../../../../../actors/message.js";
+import type { Output } from "../../../../../actors/protocol.js";
+import type { LogRecord } from "../../../../../actors/record.js";
+import { CRASH_POINTS, type CrashPoint, FaultPlan, pointsOf } from "../../../../../runtime/api/cluster/crash-points.js";
+import { concluded, decided, prepared } from "../../../../contract/records.js";
 import { vote } from "./stage.js";
 
 function output(records: LogRecord[], ...bodies: Message[]): Output {

@@ -2,15 +2,15 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import type { JournalLine } from "../../runtime/api/journal.js";
-import { open } from "../../runtime/client.js";
-import { violations } from "../crash/invariants.js";
-import { Load } from "../crash/load.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { readStores, storeViolations } from "../../../../../cli/prove/torture/stores.js";
+import type { Cluster } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import type { JournalLine } from "../../../../../runtime/engines/cluster/node/journal.js";
+import { violations } from "../../../../crash/invariants.js";
+import { Load } from "../../../../crash/load.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 import { afflict, compileFaultyDisk } from "./faulty-disk.js";
 
 const SLOW_MS = 150;

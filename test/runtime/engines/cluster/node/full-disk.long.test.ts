@@ -3,13 +3,13 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { COPIES } from "../../actors/disk-space.js";
-import type { Cluster, Operation, Result } from "../../runtime/api/api.js";
-import type { AyesError } from "../../runtime/api/errors.js";
-import { open } from "../../runtime/client.js";
-import { fileOf } from "../../storage/environment.js";
-import { sample } from "../sample.js";
-import { fillUp, noDisk, smallDisk } from "../small-disk.js";
+import { COPIES } from "../../../../../actors/disk-space.js";
+import type { AyesError } from "../../../../../runtime/api/errors.js";
+import type { Cluster, Operation, Result } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { fileOf } from "../../../../../storage/lmdb/environment.js";
+import { sample } from "../../../../sample.js";
+import { fillUp, noDisk, smallDisk } from "../../../../small-disk.js";
 
 type Way = {
   write(cluster: Cluster, name: string, text: string): Promise<Result>;

@@ -3,15 +3,15 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { fileKey, markKey } from "../../actors/file.js";
-import { LockTable } from "../../actors/locks.js";
-import type { Output } from "../../actors/protocol.js";
-import type { Prepared } from "../../actors/record.js";
-import type { Write } from "../../actors/transaction.js";
-import { NodeContents } from "../../runtime/node/node-contents.js";
-import { contentsFolder, FolderContents, stagedFolder } from "../../storage/contents.js";
-import { openLmdb } from "../../storage/lmdb.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { fileKey, markKey } from "../../../../../actors/data/file.js";
+import { LockTable } from "../../../../../actors/locks.js";
+import type { Output } from "../../../../../actors/protocol.js";
+import type { Prepared } from "../../../../../actors/record.js";
+import type { Write } from "../../../../../actors/transaction.js";
+import { NodeContents } from "../../../../../runtime/engines/cluster/node/node-contents.js";
+import { contentsFolder, FolderContents, stagedFolder } from "../../../../../storage/contents/contents.js";
+import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 
 const DIGEST = "cd".repeat(32);
 const ROW = fileKey("a");

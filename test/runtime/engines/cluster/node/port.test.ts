@@ -2,11 +2,11 @@
 
 import { serialize } from "node:v8";
 import t from "tap";
-import type { Begin, Envelope, Message } from "../../actors/message.js";
-import type { Check, Operation } from "../../actors/transaction.js";
-import { prepareOf, requestOf } from "../../actors/two-phase/vote-count.js";
-import { packed, unpacked } from "../../runtime/node/transport/port.js";
-import { envelope } from "../contract/links.js";
+import type { Begin, Envelope, Message } from "../../../../../actors/message.js";
+import type { Check, Operation } from "../../../../../actors/transaction.js";
+import { prepareOf, requestOf } from "../../../../../actors/two-phase/vote-count.js";
+import { packed, unpacked } from "../../../../../runtime/engines/cluster/node/transport/port.js";
+import { envelope } from "../../../../contract/links.js";
 
 const VALUES = ['"x"', "", "é\ud800", new Uint8Array([0, 255])];
 

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import t from "tap";
-import { roomy } from "../../runtime/node/hosts/thread.js";
+import { roomy } from "../../../../../runtime/engines/cluster/node/hosts/thread.js";
 
 /** Tells how much memory the thread has for new objects. */
 const PROGRAM = `

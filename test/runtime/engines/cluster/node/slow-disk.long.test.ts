@@ -2,13 +2,13 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster, NodeStatus } from "../../runtime/api/api.js";
-import type { JournalLine } from "../../runtime/api/journal.js";
-import type { LogEntry } from "../../runtime/api/log.js";
-import { open } from "../../runtime/client.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { LogEntry } from "../../../../../runtime/api/log.js";
+import type { Cluster, NodeStatus } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import type { JournalLine } from "../../../../../runtime/engines/cluster/node/journal.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 import { afflict, compileFaultyDisk } from "./faulty-disk.js";
 
 /** Longer than the default time-outs of nodes. */

@@ -4,13 +4,13 @@
  */
 
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
-import type { OpenOptions } from "../../runtime/cluster/open-options.js";
-import { startParticipant } from "../../runtime/participant.js";
-import { sample } from "../sample.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
+import type { Cluster } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { startParticipant } from "../../../../../runtime/server/replica-server.js";
+import { sample } from "../../../../sample.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 
 const QUICK = { resendAfterMs: 50, inquireAfterMs: 50 };
 const SLOW_MS = 150;

@@ -1,10 +1,10 @@
 /** A real loop over a real core, with a hand-driven clock, where every commit and every envelope is noted in order. */
 
-import type { Envelope, Message } from "../../actors/message.js";
-import { Node } from "../../actors/node.js";
-import { Broken } from "../../actors/protocol.js";
-import type { LogRecord } from "../../actors/record.js";
-import type { Settings } from "../../actors/timeouts.js";
+import type { Envelope, Message } from "../../../../../actors/message.js";
+import { Node } from "../../../../../actors/node.js";
+import { Broken } from "../../../../../actors/protocol.js";
+import type { LogRecord } from "../../../../../actors/record.js";
+import type { Settings } from "../../../../../actors/timeouts.js";
 import type {
   ChangeQuery,
   ChangesFound,
@@ -14,15 +14,15 @@ import type {
   Millis,
   Reach,
   Stored,
-} from "../../actors/transaction.js";
-import { FaultPlan, type Moment } from "../../runtime/api/faults.js";
-import { Journal, type JournalLine } from "../../runtime/api/journal.js";
-import type { Clock } from "../../runtime/node/clock.js";
-import { Loop } from "../../runtime/node/loop.js";
-import type { Transport } from "../../runtime/node/transport/transport.js";
-import { MemoryStorage } from "../../storage/memory.js";
-import { MemoryDisk } from "../../storage/memory-disk.js";
-import type { Batch, Storage, StorageStats } from "../../storage/storage.js";
+} from "../../../../../actors/transaction.js";
+import { FaultPlan, type Moment } from "../../../../../runtime/api/cluster/crash-points.js";
+import type { Clock } from "../../../../../runtime/engines/cluster/node/clock.js";
+import { Journal, type JournalLine } from "../../../../../runtime/engines/cluster/node/journal.js";
+import { Loop } from "../../../../../runtime/engines/cluster/node/loop.js";
+import type { Transport } from "../../../../../runtime/engines/cluster/node/transport/transport.js";
+import { MemoryStorage } from "../../../../../storage/memory.js";
+import { MemoryDisk } from "../../../../../storage/memory-disk.js";
+import type { Batch, Storage, StorageStats } from "../../../../../storage/storage.js";
 
 /** What a node did, in order. */
 export type Deed =

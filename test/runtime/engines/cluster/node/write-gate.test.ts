@@ -3,9 +3,9 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import t from "tap";
-import { WriteGate } from "../../runtime/node/hosts/write-gate.js";
+import { WriteGate } from "../../../../../runtime/engines/cluster/node/hosts/write-gate.js";
 
-const MODULE = new URL("../../runtime/node/hosts/write-gate.js", import.meta.url).href;
+const MODULE = new URL("../../../../../runtime/engines/cluster/node/hosts/write-gate.js", import.meta.url).href;
 
 function worker(gate: WriteGate, work: string): Worker {
   const program = `

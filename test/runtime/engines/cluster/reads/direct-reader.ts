@@ -1,7 +1,7 @@
 /** A thread that reads a shared cluster while others write, and says what it has read that cannot be. */
 
 import { parentPort, workerData } from "node:worker_threads";
-import { attach, type Cluster, type SharedCluster } from "../../runtime/client.js";
+import { attach, type Cluster, type SharedCluster } from "../../../../../runtime/client.js";
 
 /** Counters of which two copies are always written together. */
 export const COUNTERS = 6;

@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { type Cluster, type OpenOptions, open, type SharedCluster } from "../../runtime/client.js";
-import { sample } from "../sample.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { type Cluster, type OpenOptions, open, type SharedCluster } from "../../../../../runtime/client.js";
+import { sample } from "../../../../sample.js";
 import {
   COUNTERS,
   copiesOf,

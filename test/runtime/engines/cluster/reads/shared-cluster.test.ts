@@ -3,9 +3,16 @@
 import { once } from "node:events";
 import { MessageChannel, Worker } from "node:worker_threads";
 import t, { type Test } from "tap";
-import { PATIENCE_MS, until } from "../../cli/prove/torture/polling.js";
-import { attach, type Cluster, connect, type OpenOptions, open, type SharedCluster } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
+import { PATIENCE_MS, until } from "../../../../../cli/prove/torture/polling.js";
+import {
+  attach,
+  type Cluster,
+  connect,
+  type OpenOptions,
+  open,
+  type SharedCluster,
+} from "../../../../../runtime/client.js";
+import { serve } from "../../../../../runtime/server/http/server.js";
 import type { Findings, SharerData } from "./sharer.js";
 
 async function opened(t: Test, options: OpenOptions = {}): Promise<Cluster> {

@@ -1,7 +1,7 @@
 /** A thread that reads a shared cluster a few times, the main thread being stopped from the first answer on. */
 
 import { parentPort, workerData } from "node:worker_threads";
-import { attach, type Key, type ReadResult, type SharedCluster } from "../../runtime/client.js";
+import { attach, type Key, type ReadResult, type SharedCluster } from "../../../../../runtime/client.js";
 
 export type SharerData = {
   shared: SharedCluster;

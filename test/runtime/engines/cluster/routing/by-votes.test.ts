@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster, Result } from "../../runtime/api/api.js";
-import { sample } from "../sample.js";
-import { opened } from "./ruled-cluster.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Cluster, Result } from "../../../../../runtime/api/operations.js";
+import { sample } from "../../../../sample.js";
+import { opened } from "../validators/ruled-cluster.js";
 
 const VICTIMS = ["c1", "n2", "c1", "n3"];
 const PUTS = 40;

@@ -2,8 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { COMMITTED, opened } from "./ruled-cluster.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { COMMITTED, opened } from "../validators/ruled-cluster.js";
 
 t.test("a coordinator that hangs holds up nothing", async (t) => {
   const cluster = await opened(t, { temporary: true, replicas: 1, hosts: "processes" });

@@ -1,13 +1,13 @@
 /** An id is executed once, however many others have come since; and no fast clock keeps others from writing. */
 
 import t, { type Test } from "tap";
-import type { Cluster } from "../../runtime/api/api.js";
-import type { Why } from "../../runtime/api/errors.js";
-import { newId } from "../../runtime/api/ids.js";
-import { underFreshId } from "../../runtime/api/results.js";
-import { connect, open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { sample } from "../sample.js";
+import type { Why } from "../../../../../runtime/api/errors.js";
+import type { Cluster } from "../../../../../runtime/api/operations.js";
+import { connect, open } from "../../../../../runtime/client.js";
+import { newId } from "../../../../../runtime/encoding/ids.js";
+import { underFreshId } from "../../../../../runtime/encoding/results.js";
+import { serve } from "../../../../../runtime/server/http/server.js";
+import { sample } from "../../../../sample.js";
 
 const SHORT = { settings: { retainedOutcomes: 20 } };
 

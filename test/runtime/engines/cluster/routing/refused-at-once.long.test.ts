@@ -1,7 +1,7 @@
 /** A program that tries again at once, in a loop, still hears when the node is back. */
 
 import t from "tap";
-import { aged, commits, opened, outlive, take } from "./watching.js";
+import { aged, commits, opened, outlive, take } from "../../../transactions/watching.js";
 
 const PATIENCE_MS = 60_000;
 

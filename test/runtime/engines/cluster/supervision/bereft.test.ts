@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import t from "tap";
-import { sample } from "../sample.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { sample } from "../../../../sample.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 
 const BEREFT = fileURLToPath(new URL("./bereft.js", import.meta.url));
 

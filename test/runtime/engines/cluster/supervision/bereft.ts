@@ -1,7 +1,7 @@
 /** A program whose cluster loses its folder, and with it all nodes. It awaits one call after the other, and tells how each ends. */
 
 import { rmSync } from "node:fs";
-import { open } from "../../runtime/client.js";
+import { open } from "../../../../../runtime/client.js";
 
 const [data = "", hosts] = process.argv.slice(2);
 if (data === "") process.exit(0); // Started as if it were a test.

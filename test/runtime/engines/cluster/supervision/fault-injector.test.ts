@@ -1,12 +1,12 @@
 /** Faults that a running cluster is given: a node that stops for a while, a link that is cut or slow; and counts. */
 
 import t from "tap";
-import type { Result } from "../../runtime/api/api.js";
-import { spanOf, Tally } from "../../runtime/api/tally.js";
-import { open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { connectLink } from "../../runtime/server/link/link.js";
-import { CHAOS } from "./http-session.js";
+import type { Result } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { spanOf, Tally } from "../../../../../runtime/diagnostics/transaction-counts.js";
+import { connectLink } from "../../../../../runtime/engines/remote/engine.js";
+import { serve } from "../../../../../runtime/server/http/server.js";
+import { CHAOS } from "../../../server/http/http-session.js";
 
 const cluster = await open({ temporary: true, hosts: "processes", chaos: true });
 const serving = await serve(cluster, { port: 0, chaos: true });

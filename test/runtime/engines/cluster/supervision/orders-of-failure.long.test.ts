@@ -5,12 +5,12 @@
 
 import { truncateSync } from "node:fs";
 import t, { type Test } from "tap";
-import { permutations } from "../../cli/prove/exploration/symmetry.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
-import { sample } from "../sample.js";
-import { fileOf, QUICK } from "./damaged-cluster.js";
+import { permutations } from "../../../../../cli/prove/exploration/symmetry.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Cluster } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { sample } from "../../../../sample.js";
+import { fileOf, QUICK } from "../maintenance/damaged-cluster.js";
 
 type Orders = {
   failing: readonly string[];

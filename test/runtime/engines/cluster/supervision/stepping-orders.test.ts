@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { open } from "../../runtime/client.js";
-import { reasonOf } from "./people.js";
-import { COMMITTED, opened } from "./ruled-cluster.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { open } from "../../../../../runtime/client.js";
+import { reasonOf } from "../validators/people.js";
+import { COMMITTED, opened } from "../validators/ruled-cluster.js";
 import { holds, idOf, letGo, lockedAt } from "./steps.js";
 
 t.test("one transaction stands, others pass", async (t) => {

@@ -1,16 +1,16 @@
 /** Stepping over a link, over HTTP, and at the prompt. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { embedded } from "../../cli/statements/link.js";
-import { parse } from "../../cli/statements/parse.js";
-import { exitCode, jsonLines, type Reply, textOf } from "../../cli/statements/reply.js";
-import { type Request, Session } from "../../cli/statements/session.js";
-import { fileReader } from "../../cli/terminal/values.js";
-import { viewOf } from "../../cli/terminal/view.js";
-import { CHAOS, HttpSession } from "./http-session.js";
-import { linked } from "./link-session.js";
-import { COMMITTED } from "./ruled-cluster.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { embedded } from "../../../../../cli/statements/link.js";
+import { parse } from "../../../../../cli/statements/parsing/parse.js";
+import { exitCode, jsonLines, type Reply, textOf } from "../../../../../cli/statements/reply.js";
+import { type Request, Session } from "../../../../../cli/statements/session.js";
+import { fileReader } from "../../../../../cli/terminal/values.js";
+import { viewOf } from "../../../../../cli/terminal/view.js";
+import { CHAOS, HttpSession } from "../../../server/http/http-session.js";
+import { linked } from "../../remote/link-session.js";
+import { COMMITTED } from "../validators/ruled-cluster.js";
 
 const http = await HttpSession.start();
 const { cluster } = http;

@@ -2,8 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { COMMITTED, opened } from "./ruled-cluster.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { COMMITTED, opened } from "../validators/ruled-cluster.js";
 import { heldAt, holds, kindsIn, letGo } from "./steps.js";
 
 t.test("the coordinator dies while a vote is held: in doubt, until it is back", async (t) => {

@@ -1,8 +1,8 @@
 /** Commits by hand: what waits, what each release does, and what is true in between. */
 
 import t from "tap";
-import { sample } from "../sample.js";
-import { COMMITTED, opened } from "./ruled-cluster.js";
+import { sample } from "../../../../sample.js";
+import { COMMITTED, opened } from "../validators/ruled-cluster.js";
 import { holds, kindsIn, letGo, lockedAt } from "./steps.js";
 
 for (const hosts of sample(["threads", "processes"] as const)) {

@@ -3,17 +3,17 @@
 import { cpSync, existsSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { SETTINGS } from "../../actors/timeouts.js";
-import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster, NodeStatus } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
-import { Supervisor } from "../../runtime/cluster/supervisor.js";
-import { RemoteControl } from "../../runtime/node/control.js";
-import type { Exit, Host, HostEvents } from "../../runtime/node/hosts/host.js";
-import type { NodeSpec } from "../../runtime/node/node-spec.js";
-import { sample } from "../sample.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { SETTINGS } from "../../../../../actors/timeouts.js";
+import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Cluster, NodeStatus } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { RemoteControl } from "../../../../../runtime/engines/cluster/node/control.js";
+import type { Exit, Host, HostEvents } from "../../../../../runtime/engines/cluster/node/hosts/host.js";
+import type { NodeSpec } from "../../../../../runtime/engines/cluster/node/node-spec.js";
+import { Supervisor } from "../../../../../runtime/engines/cluster/supervision/supervisor.js";
+import { sample } from "../../../../sample.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 
 const SPEC: NodeSpec = {
   cluster: "abc",

@@ -2,10 +2,10 @@
 
 import { context, trace } from "@opentelemetry/api";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import { open } from "../../runtime/client.js";
-import { serve } from "../../runtime/server/http/server.js";
-import { COMMITTED } from "./ruled-cluster.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import { open } from "../../../../../runtime/client.js";
+import { serve } from "../../../../../runtime/server/http/server.js";
+import { COMMITTED } from "../validators/ruled-cluster.js";
 import { type KeptSpan, keepSpans } from "./span-keeper.js";
 
 /** One that keeps spans is there before the cluster is opened. */

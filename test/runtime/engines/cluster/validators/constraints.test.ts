@@ -1,11 +1,11 @@
 /** Constraints on real clusters: under both protocols, under load, over crashes and restarts. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Result } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
-import { sample } from "../sample.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Result } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { sample } from "../../../../sample.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 import { COMMITTED, opened, violated } from "./constrained.js";
 
 for (const protocol of sample(["2pc", "3pc"] as const, { first: 1 })) {

@@ -1,9 +1,9 @@
 /** People who vote, in tests: proposals that have time, and those that wait. */
 
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster } from "../../runtime/api/api.js";
-import type { Ballot } from "../../runtime/api/ballot-api.js";
-import type { AyesError } from "../../runtime/api/errors.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Ballot } from "../../../../../runtime/api/cluster/ballots.js";
+import type { AyesError } from "../../../../../runtime/api/errors.js";
+import type { Cluster } from "../../../../../runtime/api/operations.js";
 
 export const PERSON = { rule: "person" } as const;
 export const LONG = { deadlineMs: 300_000 };

@@ -1,9 +1,9 @@
 /** Functions that vote, in threads and in processes: what they see, how they say no, and what becomes of late answers. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster, Proposal } from "../../runtime/api/api.js";
-import { sample } from "../sample.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Cluster, Proposal } from "../../../../../runtime/api/operations.js";
+import { sample } from "../../../../sample.js";
 import { COMMITTED, opened, vetoed } from "./ruled-cluster.js";
 
 for (const hosts of sample(["threads", "processes"] as const)) {

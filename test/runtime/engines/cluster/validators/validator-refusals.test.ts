@@ -3,10 +3,10 @@
 import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import type { Rule } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
-import { sealText } from "../../storage/codec.js";
-import { temporaryFolder } from "../storage/folder.js";
+import type { Rule } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { sealText } from "../../../../../storage/codec.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 import { COMMITTED, opened, vetoed } from "./ruled-cluster.js";
 
 t.test("what is refused changes nothing", async (t) => {

@@ -3,11 +3,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster, Rule } from "../../runtime/api/api.js";
-import { open } from "../../runtime/client.js";
-import { sample } from "../sample.js";
-import { temporaryFolder } from "../storage/folder.js";
+import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Cluster, Rule } from "../../../../../runtime/api/operations.js";
+import { open } from "../../../../../runtime/client.js";
+import { sample } from "../../../../sample.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 import { COMMITTED, opened, vetoed } from "./ruled-cluster.js";
 
 for (const hosts of sample(["threads", "processes"] as const, { first: 1 })) {
