@@ -3,12 +3,11 @@
 
 // First, since it refuses versions of Node that lack what the other modules use.
 import "./support/node-version.js";
+import type { Cluster } from "./api/cluster/cluster.js";
 import { OPEN_RULES, type OpenOptions } from "./api/cluster/open-options.js";
 import { CONNECT_RULES, type ConnectOptions } from "./api/connect-options.js";
 import { GROUP_RULES, type Group, type GroupOptions, type ThrowingGroup } from "./api/join-options.js";
 import type { Log } from "./api/log.js";
-import type { Cluster } from "./api/operations.js";
-import { warnOfOptions } from "./api/option-rules.js";
 import type { NoStores, Stores } from "./api/participants.js";
 import type { EtcdUrl, Store, ThrowingStore } from "./api/store.js";
 import type { ThrowingCluster, ThrowingOptions } from "./api/throwing.js";
@@ -20,18 +19,21 @@ import { connectLink } from "./engines/remote/engine.js";
 import { joinStores } from "./engines/sql/engine.js";
 import { withStores } from "./engines/with-participants.js";
 import { handOut } from "./transactions/abort-reporting.js";
+import { warnOfOptions } from "./validation/options.js";
 
 // The one list of what the package exports.
 export type { Settings } from "../actors/timeouts.js";
 export type { NodeId, Outcome, ProtocolName, TxnId } from "../actors/transaction.js";
 export type * from "./api/cluster/backups.js";
 export type * from "./api/cluster/ballots.js";
+export type * from "./api/cluster/cluster.js";
 export type * from "./api/cluster/constraints.js";
 export type { CrashPlan, CrashPoint } from "./api/cluster/crash-points.js";
 export type * from "./api/cluster/fault-injection.js";
 export type * from "./api/cluster/nodes.js";
 export type { OpenOptions } from "./api/cluster/open-options.js";
 export type * from "./api/cluster/repair.js";
+export type { Membership } from "./api/cluster/shape.js";
 export type * from "./api/cluster/sharing.js";
 export type * from "./api/cluster/stepping.js";
 export type * from "./api/cluster/tracing.js";
@@ -54,7 +56,6 @@ export type * from "./api/store.js";
 export type * from "./api/throwing.js";
 export type * from "./api/transactions.js";
 export type * from "./api/watches.js";
-export type { Membership } from "./engines/cluster/data-folder/cluster-file.js";
 export {
   type OpenedParticipant,
   type ParticipantSetup,

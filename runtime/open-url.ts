@@ -3,9 +3,9 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import type { Cluster } from "./api/cluster/cluster.js";
 import type { ConnectOptions } from "./api/connect-options.js";
 import { AyesError } from "./api/errors.js";
-import type { Cluster } from "./api/operations.js";
 import type { Stores } from "./api/participants.js";
 import { handled } from "./async/handled-promises.js";
 import { type Method, partsFrom } from "./engines/calls/table.js";

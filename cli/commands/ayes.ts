@@ -1,7 +1,7 @@
 /** `ayes` without a command: opens the cluster in a folder, with a prompt and the dashboard on it. */
 
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../runtime/api/errors.js";
-import type { Cluster } from "../../runtime/api/operations.js";
 import { whyAway } from "../statements/families/status.js";
 import { embedded } from "../statements/link.js";
 import type { Command } from "../terminal/command.js";

@@ -1,7 +1,7 @@
 /** `ayes folder`: attaches ordinary folders to a running cluster, lists them, undoes their last change, detaches them. */
 
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { FolderStatus } from "../../runtime/api/folders.js";
-import type { Cluster } from "../../runtime/api/operations.js";
 import type { Reply } from "../statements/reply.js";
 import type { Command } from "../terminal/command.js";
 import { withCluster } from "../terminal/engine.js";

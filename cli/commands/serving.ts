@@ -1,7 +1,7 @@
 /** Serves a cluster over HTTP, with the dashboard, the prompt and the tours. */
 
 import { fileURLToPath } from "node:url";
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { History } from "../../runtime/engines/cluster/history/types.js";
 import type { Entrance, ServeOptions, Serving } from "../../runtime/server/http/server.js";
 import type { LabDesk } from "../lab/lab-desk.js";

@@ -1,9 +1,10 @@
 /** The form of a guided tour: steps that change a cluster, and claims that must then hold. */
 
 import { homeOf } from "../../actors/transaction.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Trace } from "../../runtime/api/cluster/tracing.js";
-import type { Cluster, Operation, Result } from "../../runtime/api/operations.js";
+import type { Operation, Result } from "../../runtime/api/operations.js";
 
 /** Claims must come true within a time limit, or the tour fails. */
 export type Claim = { that: string; holds(stage: Stage): Promise<boolean> | boolean };

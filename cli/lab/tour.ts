@@ -1,8 +1,9 @@
 /** A tour under way: a cluster of its own, one step after the other, and what was found after each. */
 
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Trace } from "../../runtime/api/cluster/tracing.js";
-import type { Cluster, Operation, Result } from "../../runtime/api/operations.js";
+import type { Operation, Result } from "../../runtime/api/operations.js";
 import type { Claim, Lab, LabStep, Stage } from "./lab.js";
 
 /** A step that was taken. */

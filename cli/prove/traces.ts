@@ -1,7 +1,7 @@
 /** Makes traces, which can be played, of what an instrument has seen. */
 
+import type { JournalLine } from "../../runtime/api/cluster/journal.js";
 import type { Life, Trace } from "../../runtime/api/cluster/tracing.js";
-import type { JournalLine } from "../../runtime/engines/cluster/node/journal.js";
 import { cutLine, partOf, subjectsOf } from "../../runtime/engines/cluster/node/trace-filter.js";
 
 const AFTERMATH_MS = 100;

@@ -1,9 +1,9 @@
 /** Runs statements over HTTP, for the input line of the dashboard. No files of the server can be named in them. */
 
 import { Writable } from "node:stream";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../runtime/api/errors.js";
 import type { FileTraffic } from "../../runtime/api/files.js";
-import type { Cluster } from "../../runtime/api/operations.js";
 import type { Sent } from "../../runtime/encoding/file-sources.js";
 import type { Extra } from "../../runtime/server/http/routes/extra.js";
 import { EXIT, failureOf } from "../terminal/exit.js";

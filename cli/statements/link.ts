@@ -1,8 +1,8 @@
 /** Links a session to its cluster: in this process, or over a connection that is made again after it was lost. */
 
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { ErrorCode } from "../../runtime/api/error-codes.js";
 import { type AyesError, asAyesError } from "../../runtime/api/errors.js";
-import type { Cluster } from "../../runtime/api/operations.js";
 
 export interface Link {
   readonly connected: boolean;

@@ -1,8 +1,9 @@
 /** The transaction between `begin` and `commit`: its reads, checks and writes. No node knows of it before `commit`. */
 
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError, asAyesError, type Why } from "../../runtime/api/errors.js";
 import type { TransactionFiles } from "../../runtime/api/files.js";
-import type { Check, Cluster, Key, Operation } from "../../runtime/api/operations.js";
+import type { Check, Key, Operation } from "../../runtime/api/operations.js";
 import type { ReadOptions, ReadResult, ScanQuery } from "../../runtime/api/reads.js";
 import { Attempt, type Look } from "../../runtime/transactions/attempt.js";
 import { Stagings } from "../../runtime/transactions/files/transaction-files.js";

@@ -1,7 +1,8 @@
 /** Rates of a cluster for each second, from the differences between two counts. */
 
+import type { Traffic } from "../../runtime/api/cluster/status.js";
 import type { NodeDetails, NodeStatus, Status } from "../../runtime/api/operations.js";
-import { spanOf, type Traffic } from "../../runtime/diagnostics/transaction-counts.js";
+import { spanOf } from "../../runtime/diagnostics/transaction-counts.js";
 
 /** Counts at one moment; each grows until its node restarts. */
 export type Sample = { at: number; status: Status };

@@ -1,7 +1,8 @@
 /** Session of a person or script: runs statements on a cluster, and keeps the open transaction. */
 
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError, asAyesError } from "../../runtime/api/errors.js";
-import type { Check, Cluster, Key, Operation } from "../../runtime/api/operations.js";
+import type { Check, Key, Operation } from "../../runtime/api/operations.js";
 import type { Watch, WatchOptions } from "../../runtime/api/watches.js";
 import type { Confirm } from "../terminal/confirm.js";
 import { failureOf } from "../terminal/exit.js";

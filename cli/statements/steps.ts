@@ -1,7 +1,8 @@
 /** Turns typed steps into operations and checks: loads values, and sends contents of files ahead. */
 
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { FileTraffic } from "../../runtime/api/files.js";
-import type { Check, Cluster, Operation } from "../../runtime/api/operations.js";
+import type { Check, Operation } from "../../runtime/api/operations.js";
 import { type Sent, send } from "../../runtime/encoding/file-sources.js";
 import { compact } from "../../runtime/support/defined-properties.js";
 import { isStaged } from "../../runtime/transactions/files/files.js";

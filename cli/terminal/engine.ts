@@ -1,10 +1,10 @@
 /** Loads the engine only for commands that need it, so that help and mistakes are answered fast. */
 
 import { resolve } from "node:path";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { OPEN_RULES, type OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Task, Verification } from "../../runtime/api/cluster/repair.js";
 import { AyesError, withoutAdvice } from "../../runtime/api/errors.js";
-import type { Cluster } from "../../runtime/api/operations.js";
 import { isStoreUrl } from "../../runtime/engines/urls.js";
 import type { PlainStore } from "../../runtime/open-url.js";
 import { certificateIn, credentialsFor } from "./credentials.js";

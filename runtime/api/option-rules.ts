@@ -1,70 +1,8 @@
-/**
- * Rules for options of calls that go on with those that they do not know: programs that misspell one have always run. They
- * are told once, in their log or as a process warning. All other calls refuse such options: see `requireFields`.
- */
+/** The types of the tables that list the options of a call. `validation/options.ts` checks options against them. */
 
-import { warn } from "../diagnostics/warnings.js";
-import { nearest } from "../encoding/text/nearest.js";
-import { describe } from "../support/json-shape.js";
-import type { Log } from "./log.js";
-
-const KINDS = {
-  text: { allows: "a string", fits: (value: unknown) => typeof value === "string" },
-  /** An empty path, which is usually an unset variable, means the current folder. */
-  path: { allows: "a non-empty path", fits: (value: unknown) => typeof value === "string" && value !== "" },
-  flag: { allows: "true or false", fits: (value: unknown) => typeof value === "boolean" },
-  number: { allows: "a number of at least 0", fits: (value: unknown) => typeof value === "number" && value >= 0 },
-  function: { allows: "a function", fits: (value: unknown) => typeof value === "function" },
-  /** The call itself refuses a wrong value. */
-  checked: { allows: "", fits: () => true },
-};
-
+export type OptionKind = "text" | "path" | "flag" | "number" | "function" | "checked";
 /** A kind, the allowed values, or the rules for the options within. */
-type Rule = keyof typeof KINDS | readonly string[] | Rules;
-type Rules = { readonly [name: string]: Rule };
+export type Rule = OptionKind | readonly string[] | Rules;
+export type Rules = { readonly [name: string]: Rule };
 /** A rule for each option of a type: one without does not compile. */
 export type OptionRules<Options> = { readonly [Name in keyof Options]-?: Rule };
-
-const told = new Set<string>();
-
-/** Tells of options that a call does not know, and of values that it does not understand. */
-export function warnOfOptions(call: string, options: object, rules: Rules, log?: unknown): void {
-  const flaws = Object.hasOwn(options, "0") ? ["the options must be an object, not a string"] : flawsIn(options, rules);
-  if (flaws.length === 0) return;
-  const says = `${call}: ${flaws.join("; ")}`;
-  if (typeof log === "function") return (log as Log)({ level: "warn", event: "wrong-option", says });
-  if (told.has(says)) return;
-  told.add(says);
-  warn("AYES_OPTION", says);
-}
-
-function flawsIn(options: object, rules: Rules, within = ""): string[] {
-  return Object.entries(options).flatMap(([name, value]: [string, unknown]) => {
-    if (value === undefined || value === null) return [];
-    const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
-    if (rule === undefined) return [`unknown option ${within}${name}${hintFor(name, Object.keys(rules), within)}`];
-    if (typeof rule === "object" && !isList(rule) && typeof value === "object") {
-      return flawsIn(value, rule, `${within}${name}.`);
-    }
-    const { allows, fits } = kindOf(rule);
-    return fits(value) ? [] : [`${within}${name} must be ${allows}, not ${describe(value)}`];
-  });
-}
-
-function hintFor(name: string, known: readonly string[], within: string): string {
-  const near = nearest(name, known);
-  return near === undefined ? ` (expected one of: ${known.join(", ")})` : ` (did you mean ${within}${near}?)`;
-}
-
-function kindOf(rule: Rule): { allows: string; fits(value: unknown): boolean } {
-  if (typeof rule === "string") return KINDS[rule];
-  if (!isList(rule)) return { allows: "an object", fits: () => false };
-  return {
-    allows: rule.map((value) => JSON.stringify(value)).join(" or "),
-    fits: (value) => rule.includes(String(value)),
-  };
-}
-
-function isList(rule: Rule): rule is readonly string[] {
-  return Array.isArray(rule);
-}

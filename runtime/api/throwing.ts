@@ -1,10 +1,11 @@
 /** The API of a cluster that was opened with `aborts: "throw"`: a transaction that did not commit is an exception. */
 
+import type { Cluster } from "./cluster/cluster.js";
 import type { Collection, CollectionId, CollectionName, CollectionQuery, Schema } from "./collections.js";
 import type { Files } from "./files.js";
 import type { Folders } from "./folders.js";
 import type { Working } from "./jobs.js";
-import type { Cluster, Key, PutOptions, Result, Storable, Value } from "./operations.js";
+import type { Key, PutOptions, Result, Storable, Value } from "./operations.js";
 import type { NoStores } from "./participants.js";
 import type { ClearQuery } from "./reads.js";
 import type { ClearOptions, FunctionOptions, TransactionFunction } from "./transactions.js";

@@ -1,24 +1,10 @@
 /** Counts transactions by outcome and by time, in spans so coarse that it costs nothing. */
 
 import { TransactionMap } from "../../actors/collections/transaction-map.js";
+import type { Traffic } from "../api/cluster/status.js";
 import { ERRORS, type ErrorCode } from "../api/error-codes.js";
 import type { Result } from "../api/operations.js";
 import { Buckets, type Durations } from "./histogram.js";
-
-/** Transaction counts since the cluster was opened, from this process and from all clients. */
-export type Traffic = {
-  /** Committed transactions. */
-  committed: number;
-  /** Aborted transactions, by error code. */
-  aborted: Partial<Record<ErrorCode, number>>;
-  /** Transactions whose outcome was reported as unknown. */
-  unknown: number;
-  /**
-   * A latency histogram. Bucket `i` counts transactions that took up to 0.05 * 1.2^i ms. Empty buckets at the end are
-   * left out.
-   */
-  spans: readonly number[];
-};
 
 const SHORTEST_MS = 0.05;
 const RATIO = 1.2;

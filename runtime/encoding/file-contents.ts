@@ -2,8 +2,10 @@
 
 import { createHash } from "node:crypto";
 import type { FileRow } from "../../actors/data/file.js";
+import { AyesError } from "../api/errors.js";
 import type { FileDescription, FileStat } from "../api/files.js";
 import { compact } from "../support/defined-properties.js";
+import { describe } from "../support/json-shape.js";
 
 /** Contents are written, compared and read in pieces of this size; only the last one of a content is shorter. */
 export const CHUNK_BYTES = 1024 * 1024;
@@ -44,4 +46,10 @@ export function describedBy({ type, modifiedAt, mode }: GivenDescription): FileD
 /** A row as `FileStat`. */
 export function statOf(path: string, version: string, { size, digest, modified = 0, type, mode }: FileRow): FileStat {
   return { path, size, digest, version, modifiedAt: modified, ...describedBy({ type, mode }) };
+}
+
+/** SHA-256 in hexadecimal. */
+export function checkDigest(digest: unknown): string {
+  if (typeof digest === "string" && /^[0-9a-f]{64}$/i.test(digest)) return digest.toLowerCase();
+  throw new AyesError("invalid", `the digest must be a SHA-256 hash of 64 hexadecimal digits, not ${describe(digest)}`);
 }

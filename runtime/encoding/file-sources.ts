@@ -4,9 +4,8 @@ import { isUint8Array } from "node:util/types";
 import { AyesError } from "../api/errors.js";
 import type { FileSource, FileTraffic, StagedContent, UploadOptions, WriteFileOptions } from "../api/files.js";
 import { LIMITS } from "../api/limits.js";
-import { checkDigest } from "../engines/cluster/files/uploads.js";
 import { describe, isWellFormed } from "../support/json-shape.js";
-import { CHUNK_BYTES, sha256 } from "./file-contents.js";
+import { CHUNK_BYTES, checkDigest, sha256 } from "./file-contents.js";
 
 export type Sent = Uint8Array | StagedContent;
 

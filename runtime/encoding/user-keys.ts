@@ -7,6 +7,7 @@ import type { LogRecord } from "../../actors/record.js";
 import type { Why as CoreWhy, KeyRange } from "../../actors/transaction.js";
 import { COMPOSITE_MARK, decodeComposite, encodeComposite, type Key } from "../api/composite-keys.js";
 import type { Why } from "../api/errors.js";
+import { AyesError } from "../api/errors.js";
 import type { Range } from "../api/operations.js";
 import { compact } from "../support/defined-properties.js";
 
@@ -84,4 +85,9 @@ export function isTurnedAway(body: Message): boolean {
   if (body.kind !== "outcome" || body.standing.state !== "unseen" || !body.refused) return false;
   // Another node takes it over, or it may have run long ago.
   return body.refused.code !== "not-leader" && body.refused.code !== "expired";
+}
+
+export function refusal(core: Parameters<typeof shownWhy>[0]): AyesError {
+  const { code, detail, ...about }: Why = shownWhy(core);
+  return new AyesError(code, detail, about);
 }

@@ -6,6 +6,7 @@ import type { ErrorCode } from "../api/error-codes.js";
 import { AyesError, type Why } from "../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../api/limits.js";
 import type { Check, Key, NodeState, Range, Result, TransactOptions } from "../api/operations.js";
+import { type Backoff, backoffMs } from "../async/backoff.js";
 import { Bounded } from "../support/bounded-map.js";
 
 type Transact = (options?: TransactOptions) => Promise<Result>;
@@ -78,7 +79,7 @@ export async function persist(
   let result = await send(options);
   for (let tries = 1; result.outcome !== "committed" && !options?.signal?.aborted; tries += 1) {
     const name = await nameAfter(result);
-    const pause = pauseMs(tries);
+    const pause = retryBackoffMs(tries);
     const deadlineMs = Math.floor(until - performance.now() - pause);
     if (!name || deadlineMs < 1) return result;
     await sleep(pause);
@@ -144,10 +145,9 @@ function isSame(left: unknown, right: unknown): boolean {
   return JSON.stringify(left) === JSON.stringify(right);
 }
 
-const FIRST_MS = 4;
-const LONGEST_MS = 250;
+const RETRY_BACKOFF: Backoff = { firstMs: 8, maxMs: 250 };
 
-/** Full jitter: anything up to a bound that doubles. */
-export function pauseMs(failures: number): number {
-  return Math.random() * Math.min(LONGEST_MS, FIRST_MS * 2 ** Math.min(failures, 16));
+/** The backoff before a transaction is retried, with full jitter. */
+export function retryBackoffMs(failures: number): number {
+  return Math.random() * backoffMs(RETRY_BACKOFF, failures);
 }

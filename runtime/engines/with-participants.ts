@@ -1,8 +1,9 @@
 /** Gives a cluster, embedded or connected, the stores of a program. */
 
+import type { Cluster } from "../api/cluster/cluster.js";
 import type { Doubts } from "../api/in-doubt.js";
 import type { Log } from "../api/log.js";
-import type { Cluster, OutcomeAnswer } from "../api/operations.js";
+import type { OutcomeAnswer } from "../api/operations.js";
 import type { Stores } from "../api/participants.js";
 import { facadeOf } from "../async/handled-promises.js";
 import { madeAt } from "../encoding/ids.js";

@@ -1,9 +1,10 @@
 /** What people see of jobs, and what they decide about them. */
 
 import { prefixRange } from "../../actors/data/key-order.js";
+import type { Cluster } from "../api/cluster/cluster.js";
 import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
-import type { Cluster, Value } from "../api/operations.js";
+import type { Value } from "../api/operations.js";
 import type { Entry } from "../api/reads.js";
 import type { Store, StoreFunction } from "../api/store.js";
 import { eachOf } from "../async/each-of.js";

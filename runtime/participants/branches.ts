@@ -4,6 +4,7 @@ import type { StoreStep } from "../api/decisions.js";
 import { AyesError, type Why } from "../api/errors.js";
 import type { Result } from "../api/operations.js";
 import type { BranchId, BranchOptions, DecidingBranch, Isolation, JoinOptions, Judge } from "../api/participants.js";
+import { TIMED_OUT, within } from "../async/deadline.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import * as errors from "./branch-errors.js";
@@ -23,10 +24,8 @@ import {
   endDeciding,
   impatient,
   type KeyCommit,
-  LATE,
   refusalOf,
   type Voter,
-  within,
 } from "./voting.js";
 
 /** Has each statement see what was committed before it: keys are checked under their locks. */
@@ -177,7 +176,7 @@ export class Branches {
       const starting = branch.start?.();
       if (!starting) return;
       const leftMs = this.#leftMs();
-      if ((await within(leftMs, starting)) === LATE) throw errors.noResponse(label, leftMs);
+      if ((await within(leftMs, starting)) === TIMED_OUT) throw errors.noResponse(label, leftMs);
     } catch (error) {
       this.#flaw ??= refusalOf(error, label, this.#service.explain(name, error));
       throw error;
@@ -264,7 +263,7 @@ export class Branches {
     try {
       const begun = await within(withinMs, open());
       if (this.#isEnded) throw errors.alreadyEnded();
-      if (begun === LATE) throw errors.noResponse(this.#service.labelOf(name), withinMs);
+      if (begun === TIMED_OUT) throw errors.noResponse(this.#service.labelOf(name), withinMs);
       this.#begun.set(name, begun);
       this.#failingSince.delete(name);
       if ("commit" in begun) this.#deciding = begun;
@@ -350,13 +349,13 @@ export class Branches {
     try {
       const entering = this.#keys?.store === name && this.#keys.enter(branch as unknown as KeyBranch);
       const lockMs = entering ? this.#leftMs() : 0;
-      if (entering && (await within(lockMs, entering)) === LATE) {
+      if (entering && (await within(lockMs, entering)) === TIMED_OUT) {
         return { outcome: "aborted", txn, why: this.shortage ?? errors.keysLocked(label, lockMs) };
       }
       const leftMs = this.#leftMs();
       const outcome = await within(leftMs, branch.commit(promised));
       if (outcome === "committed") return { outcome, txn };
-      const why = errors.unconfirmed(label, outcome === LATE ? leftMs : undefined);
+      const why = errors.unconfirmed(label, outcome === TIMED_OUT ? leftMs : undefined);
       return await this.#service.judged({ outcome: "unknown", txn, why }, this.#leftMs(), member.decider);
     } catch (error) {
       return { outcome: "aborted", txn, why: refusalOf(error, label, this.#service.explain(name, error)) };

@@ -8,6 +8,7 @@ import type { Doubt, Doubts } from "../api/in-doubt.js";
 import type { Log } from "../api/log.js";
 import type { Operation, Result, TransactOptions } from "../api/operations.js";
 import type { Decision, Judge, Stores } from "../api/participants.js";
+import { TIMED_OUT, within } from "../async/deadline.js";
 import { ageOf, newId, newUnusedId } from "../encoding/ids.js";
 import { KeyHomes } from "../engines/sql/key-database.js";
 import { describe } from "../support/json-shape.js";
@@ -19,7 +20,6 @@ import { Forgetting } from "./recovery/decision-cleanup.js";
 import { endLost } from "./recovery/lost-decider.js";
 import { StoreLog } from "./recovery/outage-log.js";
 import { Recovery } from "./recovery/recovery.js";
-import { LATE, within } from "./voting.js";
 
 export type StoreServiceOptions = {
   stores: Stores;
@@ -311,7 +311,7 @@ export class StoreService {
   async #examine(member: Member): Promise<void> {
     const late = `${member.label} did not respond ${withinText(OPEN_WITHIN_MS)}`;
     const reason = await within(OPEN_WITHIN_MS, member.examine()).then(
-      (answer) => (answer === LATE ? late : undefined),
+      (answer) => (answer === TIMED_OUT ? late : undefined),
       (error: unknown) => member.requireAway(error),
     );
     if (reason !== undefined) this.#log.noteAway(member.name, reason);

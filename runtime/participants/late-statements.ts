@@ -2,7 +2,7 @@
 
 import { AyesError } from "../api/errors.js";
 import type { DecidingBranch } from "../api/participants.js";
-import { within } from "./voting.js";
+import { within } from "../async/deadline.js";
 
 /**
  * Waits for statements that follow the end of the function at once. A library passes a statement through promises before it sends it, and

@@ -5,7 +5,7 @@
  */
 
 import { AyesError } from "../api/errors.js";
-import { LATE, within } from "./voting.js";
+import { TIMED_OUT, within } from "../async/deadline.js";
 
 /** For so long no store has given a connection, though all transactions that hold one wait for another. */
 const STANDSTILL_MS = 1000;
@@ -86,8 +86,8 @@ export class Admission {
    * this one gives up, and fewer are let in.
    */
   async second<Answer>(store: string, asking: Promise<Answer>, isExhausted: () => boolean): Promise<Answer> {
-    if ((await within(SECOND_MS, asking)) !== LATE) return asking;
-    if (!isExhausted() && (await within(HIDDEN_POOL_MS, asking)) !== LATE) return asking;
+    if ((await within(SECOND_MS, asking)) !== TIMED_OUT) return asking;
+    if (!isExhausted() && (await within(HIDDEN_POOL_MS, asking)) !== TIMED_OUT) return asking;
     asking.catch(() => undefined);
     const held = [...this.#members.values()].filter(({ holds }) => holds.has(store)).length;
     this.#room = { count: Math.max(1, Math.floor(held / 2)), at: performance.now() };

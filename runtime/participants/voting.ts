@@ -6,6 +6,7 @@
 import { AyesError, asAyesError, type Why } from "../api/errors.js";
 import type { Operation, Result, TransactOptions } from "../api/operations.js";
 import type { CustomBranch, DecidingBranch, Ending } from "../api/participants.js";
+import { TIMED_OUT, within } from "../async/deadline.js";
 import type { KeyBranch } from "./database/key-tables.js";
 import { named, namedError, withinText } from "./error-labels.js";
 import type { Vote } from "./method-names.js";
@@ -114,8 +115,8 @@ const FOR_BUSY = "check for code that blocks the event loop, or raise deadlineMs
 export function impatient(branch: Voting, label: string, leftMs: () => number): Voting {
   const letGo = () => branch.end("unknown").catch(() => undefined);
   const end = async (ending: Ending | "unknown") => {
-    const ended = await within(END_WITHIN_MS, branch.end(ending)).catch(() => LATE);
-    if (ended !== LATE) return;
+    const ended = await within(END_WITHIN_MS, branch.end(ending)).catch(() => TIMED_OUT);
+    if (ended !== TIMED_OUT) return;
     await letGo();
     throw new AyesError("store-away", `${label} did not confirm the commit or rollback ${withinText(END_WITHIN_MS)}`);
   };
@@ -129,7 +130,7 @@ export function impatient(branch: Voting, label: string, leftMs: () => number): 
       }
       const waitMs = Math.max(1, leftMs());
       const vote = await within(waitMs, branch.prepare());
-      if (vote !== LATE) return vote;
+      if (vote !== TIMED_OUT) return vote;
       // Nobody knows whether it has promised. It never commits, since the decider is not asked.
       await letGo();
       throw new AyesError("store-away", `${label} did not prepare the transaction ${withinText(waitMs)}`);
@@ -141,23 +142,5 @@ export function impatient(branch: Voting, label: string, leftMs: () => number): 
 export async function endDeciding(branch: DecidingBranch<unknown> | undefined): Promise<void> {
   if (!branch || branch.isOver) return;
   const ended = await within(END_WITHIN_MS, branch.end()).catch(() => undefined);
-  if (ended === LATE) await branch.end().catch(() => undefined);
-}
-
-export const LATE = Symbol("late");
-
-/** Waits for this work, but no longer than this. What has arrived while the program was busy still counts. */
-export function within<T>(ms: number, work: Promise<T>): Promise<T | typeof LATE> {
-  // A race of promises takes four times as long, and each commit waits for several things.
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => setImmediate(resolve, LATE), ms);
-    const end = (settle: () => void) => {
-      clearTimeout(timer);
-      settle();
-    };
-    work.then(
-      (value) => end(() => resolve(value)),
-      (error: unknown) => end(() => reject(error)),
-    );
-  });
+  if (ended === TIMED_OUT) await branch.end().catch(() => undefined);
 }

@@ -4,9 +4,10 @@
  */
 
 import { join, resolve as resolvePath } from "node:path";
+import type { Cluster } from "../api/cluster/cluster.js";
+import type { MachineAddress } from "../api/cluster/shape.js";
 import type { Life } from "../api/cluster/tracing.js";
 import type { Log } from "../api/log.js";
-import type { Cluster } from "../api/operations.js";
 import { makeFolder } from "../engines/cluster/data-folder/cluster-file.js";
 import { warnOf } from "../engines/cluster/data-folder/folder-warnings.js";
 import { lockFolder } from "../engines/cluster/data-folder/lock-file.js";
@@ -21,7 +22,7 @@ import { OperatorLog } from "../engines/cluster/tracing/operator-log.js";
 import { TraceBook } from "../engines/cluster/tracing/trace-book.js";
 import { type Certificates, readCertificates } from "../engines/transport/certificates.js";
 import type { Line } from "../engines/transport/connection.js";
-import { endpointOf, type MachineAddress, requireProof } from "../validation/machine-addresses.js";
+import { endpointOf, requireProof } from "../validation/machine-addresses.js";
 import { checkNodeId } from "../validation/names.js";
 import { listenFirst } from "./http/server.js";
 

@@ -3,12 +3,13 @@
  * overlooks.
  */
 
+import type { Cluster } from "../api/cluster/cluster.js";
 import type { Collection, CollectionName, Schema } from "../api/collections.js";
 import { AyesError, causeOf, sentences } from "../api/errors.js";
 import type { Files } from "../api/files.js";
 import type { Folders } from "../api/folders.js";
 import type { Job, JobHandler, WorkOptions } from "../api/jobs.js";
-import type { Cluster, Result, Value } from "../api/operations.js";
+import type { Result, Value } from "../api/operations.js";
 import type { Store } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 import { withSignals } from "../async/abort-signals.js";

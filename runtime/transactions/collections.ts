@@ -1,6 +1,7 @@
 /** Collections: ids in place of keys, and values of one type, which a schema can check. */
 
 import { afterKey, compareKeys } from "../../actors/data/key-order.js";
+import type { Cluster } from "../api/cluster/cluster.js";
 import {
   type AnyCollection,
   COLLECTION_QUERY_RULES,
@@ -18,14 +19,14 @@ import {
   type TransactionCollection,
 } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
-import type { Cluster, DelOptions, Key, PutOptions, Value } from "../api/operations.js";
-import { warnOfOptions } from "../api/option-rules.js";
+import type { DelOptions, Key, PutOptions, Value } from "../api/operations.js";
 import type { ReadOptions, ReadResult, ScanPage, ScanQuery } from "../api/reads.js";
 import type { ClearOptions, FunctionOptions, Transaction } from "../api/transactions.js";
 import type { WatchEvent, WatchOptions } from "../api/watches.js";
 import { handleAll } from "../async/handled-promises.js";
 import { describe } from "../support/json-shape.js";
 import { checkKey } from "../validation/keys.js";
+import { warnOfOptions } from "../validation/options.js";
 import { clear, clearIn } from "./clear.js";
 import { entriesOf } from "./scans.js";
 

@@ -11,7 +11,7 @@ import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { FunctionEnd, FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { CANCELLED, checkSignal, unlessAborted } from "../async/abort-signals.js";
 import { shownKey } from "../encoding/user-keys.js";
-import { flawOf, mayPass, pauseMs } from "../engines/retries.js";
+import { flawOf, mayPass, retryBackoffMs } from "../engines/retries.js";
 import type { KeyBranch } from "../participants/database/key-tables.js";
 import { isReadOnly } from "../participants/read-only.js";
 import type { KeyCommit } from "../participants/voting.js";
@@ -73,7 +73,7 @@ export async function runFunction<T>(
     for (let attempts = 1; !last; attempts += 1) {
       const run = new Run({ ground, settings, deadline, turns }, stagings, parties.attempt(), expected);
       const ended = await run.go(work);
-      const pause = pauseMs(attempts);
+      const pause = retryBackoffMs(attempts);
       const isTooLate = pause + Math.min(LEAST_MS, settings.deadlineMs / 10) >= deadline.leftMs;
       const isLast = attempts >= settings.maxAttempts || !run.mayPass(ended) || isTooLate;
       if (isLast) last = { run, result: { ...ended, attempts } };

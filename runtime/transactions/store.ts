@@ -1,12 +1,12 @@
 /** Implements the calls that are made of others: of `snapshot`, `transact` and `changes`. */
 
+import type { Cluster } from "../api/cluster/cluster.js";
 import type { Collection, CollectionName, Schema } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
 import type { Files, FileTraffic } from "../api/files.js";
 import type { Folders } from "../api/folders.js";
 import type { JobHandler, JobWorker, ScheduleOptions, SendOptions, WorkOptions } from "../api/jobs.js";
 import type {
-  Cluster,
   DelOptions,
   Key,
   Operation,

@@ -1,13 +1,11 @@
 /** Addresses of machines: where the participants of a cluster listen, and what it takes to reach them. */
 
+import type { MachineAddress } from "../api/cluster/shape.js";
 import { AyesError } from "../api/errors.js";
 import { describe } from "../support/json-shape.js";
 import { isLoopback } from "../support/loopback.js";
 
 const PORT_MOST = 65_535;
-
-/** Where a machine listens, as `HOST:PORT`; an IPv6 address stands in brackets. */
-export type MachineAddress = string;
 
 export type Endpoint = { host: string; port: number };
 

@@ -1,8 +1,8 @@
 /** Checks questions about one moment of a replica, and turns its answers into those that programs see. */
 
 import { afterKey, prefixRange, type RangeQuery } from "../../actors/data/key-order.js";
-import type { Page } from "../../actors/message.js";
-import type { Check as CoreCheck, Entry as CoreEntry, KeyRange, Stored } from "../../actors/transaction.js";
+import type { Page, Read } from "../../actors/message.js";
+import type { Check as CoreCheck, Entry as CoreEntry, KeyRange, NodeId, Stored } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import type { Entry, Reading, ReadResult, ScanPage, ScanQuery, Snapshot, SnapshotScan } from "../api/reads.js";
@@ -10,7 +10,6 @@ import { positionText } from "../encoding/positions.js";
 import type { ReadAnswer } from "../encoding/results.js";
 import { shownKey, shownRange } from "../encoding/user-keys.js";
 import { decodeValue } from "../encoding/values.js";
-import type { ReadQuestion } from "../engines/cluster/routing/router.js";
 import { describe } from "../support/json-shape.js";
 import { checkPrefix, checkReadableKey } from "./keys.js";
 import { checkFlag } from "./requests.js";
@@ -124,3 +123,6 @@ function listOf(list: unknown, limit: number, name: string): readonly unknown[] 
     throw new AyesError("too-large", `the query has ${list.length} ${name}, but the limit is ${limit}`);
   return [...list];
 }
+
+/** Question to one replica, or to any if `replica` is undefined. */
+export type ReadQuestion = Omit<Read, "kind" | "request"> & { replica: NodeId | undefined };

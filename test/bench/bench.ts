@@ -13,7 +13,7 @@
 
 import { parseArgs } from "node:util";
 import { drive, type Load, newBoard, preload } from "../../cli/prove/bench/load.js";
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { aloneRows } from "./alone.js";
 import { applicationRows, LOAD, type Row } from "./applications.js";

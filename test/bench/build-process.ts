@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { drive, KEY_PREFIX, type Load, newBoard, preload } from "../../cli/prove/bench/load.js";
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type * as Client from "../../runtime/client.js";
 import { LOAD } from "./applications.js";
 import { hotKey } from "./functions.js";

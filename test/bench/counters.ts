@@ -1,6 +1,6 @@
 /** Clients that all add to one key, beside clients that add to keys of their own: by plain writes, and by functions. */
 
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { type Row, ratio } from "./applications.js";
 import { rateOf } from "./functions.js";
 import { median } from "./median.js";

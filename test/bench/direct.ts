@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { ThreadData, ThreadOrder, ThreadRates } from "./direct-thread.js";
 import { median } from "./median.js";
 

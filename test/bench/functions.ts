@@ -1,6 +1,7 @@
 /** Transaction functions beside blind writes, and many clients that all want the same key. */
 
-import type { Cluster, Operation } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { Operation } from "../../runtime/api/operations.js";
 import { type Measured, measure } from "./in-turn.js";
 
 export type Keys = { prefix: string; keys: number };

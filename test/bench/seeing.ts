@@ -1,7 +1,7 @@
 /** What it costs to be looked at: commits of a cluster that keeps traces, and of one whose page is open, beside one without. */
 
 import { drive, KEY_PREFIX, type Load, newBoard, preload } from "../../cli/prove/bench/load.js";
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { serve } from "../../runtime/server/http/server.js";
 import type { Row } from "./applications.js";

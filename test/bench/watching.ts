@@ -1,6 +1,7 @@
 /** Commits with and without watchers, who together are told about as many events in a second as is wanted. */
 
-import type { Cluster, Operation } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { Operation } from "../../runtime/api/operations.js";
 import { median } from "./median.js";
 
 const WATCHERS = 10;

@@ -1,7 +1,7 @@
 /** Real crashes: `kill -9` of node processes under load, at every named point of two-phase commit. */
 
 import t from "tap";
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { sample } from "../sample.js";
 import { pointBlows } from "./points.js";
 import { survives } from "./scenario.js";

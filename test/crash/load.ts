@@ -3,7 +3,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ProtocolName } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
-import type { Cluster, Operation, Result } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { Operation, Result } from "../../runtime/api/operations.js";
 
 /** What each transaction was told, in the order of the answers. */
 export type History = Map<string, Result>;

@@ -7,7 +7,7 @@ import { settle } from "../../cli/prove/torture/health.js";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { until } from "../../cli/prove/torture/polling.js";
 import { readStores, type StoreContents } from "../../cli/prove/torture/stores.js";
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";

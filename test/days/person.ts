@@ -1,7 +1,8 @@
 /** Somebody who uses a cluster as people do, and knows at each moment what it must answer. */
 
 import type { Random } from "../../cli/prove/simulation/random.js";
-import type { Cluster, Result, Value } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import type { Result, Value } from "../../runtime/api/operations.js";
 import { Model } from "./model.js";
 
 /** A cluster as one person reaches it, and how to reach it once more, where it listens. */

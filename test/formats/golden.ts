@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gunzipSync, gzipSync } from "node:zlib";
 import type { Test } from "tap";
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { readFolders, writeFolders } from "../../runtime/engines/cluster/folders/registry.js";
 import { writeBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-file.js";

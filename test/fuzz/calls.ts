@@ -1,7 +1,7 @@
 /** Hostile calls over the link of a client: each is answered, with a result or with what was wrong. */
 
 import fc, { type Arbitrary } from "fast-check";
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { METHODS, type Method } from "../../runtime/engines/calls/table.js";
 import { dial } from "../../runtime/engines/remote/dial.js";

@@ -1,6 +1,6 @@
 /** Whether a cluster that was fuzzed is none the worse: it serves, nothing is left half done, and all replicas agree. */
 
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 
 /** What is wrong, if anything is. */
 export async function standsWell(cluster: Cluster): Promise<string | undefined> {

@@ -3,7 +3,7 @@
 import { Agent, request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import fc, { type Arbitrary } from "fast-check";
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { serve } from "../../runtime/server/http/server.js";
 import { type Campaign, type Finding, search } from "./campaign.js";

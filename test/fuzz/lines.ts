@@ -10,7 +10,7 @@ import { Runner } from "../../cli/statements/runner.js";
 import { Session } from "../../cli/statements/session.js";
 import { COMMANDS, type Statement } from "../../cli/statements/statement.js";
 import { Problem } from "../../cli/terminal/problem.js";
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { type Campaign, demand, type Finding, search } from "./campaign.js";
 import { standsWell, tidied } from "./health.js";

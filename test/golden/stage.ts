@@ -7,8 +7,10 @@ import type { Address, Key, Millis, NodeId, ProtocolName, TxnId } from "../../ac
 import type { Roles } from "../../actors/transactions.js";
 import { REGISTER, standing } from "../../actors/two-phase/register.js";
 import { answersTo, claimIn } from "../../cli/prove/deciding-store.js";
-import { type CrashPlan, type CrashPoint, FaultPlan } from "../../runtime/api/cluster/crash-points.js";
-import { Journal, type JournalLine } from "../../runtime/engines/cluster/node/journal.js";
+import type { CrashPlan, CrashPoint } from "../../runtime/api/cluster/crash-points.js";
+import type { JournalLine } from "../../runtime/api/cluster/journal.js";
+import { FaultPlan } from "../../runtime/engines/cluster/node/fault-plan.js";
+import { Journal } from "../../runtime/engines/cluster/node/journal.js";
 import { journalText, messageText } from "../../runtime/engines/cluster/node/journal-text.js";
 import { Loop, type LoopOptions } from "../../runtime/engines/cluster/node/loop.js";
 import { NodeContents } from "../../runtime/engines/cluster/node/node-contents.js";

@@ -3,8 +3,9 @@
 import { cpSync, statSync } from "node:fs";
 import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { LogEntry } from "../../runtime/api/log.js";
-import type { Cluster, Status } from "../../runtime/api/operations.js";
+import type { Status } from "../../runtime/api/operations.js";
 import { open } from "../../runtime/client.js";
 import { checkParticipants } from "../../runtime/engines/cluster/machines/options.js";
 import { type BackupEntry, readBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-format.js";

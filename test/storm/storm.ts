@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { Cluster } from "../../runtime/api/operations.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { type Holdings, holdings } from "./holdings.js";
 

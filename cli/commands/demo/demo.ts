@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Option } from "commander";
-import type { Cluster } from "../../../runtime/api/operations.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { programOf } from "../../../runtime/support/entry-files.js";
 import { diagramOf } from "../../diagram/diagram.js";
 import { textOf } from "../../diagram/text.js";

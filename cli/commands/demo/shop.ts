@@ -1,7 +1,7 @@
 /** The shop of the demonstration: orders in PGlite, the stock as a key, invoices as files, and one commit for all. */
 
 import { join } from "node:path";
-import type { Cluster } from "../../../runtime/api/operations.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Participant } from "../../../runtime/api/participants.js";
 import { open, pglite } from "../../../runtime/client.js";
 import { openPglite, type Pglite, type Tx } from "./pglite.js";

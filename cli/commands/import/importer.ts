@@ -4,11 +4,12 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError, explain, sentences } from "../../../runtime/api/errors.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
-import type { Cluster, Operation, Result } from "../../../runtime/api/operations.js";
+import type { Operation, Result } from "../../../runtime/api/operations.js";
 import { newId } from "../../../runtime/encoding/ids.js";
-import { pauseMs } from "../../../runtime/engines/retries.js";
+import { retryBackoffMs } from "../../../runtime/engines/retries.js";
 import { counted } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";
 import { type Asked, askedBy, type LargeFile } from "./line.js";
@@ -175,7 +176,7 @@ export class Importer {
         throw new Problem(`lines ${this.#done + 1} to ${this.#number}: ${explain(why)}`);
       }
       if (outcome === "aborted") id = newId();
-      await sleep(pauseMs(tries.count));
+      await sleep(retryBackoffMs(tries.count));
     }
   }
 }

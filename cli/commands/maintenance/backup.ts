@@ -2,8 +2,8 @@
 
 import { rmSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../runtime/api/errors.js";
-import type { Cluster } from "../../../runtime/api/operations.js";
 import { jsonLine } from "../../statements/json.js";
 import { bytesText } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";

@@ -1,9 +1,9 @@
 /** `ayes verify`: looks at a folder or at a running cluster, and says what is wrong and what to do. */
 
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { NodeVerdict, Task, Verification } from "../../../runtime/api/cluster/repair.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError, withoutAdvice } from "../../../runtime/api/errors.js";
-import type { Cluster } from "../../../runtime/api/operations.js";
 import { Printer } from "../../statements/printer.js";
 import type { Command } from "../../terminal/command.js";
 import { verifyFolder, withCluster } from "../../terminal/engine.js";

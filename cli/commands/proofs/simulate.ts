@@ -1,7 +1,7 @@
 /** `ayes simulate`: runs many seeds to find a broken promise, or one seed to show what happens in it. */
 
+import type { Membership } from "../../../runtime/api/cluster/shape.js";
 import type { Trace } from "../../../runtime/api/cluster/tracing.js";
-import type { Membership } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import type { Violation } from "../../prove/simulation/checks/judge.js";
 import type { RunKind, Totals } from "../../prove/simulation/many-worker.js";
 import type { Mix, Plan } from "../../prove/simulation/plan.js";

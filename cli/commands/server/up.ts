@@ -2,9 +2,9 @@
 
 import { resolve } from "node:path";
 import { Option } from "commander";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { RecordingEntry } from "../../../runtime/api/cluster/recording.js";
 import type { Log } from "../../../runtime/api/log.js";
-import type { Cluster } from "../../../runtime/api/operations.js";
 import type { Place } from "../../../runtime/server/http/place.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { whyAway } from "../../statements/families/status.js";

@@ -3,7 +3,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
-import type { Cluster } from "../../../runtime/api/operations.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { programOf } from "../../../runtime/support/entry-files.js";
 import { type Board, count, drive, type Load, newTally, type Tally } from "./load.js";
 import { mergeHistories, type TapeFile, Tapes } from "./tape.js";

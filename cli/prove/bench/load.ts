@@ -1,8 +1,9 @@
 /** Generates the load of a benchmark: many clients, each with one request under way. */
 
 import { createHistogram, performance, type RecordableHistogram } from "node:perf_hooks";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
-import type { Cluster, Operation, Result, TransactOptions, Value } from "../../../runtime/api/operations.js";
+import type { Operation, Result, TransactOptions, Value } from "../../../runtime/api/operations.js";
 import type { FunctionEnd } from "../../../runtime/api/transactions.js";
 import type { Micro, Request } from "../history/history.js";
 import { BLANK, type Tape } from "./tape.js";

@@ -2,7 +2,7 @@
 
 import { createHistogram } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Cluster } from "../../../runtime/api/operations.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { type Formula, formulaOf, type Rounds } from "../../diagram/account.js";
 import { diagramOf } from "../../diagram/diagram.js";
 

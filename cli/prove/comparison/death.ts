@@ -1,7 +1,8 @@
 /** Kills the coordinator at the worst moment, when all have voted and none knows the outcome, and reports what follows. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Cluster, InDoubtStatus } from "../../../runtime/api/operations.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { InDoubtStatus } from "../../../runtime/api/operations.js";
 import type { Protocol } from "./costs.js";
 
 export type Death = {

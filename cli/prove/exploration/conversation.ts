@@ -1,8 +1,9 @@
 /** Writes the way to a state as a conversation in the form of the golden files: commands, and the messages after each. */
 
 import type { Message } from "../../../actors/message.js";
+import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Life, Trace } from "../../../runtime/api/cluster/tracing.js";
-import { type JournalLine, released } from "../../../runtime/engines/cluster/node/journal.js";
+import { released } from "../../../runtime/engines/cluster/node/journal.js";
 import { journalText, messageText, recordText } from "../../../runtime/engines/cluster/node/journal-text.js";
 import { tracesIn } from "../traces.js";
 import type { Actor, Happening, Letter, Turn } from "./actor.js";

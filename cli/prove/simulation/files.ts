@@ -2,7 +2,7 @@
 
 import { type Digest, type FileRow, fileKey } from "../../../actors/data/file.js";
 import type { Key, Millis, NodeId, Operation, TxnId } from "../../../actors/transaction.js";
-import type { Membership } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import type { Membership } from "../../../runtime/api/cluster/shape.js";
 import type { Random } from "./random.js";
 import { type Clients, led, names, type Setting, type TransactRequest } from "./workload.js";
 

@@ -1,6 +1,6 @@
 /** Entry of a piscina worker: simulates one seed after the other. */
 
-import type { Membership } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import type { Membership } from "../../../runtime/api/cluster/shape.js";
 import type { PromiseName } from "./checks/judge.js";
 import { type Mix, planOf } from "./plan.js";
 import { simulate } from "./run.js";

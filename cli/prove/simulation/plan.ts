@@ -3,7 +3,7 @@
 import type { Settings } from "../../../actors/timeouts.js";
 import type { Millis, NodeId, ProtocolName } from "../../../actors/transaction.js";
 import { REGISTER } from "../../../actors/two-phase/register.js";
-import type { Membership } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import type { Membership } from "../../../runtime/api/cluster/shape.js";
 import { drawApplications } from "./applications.js";
 import { drawFiles } from "./files.js";
 import { drawFaults, type Fault } from "./misfortune.js";

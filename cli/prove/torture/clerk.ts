@@ -1,8 +1,9 @@
 /** Runs transactions and records the outcome of each. Without an answer it asks until the outcome is known. */
 
 import type { ProtocolName } from "../../../actors/transaction.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError, type Why } from "../../../runtime/api/errors.js";
-import type { Check, Cluster, Operation, Result } from "../../../runtime/api/operations.js";
+import type { Check, Operation, Result } from "../../../runtime/api/operations.js";
 import type { TransactionFunction } from "../../../runtime/api/transactions.js";
 
 export type Question = { operations: readonly Operation[]; checks?: readonly Check[] };

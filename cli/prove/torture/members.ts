@@ -2,8 +2,8 @@
 
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../runtime/api/errors.js";
-import type { Cluster } from "../../../runtime/api/operations.js";
 import { healthy } from "./health.js";
 import { until } from "./polling.js";
 

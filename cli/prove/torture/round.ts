@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import type { ProtocolName } from "../../../actors/transaction.js";
-import type { Cluster } from "../../../runtime/api/operations.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { checkHistory } from "../history/check.js";
 import { HistoryRecorder } from "../history/history.js";
 import { readHistory } from "../history/read.js";

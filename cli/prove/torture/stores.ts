@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { LogRecord } from "../../../actors/record.js";
 import type { Stored } from "../../../actors/transaction.js";
-import type { Shape } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import type { Shape } from "../../../runtime/api/cluster/shape.js";
 import { openLmdb } from "../../../storage/lmdb/lmdb.js";
 
 export type StoreContents = {

@@ -1,7 +1,7 @@
 /** Injects a fault into a cluster, and ends it. The cluster recovers by itself. */
 
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../runtime/api/errors.js";
-import type { Cluster } from "../../../runtime/api/operations.js";
 import type { SmallDisk } from "./disk.js";
 import { type Fault, GATEWAY } from "./faults.js";
 import { changeMembers } from "./members.js";

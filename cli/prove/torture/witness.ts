@@ -1,8 +1,8 @@
 /** Watches all changes over a connection of its own, and compares them with the answers to clients and with the stores. */
 
 import { isOwnKey } from "../../../actors/data/key-order.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
-import type { Cluster } from "../../../runtime/api/operations.js";
 import type { Watch, WatchEvent } from "../../../runtime/api/watches.js";
 import { encodeValue } from "../../../runtime/encoding/values.js";
 import type { End } from "./clerk.js";

@@ -1,7 +1,7 @@
 /** `doubt`: transactions in doubt, what each log proves about them, and what a person forces. */
 
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Doubt, ForcedOutcome, Order } from "../../../runtime/api/in-doubt.js";
-import type { Cluster } from "../../../runtime/api/operations.js";
 import { EXIT } from "../../terminal/exit.js";
 import { Problem } from "../../terminal/problem.js";
 import { harmlessTable } from "../../terminal/table.js";

@@ -1,9 +1,10 @@
 /** `put`, `del`, `add` and `check`: writes and checks of keys. */
 
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
-import type { Cluster, Key } from "../../../runtime/api/operations.js";
+import type { Key } from "../../../runtime/api/operations.js";
 import type { ScanQuery } from "../../../runtime/api/reads.js";
 import type { Confirm } from "../../terminal/confirm.js";
 import { Problem } from "../../terminal/problem.js";

@@ -1,6 +1,6 @@
 /** Backups of a cluster, and compaction of its nodes. */
 
-import type { Membership } from "../../engines/cluster/data-folder/cluster-file.js";
+import type { Membership } from "./shape.js";
 
 /** The result of `compact()` for one node. */
 export type Compacted = {

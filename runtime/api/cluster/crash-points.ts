@@ -1,8 +1,5 @@
 /** Named crash points: where in a turn a node dies on purpose, the same for every host and for the simulator. */
 
-import type { Message } from "../../../actors/message.js";
-import type { Outgoing, Output } from "../../../actors/protocol.js";
-import type { LogRecord } from "../../../actors/record.js";
 import type { NodeId, ProtocolName, TxnId } from "../../../actors/transaction.js";
 
 /** The moments of a turn at which a crash can fall. */
@@ -15,14 +12,6 @@ export type Moment =
   | "partial-release"
   /** Everything is durable and sent. */
   | "after-release";
-
-/** A crash in the present turn. With `partial-release` only what `sends` agrees to leaves. */
-export type Strike = { moment: Moment; sends?(message: Outgoing): boolean };
-
-/** Decides whether a node dies in a turn; asked once in each. */
-export interface Faults {
-  strike(output: Output): Strike | undefined;
-}
 
 /** The names people use, each a moment of the turn that sends or records something. */
 export const CRASH_POINTS = {
@@ -119,7 +108,7 @@ export function pointsOf(
 }
 
 /** Turns that count for a crash point: those that send a message of this kind, those that decide, or all. */
-type Trigger = "prepare" | "vote" | "precommit" | "precommit-ack" | "decision" | "ack" | "turn";
+export type Trigger = "prepare" | "vote" | "precommit" | "precommit-ack" | "decision" | "ack" | "turn";
 
 /** When and how `crash()` kills a node. */
 export type CrashPlan = {
@@ -137,44 +126,3 @@ export type CrashPlan = {
   /** Whether the node is restarted automatically. Default: true. If false, it stays down until `restart()`. */
   restart?: boolean;
 };
-
-/** The crash that one node is armed with, if any. */
-export class FaultPlan implements Faults {
-  #armed: (CrashPlan & { at: CrashPoint }) | undefined;
-  #hits = 0;
-
-  /** Without a plan it will not crash. */
-  arm(plan: (CrashPlan & { at: CrashPoint }) | undefined): void {
-    this.#armed = plan;
-    this.#hits = 0;
-  }
-
-  strike(output: Output): Strike | undefined {
-    const plan = this.#armed;
-    if (!plan) return undefined;
-    const { on, moment } = CRASH_POINTS[plan.at];
-    if (!reaches(output, on, plan.txn)) return undefined;
-    this.#hits += 1;
-    if (this.#hits < (plan.hit ?? 1)) return undefined;
-    const told = on === "decision" ? "decide" : on;
-    return { moment, sends: ({ target, body }) => body.kind === told && plan.targets?.includes(target) === true };
-  }
-}
-
-function reaches({ records, messages }: Output, on: Trigger, txn: TxnId | undefined): boolean {
-  const meant = (subject: TxnId) => txn === undefined || subject === txn;
-  const recorded = (wanted: (record: LogRecord) => boolean) =>
-    records.some(({ record }) => wanted(record) && meant("txn" in record ? record.txn : ""));
-  const sent = (wanted: (body: Message) => boolean) =>
-    messages.some(({ body }) => wanted(body) && meant("txn" in body ? body.txn : ""));
-  if (on === "turn") return recorded(() => true) || sent(() => true);
-  return on === "decision" ? recorded((record) => decides(record, messages)) : sent(({ kind }) => kind === on);
-}
-
-/** In three-phase commit all nodes write the same record, and the leader is the one that sends it. */
-function decides(record: LogRecord, messages: readonly Outgoing[]): boolean {
-  if (record.kind !== "concluded") return record.kind === "decided";
-  return (
-    record.membership !== undefined && messages.some(({ body }) => body.kind === "decide" && body.txn === record.txn)
-  );
-}

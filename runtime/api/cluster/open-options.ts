@@ -2,14 +2,12 @@
 
 import type { Settings } from "../../../actors/timeouts.js";
 import type { Millis, NodeId, ProtocolName } from "../../../actors/transaction.js";
-import type { Membership, Shape } from "../../engines/cluster/data-folder/cluster-file.js";
-import type { Distance } from "../../engines/cluster/node/hosts/distance.js";
-import type { JournalLine } from "../../engines/cluster/node/journal.js";
-import type { MachineAddress } from "../../validation/machine-addresses.js";
 import type { Log } from "../log.js";
 import type { OptionRules } from "../option-rules.js";
 import type { Stores } from "../participants.js";
+import type { JournalLine } from "./journal.js";
 import type { RecordingEntry } from "./recording.js";
+import type { MachineAddress, Membership } from "./shape.js";
 
 /** Options of `open()`. */
 export type OpenOptions = {
@@ -139,15 +137,4 @@ export const OPEN_RULES: OptionRules<OpenOptions> = {
   log: "function",
   journal: "function",
   record: "function",
-};
-
-/** Inputs from which a cluster is made once its folder is locked. */
-export type Parts = {
-  folder: string;
-  shape: Shape;
-  sockets: string;
-  /** For replicas on other machines. */
-  distance?: Distance | undefined;
-  options: OpenOptions;
-  cleanUp: (() => void)[];
 };

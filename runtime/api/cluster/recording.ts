@@ -5,8 +5,8 @@ import type { LogRecord } from "../../../actors/record.js";
 import { SETTINGS, type Settings } from "../../../actors/timeouts.js";
 import type { Key, Millis, NodeId, ProtocolName, Reach, Stored } from "../../../actors/transaction.js";
 import type { Validator } from "../../../actors/validator.js";
-import type { Membership, Shape } from "../../engines/cluster/data-folder/cluster-file.js";
-import type { JournalLine } from "../../engines/cluster/node/journal.js";
+import type { JournalLine } from "./journal.js";
+import type { Membership, Shape } from "./shape.js";
 import type { Life } from "./tracing.js";
 
 /** The version of the format. Raised when an older program could not read a newer recording. */

@@ -2,14 +2,14 @@
 
 import type { ProtocolName } from "../../../actors/transaction.js";
 import type { Validator } from "../../../actors/validator.js";
-import type { Traffic } from "../../diagnostics/transaction-counts.js";
-import type { Membership } from "../../engines/cluster/data-folder/cluster-file.js";
 import type { Key } from "../composite-keys.js";
+import type { ErrorCode } from "../error-codes.js";
 import type { ForcedOutcome, InDoubtStatus } from "../in-doubt.js";
 import type { Range } from "../operations.js";
 import type { CrashPoint } from "./crash-points.js";
 import type { LinkStatus } from "./fault-injection.js";
 import type { Task } from "./repair.js";
+import type { Membership } from "./shape.js";
 import type { Life } from "./tracing.js";
 
 /**
@@ -148,4 +148,19 @@ export type LockStatus = {
   ranges: readonly Range[];
   /** Files that the transaction writes or depends on, and their parent folders. */
   files?: readonly string[];
+};
+
+/** Transaction counts since the cluster was opened, from this process and from all clients. */
+export type Traffic = {
+  /** Committed transactions. */
+  committed: number;
+  /** Aborted transactions, by error code. */
+  aborted: Partial<Record<ErrorCode, number>>;
+  /** Transactions whose outcome was reported as unknown. */
+  unknown: number;
+  /**
+   * A latency histogram. Bucket `i` counts transactions that took up to 0.05 * 1.2^i ms. Empty buckets at the end are
+   * left out.
+   */
+  spans: readonly number[];
 };

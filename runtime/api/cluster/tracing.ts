@@ -1,10 +1,10 @@
 /** Traces: each step of a transaction at its nodes, live and afterwards. */
 
 import type { Outcome, ProtocolName, Way } from "../../../actors/transaction.js";
-import type { JournalLine } from "../../engines/cluster/node/journal.js";
 import type { ErrorCode } from "../error-codes.js";
 import type { Why } from "../errors.js";
 import type { Key, NodeState } from "../operations.js";
+import type { JournalLine } from "./journal.js";
 import type { RecordingEntry } from "./recording.js";
 
 /** What one node received, wrote and sent for one transaction in one step. Long values are truncated. */

@@ -4,8 +4,9 @@
  * without a row.
  */
 
+import type { Cluster } from "../../api/cluster/cluster.js";
 import { LIMITS } from "../../api/limits.js";
-import type { Cluster, Key } from "../../api/operations.js";
+import type { Key } from "../../api/operations.js";
 import { type Grant, includes, type Role } from "./roles.js";
 
 /** Members of a cluster that are made of its calls, or concern only the program that has it. */

@@ -2,15 +2,15 @@
 
 import { setImmediate } from "node:timers/promises";
 import type { Balloting } from "../../api/cluster/ballots.js";
+import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Constraining } from "../../api/cluster/constraints.js";
 import type { Disturbing } from "../../api/cluster/fault-injection.js";
-import type { Parts } from "../../api/cluster/open-options.js";
 import type { Repaired, RepairOptions, Verification } from "../../api/cluster/repair.js";
 import type { Shareable } from "../../api/cluster/sharing.js";
 import type { Stepping } from "../../api/cluster/stepping.js";
 import { AyesError } from "../../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
-import type { Cluster, Key, Operation, OutcomeAnswer, Result, Status, TransactOptions } from "../../api/operations.js";
+import type { Key, Operation, OutcomeAnswer, Result, Status, TransactOptions } from "../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { Watching } from "../../api/watches.js";
 import { orEarlier } from "../../encoding/results.js";
@@ -25,6 +25,7 @@ import type { TurnService } from "./key-queues/turn-service.js";
 import { pausesMs } from "./machines/options.js";
 import { distantParts } from "./multi-machine.js";
 import type { Runnable } from "./runner.js";
+import type { Parts } from "./supervision/parts.js";
 import { waitUntilServing } from "./supervision/serving-replicas.js";
 import { statusOf } from "./supervision/status.js";
 

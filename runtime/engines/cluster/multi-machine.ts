@@ -1,9 +1,9 @@
 /** The calls of a cluster on several machines that are refused, or done in another way. */
 
+import type { Cluster } from "../../api/cluster/cluster.js";
 import { REPLACE_RULES, type ReplaceOptions } from "../../api/cluster/nodes.js";
 import { AyesError } from "../../api/errors.js";
-import type { Cluster } from "../../api/operations.js";
-import { warnOfOptions } from "../../api/option-rules.js";
+import { warnOfOptions } from "../../validation/options.js";
 import { type Parts, partsFrom, rowOf } from "../calls/table.js";
 import { connectLink } from "../remote/engine.js";
 import type { RepairService } from "./maintenance/repair-service.js";

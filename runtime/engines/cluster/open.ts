@@ -3,9 +3,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve as resolvePath } from "node:path";
+import type { Cluster } from "../../api/cluster/cluster.js";
 import type { OpenOptions } from "../../api/cluster/open-options.js";
 import { AyesError } from "../../api/errors.js";
-import type { Cluster } from "../../api/operations.js";
 import { onExit } from "../../support/on-exit.js";
 import { checkRegister, checkShapeOptions, makeFolder, readShape, withVersion } from "./data-folder/cluster-file.js";
 import { warnOf } from "./data-folder/folder-warnings.js";

@@ -2,6 +2,7 @@
 
 import { mayExpire } from "../../../actors/data/expiry.js";
 import type { Operation as CoreOperation, ProtocolName } from "../../../actors/transaction.js";
+import type { Shape } from "../../api/cluster/shape.js";
 import { AyesError } from "../../api/errors.js";
 import type { Operation, Result, TransactOptions } from "../../api/operations.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
@@ -9,7 +10,7 @@ import type { Tally } from "../../diagnostics/transaction-counts.js";
 import { isUnused, newId, takeUnused } from "../../encoding/ids.js";
 import { notBegun, underFreshId } from "../../encoding/results.js";
 import { type CheckedTransaction, checkTransaction } from "../../validation/transactions.js";
-import { ONLY_3PC, type Shape } from "./data-folder/cluster-file.js";
+import { ONLY_3PC } from "./data-folder/cluster-file.js";
 import { withDecision } from "./decisions/decision-log.js";
 import type { Expirer } from "./expiry/expirer.js";
 import type { FileService } from "./files/file-service.js";

@@ -2,10 +2,11 @@
 
 import { AyesError, type Why } from "../../api/errors.js";
 import type { Operation, Result, TransactOptions } from "../../api/operations.js";
+import { within } from "../../async/deadline.js";
 import { ofFreshId } from "../../encoding/results.js";
 import { unconfirmed } from "../../participants/branch-errors.js";
 import type { StoreService } from "../../participants/coordinator.js";
-import { type DecidedAt, type Send, within } from "../../participants/voting.js";
+import type { DecidedAt, Send } from "../../participants/voting.js";
 
 export type PartOptions = {
   service: StoreService;

@@ -12,6 +12,7 @@ import { shownKey } from "../../encoding/user-keys.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
 import { compact } from "../../support/defined-properties.js";
 import { checkChangeOptions, checkKinds, checkRequiredPrefix, checkRules } from "../../validation/constraints.js";
+import { checkResolveOptions, userName } from "../../validation/heuristic-decisions.js";
 import { checkPrefix } from "../../validation/keys.js";
 import { checkSnapshot, scanOf } from "../../validation/reads.js";
 import { checkForce, checkLimit, checkNode, checkPlan, checkReadOptions } from "../../validation/requests.js";
@@ -20,7 +21,6 @@ import { checkId, OPTION_FIELDS, requireObject } from "../../validation/transact
 import { checkRule } from "../../validation/validators.js";
 import { checkChanges } from "../../validation/watches.js";
 import { type ArgumentKind, type Method, rowOf } from "../calls/table.js";
-import { checkResolveOptions, userName } from "../cluster/decisions/in-doubt.js";
 
 /** The two ends of something that crosses. What is read may be anything. */
 type Crossing = { write(given: unknown): unknown; read(crossed: unknown): unknown };

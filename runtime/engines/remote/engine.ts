@@ -1,10 +1,11 @@
 /** A cluster behind a connection. Ids of transactions are chosen here, so that even a lost answer can be asked for. */
 
+import type { Cluster } from "../../api/cluster/cluster.js";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { ERRORS } from "../../api/error-codes.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
-import type { Cluster, Operation, Result, TransactOptions } from "../../api/operations.js";
+import type { Operation, Result, TransactOptions } from "../../api/operations.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { newId } from "../../encoding/ids.js";

@@ -6,8 +6,9 @@
  * any length and any cause, and finding it out writes nothing.
  */
 
+import type { Run } from "../../participants/database/key-tables.js";
 import { type Ask, CHANGES_TABLE, KEPT_MS, type KeyTables, type Row } from "../../participants/database/key-tables.js";
-import { type Moment, markOf, type Run } from "./positions.js";
+import { type Moment, markOf } from "./positions.js";
 
 /** The most rows of the change feed that a read fetches to find its position. */
 const TAIL = 1000;

@@ -1,10 +1,10 @@
 /** Finds the database that keeps the keys of a group. */
 
 import { AyesError } from "../../api/errors.js";
+import { within } from "../../async/deadline.js";
 import { type KeyTables, tablesOf } from "../../participants/database/key-tables.js";
 import { namedError, unavailable } from "../../participants/error-labels.js";
 import type { Member } from "../../participants/member.js";
-import { within } from "../../participants/voting.js";
 import { CommitOrder } from "./commit-order.js";
 
 /** How long the first use of keys waits for the end of the change feed. Writes do not need it. */

@@ -7,16 +7,17 @@ import { AyesError, asAyesError } from "../../api/errors.js";
 import type { OutcomeAnswer, Result } from "../../api/operations.js";
 import type { ChangesPage } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { Branches } from "../../participants/branches.js";
 import type { StoreService } from "../../participants/coordinator.js";
 import { CHANGES_TABLE, type KeyBranch } from "../../participants/database/key-tables.js";
 import { namedError } from "../../participants/error-labels.js";
 import { isReadOnly, isStandby } from "../../participants/read-only.js";
-import { type DecidingCluster, type KeyCommit, LATE, within } from "../../participants/voting.js";
+import type { DecidingCluster, KeyCommit } from "../../participants/voting.js";
 import type { CheckedTransaction } from "../../validation/transactions.js";
 import type { CheckedChanges } from "../../validation/watches.js";
-import { pauseMs } from "../retries.js";
+import { retryBackoffMs } from "../retries.js";
 import { KeyChanges } from "./change-feed.js";
 import { KeyMaintenance } from "./expiry.js";
 import { type CopiedEntry, entriesIn } from "./export.js";
@@ -67,10 +68,10 @@ export class GroupKeys {
   async #persist<Answer>(read: (home: Home) => Promise<Answer>, withinMs: number): Promise<Answer> {
     const until = performance.now() + withinMs;
     for (let failures = 1, lastError: unknown; ; failures += 1) {
-      const backoffMs = PAUSE_MS + pauseMs(failures);
+      const backoffMs = PAUSE_MS + retryBackoffMs(failures);
       try {
         const answer = await within(Math.max(1, until - performance.now()), this.#during(read));
-        if (answer !== LATE) return answer;
+        if (answer !== TIMED_OUT) return answer;
       } catch (error) {
         const { code, why } = asAyesError(error);
         // Where serializable is the default, even a single query can be aborted for a conflict.

@@ -7,9 +7,8 @@
 import { Hash } from "../../../actors/data/hash.js";
 import { AyesError } from "../../api/errors.js";
 import { positionIn, positionText } from "../../encoding/positions.js";
+import type { Run } from "../../participants/database/key-tables.js";
 
-/** Consecutive numbers, including both ends. */
-export type Run = { first: number; last: number };
 /** `beyond` is in ascending order. Without a `mark`, any transaction may have the number. */
 export type Moment = { number: number; beyond: readonly Run[]; mark?: string | undefined };
 

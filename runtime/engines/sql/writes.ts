@@ -7,8 +7,8 @@ import { pathIn } from "../../../actors/data/file.js";
 import { isOwnKey } from "../../../actors/data/key-order.js";
 import { addTo } from "../../../actors/data/value.js";
 import type { Check, ClientOperation, Key, Stored } from "../../../actors/transaction.js";
-import { AyesError, type Why } from "../../api/errors.js";
-import { shownKey, shownWhy } from "../../encoding/user-keys.js";
+import { AyesError } from "../../api/errors.js";
+import { refusal, shownKey } from "../../encoding/user-keys.js";
 import {
   CHANGES_TABLE,
   KEYS_TABLE,
@@ -174,11 +174,6 @@ function summed(written: readonly WrittenKey[], seen: Seen | undefined): Written
     if (typeof value !== "string") throw refusal({ ...value, key });
     return { key, name, value };
   });
-}
-
-export function refusal(core: Parameters<typeof shownWhy>[0]): AyesError {
-  const { code, detail, ...about }: Why = shownWhy(core);
-  return new AyesError(code, detail, about);
 }
 
 /** A key as people read it. */

@@ -10,9 +10,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerCertificate } from "node:tls";
 import { type Fields, isNumber, isOne, isText, record } from "../../../actors/shape.js";
 import type { Millis, NodeId } from "../../../actors/transaction.js";
+import type { MachineAddress } from "../../api/cluster/shape.js";
 import { AyesError } from "../../api/errors.js";
 import { messageOf } from "../../support/thrown-values.js";
-import { endpointOf, type MachineAddress } from "../../validation/machine-addresses.js";
+import { endpointOf } from "../../validation/machine-addresses.js";
 import type { Certificates } from "./certificates.js";
 import { encodeFrame, FrameReader } from "./frames.js";
 

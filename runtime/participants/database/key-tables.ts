@@ -2,7 +2,6 @@
 
 import type { Key, Value } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
-import type { Run } from "../../engines/sql/positions.js";
 
 /** The values of a row, in the order of its columns. */
 export type Row = readonly unknown[];
@@ -132,6 +131,16 @@ export function tablesOf(store: object | undefined): KeyTables | undefined {
   return (store as { readonly keys?: KeyTables } | undefined)?.keys;
 }
 
+/** The same branch, for reading and writing keys. Throws if a wrapper around the database has hidden these methods. */
+export function keyBranchOf(branch: object): KeyBranch {
+  if (isKeyBranch(branch)) return branch;
+  throw new AyesError("invalid", "the database that holds the keys has begun a branch that cannot write them");
+}
+
+function isKeyBranch(branch: object): branch is KeyBranch {
+  return "ask" in branch && "seal" in branch && "append" in branch;
+}
+
 export const KEYS_TABLE = "ayes_keys";
 export const CHANGES_TABLE = "ayes_changes";
 /** How long a change is kept for watches. */
@@ -148,3 +157,6 @@ export function unsupported(database: string, reason: string): AyesError {
 export function keyIn(hex: unknown): Key {
   return Buffer.from(String(hex), "hex").toString();
 }
+
+/** Consecutive numbers, including both ends. */
+export type Run = { first: number; last: number };

@@ -8,7 +8,7 @@ import { OWN } from "../../../actors/data/key-order.js";
 import type { Check, ClientOperation, Key, Stored, TxnId } from "../../../actors/transaction.js";
 import type { Result } from "../../api/operations.js";
 import type { ReadAnswer } from "../../encoding/results.js";
-import type { ReadQuestion } from "../../engines/cluster/routing/router.js";
+import type { ReadQuestion } from "../../validation/reads.js";
 import type { CheckedTransaction } from "../../validation/transactions.js";
 import type { Intent } from "./intent.js";
 

@@ -1,7 +1,7 @@
 /** MariaDB and MySQL as stores that take part in transactions, by XA, or decide for others. */
 
-import { warnOfOptions } from "../../api/option-rules.js";
 import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../api/participants.js";
+import { warnOfOptions } from "../../validation/options.js";
 import { MysqlDecider } from "./decider.js";
 import { type ConnectionOf, driverPoolOf, type MysqlPool } from "./drivers.js";
 import { MysqlParticipant } from "./participant.js";

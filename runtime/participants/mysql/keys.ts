@@ -5,8 +5,8 @@
 
 import { Hash } from "../../../actors/data/hash.js";
 import { AyesError, type Why } from "../../api/errors.js";
-import type { Run } from "../../engines/sql/positions.js";
 import { propertyOf } from "../../support/thrown-values.js";
+import type { Run } from "../database/key-tables.js";
 import {
   CHANGES_TABLE,
   type Dialect,

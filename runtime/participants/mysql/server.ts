@@ -1,9 +1,9 @@
 /** The server behind a pool: its connections, and its kind. */
 
 import { AyesError } from "../../api/errors.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
 import { withinText } from "../error-labels.js";
 import { isReadOnly } from "../read-only.js";
-import { LATE, within } from "../voting.js";
 import type { DriverConnection, DriverPool, Row } from "./drivers.js";
 import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
 
@@ -64,7 +64,7 @@ export class Server {
       try {
         const opening = this.#kindBehind(connection).then((isMariadb) => open(knowing(connection, isMariadb)));
         const opened = await within(until - performance.now(), opening);
-        if (opened !== LATE) return opened;
+        if (opened !== TIMED_OUT) return opened;
         throw new AyesError("unavailable", `the database did not respond ${withinText(withinMs)}`);
       } catch (error) {
         connection.destroy();
@@ -85,7 +85,7 @@ export class Server {
   async #connect(until: number, withinMs: number): Promise<DriverConnection> {
     const arriving = this.#pool.connect();
     const connection = await within(until - performance.now(), arriving);
-    if (connection !== LATE) return connection;
+    if (connection !== TIMED_OUT) return connection;
     arriving.then((unneeded) => unneeded.release()).catch(() => undefined);
     const next =
       "check that the database is reachable. If all connections are in use, raise the pool's connectionLimit";

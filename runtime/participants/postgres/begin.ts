@@ -1,8 +1,8 @@
 /** Begins a transaction within its time, also where a pool would wait for a free connection for ever. */
 
 import { AyesError } from "../../api/errors.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
 import { withinText } from "../error-labels.js";
-import { LATE, within } from "../voting.js";
 import type { BeginOptions, Begun, Database } from "./session.js";
 import { settingsOf } from "./statements.js";
 
@@ -16,7 +16,7 @@ export async function beginIn<Handle>(
   const leftMs = Math.min(Math.max(1, Math.ceil(options.deadlineMs)), LONGEST_MS);
   const beginning = database.begin(settingsOf(txn, leftMs), { ...options, deadlineMs: leftMs });
   const begun = await within(leftMs, beginning);
-  if (begun !== LATE) return begun;
+  if (begun !== TIMED_OUT) return begun;
   const isExhausted = database.isExhausted?.() ?? false;
   beginning.then(({ session }) => session.rollback()).catch(() => undefined);
   const waited = withinText(leftMs);

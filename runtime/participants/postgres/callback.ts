@@ -2,9 +2,9 @@
 
 import { randomUUID } from "node:crypto";
 import type { BranchOptions } from "../../api/participants.js";
+import { within } from "../../async/deadline.js";
 import { Gate } from "../database/statement-gate.js";
 import { STANDBY } from "../read-only.js";
-import { within } from "../voting.js";
 import { explain, Unproved } from "./failures.js";
 import { type Answer, answered, type Begun, type Database, type Session } from "./session.js";
 import { LEAVE_STANDBY, opening, type Settings } from "./statements.js";

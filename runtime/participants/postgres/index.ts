@@ -1,9 +1,9 @@
 /** PostgreSQL as a store that takes part in transactions. */
 
 import { AyesError } from "../../api/errors.js";
-import { warnOfOptions } from "../../api/option-rules.js";
 import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../api/participants.js";
 import { describe } from "../../support/json-shape.js";
+import { warnOfOptions } from "../../validation/options.js";
 import { CallbackDatabase } from "./callback.js";
 import { PostgresDecider } from "./decider.js";
 import { hasAll, libraryOf } from "./libraries.js";

@@ -5,7 +5,7 @@
 
 import { Hash } from "../../../actors/data/hash.js";
 import type { AyesError } from "../../api/errors.js";
-import { refusal } from "../../engines/sql/writes.js";
+import { refusal } from "../../encoding/user-keys.js";
 import { DECISIONS_TABLE } from "../database/decision-rows.js";
 import { CHANGES_TABLE, type Closing, KEYS_TABLE, keyIn, type WrittenKey } from "../database/key-tables.js";
 import { messageOf } from "./failures.js";

@@ -1,6 +1,7 @@
 /** Keys in tables of PostgreSQL and PGlite. */
 
 import { AyesError, type Why } from "../../api/errors.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
 import {
   CHANGES_TABLE,
   type Dialect,
@@ -10,7 +11,6 @@ import {
   type Row,
   type WriteKeys,
 } from "../database/key-tables.js";
-import { LATE, within } from "../voting.js";
 import { beginIn } from "./begin.js";
 import { isPglite } from "./check.js";
 import { explain, messageOf, stateOf } from "./failures.js";
@@ -78,7 +78,7 @@ export class PostgresKeys implements KeyTables {
     let isHeard = false;
     try {
       await this.tell();
-      isHeard = (await within(HEARD_MS, heard)) !== LATE;
+      isHeard = (await within(HEARD_MS, heard)) !== TIMED_OUT;
     } finally {
       if (!isHeard) listening.close();
     }

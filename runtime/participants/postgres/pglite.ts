@@ -1,7 +1,7 @@
 /** PGlite, a PostgreSQL inside of this program, as a store that takes part in transactions. */
 
-import { warnOfOptions } from "../../api/option-rules.js";
 import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../api/participants.js";
+import { warnOfOptions } from "../../validation/options.js";
 import { CallbackDatabase } from "./callback.js";
 import { PostgresDecider } from "./decider.js";
 import { guardPglite } from "./guards.js";

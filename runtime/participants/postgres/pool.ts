@@ -1,9 +1,9 @@
 /** Pools of `pg`, and of all that have their shape: each transaction has a client of its own. */
 
+import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Listening } from "../database/key-tables.js";
 import { isWaitedFor } from "../database/pools.js";
 import { Gate } from "../database/statement-gate.js";
-import { LATE, within } from "../voting.js";
 import { READ_ONLY, stateOf } from "./failures.js";
 import { GuardedClient } from "./guarded-client.js";
 import { listenOn } from "./listener.js";
@@ -111,7 +111,7 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
     try {
       const both = await within(SECOND_CLIENT_MS, Promise.all(clients));
       // A pool of one connection has nothing to compare.
-      if (both === LATE) return false;
+      if (both === TIMED_OUT) return false;
       const seen: unknown[] = [];
       for (const client of [...both, ...both]) seen.push(answerIn(await client.query(SESSION)).rows[0]?.session);
       const [one, other] = seen;

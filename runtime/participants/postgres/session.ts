@@ -2,9 +2,9 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { BranchOptions } from "../../api/participants.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Listening } from "../database/key-tables.js";
 import type { Gate } from "../database/statement-gate.js";
-import { LATE, within } from "../voting.js";
 import type { Settings } from "./statements.js";
 
 export type Answer = {
@@ -69,7 +69,7 @@ const ANSWER_MS = 10_000;
 /** The answer to such a statement. A line can be dead without a word, and recovery would wait for it for ever. */
 export async function answered<T>(answer: Promise<T>): Promise<T> {
   const result = await within(ANSWER_MS, answer);
-  if (result !== LATE) return result;
+  if (result !== TIMED_OUT) return result;
   throw new AyesError("unavailable", `the database did not respond within ${ANSWER_MS} ms`);
 }
 

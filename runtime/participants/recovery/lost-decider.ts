@@ -4,7 +4,7 @@ import { AyesError } from "../../api/errors.js";
 import type { Doubt, Doubts } from "../../api/in-doubt.js";
 import type { Log } from "../../api/log.js";
 import type { AnyParticipant, PreparedBranch } from "../../api/participants.js";
-import { checkOrder } from "../../engines/cluster/decisions/in-doubt.js";
+import { checkOrder } from "../../validation/heuristic-decisions.js";
 import { checkId } from "../../validation/transactions.js";
 import type { Member } from "../member.js";
 import { listPrepared } from "../method-names.js";

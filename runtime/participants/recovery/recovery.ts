@@ -8,13 +8,13 @@ import type { Claim, LeftBranch, StoreReport } from "../../api/decisions.js";
 import { AyesError } from "../../api/errors.js";
 import type { AnyParticipant, Decision, Ending, Judge, PreparedBranch } from "../../api/participants.js";
 import { Rounds } from "../../async/background-loop.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
 import { ageOf } from "../../encoding/ids.js";
 import { compact } from "../../support/defined-properties.js";
 import { clusterAt, positionIn, RULED_OUT_S } from "../database/decision-rows.js";
 import { factsOf, withinText } from "../error-labels.js";
 import type { Member } from "../member.js";
 import { listPrepared } from "../method-names.js";
-import { LATE, within } from "../voting.js";
 
 /**
  * How often to look, also when all is quiet: a store may promise long after nobody waits for it any more, and after a crash a
@@ -133,7 +133,8 @@ export class Recovery {
     for (;;) {
       const mayCome = performance.now() - this.#leftAt < LOOK_MS;
       const seen = this.#hadNews || mayCome ? await within(LOOK_MS, this.look()) : [];
-      const left = seen === LATE ? [] : seen.filter(({ promised }) => this.#options.isAlone && promised.length > 0);
+      const left =
+        seen === TIMED_OUT ? [] : seen.filter(({ promised }) => this.#options.isAlone && promised.length > 0);
       if ((left.length === 0 && !mayCome) || performance.now() > until) return left.map(({ store }) => store);
       await sleep(AGAIN_MS);
     }
@@ -234,7 +235,7 @@ export class Recovery {
     if (hanging < HANGING_MOST) {
       const asking = ask();
       const answer = await within(ANSWER_MS, asking);
-      if (answer !== LATE) return answer;
+      if (answer !== TIMED_OUT) return answer;
       this.#hanging.set(store, hanging + 1);
       const settle = () => void this.#hanging.set(store, (this.#hanging.get(store) ?? 1) - 1);
       asking.then(settle, settle);

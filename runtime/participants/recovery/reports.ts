@@ -1,7 +1,6 @@
 /** Remembers what programs last saw in their stores, for the list of doubts and for metrics. */
 
 import type { StoreReport } from "../../api/decisions.js";
-import type { StoreClaims } from "../../engines/cluster/routing/database-decisions.js";
 
 export type StoreSeen = Omit<StoreReport, "recovered" | "renamed"> & {
   /** Whether no program has told of it for a while: none may have a store of this name any more. */
@@ -27,11 +26,14 @@ export function isStoreLane(name: string): boolean {
   return name.startsWith(LANE);
 }
 
+/** The transactions that replicas have prepared, and that wait for a deciding database. */
+type Claims = { readonly open: readonly { store: string }[] };
+
 export class StoreReports {
   readonly #seen = new Map<string, Omit<StoreSeen, "isGone" | "awaited"> & { at: number }>();
-  readonly #claims: Pick<StoreClaims, "open">;
+  readonly #claims: Claims;
 
-  constructor(claims: Pick<StoreClaims, "open"> = { open: [] }) {
+  constructor(claims: Claims = { open: [] }) {
     this.#claims = claims;
   }
 

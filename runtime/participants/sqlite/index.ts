@@ -1,7 +1,7 @@
 /** A file of SQLite as a store that takes part in transactions. It cannot promise, so it decides in those that use it. */
 
-import { warnOfOptions } from "../../api/option-rules.js";
 import { type Decider, STORE_RULES } from "../../api/participants.js";
+import { warnOfOptions } from "../../validation/options.js";
 import { SqliteDecider } from "./decider.js";
 import { openerOf, type SqliteDatabase } from "./drivers.js";
 import { SqliteFile } from "./file.js";

@@ -4,7 +4,8 @@
  */
 
 import type { ClientOperation } from "../../../actors/transaction.js";
-import type { Cluster, Operation } from "../../api/operations.js";
+import type { Cluster } from "../../api/cluster/cluster.js";
+import type { Operation } from "../../api/operations.js";
 import { Tally } from "../../diagnostics/transaction-counts.js";
 import {
   type Call,

@@ -1,10 +1,11 @@
 /** Hides keys, files and ranges outside a token's prefixes from answers. */
 
 import { fileKey } from "../../../actors/data/file.js";
+import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Constraint } from "../../api/cluster/constraints.js";
 import type { Key } from "../../api/composite-keys.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
-import type { Cluster, LockStatus, OutcomeAnswer, Range, Result, Status } from "../../api/operations.js";
+import type { LockStatus, OutcomeAnswer, Range, Result, Status } from "../../api/operations.js";
 import { coreKey, coreRange, shownRange } from "../../encoding/user-keys.js";
 import type { Scope } from "./scope.js";
 

@@ -2,7 +2,8 @@
 
 import type { RangeQuery } from "../../../actors/data/key-order.js";
 import type { Check as CoreCheck, KeyRange } from "../../../actors/transaction.js";
-import type { Cluster, Key } from "../../api/operations.js";
+import type { Cluster } from "../../api/cluster/cluster.js";
+import type { Key } from "../../api/operations.js";
 import type { ReadOptions, ScanPage, Snapshot, SnapshotQuery, SnapshotScan } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery, WatchEvent } from "../../api/watches.js";
 import { coreKey, shownKey } from "../../encoding/user-keys.js";

@@ -1,10 +1,11 @@
 /** Uploads, open files, backups and foreseen transactions of one connection, which end with it. */
 
 import type { Keeping } from "../../api/cluster/backups.js";
+import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Decisions } from "../../api/decisions.js";
 import { AyesError } from "../../api/errors.js";
 import type { FileTraffic, OpenFile, StagedContent, UploadOptions } from "../../api/files.js";
-import type { Cluster, Operation, TransactOptions } from "../../api/operations.js";
+import type { Operation, TransactOptions } from "../../api/operations.js";
 import type { ReadOptions } from "../../api/reads.js";
 import { facadeOf } from "../../async/handled-promises.js";
 import { newId } from "../../encoding/ids.js";

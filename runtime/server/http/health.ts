@@ -1,6 +1,7 @@
 /** Health checks for supervisors and load balancers: whether the process answers, and whether its cluster serves. They need no token. */
 
-import type { Cluster, NodeStatus, Status } from "../../api/operations.js";
+import type { Cluster } from "../../api/cluster/cluster.js";
+import type { NodeStatus, Status } from "../../api/operations.js";
 import type { Answer } from "./protocol/answers.js";
 import { errorBody } from "./protocol/answers.js";
 import { type HttpApp, send } from "./route.js";

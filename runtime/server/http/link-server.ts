@@ -4,8 +4,8 @@
  */
 
 import type { Duplex } from "node:stream";
+import type { Cluster } from "../../api/cluster/cluster.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
-import type { Cluster } from "../../api/operations.js";
 import { type Parts, partsOf, perform } from "../../engines/calls/table.js";
 import { readArguments, writeAnswer } from "../../engines/remote/arguments.js";
 import {

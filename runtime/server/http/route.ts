@@ -4,7 +4,7 @@ import type { HttpBindings } from "@hono/node-server";
 import type { RouteConfig } from "@hono/zod-openapi";
 import type { Hono } from "hono";
 import type { ContentfulStatusCode } from "hono/utils/http-status";
-import type { Cluster } from "../../api/operations.js";
+import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Call, Rights } from "../../engines/calls/table.js";
 import { checkNode } from "../../validation/requests.js";
 import { requireCall } from "../access/rights.js";

@@ -1,7 +1,7 @@
 /** Serves a cluster on one port, over HTTP and to programs that `connect`. */
 
+import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Log } from "../../api/log.js";
-import type { Cluster } from "../../api/operations.js";
 import type { Grant } from "../../engines/calls/roles.js";
 import type { History } from "../../engines/cluster/history/types.js";
 import { LINK_PATH } from "../../engines/remote/wire-format.js";

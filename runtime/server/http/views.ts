@@ -1,6 +1,6 @@
 /** Makes one restricted cluster with its application for each grant, when it is first needed. */
 
-import type { Cluster } from "../../api/operations.js";
+import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Grant } from "../../engines/calls/roles.js";
 import { restricted } from "../access/restricted.js";
 import { clusterApp } from "./cluster-app.js";

@@ -2,8 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeId, Outcome } from "../../../actors/transaction.js";
+import type { Cluster } from "../../api/cluster/cluster.js";
 import { asAyesError, explain, type Why } from "../../api/errors.js";
-import type { Check, Cluster, Operation, Proposal } from "../../api/operations.js";
+import type { Check, Operation, Proposal } from "../../api/operations.js";
 import { Learned } from "./learned.js";
 import { Round, type Voter } from "./round.js";
 import type { Person, RoundScene } from "./scene.js";

@@ -1,8 +1,9 @@
 /** The file of a person among those of the cluster: `room/NAME.txt`, with a line for each text that was committed. */
 
+import type { Cluster } from "../../api/cluster/cluster.js";
 import { AyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
-import type { Check, Cluster, Operation } from "../../api/operations.js";
+import type { Check, Operation } from "../../api/operations.js";
 
 export const FOLDER = "room/";
 

@@ -2,10 +2,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { homeOf, type NodeId, type Outcome } from "../../../actors/transaction.js";
+import type { Cluster } from "../../api/cluster/cluster.js";
 import type { CrashPoint } from "../../api/cluster/crash-points.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
-import type { Cluster, Status } from "../../api/operations.js";
+import type { Status } from "../../api/operations.js";
 import { newId } from "../../encoding/ids.js";
 import { Decision } from "./decision.js";
 import { checkChoice, checkMessage, checkName, checkPart, checkProposal, checkSeconds } from "./input.js";

@@ -13,7 +13,7 @@ import { coreKey, shownSubject } from "../../encoding/user-keys.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
 import { TURN_MS, type TurnService } from "../../engines/cluster/key-queues/turn-service.js";
 import { HotKeys } from "../../engines/hot-keys.js";
-import { isAbout, pauseMs } from "../../engines/retries.js";
+import { isAbout, retryBackoffMs } from "../../engines/retries.js";
 import { isFileOperation } from "../../validation/file-operations.js";
 import { checkKey } from "../../validation/keys.js";
 
@@ -73,7 +73,7 @@ export class TurnTaking {
     for (let tries = 1; ; tries += 1) {
       const result = await commit();
       if (result.outcome !== "aborted" || result.why.code !== "conflict") return result;
-      const [keys, pause] = [keysIn(result.why), pauseMs(tries)];
+      const [keys, pause] = [keysIn(result.why), retryBackoffMs(tries)];
       if (checks.some((check) => isAbout(check, result.why)) || pause >= leftMs()) return result;
       // When its turn does not come, there is still time to try without.
       if (!this.#hasTurn()) await this.#waitFor(keys, pause, leftMs() / 2, false);

@@ -17,11 +17,11 @@ import {
   type WriteFileOptions,
 } from "../../api/files.js";
 import type { Result, TransactOptions } from "../../api/operations.js";
-import { warnOfOptions } from "../../api/option-rules.js";
 import type { ReadOptions, ScanPage, ScanQuery, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import { describedBy } from "../../encoding/file-contents.js";
 import { type Sent, send, stage } from "../../encoding/file-sources.js";
 import { noFile } from "../../engines/cluster/files/open-files.js";
+import { warnOfOptions } from "../../validation/options.js";
 import { asArgument } from "../../validation/transactions.js";
 import { pageOf } from "../scans.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";

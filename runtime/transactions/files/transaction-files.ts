@@ -15,12 +15,12 @@ import {
   WRITE_FILE_RULES,
   type WriteFileOptions,
 } from "../../api/files.js";
-import { warnOfOptions } from "../../api/option-rules.js";
 import type { ReadResult, ScanPage, ScanQuery } from "../../api/reads.js";
 import { handleAll } from "../../async/handled-promises.js";
 import { describedBy, sha256 } from "../../encoding/file-contents.js";
 import { type Sent, send } from "../../encoding/file-sources.js";
 import { noFile } from "../../engines/cluster/files/open-files.js";
+import { warnOfOptions } from "../../validation/options.js";
 import type { During } from "../collections.js";
 import { isStaged } from "./files.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { until } from "../../../cli/prove/torture/polling.js";
-import type { Cluster } from "../../../runtime/api/operations.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { connectLink } from "../../../runtime/engines/remote/engine.js";
 import { MAIN } from "../../cli/ayes.js";
 import type { Row } from "../applications.js";

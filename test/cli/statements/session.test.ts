@@ -14,8 +14,8 @@ import { Runner } from "../../../cli/statements/runner.js";
 import { runLines } from "../../../cli/statements/script.js";
 import { type Request, Session } from "../../../cli/statements/session.js";
 import { fileReader, meaning } from "../../../cli/terminal/values.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../runtime/api/errors.js";
-import type { Cluster } from "../../../runtime/api/operations.js";
 import { open } from "../../../runtime/client.js";
 
 const cluster: Cluster = await open({ temporary: true, replicas: 2, chaos: true });

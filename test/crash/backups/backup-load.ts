@@ -1,6 +1,7 @@
 /** What clients do while a backup is taken, and what must hold of whatever is restored from it. */
 
-import type { Cluster, Operation } from "../../../runtime/api/operations.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { Operation } from "../../../runtime/api/operations.js";
 
 const ACCOUNTS = 8;
 const EACH = 100;

@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { settle } from "../../../cli/prove/torture/health.js";
-import type { Cluster } from "../../../runtime/api/operations.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { ReadOptions } from "../../../runtime/api/reads.js";
 import type { FunctionEnd, Transaction } from "../../../runtime/api/transactions.js";
 import { sha256 } from "../../../runtime/encoding/file-contents.js";

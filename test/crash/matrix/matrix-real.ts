@@ -4,7 +4,8 @@ import type { ProtocolName } from "../../../actors/transaction.js";
 import { settle } from "../../../cli/prove/torture/health.js";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { readStores, storeViolations } from "../../../cli/prove/torture/stores.js";
-import type { Cluster, Operation } from "../../../runtime/api/operations.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { Operation } from "../../../runtime/api/operations.js";
 import { open } from "../../../runtime/client.js";
 
 export type RealCell = {

@@ -1,8 +1,9 @@
 /** One call for each method that the package hands to a program: a method without one does not compile. */
 
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Collection, TransactionCollection } from "../../../runtime/api/collections.js";
 import type { FileReading } from "../../../runtime/api/files.js";
-import type { Cluster, Value } from "../../../runtime/api/operations.js";
+import type { Value } from "../../../runtime/api/operations.js";
 import type { Transaction } from "../../../runtime/api/transactions.js";
 import { attach } from "../../../runtime/client.js";
 

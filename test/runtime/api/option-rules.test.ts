@@ -3,8 +3,8 @@
 import t, { type Test } from "tap";
 import { OPEN_RULES } from "../../../runtime/api/cluster/open-options.js";
 import type { LogEntry } from "../../../runtime/api/log.js";
-import { warnOfOptions } from "../../../runtime/api/option-rules.js";
 import { connect, join, open, pglite, postgres } from "../../../runtime/client.js";
+import { warnOfOptions } from "../../../runtime/validation/options.js";
 
 /** What is said of options of `open`. */
 function saidOf(options: object): string[] {

@@ -1,7 +1,8 @@
 /** Pages of scans in a transaction function that has written in their range, compared with a plain list. */
 
 import t from "tap";
-import type { Cluster, Json } from "../../../runtime/api/operations.js";
+import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { Json } from "../../../runtime/api/operations.js";
 import type { ScanQuery } from "../../../runtime/api/reads.js";
 import type { Transaction } from "../../../runtime/api/transactions.js";
 import { connect, open } from "../../../runtime/client.js";

@@ -2,7 +2,7 @@
 
 import { CONTENTS, type Digest, folderKeys, markIn, pathIn } from "../../../../actors/data/file.js";
 import type { Key, NodeId, Stored, TxnId } from "../../../../actors/transaction.js";
-import type { JournalLine } from "../../../../runtime/engines/cluster/node/journal.js";
+import type { JournalLine } from "../../../../runtime/api/cluster/journal.js";
 import type { Actor } from "../actor.js";
 
 const EVERYTHING = 1_000_000;

@@ -8,8 +8,8 @@ import { type Concluded, isEnd, type LogRecord, type Prepared, partsIn } from ".
 import type { Footprint, Key, KeyRange, NodeId, Outcome, TxnId, Write } from "../../../../actors/transaction.js";
 import { COUNTED } from "../../../../actors/two-phase/vote-count.js";
 import { footprintOf } from "../../../../actors/vote.js";
-import type { Membership } from "../../../../runtime/engines/cluster/data-folder/cluster-file.js";
-import type { JournalLine } from "../../../../runtime/engines/cluster/node/journal.js";
+import type { JournalLine } from "../../../../runtime/api/cluster/journal.js";
+import type { Membership } from "../../../../runtime/api/cluster/shape.js";
 import type { Reading } from "../history.js";
 
 /** Stands for the writer of a key that was never written. */

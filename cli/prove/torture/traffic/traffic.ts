@@ -1,7 +1,7 @@
 /** The state that all clients of one round share: the cluster, random numbers, the history, and whether to go on. */
 
 import type { Millis, ProtocolName } from "../../../../actors/transaction.js";
-import type { Cluster } from "../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { ReadResult } from "../../../../runtime/api/reads.js";
 import type { HistoryRecorder } from "../../history/history.js";
 import type { Random } from "../../simulation/random.js";

@@ -1,11 +1,12 @@
 /** Changes files of a cluster in one transaction that depends on the files that are there. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileStat, ListFilesQuery, TransactionFiles } from "../../../../runtime/api/files.js";
 import { LIMITS } from "../../../../runtime/api/limits.js";
-import type { Cluster, FileOperation, Operation } from "../../../../runtime/api/operations.js";
-import { mayPass, pauseMs } from "../../../../runtime/engines/retries.js";
+import type { FileOperation, Operation } from "../../../../runtime/api/operations.js";
+import { mayPass, retryBackoffMs } from "../../../../runtime/engines/retries.js";
 import { Attempt } from "../../../../runtime/transactions/attempt.js";
 import { Stagings } from "../../../../runtime/transactions/files/transaction-files.js";
 import { checkPath } from "../../../../runtime/validation/file-paths.js";
@@ -27,7 +28,7 @@ export async function changeFiles(cluster: Cluster, prefixes: readonly string[],
   for (let tries = 1; ; tries += 1) {
     const { ending, isPassing } = await changeOnce(cluster, prefixes, decide);
     if (!isPassing || tries === TRIES) return ending;
-    await sleep(pauseMs(tries));
+    await sleep(retryBackoffMs(tries));
   }
 }
 

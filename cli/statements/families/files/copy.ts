@@ -1,9 +1,10 @@
 /** Copies files between this computer and a cluster, or within it. Paths of the cluster begin with `ayes:`. */
 
 import { basename, join } from "node:path";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileStat } from "../../../../runtime/api/files.js";
-import type { Cluster, FileOperation } from "../../../../runtime/api/operations.js";
+import type { FileOperation } from "../../../../runtime/api/operations.js";
 import { Problem } from "../../../terminal/problem.js";
 import { changeFiles, filesBelow, prefixOf } from "./change.js";
 import { downloadFile, downloadFolder } from "./download.js";

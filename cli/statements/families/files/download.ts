@@ -2,9 +2,9 @@
 
 import { rm } from "node:fs/promises";
 import { basename, dirname } from "node:path";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileReading, FileStat } from "../../../../runtime/api/files.js";
-import type { Cluster } from "../../../../runtime/api/operations.js";
 import { eachOf } from "../../../../runtime/async/each-of.js";
 import { Problem } from "../../../terminal/problem.js";
 import { type Files, filesBelow, listFiles } from "./change.js";

@@ -1,7 +1,8 @@
 /** Sends files of this computer that a cluster does not have yet: several at a time, and each content once. */
 
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { FileStat, StagedContent } from "../../../../runtime/api/files.js";
-import type { Cluster, FileOperation } from "../../../../runtime/api/operations.js";
+import type { FileOperation } from "../../../../runtime/api/operations.js";
 import { eachOf } from "../../../../runtime/async/each-of.js";
 import { describedBy, sha256 } from "../../../../runtime/encoding/file-contents.js";
 import { send } from "../../../../runtime/encoding/file-sources.js";

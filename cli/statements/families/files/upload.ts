@@ -1,7 +1,8 @@
 /** Uploads files of this computer: one, or all of a folder in one transaction. */
 
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
-import type { Cluster, FileOperation } from "../../../../runtime/api/operations.js";
+import type { FileOperation } from "../../../../runtime/api/operations.js";
 import { checkPath } from "../../../../runtime/validation/file-paths.js";
 import { partly } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";

@@ -3,7 +3,6 @@
  * contradicting a log.
  */
 
-import { userInfo } from "node:os";
 import {
   type InDoubt,
   type LogEvidence,
@@ -18,15 +17,12 @@ import type { Doubt, DoubtEvidence, Doubts, ForcedOutcome, Order, ResolveOptions
 import type { Log } from "../../../api/log.js";
 import { shownLocks } from "../../../encoding/user-keys.js";
 import { laneOf } from "../../../participants/recovery/reports.js";
-import { checkNode, checkReason } from "../../../validation/requests.js";
-import { checkId, requireObject } from "../../../validation/transactions.js";
+import { checkOrder } from "../../../validation/heuristic-decisions.js";
+import { checkId } from "../../../validation/transactions.js";
 import type { Call, NodeDoubts } from "../node/control.js";
 import type { Child } from "../supervision/child.js";
 import type { FaultInjector } from "../supervision/fault-injector.js";
 import type { Supervisor } from "../supervision/supervisor.js";
-
-const OUTCOMES: Readonly<Record<Order, Outcome>> = { commit: "committed", abort: "aborted" };
-const UNKNOWN_USER = "somebody";
 
 /** What stores outside of the cluster have promised. */
 export type StoreDoubts = {
@@ -264,37 +260,4 @@ function targetsOf(accounts: readonly Account[], nodes: readonly string[] | unde
     );
   }
   return nodes ? able.filter(({ node }) => nodes.includes(node)) : able;
-}
-
-type Checked = { outcome: Outcome; reason: string; by: string; nodes: readonly string[] | undefined };
-
-/** Checks what is to be forced, and by whom. */
-export function checkOrder(order: unknown, options: unknown): Checked {
-  if (order !== "commit" && order !== "abort")
-    throw new AyesError("invalid", 'a heuristic decision must be "commit" or "abort"');
-  const { reason, nodes, by } = checkResolveOptions(options);
-  return { outcome: OUTCOMES[order], reason, nodes, by: by ?? userName() };
-}
-
-/** Checks the options of `resolve`. */
-export function checkResolveOptions(options: unknown): ResolveOptions {
-  const record = requireObject(options, "the options", ["reason", "nodes", "by"]);
-  const reason = checkReason(typeof record.reason === "string" ? record.reason.trim() : record.reason);
-  if (reason === undefined)
-    throw new AyesError("invalid", "a heuristic decision needs a reason, which is recorded in the logs");
-  if (record.nodes !== undefined && !Array.isArray(record.nodes)) {
-    throw new AyesError("invalid", "nodes must be an array of node names");
-  }
-  const nodes = (record.nodes as unknown[] | undefined)?.map((node) => checkNode(node));
-  const by = checkReason(record.by);
-  return { reason, ...(nodes && { nodes }), ...(by !== undefined && { by }) };
-}
-
-/** The name of the user that runs this program. */
-export function userName(): string {
-  try {
-    return userInfo().username;
-  } catch {
-    return UNKNOWN_USER;
-  }
 }

@@ -12,7 +12,7 @@ import type { Result } from "../../../api/operations.js";
 import { Rounds } from "../../../async/background-loop.js";
 import { type LoopHealth, Outages } from "../../../diagnostics/outages.js";
 import type { ReadAnswer } from "../../../encoding/results.js";
-import type { ReadQuestion } from "../routing/router.js";
+import type { ReadQuestion } from "../../../validation/reads.js";
 import { type Due, DueKeys } from "./due-keys.js";
 
 export type ExpirerOptions = {

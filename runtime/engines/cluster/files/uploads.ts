@@ -5,6 +5,7 @@ import type { FileTraffic, StagedContent } from "../../../api/files.js";
 import { inUnits, LIMITS } from "../../../api/limits.js";
 import { handled } from "../../../async/handled-promises.js";
 import type { Content } from "../../../encoding/file-contents.js";
+import { checkDigest } from "../../../encoding/file-contents.js";
 import { newId } from "../../../encoding/ids.js";
 import { describe } from "../../../support/json-shape.js";
 import { requireObject } from "../../../validation/transactions.js";
@@ -188,10 +189,4 @@ function checkSize(size: unknown): number {
     "too-large",
     `the file has ${size} bytes, and the limit is ${LIMITS.fileBytes} bytes (${inUnits(LIMITS.fileBytes)})`,
   );
-}
-
-/** SHA-256 in hexadecimal. */
-export function checkDigest(digest: unknown): string {
-  if (typeof digest === "string" && /^[0-9a-f]{64}$/i.test(digest)) return digest.toLowerCase();
-  throw new AyesError("invalid", `the digest must be a SHA-256 hash of 64 hexadecimal digits, not ${describe(digest)}`);
 }

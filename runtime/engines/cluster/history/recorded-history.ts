@@ -3,13 +3,13 @@
 import { compareKeys } from "../../../../actors/data/key-order.js";
 import type { TransactionRecord } from "../../../../actors/record.js";
 import type { Key, NodeId, TxnId } from "../../../../actors/transaction.js";
+import type { JournalLine } from "../../../api/cluster/journal.js";
 import type { Heading, RecordingEntry } from "../../../api/cluster/recording.js";
 import type { Step, Trace, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
 import { AyesError } from "../../../api/errors.js";
 import { shownLocks } from "../../../encoding/user-keys.js";
 import { checkId } from "../../../validation/transactions.js";
 import { roleOf } from "../data-folder/cluster-file.js";
-import type { JournalLine } from "../node/journal.js";
 import { journalText } from "../node/journal-text.js";
 import { cutLine, partOf, subjectsOf } from "../node/trace-filter.js";
 import { findTraces, summaryOf } from "../tracing/trace-summary.js";

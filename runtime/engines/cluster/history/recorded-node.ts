@@ -3,11 +3,11 @@
 import { isOwnKey } from "../../../../actors/data/key-order.js";
 import { type LogRecord, roleOf, type TransactionRecord } from "../../../../actors/record.js";
 import type { Key, NodeId, Stored, TxnId } from "../../../../actors/transaction.js";
+import type { JournalLine } from "../../../api/cluster/journal.js";
 import type { Rows, Standpoint } from "../../../api/cluster/recording.js";
+import type { Role } from "../../../api/cluster/shape.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import { shownKey } from "../../../encoding/user-keys.js";
-import type { Role } from "../data-folder/cluster-file.js";
-import type { JournalLine } from "../node/journal.js";
 import type { PastLock, PastNode } from "./types.js";
 
 export class RecordedNode {

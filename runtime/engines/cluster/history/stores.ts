@@ -2,8 +2,9 @@
 
 import type { Change, NodeId, TxnId } from "../../../../actors/transaction.js";
 import type { StoreHistory } from "../../../../storage/maintenance/history.js";
+import type { Shape } from "../../../api/cluster/shape.js";
 import { asAyesError } from "../../../api/errors.js";
-import { readEpochs, readShape, type Shape } from "../data-folder/cluster-file.js";
+import { readEpochs, readShape } from "../data-folder/cluster-file.js";
 import { requireFree } from "../data-folder/lock-file.js";
 import { requireCluster } from "../maintenance/folder-checks.js";
 import { Examiner } from "../node/examiner/examiner.js";

@@ -1,10 +1,10 @@
 /** The history of a cluster that does not run: how it ended, and its state at each step before. */
 
 import type { ProtocolName } from "../../../../actors/transaction.js";
+import type { Membership } from "../../../api/cluster/shape.js";
 import type { Trace, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
 import type { Key } from "../../../api/composite-keys.js";
 import type { Value } from "../../../api/operations.js";
-import type { Membership } from "../data-folder/cluster-file.js";
 
 /** A node as its log leaves it, or as it was at a step. */
 export type PastNode = {

@@ -2,7 +2,7 @@
 
 import type { MessagePort } from "node:worker_threads";
 import type { NodeId } from "../../../../actors/transaction.js";
-import type { Cluster } from "../../../api/operations.js";
+import type { Cluster } from "../../../api/cluster/cluster.js";
 import { HotKeys } from "../../hot-keys.js";
 import { PausableClock, SystemClock } from "../node/clock.js";
 import type { StartHost } from "../node/hosts/host.js";

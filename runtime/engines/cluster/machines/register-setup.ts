@@ -1,9 +1,9 @@
 /** Prepares the register of a cluster before its nodes start. */
 
 import type { OpenOptions } from "../../../api/cluster/open-options.js";
+import type { Shape } from "../../../api/cluster/shape.js";
 import { etcdAddress } from "../../etcd/client/address.js";
 import { EtcdClient } from "../../etcd/client/client.js";
-import type { Shape } from "../data-folder/cluster-file.js";
 import type { RegisterPlace } from "../node/node-spec.js";
 import { markOf } from "../node/transport/register-link.js";
 

@@ -16,10 +16,10 @@ import type { Concluded, Horizon, LogRecord, Prepared } from "../../../../actors
 import type { NodeId, Position, TxnId } from "../../../../actors/transaction.js";
 import { StoreDraft } from "../../../../storage/maintenance/store-draft.js";
 import type { Repaired } from "../../../api/cluster/repair.js";
+import type { Shape } from "../../../api/cluster/shape.js";
 import { DAMAGES } from "../../../api/error-codes.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { Doubt, Doubts } from "../../../api/in-doubt.js";
-import type { Shape } from "../data-folder/cluster-file.js";
 import { isDecision } from "../decisions/decision-log.js";
 import type { Examiner } from "../node/examiner/examiner.js";
 import { targetOf } from "../node/node-spec.js";

@@ -1,10 +1,11 @@
 /** Checks and changes the members of a cluster, in this program and at its nodes. */
 
 import type { NodeId } from "../../../../actors/transaction.js";
+import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import { describe } from "../../../support/json-shape.js";
 import { checkNode } from "../../../validation/requests.js";
-import { isIrreplaceable, MOST_NODES, type Shape } from "../data-folder/cluster-file.js";
+import { isIrreplaceable, MOST_NODES } from "../data-folder/cluster-file.js";
 import { ROUTER } from "../node/node-spec.js";
 import type { Supervisor } from "../supervision/supervisor.js";
 

@@ -25,10 +25,9 @@ import {
   type Removed,
   type ReplaceOptions,
 } from "../../../api/cluster/nodes.js";
-import type { Parts } from "../../../api/cluster/open-options.js";
 import type { Task } from "../../../api/cluster/repair.js";
 import { AyesError } from "../../../api/errors.js";
-import { warnOfOptions } from "../../../api/option-rules.js";
+import { warnOfOptions } from "../../../validation/options.js";
 import { writeMembers } from "../data-folder/cluster-file.js";
 import type { Epochs } from "../data-folder/epochs.js";
 import type { FileService } from "../files/file-service.js";
@@ -39,6 +38,7 @@ import { requireRoom } from "../node/room-for-copy.js";
 import { specsOf } from "../node/specs.js";
 import type { Tasks } from "../node/tasks.js";
 import type { Barrier } from "../routing/barrier.js";
+import type { Parts } from "../supervision/parts.js";
 import { requireOthers } from "../supervision/serving-replicas.js";
 import type { StepControl } from "../supervision/step-control.js";
 import type { Supervisor } from "../supervision/supervisor.js";

@@ -7,7 +7,7 @@ import { isChangeId } from "../../../../actors/membership/view.js";
 import type { Concluded, Decided, Forgotten, Horizon, LogRecord, RoleName } from "../../../../actors/record.js";
 import { homeOf, type NodeId } from "../../../../actors/transaction.js";
 import { encodeRecords } from "../../../../storage/codec.js";
-import type { Shape } from "../data-folder/cluster-file.js";
+import type { Shape } from "../../../api/cluster/shape.js";
 
 /** `horizon`: up to where transactions were forgotten. */
 export type Remembered = { ends: readonly Concluded[]; horizon: Horizon | null };

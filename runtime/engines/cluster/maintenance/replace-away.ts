@@ -8,8 +8,9 @@
 
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Added } from "../../../api/cluster/nodes.js";
+import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
-import { type MachineAddress, requireProof } from "../../../validation/machine-addresses.js";
+import { requireProof } from "../../../validation/machine-addresses.js";
 import { dialPatiently } from "../../transport/connection.js";
 import { moveReplica } from "../data-folder/cluster-file.js";
 import type { Distance } from "../node/hosts/distance.js";

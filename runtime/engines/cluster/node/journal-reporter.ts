@@ -4,9 +4,10 @@ import type { Node } from "../../../../actors/node.js";
 import type { LogRecord } from "../../../../actors/record.js";
 import type { Key, Millis, NodeId } from "../../../../actors/transaction.js";
 import type { Storage } from "../../../../storage/storage.js";
+import type { JournalLine } from "../../../api/cluster/journal.js";
 import type { Rows, StandpointEntry } from "../../../api/cluster/recording.js";
 import type { Notice } from "./hosts/host.js";
-import type { Journal, JournalLine } from "./journal.js";
+import type { Journal } from "./journal.js";
 import { filtered, type TraceFilter } from "./trace-filter.js";
 
 export class JournalReporter {

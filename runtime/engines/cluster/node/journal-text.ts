@@ -9,7 +9,7 @@ import type { Event } from "../../../../actors/protocol.js";
 import type { LogRecord } from "../../../../actors/record.js";
 import type { Key, KeyRange, Stored, TransactionStatus, Why } from "../../../../actors/transaction.js";
 import { JOINT } from "../../../../actors/two-phase/joint-ballot.js";
-import type { JournalLine } from "./journal.js";
+import type { JournalLine } from "../../../api/cluster/journal.js";
 
 const DIGEST_SHOWN = 8;
 const SHOWN_MOST = 8;

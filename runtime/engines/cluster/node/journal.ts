@@ -4,36 +4,9 @@
  */
 
 import type { Message } from "../../../../actors/message.js";
-import type { Event, Outgoing } from "../../../../actors/protocol.js";
-import type { Append } from "../../../../actors/record.js";
-import type { Address, Effect, Key, Millis, NodeId } from "../../../../actors/transaction.js";
-import type { Validator } from "../../../../actors/validator.js";
-import type { WorldAnswers } from "./recorded-world.js";
-
-/** A turn as it happened. The only format behind golden conversations, traces and diagrams. */
-export type JournalLine = {
-  node: NodeId;
-  epoch: number;
-  turn: number;
-  at: Millis;
-  inputs: readonly Event[];
-  records: readonly Append[];
-  /** Keys whose committed value changed. */
-  keys: Key[];
-  messages: { target: Address; body: Message }[];
-  /** Whether the turn ended with a durable commit. */
-  flushed: boolean;
-  /** For listeners that run turns again. */
-  whole?: Whole;
-};
-
-/** Data for running a turn again, beside its inputs, and its writes to compare with. */
-export type Whole = {
-  writes: readonly Effect[];
-  /** The rule for its votes when it began. */
-  validator: Validator;
-  found: WorldAnswers;
-};
+import type { Outgoing } from "../../../../actors/protocol.js";
+import type { Address } from "../../../../actors/transaction.js";
+import type { JournalLine } from "../../../api/cluster/journal.js";
 
 type Listener = { hear(line: JournalLine): void; whole: boolean };
 

@@ -9,12 +9,14 @@ import type { Event, Outgoing, TurnOutput } from "../../../../actors/protocol.js
 import type { LogRecord } from "../../../../actors/record.js";
 import type { Address, Millis, NodeId } from "../../../../actors/transaction.js";
 import type { Storage } from "../../../../storage/storage.js";
-import type { Faults, Moment, Strike } from "../../../api/cluster/crash-points.js";
+import type { Moment } from "../../../api/cluster/crash-points.js";
+import type { Whole, WorldAnswers } from "../../../api/cluster/journal.js";
 import type { Clock } from "./clock.js";
-import { type Journal, released, type Whole } from "./journal.js";
+import type { Faults, Strike } from "./fault-plan.js";
+import { type Journal, released } from "./journal.js";
 import { Mailbox } from "./mailbox.js";
 import type { NodeContents } from "./node-contents.js";
-import { noteAnswers, type WorldAnswers } from "./recorded-world.js";
+import { noteAnswers } from "./recorded-world.js";
 import type { SignalWriter } from "./signals.js";
 import type { Flushes } from "./slow-disks.js";
 import type { SteppingGate } from "./stepping-gate.js";

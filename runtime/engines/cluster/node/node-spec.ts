@@ -5,8 +5,8 @@ import type { Settings } from "../../../../actors/timeouts.js";
 import type { Address, NodeId } from "../../../../actors/transaction.js";
 import type { Validator } from "../../../../actors/validator.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
+import type { MachineAddress } from "../../../api/cluster/shape.js";
 import type { StepPlan } from "../../../api/cluster/stepping.js";
-import type { MachineAddress } from "../../../validation/machine-addresses.js";
 import type { TraceFilter } from "./trace-filter.js";
 import type { LinkFaults } from "./transport/transport.js";
 

@@ -4,18 +4,7 @@
  */
 
 import type { World } from "../../../../actors/protocol.js";
-import type { ChangesFound, Millis } from "../../../../actors/transaction.js";
-
-/** Answers, in the order of the questions. */
-export type WorldAnswers = {
-  lagMs?: Millis;
-  stepMs?: Millis;
-  room?: number;
-  spare?: number;
-  lean?: boolean;
-  holds?: boolean[];
-  changes?: ChangesFound[];
-};
+import type { WorldAnswers } from "../../../api/cluster/journal.js";
 
 /** Notes the answers of a world. Committed data is left out, since a second run reads it from the disk. */
 export function noteAnswers(world: World, found: WorldAnswers): World {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { SETTINGS, type Settings } from "../../../../actors/timeouts.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Validator } from "../../../../actors/validator.js";
-import type { Shape } from "../data-folder/cluster-file.js";
+import type { Shape } from "../../../api/cluster/shape.js";
 import type { NodeSpec, RegisterPlace } from "./node-spec.js";
 import { isTraced } from "./spans.js";
 

@@ -5,7 +5,7 @@ import type { Message } from "../../../../actors/message.js";
 import type { Event } from "../../../../actors/protocol.js";
 import type { LogRecord } from "../../../../actors/record.js";
 import type { Check, Operation, TxnId } from "../../../../actors/transaction.js";
-import type { JournalLine } from "./journal.js";
+import type { JournalLine } from "../../../api/cluster/journal.js";
 
 /**
  * `whole`: all lines as they are. `recorded`: all, after a standpoint. `share`: this part of all transactions, cut to

@@ -5,9 +5,9 @@ import type { NodeId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Snapshot } from "../../../api/reads.js";
 import { type ReadAnswer, readOf } from "../../../encoding/results.js";
+import type { ReadQuestion } from "../../../validation/reads.js";
 import { type CheckedSnapshot, questionOf, snapshotOf } from "../../../validation/reads.js";
 import type { CheckedRead } from "../../../validation/requests.js";
-import type { ReadQuestion } from "../routing/router.js";
 import { type Readable, ReplicaView } from "./replica-view.js";
 
 export class DirectReads {

@@ -25,8 +25,8 @@
 import { type Seen, see } from "../../../../actors/readers.js";
 import type { Key, NodeId, Position } from "../../../../actors/transaction.js";
 import { StoreReader } from "../../../../storage/reader.js";
+import type { ReadQuestion } from "../../../validation/reads.js";
 import { placeOf, Signals } from "../node/signals.js";
-import type { ReadQuestion } from "../routing/router.js";
 
 export type Readable = { node: NodeId; folder: string; signals: SharedArrayBuffer };
 

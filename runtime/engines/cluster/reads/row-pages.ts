@@ -4,7 +4,7 @@ import { afterKey } from "../../../../actors/data/key-order.js";
 import type { Page } from "../../../../actors/message.js";
 import type { KeyRange, Millis, Position } from "../../../../actors/transaction.js";
 import type { ReadAnswer } from "../../../encoding/results.js";
-import type { ReadQuestion } from "../routing/router.js";
+import type { ReadQuestion } from "../../../validation/reads.js";
 
 export type Ask = (question: ReadQuestion) => Promise<ReadAnswer>;
 type RowPage = Pick<Page, "entries" | "more"> & { position: Position | undefined };

@@ -1,7 +1,7 @@
 /** Tells which node coordinates a transaction. The id decides; in an up-set it is the leader. */
 
 import { homeOf, type NodeId, type ProtocolName, type TxnId } from "../../../../actors/transaction.js";
-import type { Membership } from "../data-folder/cluster-file.js";
+import type { Membership } from "../../../api/cluster/shape.js";
 
 export type CoordinatorsOptions = {
   coordinators: readonly NodeId[];

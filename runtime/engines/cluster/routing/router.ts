@@ -8,7 +8,6 @@ import type {
   Follow,
   Message,
   OutcomeReport,
-  Read,
   Values,
 } from "../../../../actors/message.js";
 import type {
@@ -21,6 +20,7 @@ import type {
 } from "../../../../actors/transaction.js";
 import { unavailable } from "../../../../actors/two-phase/coordinator-state.js";
 import type { Counted } from "../../../../actors/two-phase/vote-count.js";
+import type { Membership } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import type { OutcomeAnswer, Result } from "../../../api/operations.js";
 import {
@@ -33,8 +33,8 @@ import {
   refuse,
   resultOf,
 } from "../../../encoding/results.js";
+import type { ReadQuestion } from "../../../validation/reads.js";
 import type { HotKeys } from "../../hot-keys.js";
-import type { Membership } from "../data-folder/cluster-file.js";
 import { AdditionLine } from "../key-queues/additions.js";
 import type { Clock } from "../node/clock.js";
 import { DiskLag } from "../node/slow-disks.js";
@@ -65,8 +65,6 @@ export type RouterOptions = {
   claims?: Pick<StoreClaims, "decide">;
 };
 
-/** Question to one replica, or to any if `replica` is undefined. */
-export type ReadQuestion = Omit<Read, "kind" | "request"> & { replica: NodeId | undefined };
 export type FollowQuestion = Omit<Follow, "kind" | "request"> & { replica: NodeId | undefined };
 
 export type Demand = Omit<Begin, "kind" | "request"> & Pick<Counted, "decider">;

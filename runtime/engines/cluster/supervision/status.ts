@@ -2,10 +2,11 @@
 
 import type { InDoubt } from "../../../../actors/doubt.js";
 import { ALWAYS } from "../../../../actors/validator.js";
+import type { Shape } from "../../../api/cluster/shape.js";
 import { LOST_DATA } from "../../../api/error-codes.js";
 import type { InDoubtStatus, NodeStatus, Status } from "../../../api/operations.js";
 import { shownLocks } from "../../../encoding/user-keys.js";
-import { isIrreplaceable, roleOf, type Shape } from "../data-folder/cluster-file.js";
+import { isIrreplaceable, roleOf } from "../data-folder/cluster-file.js";
 import { ANSWER_MS, type NodeReport } from "../node/control.js";
 import type { Host } from "../node/hosts/host.js";
 import { ADVICE_FOR_RIGHTS, adviceFor, adviceForCoordinator } from "./advice.js";

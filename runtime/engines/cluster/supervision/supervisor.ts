@@ -6,13 +6,13 @@
 import type { MessagePort } from "node:worker_threads";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { type CrashPlan, VOTE_NO } from "../../../api/cluster/crash-points.js";
+import type { JournalLine } from "../../../api/cluster/journal.js";
 import type { StandpointEntry } from "../../../api/cluster/recording.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Log } from "../../../api/log.js";
 import type { Call } from "../node/control.js";
 import type { Exit, Host, StartHost } from "../node/hosts/host.js";
-import type { JournalLine } from "../node/journal.js";
 import type { NodeSpec } from "../node/node-spec.js";
 import type { TimedPhase } from "../node/phases.js";
 import type { TraceFilter } from "../node/trace-filter.js";

@@ -2,9 +2,9 @@
 
 import type { Message, Prepare } from "../../../../actors/message.js";
 import type { TxnId } from "../../../../actors/transaction.js";
+import type { JournalLine } from "../../../api/cluster/journal.js";
 import type { StoreStep } from "../../../api/decisions.js";
 import { laneOf } from "../../../participants/recovery/reports.js";
-import type { JournalLine } from "../node/journal.js";
 
 /** The sender of all questions to stores: the program, which is a client of the cluster. */
 const PROGRAM = "program";

@@ -1,10 +1,10 @@
 /** Traces transactions: keeps the latest ones, passes on what happens, and never gets in the way. */
 
 import type { NodeId, TxnId } from "../../../../actors/transaction.js";
+import type { JournalLine } from "../../../api/cluster/journal.js";
 import type { Heading, RecordingEntry, StandpointEntry } from "../../../api/cluster/recording.js";
 import type { Life, Trace, TraceEvent, TraceQuery, TraceSummary, Tracing } from "../../../api/cluster/tracing.js";
 import { AyesError } from "../../../api/errors.js";
-import type { JournalLine } from "../node/journal.js";
 import { isAmong, type TraceFilter } from "../node/trace-filter.js";
 import { TraceBook, type TraceBookOptions } from "./trace-book.js";
 

@@ -1,9 +1,10 @@
 /** Routes for files: bodies stream through, and preconditions hold when a write commits. */
 
 import { z } from "@hono/zod-openapi";
+import type { Cluster } from "../../../api/cluster/cluster.js";
 import { AyesError } from "../../../api/errors.js";
 import type { FileStat, ListFilesQuery, StagedContent } from "../../../api/files.js";
-import type { Cluster, Result, TransactOptions } from "../../../api/operations.js";
+import type { Result, TransactOptions } from "../../../api/operations.js";
 import { sha256 } from "../../../encoding/file-contents.js";
 import { type Sent, send, stage } from "../../../encoding/file-sources.js";
 import { isStaged } from "../../../transactions/files/files.js";

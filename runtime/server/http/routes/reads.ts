@@ -2,8 +2,8 @@
 
 import { z } from "@hono/zod-openapi";
 import { stream } from "hono/streaming";
+import type { Cluster } from "../../../api/cluster/cluster.js";
 import { LIMITS } from "../../../api/limits.js";
-import type { Cluster } from "../../../api/operations.js";
 import type {
   Entry,
   ReadOptions,

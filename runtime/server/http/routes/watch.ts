@@ -2,7 +2,7 @@
 
 import { z } from "@hono/zod-openapi";
 import { streamSSE } from "hono/streaming";
-import type { Cluster } from "../../../api/operations.js";
+import type { Cluster } from "../../../api/cluster/cluster.js";
 import type { WatchEvent, WatchOptions } from "../../../api/watches.js";
 import { noteStream } from "../http-traffic.js";
 import { errorForClient } from "../incidents.js";

@@ -1,9 +1,9 @@
 /** Programs that write through links and over HTTP, each key once, and remember what they were told of it. */
 
 import { Agent, request } from "node:http";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { ERRORS } from "../../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
-import type { Cluster } from "../../../../runtime/api/operations.js";
 import { connect } from "../../../../runtime/client.js";
 
 /** What a program may conclude about one of its writes. */

@@ -9,7 +9,7 @@ import { SimulatedCluster } from "../../../../cli/prove/simulation/cluster.js";
 import { History } from "../../../../cli/prove/simulation/history.js";
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import type { TransactRequest } from "../../../../cli/prove/simulation/workload.js";
-import type { Membership } from "../../../../runtime/engines/cluster/data-folder/cluster-file.js";
+import type { Membership } from "../../../../runtime/api/cluster/shape.js";
 
 /** How commits are reached. */
 export type Way = {

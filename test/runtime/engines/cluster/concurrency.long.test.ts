@@ -2,7 +2,8 @@
 
 import t, { type Test } from "tap";
 import { settle } from "../../../../cli/prove/torture/health.js";
-import type { Cluster, Result } from "../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { Result } from "../../../../runtime/api/operations.js";
 import { connect, open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { violations } from "../../../crash/invariants.js";

@@ -1,7 +1,7 @@
 /** Writes while nodes die and come back: what certainly did not happen is tried again, once, and nothing else is. */
 
 import t from "tap";
-import type { Cluster } from "../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { connect, open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { sample } from "../../../sample.js";

@@ -3,8 +3,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { FolderStatus } from "../../../../runtime/api/folders.js";
-import type { Cluster } from "../../../../runtime/api/operations.js";
 import type { TransactionFunction } from "../../../../runtime/api/transactions.js";
 import { type OpenOptions, open } from "../../../../runtime/client.js";
 import { temporaryFolder } from "../../../storage/folder.js";

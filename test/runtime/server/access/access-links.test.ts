@@ -2,8 +2,8 @@
 
 import t from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../runtime/api/errors.js";
-import type { Cluster } from "../../../../runtime/api/operations.js";
 import { connect } from "../../../../runtime/client.js";
 import { removeToken } from "../../../../runtime/server/access/token-desk.js";
 import { GuardedCluster } from "./guarded-cluster.js";

@@ -2,7 +2,8 @@
 
 import t from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
-import type { Cluster, Key } from "../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { Key } from "../../../../runtime/api/operations.js";
 import { connect } from "../../../../runtime/client.js";
 import { COMMITTED } from "../../engines/cluster/validators/ruled-cluster.js";
 import { GuardedCluster } from "./guarded-cluster.js";

@@ -1,7 +1,7 @@
 /** A cluster with a token for each role, served for one test file, and requests as each of them would send them. */
 
 import t from "tap";
-import type { Cluster } from "../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../runtime/client.js";
 import type { Role } from "../../../../runtime/engines/calls/roles.js";
 import { addToken, type TokenRequest } from "../../../../runtime/server/access/token-desk.js";

@@ -2,7 +2,7 @@
 
 import { request as httpRequest } from "node:http";
 import t, { type Test } from "tap";
-import type { Cluster } from "../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../runtime/client.js";
 import { type Serving, serve } from "../../../../runtime/server/http/server.js";
 

@@ -2,7 +2,8 @@
 
 import t from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
-import type { Cluster, Result } from "../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
+import type { Result } from "../../../../runtime/api/operations.js";
 import { open } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 

@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import t, { type Test } from "tap";
-import type { Cluster } from "../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { connect, open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { sample } from "../../../sample.js";

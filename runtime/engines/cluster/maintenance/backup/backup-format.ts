@@ -8,9 +8,9 @@ import type { Concluded, Forced, Horizon } from "../../../../../actors/record.js
 import type { Position } from "../../../../../actors/transaction.js";
 import type { Validator } from "../../../../../actors/validator.js";
 import type { RowPage } from "../../../../../storage/maintenance/settled-snapshot.js";
+import type { Shape } from "../../../../api/cluster/shape.js";
 import { AyesError } from "../../../../api/errors.js";
 import { encodeFrame, FrameReader } from "../../../transport/frames.js";
-import type { Shape } from "../../data-folder/cluster-file.js";
 
 /** Raised when an older program could not restore a newer backup. */
 export const BACKUP_FORMAT = 1;

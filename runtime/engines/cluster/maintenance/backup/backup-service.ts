@@ -1,7 +1,7 @@
 /** Backs up a running cluster, and compacts its stores, one at a time. */
 
 import type { Compacted, Keeping } from "../../../../api/cluster/backups.js";
-import type { Shape } from "../../data-folder/cluster-file.js";
+import type { Shape } from "../../../../api/cluster/shape.js";
 import type { Examiners } from "../../node/examiner/examiner.js";
 import type { Tasks } from "../../node/tasks.js";
 import { waitUntilServing } from "../../supervision/serving-replicas.js";

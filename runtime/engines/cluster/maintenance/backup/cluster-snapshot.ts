@@ -13,8 +13,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LogEvidence } from "../../../../../actors/doubt.js";
 import type { NodeId, Outcome, Position, TxnId } from "../../../../../actors/transaction.js";
+import type { Shape } from "../../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../../api/errors.js";
-import type { Shape } from "../../data-folder/cluster-file.js";
 import type { Examiner } from "../../node/examiner/examiner.js";
 import { openServing, requireServing } from "../../supervision/serving-replicas.js";
 import type { Supervisor } from "../../supervision/supervisor.js";

@@ -15,15 +15,10 @@ import { StoreDraft } from "../../../../../storage/maintenance/store-draft.js";
 import { flushFolder } from "../../../../../storage/system.js";
 import type { Restored, RestoreOptions } from "../../../../api/cluster/backups.js";
 import type { Task } from "../../../../api/cluster/repair.js";
+import type { Shape } from "../../../../api/cluster/shape.js";
 import { AyesError } from "../../../../api/errors.js";
 import { VERSION } from "../../../../support/version.js";
-import {
-  checkShapeOptions,
-  makeFolder,
-  RESTORING_FILE,
-  SHAPE_FILE,
-  type Shape,
-} from "../../data-folder/cluster-file.js";
+import { checkShapeOptions, makeFolder, RESTORING_FILE, SHAPE_FILE } from "../../data-folder/cluster-file.js";
 import { lockFolder } from "../../data-folder/lock-file.js";
 import { writeRules } from "../../validators/validators.js";
 import { logOf } from "../node-log.js";

@@ -1,7 +1,7 @@
 /** What a coordinator knows of the other machines. Programs see this type: it imports nothing that they may not have. */
 
 import type { Millis, NodeId } from "../../../../../actors/transaction.js";
-import type { MachineAddress } from "../../../../validation/machine-addresses.js";
+import type { MachineAddress } from "../../../../api/cluster/shape.js";
 import type { Certificates } from "../../../transport/certificates.js";
 
 export type Distance = {

@@ -1,11 +1,11 @@
 /** Hosts: a thread or a process in which a node runs, and what it reports. */
 
+import type { JournalLine } from "../../../../api/cluster/journal.js";
 import type { StandpointEntry } from "../../../../api/cluster/recording.js";
 import type { ErrorCode } from "../../../../api/error-codes.js";
 import type { LogEntry } from "../../../../api/log.js";
 import { shownText } from "../../../../encoding/user-keys.js";
 import type { RemoteControl } from "../control.js";
-import type { JournalLine } from "../journal.js";
 import type { NodeSpec } from "../node-spec.js";
 import type { TimedPhase } from "../phases.js";
 

@@ -6,9 +6,9 @@
 import type { MessagePort } from "node:worker_threads";
 import type { Envelope, Message } from "../../../../../actors/message.js";
 import type { Address, Millis, NodeId } from "../../../../../actors/transaction.js";
+import type { MachineAddress } from "../../../../api/cluster/shape.js";
 import { isErrorCode } from "../../../../api/error-codes.js";
 import { AyesError } from "../../../../api/errors.js";
-import type { MachineAddress } from "../../../../validation/machine-addresses.js";
 import { dialPatiently, type Line } from "../../../transport/connection.js";
 import { type ControlPort, RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";

@@ -2,8 +2,9 @@
 
 import t, { type Test } from "tap";
 import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
-import type { Cluster, Result } from "../../../../../runtime/api/operations.js";
+import type { Result } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { runAyes } from "../../../../cli/ayes.js";
 import { newAuthority, serverCertificate } from "../../../../contract/certificates.js";

@@ -1,7 +1,7 @@
 /** Keys with a time to live, on a real cluster. */
 
 import t, { type Test } from "tap";
-import type { Cluster } from "../../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../../runtime/client.js";
 import { sample } from "../../../../sample.js";
 

@@ -15,8 +15,8 @@ import {
 import { join } from "node:path";
 import type { Test } from "tap";
 import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
-import type { Cluster } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { sha256 } from "../../../../../runtime/encoding/file-contents.js";
 import { temporaryFolder } from "../../../../storage/folder.js";

@@ -7,7 +7,7 @@ import { embedded } from "../../../../../cli/statements/link.js";
 import { parse } from "../../../../../cli/statements/parsing/parse.js";
 import { type Request, Session } from "../../../../../cli/statements/session.js";
 import { fileReader } from "../../../../../cli/terminal/values.js";
-import type { Cluster } from "../../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../../runtime/client.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
 import { temporaryFolder } from "../../../../storage/folder.js";

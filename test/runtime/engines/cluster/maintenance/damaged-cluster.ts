@@ -4,8 +4,8 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, truncateSync, wr
 import { join } from "node:path";
 import type { Test } from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Task } from "../../../../../runtime/api/cluster/repair.js";
-import type { Cluster } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
 import { readMark } from "../../../../../storage/guard.js";

@@ -1,6 +1,6 @@
 /** Clients that go on writing while members come and go, and what they were told. */
 
-import type { Cluster } from "../../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 
 const CLIENTS = 4;
 const KEYS = 40;

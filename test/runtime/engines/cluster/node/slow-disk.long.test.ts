@@ -4,10 +4,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { JournalLine } from "../../../../../runtime/api/cluster/journal.js";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
-import type { Cluster, NodeStatus } from "../../../../../runtime/api/operations.js";
+import type { NodeStatus } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
-import type { JournalLine } from "../../../../../runtime/engines/cluster/node/journal.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { afflict, compileFaultyDisk } from "./faulty-disk.js";
 

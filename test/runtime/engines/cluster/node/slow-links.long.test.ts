@@ -5,8 +5,8 @@
 
 import t, { type Test } from "tap";
 import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
-import type { Cluster } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { startParticipant } from "../../../../../runtime/server/replica-server.js";
 import { sample } from "../../../../sample.js";

@@ -15,9 +15,11 @@ import type {
   Reach,
   Stored,
 } from "../../../../../actors/transaction.js";
-import { FaultPlan, type Moment } from "../../../../../runtime/api/cluster/crash-points.js";
+import type { Moment } from "../../../../../runtime/api/cluster/crash-points.js";
+import type { JournalLine } from "../../../../../runtime/api/cluster/journal.js";
 import type { Clock } from "../../../../../runtime/engines/cluster/node/clock.js";
-import { Journal, type JournalLine } from "../../../../../runtime/engines/cluster/node/journal.js";
+import { FaultPlan } from "../../../../../runtime/engines/cluster/node/fault-plan.js";
+import { Journal } from "../../../../../runtime/engines/cluster/node/journal.js";
 import { Loop } from "../../../../../runtime/engines/cluster/node/loop.js";
 import type { Transport } from "../../../../../runtime/engines/cluster/node/transport/transport.js";
 import { MemoryStorage } from "../../../../../storage/memory.js";

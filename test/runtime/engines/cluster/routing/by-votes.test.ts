@@ -3,7 +3,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { until } from "../../../../../cli/prove/torture/polling.js";
-import type { Cluster, Result } from "../../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { Result } from "../../../../../runtime/api/operations.js";
 import { sample } from "../../../../sample.js";
 import { opened } from "../validators/ruled-cluster.js";
 

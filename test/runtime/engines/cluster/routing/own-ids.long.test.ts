@@ -1,8 +1,8 @@
 /** An id is executed once, however many others have come since; and no fast clock keeps others from writing. */
 
 import t, { type Test } from "tap";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Why } from "../../../../../runtime/api/errors.js";
-import type { Cluster } from "../../../../../runtime/api/operations.js";
 import { connect, open } from "../../../../../runtime/client.js";
 import { newId } from "../../../../../runtime/encoding/ids.js";
 import { underFreshId } from "../../../../../runtime/encoding/results.js";

@@ -1,8 +1,8 @@
 /** Stepping in tests: what is held, as short texts, and letting it go by them. */
 
 import { until } from "../../../../../cli/prove/torture/polling.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Held } from "../../../../../runtime/api/cluster/stepping.js";
-import type { Cluster } from "../../../../../runtime/api/operations.js";
 
 /** `n1: prepare t`, or `n1! about to force prepared t`, and so on. */
 export async function heldAt(cluster: Cluster): Promise<string[]> {

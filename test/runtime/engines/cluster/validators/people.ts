@@ -2,8 +2,8 @@
 
 import { until } from "../../../../../cli/prove/torture/polling.js";
 import type { Ballot } from "../../../../../runtime/api/cluster/ballots.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../../runtime/api/errors.js";
-import type { Cluster } from "../../../../../runtime/api/operations.js";
 
 export const PERSON = { rule: "person" } as const;
 export const LONG = { deadlineMs: 300_000 };

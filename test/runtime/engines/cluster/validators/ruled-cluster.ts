@@ -1,8 +1,8 @@
 /** Small clusters whose votes are ruled, and what comes of it. */
 
 import type { Test } from "tap";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
-import type { Cluster } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 
 /** A cluster of two replicas that ends with its test. */

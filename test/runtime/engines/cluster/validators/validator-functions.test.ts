@@ -2,7 +2,8 @@
 
 import t from "tap";
 import { until } from "../../../../../cli/prove/torture/polling.js";
-import type { Cluster, Proposal } from "../../../../../runtime/api/operations.js";
+import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
+import type { Proposal } from "../../../../../runtime/api/operations.js";
 import { sample } from "../../../../sample.js";
 import { COMMITTED, opened, vetoed } from "./ruled-cluster.js";
 
