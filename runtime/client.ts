@@ -65,8 +65,8 @@ export {
   type TestFunction,
 } from "./participants/contract/contract.js";
 export { type MysqlPool, mysql } from "./participants/mysql/index.js";
+export { pglite } from "./participants/postgres/drivers/pglite.js";
 export { postgres } from "./participants/postgres/index.js";
-export { pglite } from "./participants/postgres/pglite.js";
 export { type SqliteDatabase, type SqliteStatement, sqlite } from "./participants/sqlite/index.js";
 export { type AttachedCluster, attach } from "./transactions/attach.js";
 

@@ -4,9 +4,9 @@ import type { DatabaseBranch, Ending } from "../../api/participants.js";
 import type { NamedBranch } from "../database/branch-name.js";
 import type { KeyBranch, Row } from "../database/key-tables.js";
 import { deprecatedVote, type Vote } from "../method-names.js";
-import type { LostPromises } from "./lost-promises.js";
-import type { Connection } from "./server.js";
-import { end, promise, rollBack } from "./statements.js";
+import type { Connection } from "./connection.js";
+import { end, promise, rollBack } from "./prepared-transactions.js";
+import type { LostPromises } from "./xa/unlisted-transactions.js";
 
 type BranchParts = {
   connection: Connection;

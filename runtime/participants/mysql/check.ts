@@ -1,8 +1,8 @@
 /** Finds what keeps a server of MariaDB or MySQL from taking part, or weakens its promises, and says what to change. */
 
 import type { Finding } from "../../api/participants.js";
-import type { DriverConnection } from "./drivers.js";
-import { numberOf, SERVER_ERRORS } from "./failures.js";
+import type { DriverConnection } from "./drivers/pools.js";
+import { numberOf, SERVER_ERRORS } from "./errors.js";
 
 /** The first versions whose promises outlive their connection. */
 const OLDEST = { mariadb: [10, 5], mysql: [8, 0] } as const;

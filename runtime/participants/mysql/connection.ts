@@ -4,8 +4,8 @@ import { AyesError } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { withinText } from "../error-labels.js";
 import { isReadOnly } from "../read-only.js";
-import type { DriverConnection, DriverPool, Row } from "./drivers.js";
-import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
+import type { DriverConnection, DriverPool, Row } from "./drivers/pools.js";
+import { explain, numberOf, SERVER_ERRORS } from "./errors.js";
 
 export type Connection = DriverConnection & {
   readonly isMariadb: boolean;

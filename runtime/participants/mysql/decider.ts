@@ -19,12 +19,12 @@ import {
   SCOPE_ROW,
 } from "../database/decision-rows.js";
 import { findingsOf } from "./check.js";
+import { type Connection, ON_PRIMARY, type Server } from "./connection.js";
 import { MysqlDecidingBranch } from "./deciding-branch.js";
-import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
-import { MysqlKeys } from "./keys.js";
-import { listed } from "./promises.js";
-import { type Connection, ON_PRIMARY, type Server } from "./server.js";
-import { end, limit, unlimit } from "./statements.js";
+import { explain, numberOf, SERVER_ERRORS } from "./errors.js";
+import { MysqlKeys } from "./key-tables.js";
+import { end, limit, unlimit } from "./prepared-transactions.js";
+import { listed } from "./xa/recover.js";
 
 /** How long a question waits for a commit that is under way. */
 const PATIENCE_MS = 5000;

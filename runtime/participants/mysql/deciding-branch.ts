@@ -4,9 +4,9 @@ import { AyesError } from "../../api/errors.js";
 import type { BranchOptions, DecidingBranch, Ending } from "../../api/participants.js";
 import { committedText, OLDEST_S } from "../database/decision-rows.js";
 import type { KeyBranch, Row } from "../database/key-tables.js";
-import { explain, isRefusal, numberOf, SERVER_ERRORS } from "./failures.js";
+import type { Connection } from "./connection.js";
+import { explain, isRefusal, numberOf, SERVER_ERRORS } from "./errors.js";
 import { beginPlain, commitPlain, requireNoCommit, rollBackPlain } from "./plain-transaction.js";
-import type { Connection } from "./server.js";
 
 type DecidingParts = {
   connection: Connection;

@@ -2,12 +2,12 @@
 
 import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../api/participants.js";
 import { warnOfOptions } from "../../validation/options.js";
+import { Server } from "./connection.js";
 import { MysqlDecider } from "./decider.js";
-import { type ConnectionOf, driverPoolOf, type MysqlPool } from "./drivers.js";
+import { type ConnectionOf, driverPoolOf, type MysqlPool } from "./drivers/pools.js";
 import { MysqlParticipant } from "./participant.js";
-import { Server } from "./server.js";
 
-export type { MysqlPool } from "./drivers.js";
+export type { MysqlPool } from "./drivers/pools.js";
 
 /**
  * Makes a MariaDB or MySQL database the deciding database of every transaction that uses it, even if it could prepare

@@ -17,8 +17,8 @@ import {
 } from "../database/key-tables.js";
 import { insert, plainText } from "../database/statements.js";
 import { reasonIn } from "../error-causes.js";
-import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
-import { type Connection, ON_PRIMARY, type Server } from "./server.js";
+import { type Connection, ON_PRIMARY, type Server } from "./connection.js";
+import { explain, numberOf, SERVER_ERRORS } from "./errors.js";
 
 const LOCKS_TABLE = "ayes_locks";
 const LOCKS = 4096;

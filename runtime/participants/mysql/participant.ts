@@ -12,11 +12,11 @@ import type {
 } from "../../api/participants.js";
 import { MysqlBranch } from "./branch.js";
 import { findingsOf, RESETS } from "./check.js";
+import { ON_PRIMARY, type Server } from "./connection.js";
 import { MysqlDecider } from "./decider.js";
-import { LostPromises } from "./lost-promises.js";
-import { endPromise, promisesOf } from "./promises.js";
-import { ON_PRIMARY, type Server } from "./server.js";
-import { begin } from "./statements.js";
+import { begin } from "./prepared-transactions.js";
+import { endPromise, promisesOf } from "./xa/recover.js";
+import { LostPromises } from "./xa/unlisted-transactions.js";
 
 export class MysqlParticipant implements DatabaseParticipant<object> {
   readonly explain = (error: unknown): Why | undefined => this.decider.explain(error);

@@ -5,8 +5,8 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { BranchOptions } from "../../api/participants.js";
-import { type Connection, ON_PRIMARY } from "./server.js";
-import { limit, unlimit } from "./statements.js";
+import { type Connection, ON_PRIMARY } from "./connection.js";
+import { limit, unlimit } from "./prepared-transactions.js";
 
 /** It goes with the transaction: by it a commit finds out whether that is still the same one. */
 const MARK = "ayes_decides";

@@ -4,8 +4,8 @@ import { AyesError } from "../../api/errors.js";
 import type { BranchOptions, Ending } from "../../api/participants.js";
 import { branchIn, type NamedBranch, nameOf } from "../database/branch-name.js";
 import { lockMsOf } from "../database/lock-timeout.js";
-import type { DriverConnection } from "./drivers.js";
-import { type Connection, ON_PRIMARY } from "./server.js";
+import { type Connection, ON_PRIMARY } from "./connection.js";
+import type { DriverConnection } from "./drivers/pools.js";
 
 /** Marks our branches among those of others: "Ayes". */
 export const FORMAT_ID = 0x41796573;

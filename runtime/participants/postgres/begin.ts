@@ -3,8 +3,8 @@
 import { AyesError } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { withinText } from "../error-labels.js";
-import type { BeginOptions, Begun, Database } from "./session.js";
-import { settingsOf } from "./statements.js";
+import type { BeginOptions, Begun, Database } from "./connection.js";
+import { settingsOf } from "./prepared-transactions.js";
 
 const LONGEST_MS = 2 ** 30;
 

@@ -4,11 +4,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { BranchId, DatabaseBranch, Ending } from "../../api/participants.js";
 import type { Closing, KeyBranch, Row } from "../database/key-tables.js";
 import { deprecatedVote, type Vote } from "../method-names.js";
-import { isRefusal, requireIntact, stateOf } from "./failures.js";
-import { refusedIn } from "./key-function.js";
-import { rowsOf } from "./keys.js";
-import type { Session } from "./session.js";
-import { examination, finish, hold, letGo, ownerOf, promise } from "./statements.js";
+import type { Session } from "./connection.js";
+import { isRefusal, requireIntact, stateOf } from "./errors.js";
+import { rowsOf } from "./key-tables.js";
+import { refusedIn } from "./keys/write-function.js";
+import { examination, finish, hold, letGo, ownerOf, promise } from "./prepared-transactions.js";
 
 /** How long to wait for a server to hear that a promise is let go. */
 const LET_GO_MS = 1000;

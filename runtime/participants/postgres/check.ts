@@ -1,7 +1,7 @@
 /** Finds what keeps a PostgreSQL from taking part, or from promising, or weakens its word, and says what to change. */
 
 import type { Finding } from "../../api/participants.js";
-import type { Database } from "./session.js";
+import type { Database } from "./connection.js";
 
 /** Whether it promises, or decides for all. */
 export type Role = "promises" | "decides";

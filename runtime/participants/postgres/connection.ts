@@ -5,7 +5,7 @@ import type { BranchOptions } from "../../api/participants.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Listening } from "../database/key-tables.js";
 import type { Gate } from "../database/statement-gate.js";
-import type { Settings } from "./statements.js";
+import type { Settings } from "./prepared-transactions.js";
 
 export type Answer = {
   rows: readonly Readonly<Record<string, unknown>>[];

@@ -13,11 +13,11 @@ import {
 } from "../database/decision-rows.js";
 import { beginIn } from "./begin.js";
 import { findingsOf } from "./check.js";
+import { type Database, grantOn } from "./connection.js";
 import { decisionOf, PostgresDecidingBranch } from "./deciding-branch.js";
-import { explain, messageOf, stateOf } from "./failures.js";
-import { PostgresKeys } from "./keys.js";
-import { type Database, grantOn } from "./session.js";
-import { endIdle, FLUSHED, onPrimary } from "./statements.js";
+import { explain, messageOf, stateOf } from "./errors.js";
+import { PostgresKeys } from "./key-tables.js";
+import { endIdle, FLUSHED, onPrimary } from "./prepared-transactions.js";
 
 /** How long a question waits for a commit that is under way. */
 const PATIENCE_MS = 5000;

@@ -4,11 +4,11 @@ import { AyesError } from "../../api/errors.js";
 import type { DecidingBranch, Ending } from "../../api/participants.js";
 import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
 import type { Closing, KeyBranch, Row } from "../database/key-tables.js";
-import { explain, isRefusal, messageOf, requireIntact, stateOf } from "./failures.js";
-import { refusedIn } from "./key-function.js";
-import { rowsOf } from "./keys.js";
-import type { Answer, Session } from "./session.js";
-import { examination, FLUSHED } from "./statements.js";
+import type { Answer, Session } from "./connection.js";
+import { explain, isRefusal, messageOf, requireIntact, stateOf } from "./errors.js";
+import { rowsOf } from "./key-tables.js";
+import { refusedIn } from "./keys/write-function.js";
+import { examination, FLUSHED } from "./prepared-transactions.js";
 
 /** Why the row of the decision was refused. */
 const REFUSALS: Readonly<Record<string, AyesError["why"]>> = {

@@ -3,9 +3,9 @@
 import type { Key } from "../../../actors/transaction.js";
 import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type Snapshots } from "../database/key-tables.js";
 import { insertOrReplace, plainText } from "../database/statements.js";
-import { lockAll } from "./key-locks.js";
-import { highestOf, numberAbove } from "./numbering.js";
-import { onPrimary } from "./statements.js";
+import { lockAll } from "./keys/advisory-locks.js";
+import { highestOf, numberAbove } from "./keys/change-numbers.js";
+import { onPrimary } from "./prepared-transactions.js";
 
 export const NOW = "floor(date_part('epoch', clock_timestamp()) * 1000)::bigint";
 export const USES_SNAPSHOT = "current_setting('transaction_isolation') in ('repeatable read', 'serializable')";

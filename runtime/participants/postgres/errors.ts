@@ -5,7 +5,7 @@ import { isInstance, messageOf as textOf } from "../../support/thrown-values.js"
 import type { Gate } from "../database/statement-gate.js";
 import { failuresIn } from "../error-causes.js";
 import { readOnly, STANDBY } from "../read-only.js";
-import type { Answer } from "./session.js";
+import type { Answer } from "./connection.js";
 
 /** A statement took too long. */
 const TOO_LONG = "57014";

@@ -4,13 +4,13 @@ import { AyesError } from "../../api/errors.js";
 import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../api/participants.js";
 import { describe } from "../../support/json-shape.js";
 import { warnOfOptions } from "../../validation/options.js";
-import { CallbackDatabase } from "./callback.js";
+import type { Database } from "./connection.js";
 import { PostgresDecider } from "./decider.js";
-import { hasAll, libraryOf } from "./libraries.js";
+import { CallbackDatabase } from "./drivers/callback-transaction.js";
+import { hasAll, libraryOf } from "./drivers/libraries.js";
+import { type Pool, PoolDatabase } from "./drivers/pg-pool.js";
+import type { TransactionOf } from "./drivers/transaction-of.js";
 import { PostgresParticipant } from "./participant.js";
-import { type Pool, PoolDatabase } from "./pool.js";
-import type { Database } from "./session.js";
-import type { TransactionOf } from "./transaction-of.js";
 
 const WANTED =
   "postgres() takes a pg Pool, or a postgres.js, Drizzle, Kysely, Knex, TypeORM or Prisma instance for PostgreSQL";

@@ -13,14 +13,14 @@ import {
 } from "../database/key-tables.js";
 import { beginIn } from "./begin.js";
 import { isPglite } from "./check.js";
-import { explain, messageOf, stateOf } from "./failures.js";
-import { requireSupported, rowSecurityIn } from "./key-checks.js";
-import { dialectOf, type Facts, foreignIn, literalOf } from "./key-dialect.js";
-import { FUNCTION_NAME, KeyFunction } from "./key-function.js";
-import { locking, numbersOf, ORDER_LOCKS, waitForWriters } from "./key-locks.js";
-import { catchUp, type Numbering, repairOf } from "./numbering.js";
-import { type Answer, type Database, grantOn } from "./session.js";
-import { onPrimary } from "./statements.js";
+import { type Answer, type Database, grantOn } from "./connection.js";
+import { dialectOf, type Facts, foreignIn, literalOf } from "./dialect.js";
+import { explain, messageOf, stateOf } from "./errors.js";
+import { locking, numbersOf, ORDER_LOCKS, waitForWriters } from "./keys/advisory-locks.js";
+import { catchUp, type Numbering, repairOf } from "./keys/change-numbers.js";
+import { requireSupported, rowSecurityIn } from "./keys/requirements.js";
+import { FUNCTION_NAME, KeyFunction } from "./keys/write-function.js";
+import { onPrimary } from "./prepared-transactions.js";
 
 const MAKE_MS = 10_000;
 /** The channel on which programs say that they have committed keys. */

@@ -15,10 +15,10 @@ import { branchIn, type NamedBranch } from "../database/branch-name.js";
 import { beginIn } from "./begin.js";
 import { PostgresBranch } from "./branch.js";
 import { findingsOf } from "./check.js";
+import type { Answer, Database } from "./connection.js";
 import { PostgresDecider } from "./decider.js";
-import { stateOf } from "./failures.js";
-import type { Answer, Database } from "./session.js";
-import { ANY_PROMISE, CHANGED_TABLES, finish, HOLDERS, ownerOf, promises } from "./statements.js";
+import { stateOf } from "./errors.js";
+import { ANY_PROMISE, CHANGED_TABLES, finish, HOLDERS, ownerOf, promises } from "./prepared-transactions.js";
 
 /** Said of a promise that somebody else ends at this moment, or has ended. */
 const BUSY_OR_GONE = new Set(["55000", "42704"]);

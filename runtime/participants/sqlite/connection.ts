@@ -6,8 +6,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../api/errors.js";
 import { withinText } from "../error-labels.js";
-import type { Opener, SqliteDatabase } from "./drivers.js";
-import { isBusy } from "./failures.js";
+import type { Opener, SqliteDatabase } from "./drivers/opener.js";
+import { isBusy } from "./errors.js";
 
 /** The most that is waited between two tries to get the lock of another program. */
 const AGAIN_MS = 20;

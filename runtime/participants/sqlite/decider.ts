@@ -10,11 +10,11 @@ import {
   RULED_OUT_S,
   SCOPE_ROW,
 } from "../database/decision-rows.js";
+import type { SqliteFile } from "./connection.js";
 import { SqliteDecidingBranch } from "./deciding-branch.js";
-import type { SqliteDatabase } from "./drivers.js";
-import { explain } from "./failures.js";
-import type { SqliteFile } from "./file.js";
-import { SqliteKeys } from "./keys.js";
+import type { SqliteDatabase } from "./drivers/opener.js";
+import { explain } from "./errors.js";
+import { SqliteKeys } from "./key-tables.js";
 
 const TABLE = `main.${DECISIONS_TABLE}`;
 const MAKE = `create table if not exists ${TABLE} (txn text primary key, said text not null) without rowid`;

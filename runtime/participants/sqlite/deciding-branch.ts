@@ -4,9 +4,9 @@ import { AyesError } from "../../api/errors.js";
 import type { DecidingBranch, Ending } from "../../api/participants.js";
 import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
 import type { KeyBranch, Row } from "../database/key-tables.js";
-import { type Held, rollBack } from "./file.js";
-import { GuardedConnection } from "./guarded-connection.js";
-import { rowsOf } from "./keys.js";
+import { type Held, rollBack } from "./connection.js";
+import { GuardedConnection } from "./drivers/guarded-connection.js";
+import { rowsOf } from "./key-tables.js";
 
 /** It goes with the transaction: by it a commit finds out whether that is still the same one. */
 const MARK = "ayes_decides";

@@ -2,11 +2,11 @@
 
 import { type Decider, STORE_RULES } from "../../api/participants.js";
 import { warnOfOptions } from "../../validation/options.js";
+import { SqliteFile } from "./connection.js";
 import { SqliteDecider } from "./decider.js";
-import { openerOf, type SqliteDatabase } from "./drivers.js";
-import { SqliteFile } from "./file.js";
+import { openerOf, type SqliteDatabase } from "./drivers/opener.js";
 
-export type { SqliteDatabase, SqliteStatement } from "./drivers.js";
+export type { SqliteDatabase, SqliteStatement } from "./drivers/opener.js";
 
 /** The same type, which is that of the arguments alone: where all stores fit, it would be unknown. */
 type Given<Type> = [Type][Type extends unknown ? 0 : never];

@@ -2,8 +2,8 @@
 
 import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type KeyTables, type Row } from "../database/key-tables.js";
 import { insert, insertOrReplace } from "../database/statements.js";
-import type { SqliteDatabase } from "./drivers.js";
-import type { SqliteFile } from "./file.js";
+import type { SqliteFile } from "./connection.js";
+import type { SqliteDatabase } from "./drivers/opener.js";
 
 const PLACE = "main.";
 const NOW = "cast((julianday('now') - 2440587.5) * 86400000 as integer)";

@@ -4,10 +4,10 @@
  */
 
 import { Readable } from "node:stream";
-import { type Call, lend, type Refuse } from "../database/lent-connection.js";
-import { Gate, refused } from "../database/statement-gate.js";
-import { isReadOnly } from "../read-only.js";
-import { explain } from "./failures.js";
+import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
+import { Gate, refused } from "../../database/statement-gate.js";
+import { isReadOnly } from "../../read-only.js";
+import { explain } from "../errors.js";
 
 const IGNORED = ["release", "end", "close", "destroy", Symbol.dispose, Symbol.asyncDispose];
 /** By which mysql2 gives the same connection with callbacks, or with promises. */

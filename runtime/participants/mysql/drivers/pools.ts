@@ -1,9 +1,9 @@
 /** Pools of mysql2 and mariadb, told apart by their shape, and their connections as branches use them. */
 
 import { randomBytes } from "node:crypto";
-import { AyesError } from "../../api/errors.js";
-import { describe } from "../../support/json-shape.js";
-import { isWaitedFor } from "../database/pools.js";
+import { AyesError } from "../../../api/errors.js";
+import { describe } from "../../../support/json-shape.js";
+import { isWaitedFor } from "../../database/pools.js";
 import { GuardedConnection } from "./guarded-connection.js";
 
 /** A pool from `createPool` of `mysql2/promise`, `mysql2` or `mariadb`. */

@@ -1,14 +1,14 @@
 /** Finds and ends promises over any connection, also those of other programs. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { AyesError } from "../../api/errors.js";
-import type { BranchId, Ending, PreparedBranch } from "../../api/participants.js";
-import { timeOf } from "../../encoding/ids.js";
-import { compact } from "../../support/defined-properties.js";
-import { branchIn, type NamedBranch } from "../database/branch-name.js";
-import type { DriverConnection } from "./drivers.js";
-import { numberOf, SERVER_ERRORS } from "./failures.js";
-import { end, FORMAT_ID, lockOf } from "./statements.js";
+import { AyesError } from "../../../api/errors.js";
+import type { BranchId, Ending, PreparedBranch } from "../../../api/participants.js";
+import { timeOf } from "../../../encoding/ids.js";
+import { compact } from "../../../support/defined-properties.js";
+import { branchIn, type NamedBranch } from "../../database/branch-name.js";
+import type { DriverConnection } from "../drivers/pools.js";
+import { numberOf, SERVER_ERRORS } from "../errors.js";
+import { end, FORMAT_ID, lockOf } from "../prepared-transactions.js";
 
 /** How long a server may take to let go of a branch whose connection was closed. */
 const PATIENCE_MS = 5000;

@@ -3,11 +3,11 @@
  * and the work is undone as soon as its connection closes. After a crash it is a promise again, so the connection stays open.
  */
 
-import { AyesError } from "../../api/errors.js";
-import type { BranchId, PreparedBranch } from "../../api/participants.js";
-import { reasonIn } from "../error-causes.js";
-import type { DriverConnection } from "./drivers.js";
-import { explain, numberOf, SERVER_ERRORS } from "./failures.js";
+import { AyesError } from "../../../api/errors.js";
+import type { BranchId, PreparedBranch } from "../../../api/participants.js";
+import { reasonIn } from "../../error-causes.js";
+import type { DriverConnection } from "../drivers/pools.js";
+import { explain, numberOf, SERVER_ERRORS } from "../errors.js";
 
 /** A year. Some servers close connections after minutes without a statement. */
 const STAY_OPEN = "set session wait_timeout = 31536000";

@@ -1,13 +1,13 @@
 /** Libraries that run a transaction as a callback: it stays open until the branch ends, and so does the connection. */
 
 import { randomUUID } from "node:crypto";
-import type { BranchOptions } from "../../api/participants.js";
-import { within } from "../../async/deadline.js";
-import { Gate } from "../database/statement-gate.js";
-import { STANDBY } from "../read-only.js";
-import { explain, Unproved } from "./failures.js";
-import { type Answer, answered, type Begun, type Database, type Session } from "./session.js";
-import { LEAVE_STANDBY, opening, type Settings } from "./statements.js";
+import type { BranchOptions } from "../../../api/participants.js";
+import { within } from "../../../async/deadline.js";
+import { Gate } from "../../database/statement-gate.js";
+import { STANDBY } from "../../read-only.js";
+import { type Answer, answered, type Begun, type Database, type Session } from "../connection.js";
+import { explain, Unproved } from "../errors.js";
+import { LEAVE_STANDBY, opening, type Settings } from "../prepared-transactions.js";
 
 /** How a library begins a transaction, and how it runs a text in one, or outside of any. */
 export type Library<Tx extends object> = {

@@ -1,9 +1,9 @@
 /** Transactions of Knex. One has a client of its own, which sends the end of the transaction as well as all statements. */
 
-import { type Gate, refused } from "../database/statement-gate.js";
+import { type Gate, refused } from "../../database/statement-gate.js";
 import { call } from "./call.js";
-import { GuardedClient } from "./guarded-client.js";
-import type { Guard } from "./guards.js";
+import type { Guard } from "./library-guards.js";
+import { GuardedClient } from "./pg-guarded-client.js";
 
 type Send = (connection: object, ...more: unknown[]) => unknown;
 type End = (value?: unknown) => unknown;

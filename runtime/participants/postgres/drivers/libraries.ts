@@ -1,18 +1,18 @@
 /** Libraries with transactions of their own, told apart by their shape: how each begins one, and runs a text in it. */
 
-import { AyesError } from "../../api/errors.js";
-import type { BranchOptions } from "../../api/participants.js";
-import { isWaitedFor } from "../database/pools.js";
-import type { Gate } from "../database/statement-gate.js";
+import { AyesError } from "../../../api/errors.js";
+import type { BranchOptions } from "../../../api/participants.js";
+import { isWaitedFor } from "../../database/pools.js";
+import type { Gate } from "../../database/statement-gate.js";
+import { SHARED } from "../check.js";
+import type { Answer } from "../connection.js";
+import { plainly } from "../errors.js";
 import { call } from "./call.js";
-import type { Library } from "./callback.js";
-import { SHARED } from "./check.js";
+import type { Library } from "./callback-transaction.js";
 import { beginDrizzle } from "./drizzle.js";
-import { plainly } from "./failures.js";
-import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./guards.js";
 import { beginKnex, guardKnex, runKnex } from "./knex.js";
+import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./library-guards.js";
 import { beginPrisma } from "./prisma.js";
-import type { Answer } from "./session.js";
 
 type Work = (tx: object) => Promise<void>;
 

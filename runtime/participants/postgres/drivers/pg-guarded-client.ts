@@ -1,8 +1,8 @@
 /** A client of `pg` as a function gets it: it can neither end the transaction of all stores, nor give the connection back. */
 
-import { type Call, lend, type Refuse } from "../database/lent-connection.js";
-import { type Gate, refused } from "../database/statement-gate.js";
-import { sendFirst } from "./first-query.js";
+import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
+import { type Gate, refused } from "../../database/statement-gate.js";
+import { sendFirst } from "./pg-first-query.js";
 
 const IGNORED = ["release", "end", "connect", Symbol.asyncDispose, Symbol.dispose];
 const WRITES = new Set(["INSERT", "UPDATE", "DELETE", "MERGE"]);

@@ -1,14 +1,14 @@
 /** Pools of `pg`, and of all that have their shape: each transaction has a client of its own. */
 
-import { TIMED_OUT, within } from "../../async/deadline.js";
-import type { Listening } from "../database/key-tables.js";
-import { isWaitedFor } from "../database/pools.js";
-import { Gate } from "../database/statement-gate.js";
-import { READ_ONLY, stateOf } from "./failures.js";
-import { GuardedClient } from "./guarded-client.js";
-import { listenOn } from "./listener.js";
-import { type Answer, answered, type BeginOptions, type Begun, type Database, type Session } from "./session.js";
-import { opening, type Settings, shortOpening } from "./statements.js";
+import { TIMED_OUT, within } from "../../../async/deadline.js";
+import type { Listening } from "../../database/key-tables.js";
+import { isWaitedFor } from "../../database/pools.js";
+import { Gate } from "../../database/statement-gate.js";
+import { type Answer, answered, type BeginOptions, type Begun, type Database, type Session } from "../connection.js";
+import { READ_ONLY, stateOf } from "../errors.js";
+import { opening, type Settings, shortOpening } from "../prepared-transactions.js";
+import { GuardedClient } from "./pg-guarded-client.js";
+import { listenOn } from "./pg-listener.js";
 
 type Listened = {
   on(event: "error" | "end" | "notification", listener: () => void): unknown;

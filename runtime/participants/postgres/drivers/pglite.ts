@@ -1,12 +1,12 @@
 /** PGlite, a PostgreSQL inside of this program, as a store that takes part in transactions. */
 
-import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../api/participants.js";
-import { warnOfOptions } from "../../validation/options.js";
-import { CallbackDatabase } from "./callback.js";
-import { PostgresDecider } from "./decider.js";
-import { guardPglite } from "./guards.js";
-import { PostgresParticipant } from "./participant.js";
-import type { Answer } from "./session.js";
+import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../../api/participants.js";
+import { warnOfOptions } from "../../../validation/options.js";
+import type { Answer } from "../connection.js";
+import { PostgresDecider } from "../decider.js";
+import { PostgresParticipant } from "../participant.js";
+import { CallbackDatabase } from "./callback-transaction.js";
+import { guardPglite } from "./library-guards.js";
 
 /** A database or a transaction of PGlite. */
 type Runs = { exec(text: string): Promise<readonly object[]> };

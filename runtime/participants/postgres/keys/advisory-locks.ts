@@ -1,10 +1,10 @@
 /** The advisory locks by which commits of keys exclude each other in PostgreSQL. Processes of all releases take the same ones. */
 
-import { Hash } from "../../../actors/data/hash.js";
-import type { Locks } from "../database/key-tables.js";
-import { stateOf } from "./failures.js";
-import type { Database } from "./session.js";
-import { onPrimary } from "./statements.js";
+import { Hash } from "../../../../actors/data/hash.js";
+import type { Locks } from "../../database/key-tables.js";
+import type { Database } from "../connection.js";
+import { stateOf } from "../errors.js";
+import { onPrimary } from "../prepared-transactions.js";
 
 /** The first number of our advisory locks: on keys, and on the order of commits. */
 export const KEY_LOCKS = 0x61796b73;

@@ -1,9 +1,9 @@
 /** Finds what would make the key tables give wrong answers. */
 
-import { AyesError } from "../../api/errors.js";
-import { CHANGES_TABLE, KEYS_TABLE, unsupported } from "../database/key-tables.js";
-import { literalOf } from "./key-dialect.js";
-import type { Database } from "./session.js";
+import { AyesError } from "../../../api/errors.js";
+import { CHANGES_TABLE, KEYS_TABLE, unsupported } from "../../database/key-tables.js";
+import type { Database } from "../connection.js";
+import { literalOf } from "../dialect.js";
 
 /** Databases that speak the protocol of PostgreSQL, recognized by `version()`. */
 const LOOKALIKES = [

@@ -3,17 +3,17 @@
  * keeps the plans of a function. Numbers are added to where they are: nobody waits for their locks while a program computes.
  */
 
-import { Hash } from "../../../actors/data/hash.js";
-import type { AyesError } from "../../api/errors.js";
-import { refusal } from "../../encoding/user-keys.js";
-import { DECISIONS_TABLE } from "../database/decision-rows.js";
-import { CHANGES_TABLE, type Closing, KEYS_TABLE, keyIn, type WrittenKey } from "../database/key-tables.js";
-import { messageOf } from "./failures.js";
-import { escapeForeign, type Facts, literalOf, NOW, reserving, USES_SNAPSHOT } from "./key-dialect.js";
-import { KEY_LOCKS, ORDER_LOCKS } from "./key-locks.js";
-import { highestOf, numberAbove } from "./numbering.js";
-import type { Database } from "./session.js";
-import { FLUSHED } from "./statements.js";
+import { Hash } from "../../../../actors/data/hash.js";
+import type { AyesError } from "../../../api/errors.js";
+import { refusal } from "../../../encoding/user-keys.js";
+import { DECISIONS_TABLE } from "../../database/decision-rows.js";
+import { CHANGES_TABLE, type Closing, KEYS_TABLE, keyIn, type WrittenKey } from "../../database/key-tables.js";
+import type { Database } from "../connection.js";
+import { escapeForeign, type Facts, literalOf, NOW, reserving, USES_SNAPSHOT } from "../dialect.js";
+import { messageOf } from "../errors.js";
+import { FLUSHED } from "../prepared-transactions.js";
+import { KEY_LOCKS, ORDER_LOCKS } from "./advisory-locks.js";
+import { highestOf, numberAbove } from "./change-numbers.js";
 
 /** How the name begins. The rest is a hash of the text, because processes of several releases use one database. */
 export const FUNCTION_NAME = "ayes_write_";

@@ -1,8 +1,8 @@
 /** A connection to a file as a function gets it: it can neither end the transaction of all stores, nor close the connection. */
 
-import { Gate } from "../database/statement-gate.js";
-import type { SqliteDatabase } from "./drivers.js";
-import { isIdle } from "./file.js";
+import { Gate } from "../../database/statement-gate.js";
+import { isIdle } from "../connection.js";
+import type { SqliteDatabase } from "./opener.js";
 
 const IGNORED: readonly PropertyKey[] = ["close", Symbol.dispose];
 /** Methods that take a statement. */

@@ -3,8 +3,8 @@
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
-import { AyesError } from "../../api/errors.js";
-import { describe } from "../../support/json-shape.js";
+import { AyesError } from "../../../api/errors.js";
+import { describe } from "../../../support/json-shape.js";
 
 /** The methods that connections of `better-sqlite3` and `node:sqlite` have in common. */
 export type SqliteDatabase = {

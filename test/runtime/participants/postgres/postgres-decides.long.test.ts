@@ -12,7 +12,7 @@ import { until } from "../../../../cli/prove/torture/polling.js";
 import { type Decider, join, type LogEntry, type Participant, pglite, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { PostgresDecider } from "../../../../runtime/participants/postgres/decider.js";
-import { type Pool as AnyPool, PoolDatabase } from "../../../../runtime/participants/postgres/pool.js";
+import { type Pool as AnyPool, PoolDatabase } from "../../../../runtime/participants/postgres/drivers/pg-pool.js";
 import { NO_PGLITE, newPgliteFolder } from "../../../servers/pglite-folder.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { PlainStore } from "../memory-participant.js";
