@@ -18,7 +18,7 @@ import { isEtcd } from "./engines/etcd/client/address.js";
 import { connectLink } from "./engines/remote/engine.js";
 import { joinStores } from "./engines/sql/engine.js";
 import { withStores } from "./engines/with-participants.js";
-import { handOut } from "./transactions/abort-reporting.js";
+import { handOut } from "./transactions/public-store.js";
 import { warnOfOptions } from "./validation/options.js";
 
 // The one list of what the package exports.

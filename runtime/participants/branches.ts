@@ -14,7 +14,6 @@ import { namedError, withTotalWait } from "./error-labels.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./member.js";
 import type { AnyBranch } from "./method-names.js";
-import { votingOf } from "./participant-vote.js";
 import { traced } from "./traced-branch.js";
 import {
   commitTogether,
@@ -26,7 +25,8 @@ import {
   type KeyCommit,
   refusalOf,
   type Voter,
-} from "./voting.js";
+} from "./two-phase-commit.js";
+import { votingOf } from "./voter.js";
 
 /** Has each statement see what was committed before it: keys are checked under their locks. */
 const LATEST = "read committed";

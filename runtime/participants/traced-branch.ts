@@ -1,7 +1,7 @@
 /** Notes what a store is asked and answers, for the trace of its transaction. */
 
 import type { StoreStep } from "../api/decisions.js";
-import type { Voting } from "./voting.js";
+import type { Voting } from "./two-phase-commit.js";
 
 /** The same branch, whose steps are noted as they happen. */
 export function traced(branch: Voting, store: string, note: (step: StoreStep) => void): Voting {

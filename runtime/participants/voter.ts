@@ -3,7 +3,7 @@
 import { AyesError } from "../api/errors.js";
 import type { KeyBranch } from "./database/key-tables.js";
 import { type AnyBranch, prepareBranch } from "./method-names.js";
-import type { KeyCommit, Voting } from "./voting.js";
+import type { KeyCommit, Voting } from "./two-phase-commit.js";
 
 /** `keys` returns the keys that this participant has to write, which are known only when the function has ended. */
 export function votingOf(branch: AnyBranch<unknown>, keys: () => KeyCommit | undefined): Voting {

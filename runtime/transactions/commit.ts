@@ -2,13 +2,13 @@
 
 import type { Check, Operation, Result } from "../api/operations.js";
 import type { FunctionOptions } from "../api/transactions.js";
-import { ClusterPart } from "../engines/commit/cluster-part.js";
+import { ClusterPart } from "../engines/commit/engine-part.js";
 import { persist } from "../engines/retries.js";
 import type { StoreService } from "../participants/coordinator.js";
-import type { Ended, KeyCommit, Send } from "../participants/voting.js";
+import type { Ended, KeyCommit, Send } from "../participants/two-phase-commit.js";
 import { compact } from "../support/defined-properties.js";
 import type { Attempt } from "./attempt.js";
-import type { Promised } from "./parties.js";
+import type { Promised } from "./enlisted.js";
 import type { Shared } from "./retry-loop.js";
 
 export class OwnCommit {

@@ -11,7 +11,13 @@ import { Branches } from "../participants/branches.js";
 import type { StoreService } from "../participants/coordinator.js";
 import type { KeyBranch } from "../participants/database/key-tables.js";
 import { FolderStagings, type Moving } from "../participants/folder/staging.js";
-import { commitTogether, type DecidedAt, type Ended, type KeyCommit, type Send } from "../participants/voting.js";
+import {
+  commitTogether,
+  type DecidedAt,
+  type Ended,
+  type KeyCommit,
+  type Send,
+} from "../participants/two-phase-commit.js";
 import type { OwnCommit } from "./commit.js";
 import { FolderDrafts } from "./files/folder-drafts.js";
 

@@ -14,7 +14,7 @@ import { shownKey } from "../encoding/user-keys.js";
 import { flawOf, mayPass, retryBackoffMs } from "../engines/retries.js";
 import type { KeyBranch } from "../participants/database/key-tables.js";
 import { isReadOnly } from "../participants/read-only.js";
-import type { KeyCommit } from "../participants/voting.js";
+import type { KeyCommit } from "../participants/two-phase-commit.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { checkNode } from "../validation/requests.js";
@@ -23,9 +23,9 @@ import { Attempt } from "./attempt.js";
 import { OwnCommit } from "./commit.js";
 import { TurnTaking } from "./contention/turn-taking.js";
 import { Deadline } from "./deadline.js";
+import { type AttemptParties, type Invited, Parties } from "./enlisted.js";
 import { Stagings } from "./files/transaction-files.js";
 import { requireOutside, Scope } from "./nesting.js";
-import { type AttemptParties, type Invited, Parties } from "./parties.js";
 import { NOTHING, type Wanted } from "./read-set.js";
 
 /** The calls of a cluster that transaction functions are made of. */

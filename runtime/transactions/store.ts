@@ -50,7 +50,7 @@ import { checkWatcher } from "../validation/watches.js";
 import { clear } from "./clear.js";
 import { ClusterCollection } from "./collections.js";
 import { ClusterFiles } from "./files/files.js";
-import { Answers } from "./idempotency.js";
+import { Answers } from "./idempotent-functions.js";
 import { requireOutside } from "./nesting.js";
 import { runFunction } from "./retry-loop.js";
 import { entriesOf, isQuery, keysOf, pageOf, scanOfOneMoment } from "./scans.js";

@@ -2,7 +2,7 @@
 
 import type { Mutant } from "./mutants.js";
 
-const COMMIT = "runtime/participants/voting.js";
+const COMMIT = "runtime/participants/two-phase-commit.js";
 const DECISIONS = "runtime/engines/cluster/decisions/decision-log.js";
 const RECOVERY = "runtime/participants/recovery/recovery.js";
 const SERVICE = "runtime/participants/coordinator.js";

@@ -15,7 +15,7 @@ import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { Watching } from "../../api/watches.js";
 import { orEarlier } from "../../encoding/results.js";
 import { jobMetrics } from "../../jobs/metrics.js";
-import { withAnswer } from "../../transactions/idempotency.js";
+import { withAnswer } from "../../transactions/idempotent-functions.js";
 import { Verbs } from "../../transactions/store.js";
 import { checkForce, checkNode, checkReadOptions } from "../../validation/requests.js";
 import { checkId } from "../../validation/transactions.js";

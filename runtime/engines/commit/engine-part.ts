@@ -6,7 +6,7 @@ import { within } from "../../async/deadline.js";
 import { ofFreshId } from "../../encoding/results.js";
 import { unconfirmed } from "../../participants/branch-errors.js";
 import type { StoreService } from "../../participants/coordinator.js";
-import type { DecidedAt, Send } from "../../participants/voting.js";
+import type { DecidedAt, Send } from "../../participants/two-phase-commit.js";
 
 export type PartOptions = {
   service: StoreService;

@@ -13,7 +13,7 @@ import { readOf } from "../../encoding/results.js";
 import { StoreService } from "../../participants/coordinator.js";
 import { requireStores } from "../../participants/member.js";
 import { forgetRemovedStores } from "../../participants/removed-participants.js";
-import { withAnswer } from "../../transactions/idempotency.js";
+import { withAnswer } from "../../transactions/idempotent-functions.js";
 import { Verbs } from "../../transactions/store.js";
 import { checkSnapshot, snapshotOf } from "../../validation/reads.js";
 import { checkReadOptions } from "../../validation/requests.js";

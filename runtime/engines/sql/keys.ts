@@ -14,7 +14,7 @@ import type { StoreService } from "../../participants/coordinator.js";
 import { CHANGES_TABLE, type KeyBranch } from "../../participants/database/key-tables.js";
 import { namedError } from "../../participants/error-labels.js";
 import { isReadOnly, isStandby } from "../../participants/read-only.js";
-import type { DecidingCluster, KeyCommit } from "../../participants/voting.js";
+import type { DecidingCluster, KeyCommit } from "../../participants/two-phase-commit.js";
 import type { CheckedTransaction } from "../../validation/transactions.js";
 import type { CheckedChanges } from "../../validation/watches.js";
 import { retryBackoffMs } from "../retries.js";

@@ -18,7 +18,7 @@ import type { RowGround } from "../../../participants/folder/row.js";
 import { FolderStagings } from "../../../participants/folder/staging.js";
 import { requireEmptied } from "../../../participants/folder/vote.js";
 import type { KnownPromises } from "../../../participants/recovery/in-doubt-list.js";
-import { commitTogether, type Send, type Voter } from "../../../participants/voting.js";
+import { commitTogether, type Send, type Voter } from "../../../participants/two-phase-commit.js";
 import { describe } from "../../../support/json-shape.js";
 import { checkName } from "../../../validation/names.js";
 import { type CheckedTransaction, checkOptions } from "../../../validation/transactions.js";
