@@ -1,27 +1,19 @@
 /** Keys in etcd or in a database, for commands: opened by their URL, and with the calls of a cluster for the shell. */
 
-import { createRequire } from "node:module";
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import type { Cluster } from "./api/cluster/cluster.js";
 import type { ConnectOptions } from "./api/connect-options.js";
 import { AyesError } from "./api/errors.js";
-import type { Stores } from "./api/participants.js";
 import { handled } from "./async/handled-promises.js";
 import { type Method, partsFrom } from "./engines/calls/table.js";
 import { isEtcd } from "./engines/etcd/client/address.js";
 import type { EtcdStore } from "./engines/etcd/engine.js";
 import type { Group } from "./engines/sql/engine.js";
-import { type MysqlPool, mysql } from "./participants/mysql/index.js";
-import { postgres } from "./participants/postgres/index.js";
-import { sqlite } from "./participants/sqlite/index.js";
+import { databaseAt } from "./engines/urls.js";
 import { clusterOf } from "./transactions/store.js";
 
 export type PlainStore = EtcdStore | Group;
 type Certificates = Pick<ConnectOptions, "ca" | "cert" | "key">;
 type Own = Partial<Record<Method, (...asked: never[]) => Promise<unknown>>>;
-type Opened = { stores: Stores; end(): unknown };
-type Pool = { end(): unknown };
 
 /** Opens the keys at a URL. Certificates are for etcd: a database has its own settings in the URL. With `isLazy`, only a write creates anything. */
 export async function openStore(url: string, certificates: Certificates, isLazy = false): Promise<PlainStore> {
@@ -73,34 +65,4 @@ export async function openAsCluster(url: string, certificates: Certificates): Pr
     yield await refuse();
   }
   return clusterOf(parts, { observe: never, record: never, backup, close: () => store.close() });
-}
-
-async function databaseAt(url: string): Promise<Opened> {
-  const [, kind = "", path = ""] = /^(\w+):(?:\/\/)?(.*)$/.exec(url) ?? [];
-  if (kind === "sqlite") return { stores: { database: sqlite(path) }, end: () => undefined };
-  if (kind.startsWith("postgres")) {
-    const { Pool } = await driver<{ Pool: new (options: object) => Pool }>("pg");
-    const pool = new Pool({ connectionString: url });
-    return { stores: { database: postgres(pool as never) }, end: () => pool.end() };
-  }
-  const { createPool } = await driver<{ createPool(url: string): MysqlPool & Pool }>("mysql2/promise");
-  const pool = createPool(url.replace(/^mariadb:/, "mysql:"));
-  return { stores: { database: mysql(pool) }, end: () => pool.end() };
-}
-
-/** Loads the driver that the project in this folder has, else the one beside this package. */
-async function driver<Driver>(name: string): Promise<Driver> {
-  const found = await loaded(name);
-  const [pack = name] = name.split("/", 1);
-  if (!found) throw new AyesError("invalid", `the database driver ${pack} is not installed. Run: npm install ${pack}`);
-  return (found.default ?? found) as Driver;
-}
-
-async function loaded(name: string): Promise<{ default?: unknown } | undefined> {
-  try {
-    const path = createRequire(join(process.cwd(), "package.json")).resolve(name);
-    return await import(pathToFileURL(path).href);
-  } catch {
-    return import(name).catch(() => undefined);
-  }
 }

@@ -2,6 +2,7 @@
 
 import { AyesError, asAyesError, type Why } from "../api/errors.js";
 import { compact } from "../support/defined-properties.js";
+import { ADAPTERS } from "./built-in-adapters.js";
 import { factsOf, named, unavailable, withinText } from "./error-labels.js";
 
 export function noResponse(label: string, waitedMs: number): AyesError {
@@ -15,9 +16,8 @@ export function notBegun(label: string, error: unknown): Why {
   return { code: "store-away", detail: unavailable(label, factsOf(error)), ...compact({ next }) };
 }
 
-/** Recognizes the messages of pg, mysql2, mariadb and PGlite. */
 export function isPoolClosed(error: unknown): boolean {
-  return /calling end on the pool|pool is closed|PGlite is closed/i.test(asAyesError(error).message);
+  return ADAPTERS.poolClosed.some((message) => message.test(asAyesError(error).message));
 }
 
 export function poolClosed(label: string): AyesError {

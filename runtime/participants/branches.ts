@@ -9,7 +9,7 @@ import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import * as errors from "./branch-errors.js";
 import type { StoreService } from "./coordinator.js";
-import { type KeyBranch, tablesOf } from "./database/key-tables.js";
+import { type KeyBranch, tablesOf } from "./database/adapter.js";
 import { namedError, withTotalWait } from "./error-labels.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./member.js";

@@ -12,6 +12,7 @@ import { TIMED_OUT, within } from "../async/deadline.js";
 import { ageOf, newId, newUnusedId } from "../encoding/ids.js";
 import { KeyHomes } from "../engines/sql/key-database.js";
 import { describe } from "../support/json-shape.js";
+import { ADAPTERS } from "./built-in-adapters.js";
 import { clusterAt, OLDEST_S } from "./database/decision-rows.js";
 import { named, unavailable, withinText } from "./error-labels.js";
 import { Member } from "./member.js";
@@ -343,8 +344,7 @@ async function homeAmong(members: readonly Member[], isLazy = false): Promise<Me
   const home =
     members.find(({ decides, participant }) => decides ?? !participant) ?? members.find(({ decider }) => decider);
   if (!home) {
-    const next =
-      "add postgres(pool), mysql(pool), pglite(db) or sqlite(path), or use open({ stores }) so that a cluster decides";
+    const next = `add ${ADAPTERS.calls}, or use open({ stores }) so that a cluster decides`;
     throw new AyesError("invalid", "join() needs at least one database that can hold the decision log", { next });
   }
   if (isLazy) return home;

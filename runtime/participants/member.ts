@@ -6,6 +6,7 @@ import type { AnyParticipant, Decider, Finding, Stores } from "../api/participan
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { checkName } from "../validation/names.js";
+import { ADAPTERS } from "./built-in-adapters.js";
 import { MissingTable } from "./database/decision-rows.js";
 import { factsOf, named, namedError } from "./error-labels.js";
 import { canListPrepared } from "./method-names.js";
@@ -144,12 +145,12 @@ export class Member {
 /** Refuses a pool that was not wrapped, and all else that is no store. */
 export function requireStores(stores: Stores): void {
   if (typeof stores.begin === "function") {
-    throw new AyesError("invalid", "each database needs a name. Pass an object such as { db: postgres(pool) }");
+    throw new AyesError("invalid", `each database needs a name. Pass an object such as { db: ${ADAPTERS.example} }`);
   }
   for (const [name, store] of Object.entries(stores)) {
     const { begin, check } = Object(store) as Partial<Record<string, unknown>>;
     if (typeof begin !== "function" || typeof check !== "function") {
-      const detail = `${JSON.stringify(name)} is ${describe(store)}, not a database adapter. Wrap your pool or file with postgres(pool), mysql(pool), pglite(db) or sqlite(path)`;
+      const detail = `${JSON.stringify(name)} is ${describe(store)}, not a database adapter. Wrap your pool or file with ${ADAPTERS.calls}`;
       throw new AyesError("invalid", detail);
     }
     if ("decides" in store || canListPrepared(store)) continue;

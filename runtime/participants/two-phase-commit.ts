@@ -7,7 +7,7 @@ import { AyesError, asAyesError, type Why } from "../api/errors.js";
 import type { Operation, Result, TransactOptions } from "../api/operations.js";
 import type { CustomBranch, DecidingBranch, Ending } from "../api/participants.js";
 import { TIMED_OUT, within } from "../async/deadline.js";
-import type { KeyBranch } from "./database/key-tables.js";
+import type { KeyBranch } from "./database/adapter.js";
 import { named, namedError, withinText } from "./error-labels.js";
 import type { Vote } from "./method-names.js";
 

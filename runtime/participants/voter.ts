@@ -1,7 +1,7 @@
 /** The vote of a participant that may hold the keys of the transaction, and the end of its branch. */
 
 import { AyesError } from "../api/errors.js";
-import type { KeyBranch } from "./database/key-tables.js";
+import type { KeyBranch } from "./database/adapter.js";
 import { type AnyBranch, prepareBranch } from "./method-names.js";
 import type { KeyCommit, Voting } from "./two-phase-commit.js";
 

@@ -9,7 +9,7 @@ import type { JoinOptions } from "../api/participants.js";
 import { FolderService } from "../engines/cluster/folders/folder-service.js";
 import { Branches } from "../participants/branches.js";
 import type { StoreService } from "../participants/coordinator.js";
-import type { KeyBranch } from "../participants/database/key-tables.js";
+import type { KeyBranch } from "../participants/database/adapter.js";
 import { FolderStagings, type Moving } from "../participants/folder/staging.js";
 import {
   commitTogether,

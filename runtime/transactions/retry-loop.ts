@@ -12,7 +12,7 @@ import type { FunctionEnd, FunctionOptions, FunctionResult, TransactionFunction 
 import { CANCELLED, checkSignal, unlessAborted } from "../async/abort-signals.js";
 import { shownKey } from "../encoding/user-keys.js";
 import { flawOf, mayPass, retryBackoffMs } from "../engines/retries.js";
-import type { KeyBranch } from "../participants/database/key-tables.js";
+import type { KeyBranch } from "../participants/database/adapter.js";
 import { isReadOnly } from "../participants/read-only.js";
 import type { KeyCommit } from "../participants/two-phase-commit.js";
 import { compact } from "../support/defined-properties.js";

@@ -6,8 +6,8 @@
  * any length and any cause, and finding it out writes nothing.
  */
 
-import type { Run } from "../../participants/database/key-tables.js";
-import { type Ask, CHANGES_TABLE, KEPT_MS, type KeyTables, type Row } from "../../participants/database/key-tables.js";
+import type { Ask, KeyTables, Row, Run } from "../../participants/database/adapter.js";
+import { CHANGES_TABLE, KEPT_MS } from "../../participants/database/key-tables.js";
 import { type Moment, markOf } from "./positions.js";
 
 /** The most rows of the change feed that a read fetches to find its position. */

@@ -11,7 +11,7 @@ import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { readOf } from "../../encoding/results.js";
 import { StoreService } from "../../participants/coordinator.js";
-import type { KeyBranch } from "../../participants/database/key-tables.js";
+import type { KeyBranch } from "../../participants/database/adapter.js";
 import { requireStores } from "../../participants/member.js";
 import { withStoreDoubts } from "../../participants/recovery/in-doubt-list.js";
 import { forgetRemovedStores } from "../../participants/removed-participants.js";

@@ -2,7 +2,8 @@
 
 import type { Key } from "../../../actors/transaction.js";
 import { Rounds } from "../../async/background-loop.js";
-import { CHANGES_TABLE, KEPT_MS, KEYS_TABLE, type KeyTables, keyIn } from "../../participants/database/key-tables.js";
+import type { KeyTables } from "../../participants/database/adapter.js";
+import { CHANGES_TABLE, KEPT_MS, KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
 
 /** The most keys, and the most changes, that one statement deletes. */
 const KEYS_MOST = 100;

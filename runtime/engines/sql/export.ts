@@ -5,7 +5,8 @@ import type { Key as ShownKey } from "../../api/composite-keys.js";
 import type { Value } from "../../api/operations.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { decodeValue } from "../../encoding/values.js";
-import { KEYS_TABLE, type KeyBranch, type KeyTables, keyIn } from "../../participants/database/key-tables.js";
+import type { KeyBranch, KeyTables } from "../../participants/database/adapter.js";
+import { KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
 
 const PAGE = 32;
 

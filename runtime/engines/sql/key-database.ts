@@ -2,7 +2,8 @@
 
 import { AyesError } from "../../api/errors.js";
 import { within } from "../../async/deadline.js";
-import { type KeyTables, tablesOf } from "../../participants/database/key-tables.js";
+import { ADAPTERS } from "../../participants/built-in-adapters.js";
+import { type KeyTables, tablesOf } from "../../participants/database/adapter.js";
 import { namedError, unavailable } from "../../participants/error-labels.js";
 import type { Member } from "../../participants/member.js";
 import { CommitOrder } from "./commit-order.js";
@@ -77,7 +78,7 @@ export class KeyHomes {
     const keeping = (await this.#having()) ?? able.find(({ member }) => member === decider) ?? able[0];
     if (!keeping) {
       throw new AyesError("invalid", "none of the participants passed to join() can hold keys or jobs", {
-        next: "add postgres(pool), mysql(pool), pglite(db) or sqlite(path)",
+        next: `add ${ADAPTERS.calls}`,
       });
     }
     const { member, tables } = keeping;

@@ -3,7 +3,7 @@
  * be lost, so they look now and then in any case.
  */
 
-import type { KeyTables, Listening } from "../../participants/database/key-tables.js";
+import type { KeyTables, Listening } from "../../participants/database/adapter.js";
 
 /** How often to look when all is quiet: without news, and with them. */
 const LOOK_MS = 200;

@@ -7,7 +7,7 @@
 import { Hash } from "../../../actors/data/hash.js";
 import { AyesError } from "../../api/errors.js";
 import { positionIn, positionText } from "../../encoding/positions.js";
-import type { Run } from "../../participants/database/key-tables.js";
+import type { Run } from "../../participants/database/adapter.js";
 
 /** `beyond` is in ascending order. Without a `mark`, any transaction may have the number. */
 export type Moment = { number: number; beyond: readonly Run[]; mark?: string | undefined };

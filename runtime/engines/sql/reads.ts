@@ -6,14 +6,8 @@ import { pageOf } from "../../../actors/data/page.js";
 import type { Page } from "../../../actors/message.js";
 import type { Check, Entry, Key, KeyRange, Stored } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
-import {
-  type Ask,
-  type Dialect,
-  KEYS_TABLE,
-  type KeyTables,
-  keyIn,
-  type Row,
-} from "../../participants/database/key-tables.js";
+import type { Ask, Dialect, KeyTables, Row } from "../../participants/database/adapter.js";
+import { KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
 import type { CommitOrder } from "./commit-order.js";
 import type { Moment } from "./positions.js";
 import { SharedReads } from "./shared-reads.js";

@@ -9,15 +9,8 @@ import { addTo } from "../../../actors/data/value.js";
 import type { Check, ClientOperation, Key, Stored } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
 import { refusal, shownKey } from "../../encoding/user-keys.js";
-import {
-  CHANGES_TABLE,
-  KEYS_TABLE,
-  type KeyBranch,
-  type KeyTables,
-  keyIn,
-  type Locks,
-  type WrittenKey,
-} from "../../participants/database/key-tables.js";
+import type { KeyBranch, KeyTables, Locks, PacketLimit, WrittenKey } from "../../participants/database/adapter.js";
+import { CHANGES_TABLE, KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
 import type { KeyReader } from "./reads.js";
 
 /** Keys that a transaction locks one by one. One with more commits alone: locks take memory of the server. */
@@ -105,11 +98,11 @@ export class KeyWriter {
 
   #statements(txn: string, written: readonly WrittenKey[], locks: Locks | undefined): string[] {
     const place = this.#place;
-    const { dialect, mostBytes } = this.#tables;
+    const { dialect, packetLimit } = this.#tables;
     const change = dialect.insertChange(place + CHANGES_TABLE, txn, changesText(written));
     const taken = locks ? dialect.lock(locks, place) : [];
     const all = [...taken, ...this.#steps(place + KEYS_TABLE, txn, written), ...change];
-    requireRoom(all, mostBytes);
+    if (packetLimit) requireRoom(all, packetLimit);
     return all;
   }
 
@@ -135,12 +128,12 @@ export class KeyWriter {
 }
 
 /** Refuses what the database would take for a broken line. */
-function requireRoom(statements: readonly string[], mostBytes = Number.POSITIVE_INFINITY): void {
+function requireRoom(statements: readonly string[], limit: PacketLimit): void {
   const bytes = statements.reduce((sum, { length }) => sum + length, OTHER_BYTES);
-  if (bytes <= mostBytes) return;
-  const [needs, takes] = [bytes, mostBytes].map((size) => Math.ceil(size / 2 ** 20));
+  if (bytes <= limit.bytes) return;
+  const [needs, takes] = [bytes, limit.bytes].map((size) => Math.ceil(size / 2 ** 20));
   const detail = `the database accepts packets of up to ${takes} MiB, and this transaction needs ${needs} MiB`;
-  throw new AyesError("too-large", detail, { next: "raise max_allowed_packet, or write less in one transaction" });
+  throw new AyesError("too-large", detail, { next: `raise ${limit.setting}, or write less in one transaction` });
 }
 
 /** Throws for what needs nodes. */

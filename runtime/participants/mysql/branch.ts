@@ -1,8 +1,8 @@
 /** A branch in MariaDB or MySQL, which keeps its connection until it has ended. */
 
 import type { DatabaseBranch, Ending } from "../../api/participants.js";
+import type { KeyBranch, Row } from "../database/adapter.js";
 import type { NamedBranch } from "../database/branch-name.js";
-import type { KeyBranch, Row } from "../database/key-tables.js";
 import { deprecatedVote, type Vote } from "../method-names.js";
 import type { Connection } from "./connection.js";
 import { end, promise, rollBack } from "./prepared-transactions.js";

@@ -1,15 +1,8 @@
 /** MariaDB or MySQL as the database that decides for others: it commits its own work together with the outcome. */
 
 import { AyesError, type Why } from "../../api/errors.js";
-import type {
-  BranchOptions,
-  Decider,
-  DecidingBranch,
-  Decision,
-  Ending,
-  Finding,
-  Isolation,
-} from "../../api/participants.js";
+import type { BranchOptions, Decision, Ending, Finding, Isolation } from "../../api/participants.js";
+import type { DecidingAdapter } from "../database/adapter.js";
 import {
   DECISIONS_TABLE,
   decisionIn,
@@ -40,7 +33,7 @@ const KEY = /^[\w-]{1,64}$/;
 /** `table` with its database, since a function may use another one. */
 type Group = { scope: string; table: string };
 
-export class MysqlDecider implements Decider<object> {
+export class MysqlDecider implements DecidingAdapter<object> {
   readonly decides = true;
   readonly explain = (error: unknown): Why | undefined => this.keys.explain(error) ?? explain(error);
   readonly keys: MysqlKeys;
@@ -63,7 +56,7 @@ export class MysqlDecider implements Decider<object> {
     });
   }
 
-  async begin(txn: string, options: BranchOptions): Promise<DecidingBranch<object>> {
+  async begin(txn: string, options: BranchOptions): Promise<MysqlDecidingBranch> {
     const { table } = await this.#known();
     quoted(txn);
     return this.#server.open(options.deadlineMs, async (connection) => {

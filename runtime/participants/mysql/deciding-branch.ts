@@ -2,8 +2,8 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { BranchOptions, DecidingBranch, Ending } from "../../api/participants.js";
+import type { KeyBranch, Row } from "../database/adapter.js";
 import { committedText, OLDEST_S } from "../database/decision-rows.js";
-import type { KeyBranch, Row } from "../database/key-tables.js";
 import type { Connection } from "./connection.js";
 import { explain, isRefusal, numberOf, SERVER_ERRORS } from "./errors.js";
 import { beginPlain, commitPlain, requireNoCommit, rollBackPlain } from "./plain-transaction.js";

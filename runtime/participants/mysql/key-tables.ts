@@ -6,15 +6,8 @@
 import { Hash } from "../../../actors/data/hash.js";
 import { AyesError, type Why } from "../../api/errors.js";
 import { propertyOf } from "../../support/thrown-values.js";
-import type { Run } from "../database/key-tables.js";
-import {
-  CHANGES_TABLE,
-  type Dialect,
-  KEYS_TABLE,
-  type KeyTables,
-  type Row,
-  unsupported,
-} from "../database/key-tables.js";
+import type { Dialect, KeyTables, PacketLimit, Row, Run } from "../database/adapter.js";
+import { CHANGES_TABLE, KEYS_TABLE, unsupported } from "../database/key-tables.js";
 import { insert, plainText } from "../database/statements.js";
 import { reasonIn } from "../error-causes.js";
 import { type Connection, ON_PRIMARY, type Server } from "./connection.js";
@@ -84,10 +77,10 @@ const DIALECT: Dialect = {
 
 export class MysqlKeys implements KeyTables {
   readonly dialect: Dialect = DIALECT;
+  packetLimit: PacketLimit | undefined;
   readonly #server: Server;
   readonly #place: () => Promise<string>;
   #making: Promise<string> | undefined;
-  #mostBytes: number | undefined;
   #readsUncommitted = false;
   #refilling: Promise<void> | undefined;
   /** Why the rows of the locks could not be inserted again. */
@@ -168,10 +161,6 @@ export class MysqlKeys implements KeyTables {
     return DIALECT.create(`\`${String(row?.[0]).replaceAll("`", "``")}\`.`).join("; ");
   }
 
-  get mostBytes(): number | undefined {
-    return this.#mostBytes;
-  }
-
   async find(): Promise<string | undefined> {
     const rows = await this.ask([
       `select 1 as one from information_schema.tables where table_schema = database() and table_name = '${KEYS_TABLE}'`,
@@ -208,7 +197,8 @@ export class MysqlKeys implements KeyTables {
   async #readSettings(connection: Connection): Promise<void> {
     const names = "'max_allowed_packet', 'tx_isolation', 'transaction_isolation'";
     const settings = await connection.ask(`show session variables where variable_name in (${names})`);
-    this.#mostBytes = Number(settings.find(([name]) => name === "max_allowed_packet")?.[1]);
+    const setting = "max_allowed_packet";
+    this.packetLimit = { setting, bytes: Number(settings.find(([name]) => name === setting)?.[1]) };
     this.#readsUncommitted = settings.some(([, value]) => value === "READ-UNCOMMITTED");
   }
 }

@@ -1,15 +1,8 @@
 /** MariaDB or MySQL as a store that promises. */
 
 import type { Why } from "../../api/errors.js";
-import type {
-  BranchId,
-  BranchOptions,
-  DatabaseBranch,
-  DatabaseParticipant,
-  Ending,
-  Finding,
-  PreparedBranch,
-} from "../../api/participants.js";
+import type { BranchId, BranchOptions, Ending, Finding, PreparedBranch } from "../../api/participants.js";
+import type { PreparingAdapter } from "../database/adapter.js";
 import { MysqlBranch } from "./branch.js";
 import { findingsOf, RESETS } from "./check.js";
 import { ON_PRIMARY, type Server } from "./connection.js";
@@ -18,7 +11,7 @@ import { begin } from "./prepared-transactions.js";
 import { endPromise, promisesOf } from "./xa/recover.js";
 import { LostPromises } from "./xa/unlisted-transactions.js";
 
-export class MysqlParticipant implements DatabaseParticipant<object> {
+export class MysqlParticipant implements PreparingAdapter<object> {
   readonly explain = (error: unknown): Why | undefined => this.decider.explain(error);
   readonly decider: MysqlDecider;
   readonly #server: Server;
@@ -29,7 +22,7 @@ export class MysqlParticipant implements DatabaseParticipant<object> {
     this.decider = new MysqlDecider(server);
   }
 
-  begin(id: BranchId, options: BranchOptions): Promise<DatabaseBranch<object>> {
+  begin(id: BranchId, options: BranchOptions): Promise<MysqlBranch> {
     return this.#server.open(options.deadlineMs, async (connection) => {
       const named = { ...id, owner: connection.owner };
       await begin(connection, named, options);

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { BranchId, DatabaseBranch, Ending } from "../../api/participants.js";
-import type { Closing, KeyBranch, Row } from "../database/key-tables.js";
+import type { Closing, KeyBranch, Row } from "../database/adapter.js";
 import { deprecatedVote, type Vote } from "../method-names.js";
 import type { Session } from "./connection.js";
 import { isRefusal, requireIntact, stateOf } from "./errors.js";

@@ -3,7 +3,7 @@
 import { AyesError } from "../../api/errors.js";
 import type { BranchOptions } from "../../api/participants.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
-import type { Listening } from "../database/key-tables.js";
+import type { Listening } from "../database/adapter.js";
 import type { Gate } from "../database/statement-gate.js";
 import type { Settings } from "./prepared-transactions.js";
 

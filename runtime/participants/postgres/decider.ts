@@ -1,7 +1,8 @@
 /** PostgreSQL as the database that decides for others: it commits its own work together with the outcome. */
 
 import { AyesError, type Why } from "../../api/errors.js";
-import type { BranchOptions, Decider, DecidingBranch, Decision, Ending, Finding } from "../../api/participants.js";
+import type { BranchOptions, Decision, Ending, Finding } from "../../api/participants.js";
+import type { DecidingAdapter } from "../database/adapter.js";
 import {
   DECISIONS_TABLE,
   decisionIn,
@@ -35,7 +36,7 @@ const KEY = /^[\w-]{1,64}$/;
 /** The group that this database decides for. */
 type Group = { scope: string; table: string };
 
-export class PostgresDecider<Handle> implements Decider<Handle> {
+export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
   readonly decides = true;
   readonly explain = (error: unknown): Why | undefined => this.keys.explain(error) ?? explain(error);
   readonly keys: PostgresKeys;
@@ -62,7 +63,7 @@ export class PostgresDecider<Handle> implements Decider<Handle> {
     return table && this.#read(table, SCOPE_ROW);
   }
 
-  async begin(txn: string, options: BranchOptions): Promise<DecidingBranch<Handle>> {
+  async begin(txn: string, options: BranchOptions): Promise<PostgresDecidingBranch<Handle>> {
     const { table } = await this.#known();
     const { session } = await beginIn(this.#database, txn, { isLazy: true, ...options });
     const verdict = () => this.verdict(txn);

@@ -2,8 +2,8 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { DecidingBranch, Ending } from "../../api/participants.js";
+import type { Closing, KeyBranch, Row } from "../database/adapter.js";
 import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
-import type { Closing, KeyBranch, Row } from "../database/key-tables.js";
 import type { Answer, Session } from "./connection.js";
 import { explain, isRefusal, messageOf, requireIntact, stateOf } from "./errors.js";
 import { rowsOf } from "./key-tables.js";

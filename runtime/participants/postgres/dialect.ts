@@ -1,7 +1,8 @@
 /** The SQL for keys in PostgreSQL and PGlite. */
 
 import type { Key } from "../../../actors/transaction.js";
-import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type Snapshots } from "../database/key-tables.js";
+import type { Dialect, Snapshots } from "../database/adapter.js";
+import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
 import { insertOrReplace, plainText } from "../database/statements.js";
 import { lockAll } from "./keys/advisory-locks.js";
 import { highestOf, numberAbove } from "./keys/change-numbers.js";

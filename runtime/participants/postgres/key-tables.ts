@@ -2,15 +2,8 @@
 
 import { AyesError, type Why } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
-import {
-  CHANGES_TABLE,
-  type Dialect,
-  KEYS_TABLE,
-  type KeyTables,
-  type Listening,
-  type Row,
-  type WriteKeys,
-} from "../database/key-tables.js";
+import type { Dialect, KeyTables, Listening, Row, WriteKeys } from "../database/adapter.js";
+import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
 import { beginIn } from "./begin.js";
 import { isPglite } from "./check.js";
 import { type Answer, type Database, grantOn } from "./connection.js";

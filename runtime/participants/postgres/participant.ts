@@ -2,15 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError, type Why } from "../../api/errors.js";
-import type {
-  BranchId,
-  BranchOptions,
-  DatabaseBranch,
-  DatabaseParticipant,
-  Ending,
-  Finding,
-  PreparedBranch,
-} from "../../api/participants.js";
+import type { BranchId, BranchOptions, Ending, Finding, PreparedBranch } from "../../api/participants.js";
+import type { PreparingAdapter } from "../database/adapter.js";
 import { branchIn, type NamedBranch } from "../database/branch-name.js";
 import { beginIn } from "./begin.js";
 import { PostgresBranch } from "./branch.js";
@@ -28,7 +21,7 @@ const LEFT_BEHIND =
   "the database has an in-doubt prepared transaction, whose locks could block its single connection forever";
 const AFTER_RECOVERY = "try again when that transaction has been resolved (see `ayes doubt`)";
 
-export class PostgresParticipant<Handle> implements DatabaseParticipant<Handle> {
+export class PostgresParticipant<Handle> implements PreparingAdapter<Handle> {
   readonly explain = (error: unknown): Why | undefined => this.decider.explain(error);
   readonly decider: PostgresDecider<Handle>;
   readonly #database: Database<Handle>;
@@ -40,7 +33,7 @@ export class PostgresParticipant<Handle> implements DatabaseParticipant<Handle> 
     this.decider = new PostgresDecider(database);
   }
 
-  async begin(id: BranchId, options: BranchOptions): Promise<DatabaseBranch<Handle>> {
+  async begin(id: BranchId, options: BranchOptions): Promise<PostgresBranch<Handle>> {
     const { session, connection } = await beginIn(this.#database, id.txn, options);
     if (this.#database.isSingle && (await session.run(ANY_PROMISE)).rows.length > 0) {
       await session.rollback();

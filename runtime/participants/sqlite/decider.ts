@@ -1,7 +1,8 @@
 /** A file of SQLite as a database that decides: it commits its own work together with the outcome. */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchOptions, Decider, DecidingBranch, Decision, Ending, Finding } from "../../api/participants.js";
+import type { BranchOptions, Decision, Ending, Finding } from "../../api/participants.js";
+import type { DecidingAdapter } from "../database/adapter.js";
 import {
   abortedText,
   DECISIONS_TABLE,
@@ -21,7 +22,7 @@ const MAKE = `create table if not exists ${TABLE} (txn text primary key, said te
 
 type Row = { txn: string; said: string };
 
-export class SqliteDecider<Handle> implements Decider<Handle> {
+export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
   readonly decides = true;
   readonly explain: typeof explain = explain;
   readonly keys: SqliteKeys;
@@ -51,7 +52,7 @@ export class SqliteDecider<Handle> implements Decider<Handle> {
     return this.#file.read((db) => (db.prepare(made).all().length > 0 ? saidOf(db, SCOPE_ROW) : undefined));
   }
 
-  async begin(txn: string, { deadlineMs }: BranchOptions): Promise<DecidingBranch<Handle>> {
+  async begin(txn: string, { deadlineMs }: BranchOptions): Promise<SqliteDecidingBranch<Handle>> {
     await this.scope();
     const held = await this.#file.begin(deadlineMs);
     try {

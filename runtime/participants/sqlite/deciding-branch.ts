@@ -2,8 +2,8 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { DecidingBranch, Ending } from "../../api/participants.js";
+import type { KeyBranch, Row } from "../database/adapter.js";
 import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
-import type { KeyBranch, Row } from "../database/key-tables.js";
 import { type Held, rollBack } from "./connection.js";
 import { GuardedConnection } from "./drivers/guarded-connection.js";
 import { rowsOf } from "./key-tables.js";

@@ -1,6 +1,7 @@
 /** Keys in tables of a file of SQLite. Who writes has the lock of the file, so it needs no others, and its numbers have no gaps. */
 
-import { CHANGES_TABLE, type Dialect, KEYS_TABLE, type KeyTables, type Row } from "../database/key-tables.js";
+import type { Dialect, KeyTables, Row } from "../database/adapter.js";
+import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
 import { insert, insertOrReplace } from "../database/statements.js";
 import type { SqliteFile } from "./connection.js";
 import type { SqliteDatabase } from "./drivers/opener.js";

@@ -1,6 +1,6 @@
 /** Listens for notifications over one connection of a pool, however many instances of Ayes use that pool. */
 
-import type { Listening } from "../../database/key-tables.js";
+import type { Listening } from "../../database/adapter.js";
 
 /** Opens a connection that calls `hear` for each notification, and once more when the connection is lost. */
 type Open = (hear: () => void) => Promise<Listening>;

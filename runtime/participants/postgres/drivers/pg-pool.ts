@@ -1,7 +1,7 @@
 /** Pools of `pg`, and of all that have their shape: each transaction has a client of its own. */
 
 import { TIMED_OUT, within } from "../../../async/deadline.js";
-import type { Listening } from "../../database/key-tables.js";
+import type { Listening } from "../../database/adapter.js";
 import { isWaitedFor } from "../../database/pools.js";
 import { Gate } from "../../database/statement-gate.js";
 import { type Answer, answered, type BeginOptions, type Begun, type Database, type Session } from "../connection.js";

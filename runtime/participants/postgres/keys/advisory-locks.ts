@@ -1,7 +1,7 @@
 /** The advisory locks by which commits of keys exclude each other in PostgreSQL. Processes of all releases take the same ones. */
 
 import { Hash } from "../../../../actors/data/hash.js";
-import type { Locks } from "../../database/key-tables.js";
+import type { Locks } from "../../database/adapter.js";
 import type { Database } from "../connection.js";
 import { stateOf } from "../errors.js";
 import { onPrimary } from "../prepared-transactions.js";

@@ -6,8 +6,9 @@
 import { Hash } from "../../../../actors/data/hash.js";
 import type { AyesError } from "../../../api/errors.js";
 import { refusal } from "../../../encoding/user-keys.js";
+import type { Closing, WrittenKey } from "../../database/adapter.js";
 import { DECISIONS_TABLE } from "../../database/decision-rows.js";
-import { CHANGES_TABLE, type Closing, KEYS_TABLE, keyIn, type WrittenKey } from "../../database/key-tables.js";
+import { CHANGES_TABLE, KEYS_TABLE, keyIn } from "../../database/key-tables.js";
 import type { Database } from "../connection.js";
 import { escapeForeign, type Facts, literalOf, NOW, reserving, USES_SNAPSHOT } from "../dialect.js";
 import { messageOf } from "../errors.js";
