@@ -2,11 +2,15 @@
 
 export const TIMED_OUT = Symbol("timed out");
 
-/** Resolves like `work`, or with `TIMED_OUT` after `ms`. A response that arrived while the event loop was blocked still counts. */
-export function within<T>(ms: number, work: Promise<T>): Promise<T | typeof TIMED_OUT> {
+/**
+ * Resolves like `work`, or with `TIMED_OUT` after `ms`. A response that arrived while the event loop was blocked still counts.
+ * With `ref: false`, the wait does not keep the process alive.
+ */
+export function within<T>(ms: number, work: Promise<T>, options?: { ref: boolean }): Promise<T | typeof TIMED_OUT> {
   // A race of promises takes four times as long, and each commit waits for several things.
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => setImmediate(resolve, TIMED_OUT), ms);
+    const timer = setTimeout(() => setImmediate(resolve, TIMED_OUT), Math.max(0, ms));
+    if (options?.ref === false) timer.unref();
     const end = (settle: () => void) => {
       clearTimeout(timer);
       settle();
@@ -16,4 +20,11 @@ export function within<T>(ms: number, work: Promise<T>): Promise<T | typeof TIME
       (error: unknown) => end(() => reject(error)),
     );
   });
+}
+
+/** Like `within`, but rejects with the error that `timedOut` returns. */
+export async function withinOrThrow<T>(ms: number, work: Promise<T>, timedOut: () => Error): Promise<T> {
+  const value = await within(ms, work);
+  if (value === TIMED_OUT) throw timedOut();
+  return value;
 }
