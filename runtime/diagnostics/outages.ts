@@ -2,12 +2,12 @@
 
 import { type AyesError, asAyesError, causeOf } from "../api/errors.js";
 import type { Log } from "../api/log.js";
+import { type Backoff, backoffMs } from "../async/backoff.js";
 
 /** A failure that can pass by itself, such as a restart or a failover, is reported only after it has lasted this long. */
 const TRANSIENT_MS = 5000;
-const FIRST_BACKOFF_MS = 250;
-const MAX_TRANSIENT_BACKOFF_MS = 5000;
-const MAX_REFUSED_BACKOFF_MS = 30_000;
+const TRANSIENT_BACKOFF: Backoff = { firstMs: 250, maxMs: 5000 };
+const REFUSED_BACKOFF: Backoff = { firstMs: 250, maxMs: 30_000 };
 
 /** Whether a request was refused for a reason that lasts until an administrator acts, such as a missing privilege. */
 export function isRefusal({ kind }: AyesError): boolean {
@@ -73,9 +73,8 @@ export class LoopHealth {
     if (isLasting && error.code !== "closed" && !this.#reported.has(error.code)) {
       this.#reported.set(error.code, this.#enter(error));
     }
-    const backoffMs = FIRST_BACKOFF_MS * 2 ** this.#failures;
     this.#failures += 1;
-    return Math.min(backoffMs, isRefused ? MAX_REFUSED_BACKOFF_MS : MAX_TRANSIENT_BACKOFF_MS);
+    return backoffMs(isRefused ? REFUSED_BACKOFF : TRANSIENT_BACKOFF, this.#failures);
   }
 
   /** Ends the outage for this loop, because a request has succeeded or the loop has stopped. */

@@ -3,13 +3,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError, asAyesError } from "../api/errors.js";
 import type { Store, StoreFunction } from "../api/store.js";
+import { type Backoff, backoffMs } from "../async/backoff.js";
 import { isRefusal, type LoopHealth } from "../diagnostics/outages.js";
 import { unicodeEscape } from "../diagnostics/warnings.js";
 import { truncate } from "../support/thrown-values.js";
+import { type RetryPolicy, retryAt } from "./retry-policy.js";
 import { leave, letGo, putBack, type Taken } from "./transitions.js";
-import type { Policy } from "./validation.js";
 
-const LONGEST_PAUSE_MS = 5000;
+const WRITE_BACKOFF: Backoff = { firstMs: 50, maxMs: 5000 };
 const PATIENCE_MS = 30_000;
 const REASON_CHARACTERS = 2000;
 const UNSTORABLE = "the database refused to store the text of the error; the worker has written it to stderr";
@@ -35,12 +36,12 @@ export function fail(
   store: Pick<Store, "transaction">,
   taken: Taken,
   reason: string,
-  { maxAttempts, pauseMs }: Pick<Policy, "maxAttempts" | "pauseMs">,
+  policy: RetryPolicy,
   how?: Retrying,
 ): Promise<{ dueAt: number | undefined } | "lost"> {
   const { queue, id, row } = taken;
   const delayedAt = Date.now();
-  const dueAt = row.attempt >= maxAttempts ? undefined : delayedAt + pauseMs(row.attempt);
+  const dueAt = retryAt(policy, row.attempt, delayedAt);
   const record = (error: string): Promise<{ dueAt: number | undefined } | "lost"> =>
     commit(store, async (t) => {
       if (!(await letGo(t, taken))) return "lost";
@@ -72,7 +73,8 @@ async function commit<T>(store: Pick<Store, "transaction">, work: StoreFunction<
  */
 async function settle<T>(write: () => Promise<T>, { health, patienceMs = PATIENCE_MS }: Retrying = {}): Promise<T> {
   const startedAt = performance.now();
-  for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+  for (let failures = 1; ; failures += 1) {
+    const delayMs = backoffMs(WRITE_BACKOFF, failures);
     try {
       const value = await write();
       health?.reset();
@@ -81,8 +83,8 @@ async function settle<T>(write: () => Promise<T>, { health, patienceMs = PATIENC
       const error = asAyesError(thrown);
       health?.failed(error, startedAt);
       const isFinal = error.kind === "request" || error.code === "closed";
-      if (isFinal || performance.now() + pauseMs >= startedAt + patienceMs) throw error;
+      if (isFinal || performance.now() + delayMs >= startedAt + patienceMs) throw error;
     }
-    await sleep(pauseMs);
+    await sleep(delayMs);
   }
 }

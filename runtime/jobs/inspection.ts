@@ -10,6 +10,7 @@ import type { Store, StoreFunction } from "../api/store.js";
 import { eachOf } from "../async/each-of.js";
 import { hiddenKey, hiddenParts } from "../encoding/hidden-keys.js";
 import { compact } from "../support/defined-properties.js";
+import { checkInteger } from "../validation/numbers.js";
 import { checkId } from "../validation/transactions.js";
 import {
   allOf,
@@ -24,7 +25,7 @@ import {
   waitingKey,
 } from "./rows.js";
 import { leave } from "./transitions.js";
-import { checkQueue, whole } from "./validation.js";
+import { checkQueue } from "./validation.js";
 
 export type QueueStatus = {
   queue: string;
@@ -95,7 +96,7 @@ async function countOf(store: Seen, prefix: string): Promise<number> {
 /** The jobs of a queue: failed ones, those that run, and those that wait, at most `limit` of each. */
 export async function jobsOf(store: Pick<Store, "snapshot">, queue: unknown, most: unknown): Promise<JobStatus[]> {
   const name = checkQueue(queue);
-  const limit = whole(most, "limit", 1, LIMITS.pageEntries);
+  const limit = checkInteger(most, "limit", 1, LIMITS.pageEntries);
   const scans = [...STATES, "line" as const].map((state) => ({ prefix: allOf(state, name), limit }));
   const [failed = [], running = [], waiting = [], behind = []] = (await store.snapshot({ scans })).pages.map(
     ({ entries }) => entries,

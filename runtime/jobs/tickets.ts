@@ -7,6 +7,7 @@ import { AyesError } from "../api/errors.js";
 import type { Value } from "../api/operations.js";
 import type { Store } from "../api/store.js";
 import { hiddenKey, hiddenParts } from "../encoding/hidden-keys.js";
+import { checkInteger } from "../validation/numbers.js";
 import { requireObject } from "../validation/transactions.js";
 import { TOGETHER } from "./batched-removal.js";
 import { fail, finish } from "./completion.js";
@@ -14,7 +15,7 @@ import { SIGN_MS } from "./heartbeat.js";
 import { Queue } from "./polling.js";
 import { allOf, type RunningRow, runningKey, signKey } from "./rows.js";
 import { dataOf, type Taken, take } from "./transitions.js";
-import { checkQueue, USUAL, whole } from "./validation.js";
+import { checkQueue, USUAL } from "./validation.js";
 
 export type TicketedJob = { ticket: string; id: string; attempt: number; data: Value };
 type Jobs = Pick<Store, "snapshot" | "read" | "get" | "scanAll" | "changes" | "transact" | "transaction">;
@@ -31,9 +32,9 @@ const FIELDS = ["queue", "limit", "deadlineMs", "waitMs"];
 export async function takeTickets(store: Jobs, asked: unknown, gone: AbortSignal): Promise<TicketedJob[]> {
   const record = requireObject(asked, "the body", FIELDS);
   const queue = checkQueue(record.queue);
-  const limit = whole(record.limit ?? 1, "limit", 1, TOGETHER);
-  const limitMs = whole(record.deadlineMs ?? USUAL.deadlineMs, "deadlineMs", 1, 24 * HOUR_MS);
-  const until = performance.now() + whole(record.waitMs ?? 0, "waitMs", 0, WAIT_MOST_MS);
+  const limit = checkInteger(record.limit ?? 1, "limit", 1, TOGETHER);
+  const limitMs = checkInteger(record.deadlineMs ?? USUAL.deadlineMs, "deadlineMs", 1, 24 * HOUR_MS);
+  const until = performance.now() + checkInteger(record.waitMs ?? 0, "waitMs", 0, WAIT_MOST_MS);
   for (;;) {
     const { position } = await store.changes();
     const overAt = await endOverdue(store, queue);
@@ -109,7 +110,7 @@ async function endOverdue(store: Jobs, queue: string): Promise<number> {
         row.program === undefined
           ? "the job did not finish before its lease expired"
           : "the worker crashed or stopped responding";
-      await fail(store, job, why, { ...USUAL, pauseMs: () => 0 });
+      await fail(store, job, why, { ...USUAL, backoffMs: () => 0 });
     }
   }
   return nextAt;

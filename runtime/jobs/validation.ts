@@ -5,17 +5,17 @@ import type { JobHandler, SendOptions } from "../api/jobs.js";
 import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { Store } from "../api/store.js";
-import { handled } from "../async/handled-promises.js";
 import { newId } from "../encoding/ids.js";
 import { decodeValue, encodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { checkName } from "../validation/names.js";
+import { checkInteger } from "../validation/numbers.js";
 import { checkId, requireFields, requireObject } from "../validation/transactions.js";
+import { checkBackoff, DEFAULT_RETRY_POLICY, type RetryPolicy } from "./retry-policy.js";
 import type { JobRow } from "./rows.js";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
-const HOUR_MS = 60 * 60 * 1000;
 /** No `Date` can show a later time. */
 const LAST_DATE = 8.64e15;
 
@@ -32,10 +32,10 @@ export type Sent = {
 /** Data of as many characters of JSON travel in the row of their job, which is written three times. */
 const LIGHT = 1000;
 
-export type Policy = { atOnce: number; deadlineMs: number; maxAttempts: number; pauseMs(attempt: number): number };
+export type Policy = RetryPolicy & { atOnce: number; deadlineMs: number };
 
 /** For workers that say nothing else. */
-export const USUAL: Policy = { atOnce: 10, deadlineMs: 10 * 60_000, maxAttempts: 20, pauseMs: growingPause };
+export const USUAL: Policy = { atOnce: 10, deadlineMs: 10 * 60_000, ...DEFAULT_RETRY_POLICY };
 
 export function checkQueue(queue: unknown): string {
   return checkName(queue, "queue");
@@ -83,9 +83,9 @@ function dueIn({ delayMs, at }: SendOptions, now: number): number | undefined {
   if (delayMs !== undefined && at !== undefined) {
     throw new AyesError("invalid", "the job has both delayMs and at. Use only one of them");
   }
-  if (delayMs !== undefined) return now + whole(delayMs, "delayMs", 0, LIMITS.ttlMs);
+  if (delayMs !== undefined) return now + checkInteger(delayMs, "delayMs", 0, LIMITS.ttlMs);
   if (at === undefined) return undefined;
-  return whole(at instanceof Date ? at.getTime() : at, "at", 0, LAST_DATE);
+  return checkInteger(at instanceof Date ? at.getTime() : at, "at", 0, LAST_DATE);
 }
 
 export function checkWork(
@@ -104,46 +104,19 @@ export function checkWork(
     concurrency = USUAL.atOnce,
     deadlineMs = USUAL.deadlineMs,
     maxAttempts = USUAL.maxAttempts,
-    backoffMs = USUAL.pauseMs,
+    backoffMs = USUAL.backoffMs,
   } = current;
   return {
     queue: checkQueue(queue),
     handler: handler as JobHandler<Value, Store["transaction"]>,
     policy: {
-      atOnce: atOnce === undefined ? whole(concurrency, "concurrency", 1, 1000) : whole(atOnce, "atOnce", 1, 1000),
-      deadlineMs: whole(deadlineMs, "deadlineMs", 1, DAY_MS),
-      maxAttempts: whole(maxAttempts, "maxAttempts", 1, 1_000_000),
-      pauseMs: pauseMs === undefined ? checkBackoff(backoffMs, "backoffMs") : checkBackoff(pauseMs, "pauseMs"),
+      atOnce:
+        atOnce === undefined
+          ? checkInteger(concurrency, "concurrency", 1, 1000)
+          : checkInteger(atOnce, "atOnce", 1, 1000),
+      deadlineMs: checkInteger(deadlineMs, "deadlineMs", 1, DAY_MS),
+      maxAttempts: checkInteger(maxAttempts, "maxAttempts", 1, 1_000_000),
+      backoffMs: pauseMs === undefined ? checkBackoff(backoffMs, "backoffMs") : checkBackoff(pauseMs, "pauseMs"),
     },
   };
-}
-
-function checkBackoff(backoff: unknown, name: string): Policy["pauseMs"] {
-  if (typeof backoff === "function") return checked(backoff as Policy["pauseMs"]);
-  const ms = whole(backoff, name, 0, LIMITS.ttlMs);
-  return () => ms;
-}
-
-/** A function that fails, or returns no time, must not keep a job from its next attempt. */
-function checked(pauseMs: (attempt: number) => number): (attempt: number) => number {
-  return (attempt) => {
-    try {
-      const ms: unknown = pauseMs(attempt);
-      // The rejection of an async function would otherwise end the process.
-      if (ms instanceof Promise) handled(ms);
-      return whole(Math.round(ms as number), "pauseMs", 0, LIMITS.ttlMs);
-    } catch {
-      return growingPause(attempt);
-    }
-  };
-}
-
-/** A little less or more each time, so that jobs which failed together do not come back together. */
-function growingPause(attempt: number): number {
-  return Math.round(Math.min(HOUR_MS, 1000 * 2 ** (attempt - 1)) * (0.9 + Math.random() / 5));
-}
-
-export function whole(value: unknown, name: string, least: number, most: number): number {
-  if (typeof value === "number" && Number.isInteger(value) && value >= least && value <= most) return value;
-  throw new AyesError("invalid", `${name} must be an integer from ${least} to ${most}, not ${describe(value)}`);
 }

@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { isErrorCode } from "../../api/error-codes.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
+import { type Backoff, backoffMs } from "../../async/backoff.js";
 import type { Method } from "../calls/table.js";
 import type { FrameReader } from "../transport/frames.js";
 import { type DialedLink, dial } from "./dial.js";
@@ -14,8 +15,7 @@ import { BACKLOG_BYTES, FAREWELL, isReply, type Reply, weigh, writeBatch } from 
  * disks.
  */
 const SLACK_MS = 5000;
-const FIRST_BACKOFF_MS = 50;
-const LAST_BACKOFF_MS = 2000;
+const BACKOFF: Backoff = { firstMs: 50, maxMs: 2000 };
 
 const LOST = new AyesError("gateway-lost", "the connection was lost");
 
@@ -47,7 +47,7 @@ export class LinkCalls {
   #nextId = 1;
   /** How long the coordinator waits between the phases. */
   #delayMs = 0;
-  #backoffMs = FIRST_BACKOFF_MS;
+  #reconnects = 0;
   /** Why there is no connection. */
   #whyAway = LOST;
   /** When data last arrived. */
@@ -145,7 +145,7 @@ export class LinkCalls {
   #adopt({ socket, delayMs, reader, early }: DialedLink): void {
     this.#socket = socket;
     this.#delayMs = delayMs;
-    this.#backoffMs = FIRST_BACKOFF_MS;
+    this.#reconnects = 0;
     this.#heardAt = performance.now();
     socket.setNoDelay(true);
     socket.on("drain", () => this.#flush());
@@ -199,9 +199,9 @@ export class LinkCalls {
 
   #reconnectLater(): void {
     if (this.#closed) return;
+    this.#reconnects += 1;
     // Chance keeps all clients of a server from coming back at once.
-    const delayMs = this.#backoffMs * (0.5 + Math.random() / 2);
-    this.#backoffMs = Math.min(this.#backoffMs * 2, LAST_BACKOFF_MS);
+    const delayMs = backoffMs(BACKOFF, this.#reconnects) * (0.5 + Math.random() / 2);
     // A program with nothing else to do may end: what waits for the connection has timers of its own.
     setTimeout(() => void this.#reconnect(), delayMs).unref();
   }

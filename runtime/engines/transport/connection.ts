@@ -12,6 +12,7 @@ import { type Fields, isNumber, isOne, isText, record } from "../../../actors/sh
 import type { Millis, NodeId } from "../../../actors/transaction.js";
 import type { MachineAddress } from "../../api/cluster/shape.js";
 import { AyesError } from "../../api/errors.js";
+import { type Backoff, backoffMs } from "../../async/backoff.js";
 import { messageOf } from "../../support/thrown-values.js";
 import { endpointOf } from "../../validation/machine-addresses.js";
 import type { Certificates } from "./certificates.js";
@@ -46,8 +47,7 @@ const TICK_MS = 1000;
 /** After so many ticks without a word a line is lost. Ticks are counted, so that a busy machine does not blame the other. */
 const QUIET_TICKS = 5;
 const ANSWER_WITHIN_MS = 5000;
-const FIRST_PAUSE_MS = 50;
-const LONGEST_PAUSE_MS = 1000;
+const BACKOFF: Backoff = { firstMs: 50, maxMs: 1000 };
 
 export type LineEvents = {
   hear(frame: unknown): void;
@@ -160,14 +160,14 @@ export async function dialPatiently(
   asked: Dialled | (() => Dialled),
   { signal, failed }: { signal: AbortSignal; failed(reason: string): void },
 ): Promise<Line> {
-  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+  for (let failures = 1; ; failures += 1) {
     const dialled = typeof asked === "function" ? asked() : asked;
     try {
       return await dialLine(dialled, signal);
     } catch (error) {
       signal.throwIfAborted();
       failed(`${dialled.greeting.target} cannot be reached at ${dialled.at}: ${reasonOf(error)}`);
-      await sleep(pauseMs, undefined, { signal });
+      await sleep(backoffMs(BACKOFF, failures), undefined, { signal });
     }
   }
 }

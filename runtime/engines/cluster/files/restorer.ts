@@ -8,6 +8,7 @@ import { type Digest, FILES, type FileRow, fileKey, pathIn } from "../../../../a
 import type { Key, NodeId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
 import type { ReadOptions, ScanQuery, Snapshot, SnapshotQuery } from "../../../api/reads.js";
+import { type Backoff, backoffMs } from "../../../async/backoff.js";
 import type { Host } from "../node/hosts/host.js";
 import type { Lack, LackPage } from "../node/node-contents.js";
 import type { Mender } from "./mender.js";
@@ -33,8 +34,7 @@ type First = { resolve(restored: Restored): void; reject(error: unknown): void }
 const ROWS = 100;
 const CALL_MS = 10_000;
 /** Between two passes over a node that may come to lack more. */
-const FIRST_PAUSE_MS = 100;
-const LAST_PAUSE_MS = 5000;
+const BACKOFF: Backoff = { firstMs: 100, maxMs: 5000 };
 
 export class Restorer {
   readonly #options: RestorerOptions;
@@ -95,7 +95,7 @@ export class Restorer {
 
   async #attend(node: NodeId, host: Host, first: First): Promise<void> {
     let contents = 0;
-    for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, LAST_PAUSE_MS)) {
+    for (let idlePasses = 1; ; idlePasses += 1) {
       // Asked before: of what it takes part in from then on it has the contents.
       const serves = await this.#serves(host);
       const pass = await this.#pass(node, host).catch((error: unknown) => {
@@ -104,12 +104,12 @@ export class Restorer {
       });
       if (pass && pass.contents > 0) {
         contents += pass.contents;
-        pause = FIRST_PAUSE_MS;
+        idlePasses = 1;
         continue;
       }
       if (pass) first.resolve({ contents, lost: pass.lost });
       if (pass && serves && pass.later === 0) return;
-      await sleep(pause, undefined, { signal: this.#closing.signal, ref: false });
+      await sleep(backoffMs(BACKOFF, idlePasses), undefined, { signal: this.#closing.signal, ref: false });
       if (this.#options.host(node) !== host) return;
     }
   }

@@ -2,6 +2,7 @@
 
 import type { Millis } from "../../../../actors/transaction.js";
 import { DAMAGES, type ErrorCode } from "../../../api/error-codes.js";
+import { type Backoff, backoffMs } from "../../../async/backoff.js";
 
 export type Death = {
   code: ErrorCode | undefined;
@@ -23,8 +24,7 @@ export type Fate =
 /** Restarts within `PERIOD_MS`; after more, the node is given up. */
 const LIMIT = 10;
 const PERIOD_MS = 10_000;
-const FIRST_BACKOFF_MS = 20;
-const LONGEST_BACKOFF_MS = 1000;
+const BACKOFF: Backoff = { firstMs: 20, maxMs: 1000 };
 
 /** Errors that a restart does not heal: a person has to look at the data of the node. */
 const HOPELESS: ReadonlySet<ErrorCode | undefined> = new Set([...DAMAGES, "other-version", "not-writable"]);
@@ -49,7 +49,6 @@ export function fateOf({ code, reason, wasUp, everUp, isElsewhere = false, hold,
     const often = `it failed ${history.length} times in ${Math.ceil(spanMs / 1000)} s. Last failure: ${reason}`;
     return { state: "gave-up", reason: often };
   }
-  const restartAfterMs = Math.min(FIRST_BACKOFF_MS * 2 ** (history.length - 1), LONGEST_BACKOFF_MS);
   // Killed from outside, it left its data as they were.
-  return { restartAfterMs, scrubbed: wasUp && code === undefined };
+  return { restartAfterMs: backoffMs(BACKOFF, history.length), scrubbed: wasUp && code === undefined };
 }

@@ -22,6 +22,7 @@ import type {
 import { AyesError } from "../../../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../../../api/limits.js";
 import type { Key, Result } from "../../../api/operations.js";
+import { type Backoff, backoffMs } from "../../../async/backoff.js";
 import { newId } from "../../../encoding/ids.js";
 import { shownWhy } from "../../../encoding/user-keys.js";
 import {
@@ -48,9 +49,8 @@ export type ConstraintsOptions = {
   run(transaction: Omit<CheckedTransaction, "id">): Promise<Result>;
 };
 
-/** Pauses between two tries of a change that lost a conflict: the first one and the longest. */
-const FIRST_PAUSE_MS = 1;
-const LAST_PAUSE_MS = 50;
+/** For a change that lost a conflict. */
+const BACKOFF: Backoff = { firstMs: 1, maxMs: 50 };
 
 export class Constraints implements Constraining {
   readonly #options: ConstraintsOptions;
@@ -121,12 +121,13 @@ export class Constraints implements Constraining {
   /** Tries again until the deadline, since a change loses against every write of the bound keys that came first. */
   async #change(operations: ClientOperation[], checks: Check[], asked: CheckedChange): Promise<Result> {
     const end = performance.now() + asked.deadlineMs;
-    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(pauseMs * 2, LAST_PAUSE_MS)) {
+    for (let failures = 1; ; failures += 1) {
       const deadlineMs = Math.max(1, Math.ceil(end - performance.now()));
       const result = await this.#options.run({ ...asked, deadlineMs, operations, checks });
       const isLost = result.outcome === "aborted" && result.why.code === "conflict";
-      if (!isLost || performance.now() + pauseMs >= end) return result;
-      await sleep(pauseMs * (0.5 + Math.random() / 2));
+      const delayMs = backoffMs(BACKOFF, failures);
+      if (!isLost || performance.now() + delayMs >= end) return result;
+      await sleep(delayMs * (0.5 + Math.random() / 2));
     }
   }
 }

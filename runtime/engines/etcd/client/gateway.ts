@@ -9,6 +9,7 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ConnectOptions, tlsIn } from "../../../api/connect-options.js";
 import { AyesError } from "../../../api/errors.js";
+import { type Backoff, backoffMs } from "../../../async/backoff.js";
 import type { EtcdAddress } from "./address.js";
 import { answerIn, type Failure, failureIn, lostAt } from "./failures.js";
 
@@ -28,10 +29,10 @@ export type AskOptions = {
 const WITHIN_MS = 5000;
 /** How long one member may take before the next one is asked; more with each round, since all may be slow. */
 const TRY_MS = 2000;
-/** The pause after the first round. Each one is twice as long, up to ten times this. */
-const PAUSE_MS = 50;
+/** After each round in which all members have failed. */
+const BACKOFF: Backoff = { firstMs: 50, maxMs: 500 };
 /** The least time for another try: an answer that comes too late would turn a refusal into a doubt. */
-const LEAST_MS = 2 * PAUSE_MS;
+const LEAST_MS = 2 * BACKOFF.firstMs;
 
 export class EtcdGateway {
   readonly #address: EtcdAddress;
@@ -109,7 +110,7 @@ export class EtcdGateway {
       if (!mayRepeat || restMs < 0) throw errorOf(failures, isRead);
       this.#leave(place);
       const isRound = failures.length % this.#address.members.length === 0;
-      if (isRound) await sleep(Math.min(PAUSE_MS * Math.min(2 ** (round - 1), 10), restMs));
+      if (isRound) await sleep(Math.min(backoffMs(BACKOFF, round), restMs));
     }
   }
 
