@@ -1,6 +1,7 @@
 /** Runs files of statements by several clients at once, each with a connection of its own: `ayes run --clients N`. */
 
 import { once } from "node:events";
+import { SingleFlight } from "../../runtime/async/single-flight.js";
 import { answerFacts, answerText, summaryText } from "../statements/answers.js";
 import { type Answer, deal, type Mistake, openStream, runClient, type Stream } from "../statements/client.js";
 import { jsonLine } from "../statements/json.js";
@@ -33,15 +34,11 @@ export async function runClients(place: string, files: readonly string[], flags:
   }
 }
 
-let drained: Promise<unknown> | undefined;
+const drained = new SingleFlight<unknown>();
 
 /** Writes to the standard output. A slow reader holds the clients up, so that memory does not fill. */
 async function write(text: string): Promise<void> {
-  if (process.stdout.write(text)) return;
-  drained ??= once(process.stdout, "drain").finally(() => {
-    drained = undefined;
-  });
-  await drained;
+  if (!process.stdout.write(text)) await drained.run(() => once(process.stdout, "drain"));
 }
 
 async function run(

@@ -1,9 +1,9 @@
 /** Plays one process of the playlist: a node of an up-set cluster under three-phase commit, in this process. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Message } from "../../actors/message.js";
 import type { Settings } from "../../actors/timeouts.js";
 import type { NodeId } from "../../actors/transaction.js";
+import { within } from "../../runtime/async/deadline.js";
 import { messageOf } from "../../runtime/support/thrown-values.js";
 import { Problem } from "../terminal/problem.js";
 import type { Flag } from "./command.js";
@@ -87,7 +87,7 @@ class Replica implements Player, Companion {
       throw new Problem(`port ${peerPorts + id} for the other processes ${why}`);
     }
     this.#leadership.begin();
-    await Promise.race([this.#leadership.known(), sleep(CATCH_UP_MS)]);
+    await within(CATCH_UP_MS, this.#leadership.known());
   }
 
   leader(): number | undefined {

@@ -2,6 +2,7 @@
 
 import type { MembershipStatus } from "../../actors/membership/view.js";
 import type { NodeId } from "../../actors/transaction.js";
+import { deferred } from "../../runtime/async/deferred.js";
 import type { PeerReport } from "./tcp.js";
 
 type LeadershipOptions = {
@@ -19,8 +20,7 @@ type LeadershipOptions = {
 export class Leadership {
   readonly #options: LeadershipOptions;
   readonly #up = new Set<NodeId>();
-  readonly #known: Promise<void>;
-  #isKnown: () => void = () => undefined;
+  readonly #known = deferred();
   #listener: () => void = () => undefined;
   /** The last one that was known. */
   #last: NodeId | undefined;
@@ -29,9 +29,6 @@ export class Leadership {
 
   constructor(options: LeadershipOptions) {
     this.#options = options;
-    this.#known = new Promise((resolve) => {
-      this.#isKnown = resolve;
-    });
   }
 
   /** Begins, once it is known which processes are up. */
@@ -42,7 +39,7 @@ export class Leadership {
 
   /** Resolves when there is a leader for the first time. */
   known(): Promise<void> {
-    return this.#known;
+    return this.#known.promise;
   }
 
   onLead(listener: () => void): void {
@@ -68,7 +65,7 @@ export class Leadership {
     if (serves) this.#speaks = false;
     const leader = this.#leads();
     if (leader === undefined) return;
-    this.#isKnown();
+    this.#known.resolve();
     if (leader === this.#last) return;
     this.#last = leader;
     if (leader !== self) return;

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { createServer, connect as dial, type Server, type Socket } from "node:net";
 import type { Envelope } from "../../actors/message.js";
 import type { Address } from "../../actors/transaction.js";
+import { deferred } from "../../runtime/async/deferred.js";
 import { isEnvelope } from "../../runtime/engines/cluster/node/transport/message-shape.js";
 import { encodeHello, type Hello, readHello } from "../../runtime/engines/cluster/node/transport/socket.js";
 import type { Deliver, Transport } from "../../runtime/engines/cluster/node/transport/transport.js";
@@ -82,8 +83,7 @@ export class TcpTransport implements Transport {
   readonly #peers: ReadonlyMap<Address, Peer>;
   readonly #sockets = new Set<Socket>();
   readonly #reasons = new Set<string>();
-  readonly #settled: Promise<void>;
-  #allSettled: () => void = () => undefined;
+  readonly #settled = deferred();
   #server: Server | undefined;
   #closed = false;
 
@@ -109,9 +109,6 @@ export class TcpTransport implements Transport {
         },
       ]),
     );
-    this.#settled = new Promise((resolve) => {
-      this.#allSettled = resolve;
-    });
   }
 
   /** Resolves once peers can dial this address, and begins to look for them. Rejects when the port is taken. */
@@ -126,7 +123,7 @@ export class TcpTransport implements Transport {
     const { self } = this.#options;
     server.listen(portOf(self, this.#options), hostOf(self, this.#options));
     await once(server, "listening");
-    if (this.#peers.size === 0) this.#allSettled();
+    if (this.#peers.size === 0) this.#settled.resolve();
     for (const peer of this.#peers.values()) this.#call(peer);
   }
 
@@ -135,7 +132,7 @@ export class TcpTransport implements Transport {
    * for others, of two that start at the same time at least one knows of the other by then.
    */
   settled(): Promise<void> {
-    return this.#settled;
+    return this.#settled.promise;
   }
 
   send(envelope: Envelope): void {
@@ -255,7 +252,7 @@ export class TcpTransport implements Transport {
 
   #settle(peer: Peer): void {
     peer.settled = true;
-    if ([...this.#peers.values()].every(({ settled }) => settled)) this.#allSettled();
+    if ([...this.#peers.values()].every(({ settled }) => settled)) this.#settled.resolve();
   }
 
   #hello(): Buffer {

@@ -3,6 +3,7 @@
 import type { AyesError } from "../../runtime/api/errors.js";
 import type { FileReading } from "../../runtime/api/files.js";
 import type { WatchOptions } from "../../runtime/api/watches.js";
+import { sleepUnlessAborted } from "../../runtime/async/wake-up.js";
 import { EXIT, exitCodeOf, type Failure, failureOf } from "../terminal/exit.js";
 import type { Typed } from "./failure.js";
 import { interruptionText } from "./families/watch.js";
@@ -131,7 +132,7 @@ export class Runner {
         const isAway = "code" in failure && failure.code === "no-cluster" && position !== since;
         if (!isAway && !signal.aborted) return this.#failed(failure, place);
       }
-      await pause(AGAIN_MS, signal);
+      await sleepUnlessAborted(AGAIN_MS, signal);
     }
     return EXIT.done;
   }
@@ -175,21 +176,8 @@ export class Runner {
     let code: number = EXIT.done;
     while (!signal.aborted) {
       code = await this.#one(statement, place);
-      await pause(everyMs, signal);
+      await sleepUnlessAborted(everyMs, signal);
     }
     return code;
   }
-}
-
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve();
-    const timer = setTimeout(done, ms);
-    signal.addEventListener("abort", done, { once: true });
-    function done(): void {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", done);
-      resolve();
-    }
-  });
 }

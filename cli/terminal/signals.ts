@@ -1,6 +1,6 @@
 /** Signals that end a command: the first asks it to stop cleanly, a second stops it at once. */
 
-import { setTimeout as sleep } from "node:timers/promises";
+import { sleepUnlessAborted } from "../../runtime/async/wake-up.js";
 
 const CODES = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
 type StopSignal = keyof typeof CODES;
@@ -52,7 +52,7 @@ export class Stopper {
   }
 
   /** Waits, but not longer than until a signal, which may have come before. */
-  async pause(ms: number): Promise<void> {
-    await sleep(ms, undefined, { signal: this.signal }).catch(() => undefined);
+  pause(ms: number): Promise<void> {
+    return sleepUnlessAborted(ms, this.signal);
   }
 }

@@ -5,6 +5,7 @@ import type { Job, JobHandler } from "../api/jobs.js";
 import type { Value } from "../api/operations.js";
 import type { Store, StoreFunction, StoreFunctionOptions } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
+import { withinOrThrow } from "../async/deadline.js";
 import type { LoopHealth } from "../diagnostics/outages.js";
 import { warn } from "../diagnostics/warnings.js";
 import { reportOf } from "../support/thrown-values.js";
@@ -84,25 +85,16 @@ export class RunningJob {
   /** Why the handler has not done its job. */
   async #flawOf(work: () => Promise<unknown>): Promise<string | undefined> {
     const { deadlineMs } = this.#policy;
-    let timer: NodeJS.Timeout | undefined;
-    const ending = new Promise((resolve, reject) => {
-      timer = setTimeout(() => {
-        const late = new AyesError(
-          "timeout",
-          `the job did not finish within ${deadlineMs} ms (the worker's deadlineMs)`,
-        );
-        reject(late);
-        this.#late.abort(late);
-      }, deadlineMs);
-      work().then(resolve, reject);
-    });
     try {
-      await ending;
+      await withinOrThrow(deadlineMs, work(), () => {
+        const detail = `the job did not finish within ${deadlineMs} ms (the worker's deadlineMs)`;
+        const late = new AyesError("timeout", detail);
+        this.#late.abort(late);
+        return late;
+      });
       return this.#own === "refused" ? UNFINISHED : undefined;
     } catch (error) {
       return reportOf(error);
-    } finally {
-      clearTimeout(timer);
     }
   }
 

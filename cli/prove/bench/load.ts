@@ -1,6 +1,7 @@
 /** Generates the load of a benchmark: many clients, each with one request under way. */
 
 import { createHistogram, performance, type RecordableHistogram } from "node:perf_hooks";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
 import type { Operation, Result, TransactOptions, Value } from "../../../runtime/api/operations.js";
@@ -130,7 +131,7 @@ class Client {
     } catch (error) {
       tape.fail();
       count(this.#tally.failedReads, asAyesError(error).code);
-      await pause(AFTER_ERROR_MS);
+      await sleep(AFTER_ERROR_MS);
     }
   }
 
@@ -150,7 +151,7 @@ class Client {
       const { code, definite } = asAyesError(error);
       tape.note(definite ? "aborted" : "unknown");
       count(definite ? this.#tally.aborted : this.#tally.unknown, code);
-      await pause(AFTER_ERROR_MS);
+      await sleep(AFTER_ERROR_MS);
     }
   }
 
@@ -219,8 +220,4 @@ function sinceMicros(start: number): number {
 /** Adds to a count by name. */
 export function count(counts: Record<string, number>, name: string, by = 1): void {
   counts[name] = (counts[name] ?? 0) + by;
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -1,5 +1,6 @@
 /** The state of a run while it goes on, for the screen and the report. */
 
+import { sleepUnlessAborted } from "../../../runtime/async/wake-up.js";
 import { Tally } from "./clerk.js";
 import type { FaultKind } from "./faults.js";
 
@@ -58,14 +59,6 @@ export class Board {
 
   /** Waits, but not once the run is to end. */
   rest(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const done = () => {
-        clearTimeout(timer);
-        this.#stopping.signal.removeEventListener("abort", done);
-        resolve();
-      };
-      const timer = setTimeout(done, this.#stopping.signal.aborted ? 0 : ms);
-      this.#stopping.signal.addEventListener("abort", done);
-    });
+    return sleepUnlessAborted(ms, this.#stopping.signal);
   }
 }

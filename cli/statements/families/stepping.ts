@@ -1,6 +1,7 @@
 /** `step`: a person takes the steps of the protocol, one by one. */
 
 import type { Held, HeldList, StepPlan } from "../../../runtime/api/cluster/stepping.js";
+import { TIMED_OUT, within } from "../../../runtime/async/deadline.js";
 import { harmlessTable } from "../../terminal/table.js";
 import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
 import { type Arguments, integerOf, textOf } from "../parsing/arguments.js";
@@ -91,8 +92,8 @@ export class Postponed {
 
   /** Resolves with the reply, or with a note that it comes later. */
   async first(answer: Promise<Reply>): Promise<Reply> {
-    const reply = await within(answer, AT_ONCE_MS);
-    if (reply) return reply;
+    const reply = await within(AT_ONCE_MS, answer);
+    if (reply !== TIMED_OUT) return reply;
     this.#open.add(answer);
     void answer.then((late) => {
       this.#open.delete(answer);
@@ -104,7 +105,7 @@ export class Postponed {
 
   /** Replies that have come since the last call. */
   async answers(): Promise<Reply[]> {
-    if (this.#open.size > 0 && this.#answers.length === 0) await within(Promise.race(this.#open), SOON_MS);
+    if (this.#open.size > 0 && this.#answers.length === 0) await within(SOON_MS, Promise.race(this.#open));
     const answers = this.#answers;
     this.#answers = [];
     return answers;
@@ -113,14 +114,6 @@ export class Postponed {
 
 async function answersOf(postponed: Postponed | undefined): Promise<Reply[]> {
   return (await postponed?.answers()) ?? [];
-}
-
-async function within<T>(work: Promise<T>, ms: number): Promise<T | undefined> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<undefined>((resolve) => {
-    timer = setTimeout(resolve, ms, undefined);
-  });
-  return Promise.race([work, late]).finally(() => clearTimeout(timer));
 }
 
 function heldText(view: View, { stepping, held, more }: HeldList): Shown {

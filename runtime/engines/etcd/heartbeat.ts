@@ -3,6 +3,7 @@
  * has its entry. So one that has slept for longer cannot commit, and what was ruled out may be forgotten with the entry.
  */
 
+import { SingleFlight } from "../../async/single-flight.js";
 import type { LoopHealth } from "../../diagnostics/outages.js";
 import { namedIds, newProgram, programIn } from "../../encoding/ids.js";
 import type { EtcdClient } from "./client/client.js";
@@ -28,7 +29,7 @@ export class Life {
   /** Transactions of which a request may still arrive, since its answer was lost. */
   readonly #late = new Set<string>();
   #timer: NodeJS.Timeout | undefined;
-  #renewing: Promise<void> | undefined;
+  readonly #renewing = new SingleFlight();
   #pulsedAt = 0;
   #isClosed = false;
 
@@ -85,7 +86,7 @@ export class Life {
   async end(): Promise<boolean> {
     this.#isClosed = true;
     clearTimeout(this.#timer);
-    await this.#renewing;
+    await this.#renewing.running;
     return revokeLease(this.#etcd, this.#lease).then(
       () => true,
       () => false,
@@ -110,10 +111,7 @@ export class Life {
 
   /** Says that this program is alive, under a new name if others could take it for dead. Never rejects. */
   renew(): Promise<void> {
-    this.#renewing ??= this.#renew().finally(() => {
-      this.#renewing = undefined;
-    });
-    return this.#renewing;
+    return this.#renewing.run(() => this.#renew());
   }
 
   async #renew(): Promise<void> {

@@ -3,6 +3,7 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AnyParticipant, BranchId, Ending, PreparedBranch } from "../../api/participants.js";
+import { within, withinOrThrow } from "../../async/deadline.js";
 import { newId } from "../../encoding/ids.js";
 import { type AnyBranch, listPrepared, prepareBranch } from "../method-names.js";
 import type { OpenedParticipant, ParticipantSetup, PreparedProcess } from "./contract.js";
@@ -37,9 +38,10 @@ export class Scene<Handle> {
   /** Runs a test in it. Rejects when it does not end. */
   async play(test: (scene: this) => Promise<void>): Promise<void> {
     try {
-      await within(this.patienceMs, test(this), () => `waiting for ${this.#step}`);
+      const timedOut = () => new Error(`timed out after ${this.patienceMs} ms waiting for ${this.#step}`);
+      await withinOrThrow(this.patienceMs, test(this), timedOut);
     } finally {
-      await within(this.patienceMs / 10, this.#clear(), () => "").catch(() => undefined);
+      await within(this.patienceMs / 10, this.#clear()).catch(() => undefined);
     }
   }
 
@@ -179,13 +181,4 @@ export class Scene<Handle> {
 
 export function newName(): string {
   return `entry-${newId().toLowerCase()}`;
-}
-
-async function within(ms: number, work: Promise<void>, says: () => string): Promise<void> {
-  const over = new AbortController();
-  const late = sleep(ms, undefined, { signal: over.signal }).then(
-    () => Promise.reject(new Error(`timed out after ${ms} ms ${says()}`)),
-    () => undefined,
-  );
-  await Promise.race([work, late]).finally(() => over.abort());
 }

@@ -19,6 +19,8 @@ import type { FolderStatus } from "../../api/folders.js";
 import type { Result } from "../../api/operations.js";
 import type { PreparedBranch } from "../../api/participants.js";
 import { Rounds } from "../../async/background-loop.js";
+import { type Deferred, deferred } from "../../async/deferred.js";
+import { SingleFlight } from "../../async/single-flight.js";
 import { timeOf } from "../../encoding/ids.js";
 import type { FolderDraft } from "./draft.js";
 import { dropIntent, type Intent, readIntent, undoable, writeIntent } from "./intent.js";
@@ -43,11 +45,11 @@ export class AttachedFolder {
   /** The version of the row; `null` without a row, undefined when it must be read first. */
   #version: string | null | undefined;
   /** The transaction that changes it. */
-  #holder: { txn: string; ended: Promise<void>; end(): void } | undefined;
+  #holder: { txn: string; ended: Deferred } | undefined;
   /** The promise whose end is not known or not carried out yet. */
   #promised: Intent | undefined;
   #loading: Promise<void> | undefined;
-  #settling: Promise<void> | undefined;
+  readonly #settling = new SingleFlight();
   #reason: string | undefined;
   /** Tries again while it is in doubt. */
   readonly #rounds = new Rounds(async () => {
@@ -86,7 +88,7 @@ export class AttachedFolder {
 
   /** Resolves with its version once no transaction is changing it. Rejects with `unavailable` when it cannot be used. */
   async ready(): Promise<string | null> {
-    while (this.#holder) await this.#holder.ended;
+    while (this.#holder) await this.#holder.ended.promise;
     await this.#load();
     if (this.#promised && !this.#holder) await this.#settle();
     if (this.#version === undefined) this.#version = await this.#row.version();
@@ -101,11 +103,7 @@ export class AttachedFolder {
     if (winner !== undefined) throw changedBy(this.name, winner);
     if (isRead) return examine(draft, await this.ready());
     if (this.#version === undefined) throw changedBy(this.name, null);
-    let end = () => {};
-    const ended = new Promise<void>((resolve) => {
-      end = resolve;
-    });
-    this.#holder = { txn, ended, end };
+    this.#holder = { txn, ended: deferred() };
     try {
       await this.#load();
       await examine(draft, this.#version);
@@ -134,7 +132,7 @@ export class AttachedFolder {
     if (outcome === "unknown") this.#retryLater(`the outcome of transaction ${txn} is not known yet`);
     else await this.#settle({ committed, version: committed ? txn : this.#version }).catch(() => undefined);
     if (!holder) return;
-    holder.end();
+    holder.ended.resolve();
     this.#holder = undefined;
   }
 
@@ -173,7 +171,7 @@ export class AttachedFolder {
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#rounds.close();
-    await this.#settling?.catch(() => undefined);
+    await this.#settling.running?.catch(() => undefined);
   }
 
   /** Checks each time that the folder is there; its promise is read once. */
@@ -206,15 +204,12 @@ export class AttachedFolder {
   }
 
   #settle(known?: Known): Promise<void> {
-    this.#settling ??= this.#carryOut(known)
-      .catch((error: unknown) => {
+    return this.#settling.run(() =>
+      this.#carryOut(known).catch((error: unknown) => {
         this.#retryLater(asAyesError(error).message);
         throw new AyesError("unavailable", `folder ${JSON.stringify(this.name)} is in doubt: ${this.#reason}`);
-      })
-      .finally(() => {
-        this.#settling = undefined;
-      });
-    return this.#settling;
+      }),
+    );
   }
 
   async #carryOut(known?: Known): Promise<void> {

@@ -9,6 +9,7 @@ import { AyesError } from "../../api/errors.js";
 import type { AnyParticipant, Decision, Ending, Judge, PreparedBranch } from "../../api/participants.js";
 import { Rounds } from "../../async/background-loop.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
+import { SingleFlight } from "../../async/single-flight.js";
 import { ageOf } from "../../encoding/ids.js";
 import { compact } from "../../support/defined-properties.js";
 import { clusterAt, positionIn, RULED_OUT_S } from "../database/decision-rows.js";
@@ -75,7 +76,7 @@ export class Recovery {
   readonly #rounds = new Rounds(() => this.look().then(() => LOOK_MS));
   /** When each promise that others may still end was first seen here. */
   #firstSeen = new Map<string, number>();
-  #looking: Promise<readonly StoreReport[]> | undefined;
+  readonly #looking = new SingleFlight<readonly StoreReport[]>();
   #lookedForRestsAt = Number.NEGATIVE_INFINITY;
   #reportedAt = Number.NEGATIVE_INFINITY;
   #hadNews = false;
@@ -102,10 +103,7 @@ export class Recovery {
 
   /** Looks at all stores, ends what can be ended, and reports the rest. Never rejects. */
   look(): Promise<readonly StoreReport[]> {
-    this.#looking ??= this.#look().finally(() => {
-      this.#looking = undefined;
-    });
-    return this.#looking;
+    return this.#looking.run(() => this.#look());
   }
 
   /** Has the next look take in, and report, what is seldom looked at. */
@@ -116,7 +114,7 @@ export class Recovery {
 
   /** Calls this once no look is under way. */
   whenIdle(then: () => void): void {
-    if (this.#looking) void this.#looking.then(then, then);
+    if (this.#looking.running) void this.#looking.running.then(then, then);
     else then();
   }
 
@@ -127,7 +125,7 @@ export class Recovery {
   async close(): Promise<string[]> {
     await within(
       CLOSING_MS,
-      this.#rounds.close().then(() => this.#looking),
+      this.#rounds.close().then(() => this.#looking.running),
     );
     const until = performance.now() + CLOSING_MS;
     for (;;) {

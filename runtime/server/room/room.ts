@@ -1,12 +1,13 @@
 /** The room: people who log in under their own names, talk, and decide together what the cluster commits. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { homeOf, type NodeId, type Outcome } from "../../../actors/transaction.js";
 import type { Cluster } from "../../api/cluster/cluster.js";
 import type { CrashPoint } from "../../api/cluster/crash-points.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
 import type { Status } from "../../api/operations.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
+import { Waiters } from "../../async/wake-up.js";
 import { newId } from "../../encoding/ids.js";
 import { Decision } from "./decision.js";
 import { checkChoice, checkMessage, checkName, checkPart, checkProposal, checkSeconds } from "./input.js";
@@ -41,7 +42,7 @@ export class Room {
   readonly #cluster: Cluster;
   readonly #options: RoomOptions;
   readonly #people: People;
-  readonly #waiting = new Set<() => void>();
+  readonly #waiters = new Waiters();
   #lines: Line[] = [];
   #count = 0;
   #revision = 0;
@@ -140,14 +141,14 @@ export class Room {
   async *news(seat: string, since: number, signal: AbortSignal): AsyncGenerator<News> {
     const person = this.#people.at(seat);
     const leave = this.#people.open(person);
-    signal.addEventListener("abort", () => this.#wake(), { once: true });
+    signal.addEventListener("abort", () => this.#waiters.wakeAll(), { once: true });
     try {
       for (let seen = since; !signal.aborted && this.#people.has(person); ) {
         const revision = this.#revision;
         const lines = this.#lines.filter(({ number }) => number > seen).filter((line) => isFor(line, person));
         seen = this.#count;
         yield { scene: this.#sceneFor(person), lines };
-        if (revision === this.#revision && !signal.aborted) await this.#change();
+        if (revision === this.#revision && !signal.aborted) await this.#waiters.wait();
       }
     } finally {
       leave();
@@ -167,8 +168,8 @@ export class Room {
 
   /** Waits for the end of the last transaction. Its people may know the outcome before their coordinator does. */
   async #settle(): Promise<void> {
-    const isSettled = this.#decision?.settled.then(() => true) ?? true;
-    if (await Promise.race([isSettled, sleep(SETTLING_MS, false, { ref: false })])) return this.#decision?.close();
+    const settled = await within(SETTLING_MS, this.#decision?.settled ?? Promise.resolve(), { ref: false });
+    if (settled !== TIMED_OUT) return this.#decision?.close();
     const detail = "the coordinator's node has not finished the previous vote yet";
     const next = "try again when the node is up";
     throw new AyesError("overloaded", detail, { next });
@@ -275,16 +276,7 @@ export class Room {
 
   #changed(): void {
     this.#revision += 1;
-    this.#wake();
-  }
-
-  #wake(): void {
-    for (const wake of this.#waiting) wake();
-    this.#waiting.clear();
-  }
-
-  #change(): Promise<void> {
-    return new Promise((resolve) => this.#waiting.add(resolve));
+    this.#waiters.wakeAll();
   }
 }
 

@@ -10,6 +10,7 @@ import { AyesError } from "../../../api/errors.js";
 import type { Log } from "../../../api/log.js";
 import type { Result } from "../../../api/operations.js";
 import { Rounds } from "../../../async/background-loop.js";
+import { within } from "../../../async/deadline.js";
 import { type LoopHealth, Outages } from "../../../diagnostics/outages.js";
 import type { ReadAnswer } from "../../../encoding/results.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
@@ -71,7 +72,8 @@ export class Expirer {
     this.#rounds.wake(PAUSE_MS);
     this.#watch = setInterval(() => this.#lookAtClock(), LOOK_AT_CLOCK_MS).unref();
     // Leave a failure to the first round: no replica may answer yet.
-    await Promise.race([this.#find().catch(() => undefined), sleep(FIRST_LOOK_MS, undefined, { ref: false })]);
+    const found = this.#find().catch(() => undefined);
+    await within(FIRST_LOOK_MS, found, { ref: false });
   }
 
   /** Turns times to live into instants, by the clock that also finds what is due: those of nodes may differ from it. */

@@ -7,6 +7,7 @@ import { createHash, type Hash } from "node:crypto";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { clearStaged } from "../../../../storage/contents/staging.js";
 import { AyesError } from "../../../api/errors.js";
+import { deferred } from "../../../async/deferred.js";
 import { CHUNK_BYTES } from "../../../encoding/file-contents.js";
 import type { Line } from "../../transport/connection.js";
 import { type Answer, type Ask, type ContentCalls, type Failure, isAsk } from "./content-line.js";
@@ -51,16 +52,14 @@ class Session {
   readonly #read = new Map<number, Reading>();
   readonly #answering = new Set<Promise<void>>();
   #count = 0;
-  #end: () => void = () => undefined;
+  readonly #end = deferred();
   #isOver = false;
 
   constructor(line: Line, keeper: FolderKeeper, begun: Promise<void>) {
     this.#line = line;
     this.#keeper = keeper;
     this.#begun = begun;
-    this.ended = new Promise<void>((resolve) => {
-      this.#end = resolve;
-    }).then(() => this.#clean());
+    this.ended = this.#end.promise.then(() => this.#clean());
   }
 
   hear(frame: unknown): void {
@@ -74,7 +73,7 @@ class Session {
   end(): void {
     this.#isOver = true;
     this.#line.end("a newer connection replaced this one");
-    this.#end();
+    this.#end.resolve();
   }
 
   async #answer({ ask, call, given }: Ask): Promise<void> {

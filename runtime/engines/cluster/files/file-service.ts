@@ -1,13 +1,13 @@
 /** The files of a cluster, in the program that has it open: uploads, readings, repairs and attached folders. */
 
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { contentIn, pathIn } from "../../../../actors/data/file.js";
 import type { Millis, NodeId, Operation } from "../../../../actors/transaction.js";
 import { clearStaged } from "../../../../storage/contents/staging.js";
 import type { FileTraffic } from "../../../api/files.js";
 import type { Log } from "../../../api/log.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../../api/reads.js";
+import { within } from "../../../async/deadline.js";
 import { Outages } from "../../../diagnostics/outages.js";
 import type { Distance } from "../node/hosts/distance.js";
 import type { Host } from "../node/hosts/host.js";
@@ -98,11 +98,11 @@ export class FileService {
    * Resolves when participants that are back have the contents of these operations. One that still lacks them votes no.
    * Undefined when there is nothing to wait for.
    */
-  spreadFor(operations: readonly Operation[], deadlineMs: Millis): Promise<void> | undefined {
+  spreadFor(operations: readonly Operation[], deadlineMs: Millis): Promise<unknown> | undefined {
     const names = (operation: Operation) =>
       operation.op === "put" && pathIn(operation.key) !== undefined && contentIn(operation.value) !== undefined;
     if (!this.#spreading || !operations.some(names)) return undefined;
-    return Promise.race([this.#spreading, sleep(deadlineMs, undefined, { ref: false })]);
+    return within(deadlineMs, this.#spreading, { ref: false });
   }
 
   #spread(): void {

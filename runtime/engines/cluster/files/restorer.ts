@@ -9,6 +9,8 @@ import type { Key, NodeId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
 import type { ReadOptions, ScanQuery, Snapshot, SnapshotQuery } from "../../../api/reads.js";
 import { type Backoff, backoffMs } from "../../../async/backoff.js";
+import { type Deferred, deferred } from "../../../async/deferred.js";
+import { handled } from "../../../async/handled-promises.js";
 import type { Host } from "../node/hosts/host.js";
 import type { Lack, LackPage } from "../node/node-contents.js";
 import type { Mender } from "./mender.js";
@@ -26,9 +28,6 @@ export type Restored = { contents: number; lost: string[] };
 
 /** One pass. `later` is what it will need, but not yet. */
 type Pass = Restored & { later: number };
-
-/** Hears when nothing more came of it. */
-type First = { resolve(restored: Restored): void; reject(error: unknown): void };
 
 /** Contents whose rows are read at once. */
 const ROWS = 100;
@@ -50,13 +49,8 @@ export class Restorer {
   attend(node: NodeId): void {
     const host = this.#options.host(node);
     if (!host || !this.#options.replicas.includes(node)) return;
-    let first: First = { resolve: () => undefined, reject: () => undefined };
-    const restored = new Promise<Restored>((resolve, reject) => {
-      first = { resolve, reject };
-    });
-    // `restored` rejects with a failure.
-    restored.catch(() => undefined);
-    this.#restored.set(node, restored);
+    const first = deferred<Restored>();
+    this.#restored.set(node, handled(first.promise));
     const attended = this.#attend(node, host, first).catch(first.reject);
     this.#attending.add(attended);
     void attended.then(() => this.#attending.delete(attended));
@@ -93,7 +87,7 @@ export class Restorer {
     await Promise.all(this.#attending);
   }
 
-  async #attend(node: NodeId, host: Host, first: First): Promise<void> {
+  async #attend(node: NodeId, host: Host, first: Deferred<Restored>): Promise<void> {
     let contents = 0;
     for (let idlePasses = 1; ; idlePasses += 1) {
       // Asked before: of what it takes part in from then on it has the contents.

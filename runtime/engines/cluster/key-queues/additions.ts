@@ -10,6 +10,7 @@
 import type { Begin } from "../../../../actors/message.js";
 import type { Key, Millis, TxnId } from "../../../../actors/transaction.js";
 import type { Result } from "../../../api/operations.js";
+import { deferred } from "../../../async/deferred.js";
 
 export type Asked = Pick<Begin, "txn" | "operations" | "deadlineMs" | "firstPhase">;
 /** How a transaction of several ended; undefined if it has to go again. */
@@ -86,10 +87,7 @@ export class AdditionLine<Of extends Asked> {
   }
 
   #enter(asked: Of): Promise<Result> {
-    let end: Entry<Of>["end"] = () => undefined;
-    const ending = new Promise<Result>((resolve) => {
-      end = resolve;
-    });
+    const { promise: ending, resolve: end } = deferred<Result>();
     const keys = new Set(asked.operations.map(({ key }) => key));
     const isFree = asked.operations.every(({ key }) => !this.#wanted.has(key));
     const entry = { asked, keys, since: this.#commits.now(), ending, end, isUnderWay: false, goesAlone: false };

@@ -18,6 +18,7 @@ import type { CrashPlan, CrashPoint } from "../../../api/cluster/crash-points.js
 import type { StepPlan } from "../../../api/cluster/stepping.js";
 import { AyesError } from "../../../api/errors.js";
 import type { NodeDetails } from "../../../api/operations.js";
+import { TIMED_OUT, within } from "../../../async/deadline.js";
 import type { ContentStatus, LackPage } from "./node-contents.js";
 import type { Measured } from "./node-meter.js";
 import { excuseOf, type FlushSignReader } from "./slow-disks.js";
@@ -127,17 +128,15 @@ export class RemoteControl {
    * Rejects with `unavailable` when the node ends first or does not answer in time. Without a deadline, a node with a
    * slow disk gets more time.
    */
-  call<T>(work: Call<T>, deadlineMs?: number): Promise<T> {
-    let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<never>((_, reject) => {
-      const giveUp = (patience: number) => {
-        const { excuse } = this;
-        if (excuse !== undefined && patience > 0) timer = setTimeout(giveUp, ANSWER_MS, patience - 1);
-        else reject(new AyesError("unavailable", `the node did not respond${excuse ? `: ${excuse}` : ""}`));
-      };
-      timer = setTimeout(giveUp, deadlineMs ?? ANSWER_MS, deadlineMs === undefined ? PATIENCE : 0);
-    });
-    return Promise.race([work(this.#remote), this.#exited, late]).finally(() => clearTimeout(timer));
+  async call<T>(work: Call<T>, deadlineMs?: number): Promise<T> {
+    const answering = Promise.race([work(this.#remote), this.#exited]);
+    for (let patience = deadlineMs === undefined ? PATIENCE : 0; ; patience -= 1) {
+      const answer = await within(deadlineMs ?? ANSWER_MS, answering);
+      if (answer !== TIMED_OUT) return answer;
+      const { excuse } = this;
+      if (excuse === undefined || patience === 0)
+        throw new AyesError("unavailable", `the node did not respond${excuse ? `: ${excuse}` : ""}`);
+    }
   }
 
   /** Passes a port on to the node; here it cannot be used any more. */

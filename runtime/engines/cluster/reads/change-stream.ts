@@ -13,6 +13,8 @@ import { COPIED } from "../../../../actors/positions.js";
 import type { Change, NodeId, Position } from "../../../../actors/transaction.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
+import { SingleFlight } from "../../../async/single-flight.js";
+import { Waiters } from "../../../async/wake-up.js";
 import type { FollowQuestion, Router, RouterOptions } from "../routing/router.js";
 
 const PATIENCE_MS = 5000;
@@ -23,10 +25,10 @@ const IDLE_MS = 10_000;
 export class ChangeStream {
   readonly #source: Source;
   #ring: RecentChanges | undefined;
-  #starting: Promise<void> | undefined;
+  readonly #starting = new SingleFlight();
   #askedAt = 0;
   /** Questions that wait for the next change. */
-  #waiting = new Set<() => void>();
+  #waiting = new Waiters();
   #closed = false;
   /** Questions to replicas that wait for changes. */
   asking = 0;
@@ -58,7 +60,7 @@ export class ChangeStream {
       const stretch = ring.after(position, prefix, limit);
       if (stretch.changes.length > 0 || rest <= 0) return stretch;
       position = stretch.upTo;
-      await this.#news(rest);
+      await this.#waiting.wait(rest);
     }
   }
 
@@ -66,18 +68,13 @@ export class ChangeStream {
   close(): void {
     this.#closed = true;
     this.#ring = undefined;
-    this.#wake();
+    this.#waiting.wakeAll();
   }
 
   /** The memory of the running stream. A new stream begins where a replica stands. */
   async #running(): Promise<RecentChanges> {
     this.#askedAt = performance.now();
-    if (!this.#ring && !this.#closed) {
-      this.#starting ??= this.#start().finally(() => {
-        this.#starting = undefined;
-      });
-      await this.#starting;
-    }
+    if (!this.#ring && !this.#closed) await this.#starting.run(() => this.#start());
     if (this.#closed || !this.#ring) throw new AyesError("closed");
     return this.#ring;
   }
@@ -102,24 +99,8 @@ export class ChangeStream {
       if (this.#waiting.size === 0 && performance.now() - this.#askedAt > IDLE_MS && this.#ring === ring) {
         this.#ring = undefined;
       }
-      this.#wake();
+      this.#waiting.wakeAll();
     }
-  }
-
-  #news(withinMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = () => {
-        clearTimeout(timer);
-        this.#waiting.delete(wake);
-        resolve();
-      };
-      const timer = setTimeout(wake, withinMs);
-      this.#waiting.add(wake);
-    });
-  }
-
-  #wake(): void {
-    for (const wake of [...this.#waiting]) wake();
   }
 }
 

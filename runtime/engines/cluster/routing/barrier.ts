@@ -1,6 +1,8 @@
 /** Makes transactions wait for a moment while the cluster changes its members. */
 
 import type { Millis } from "../../../../actors/transaction.js";
+import { TIMED_OUT, within } from "../../../async/deadline.js";
+import { deferred } from "../../../async/deferred.js";
 
 /** Transactions that may wait. More are refused at once. */
 const MOST = 10_000;
@@ -17,10 +19,8 @@ export class Barrier {
 
   /** Makes new transactions wait until the returned function is called. */
   shut(): () => void {
-    let open: () => void = () => undefined;
-    this.#shut = new Promise((resolve) => {
-      open = resolve;
-    });
+    const { promise, resolve: open } = deferred();
+    this.#shut = promise;
     return () => {
       this.#shut = undefined;
       open();
@@ -48,7 +48,7 @@ export class Barrier {
     this.#waiting += 1;
     try {
       while (this.#shut) {
-        if (!(await isIn(this.#shut, until - performance.now()))) return undefined;
+        if ((await within(until - performance.now(), this.#shut)) === TIMED_OUT) return undefined;
       }
     } finally {
       this.#waiting -= 1;
@@ -56,15 +56,4 @@ export class Barrier {
     this.#inside += 1;
     return Math.max(1, Math.round(until - performance.now()));
   }
-}
-
-/** Whether the barrier opens within this time. */
-async function isIn(opened: Promise<void>, withinMs: Millis): Promise<boolean> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<boolean>((resolve) => {
-    timer = setTimeout(() => resolve(false), Math.max(0, withinMs));
-  });
-  const found = await Promise.race([opened.then(() => true), late]);
-  clearTimeout(timer);
-  return found;
 }

@@ -10,6 +10,8 @@ import { type Counted, decisionAt } from "../../../../actors/two-phase/vote-coun
 import type { Claim } from "../../../api/decisions.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Ending } from "../../../api/participants.js";
+import { TIMED_OUT, within } from "../../../async/deadline.js";
+import { deferred } from "../../../async/deferred.js";
 import type { End } from "./vote-counter.js";
 
 /** `store`: its name in the program that has begun. */
@@ -88,16 +90,12 @@ export class StoreClaims {
   }
 
   /** STORE1. All replicas have promised it. Resolves with the decision of the store, if that comes in time. */
-  #hold(txn: TxnId, decider: string, position: Position, withinMs: Millis): Promise<Ending | undefined> {
-    return new Promise((resolve) => {
-      const late = setTimeout(() => resolve(undefined), withinMs).unref();
-      const end = (ending?: Ending) => {
-        clearTimeout(late);
-        resolve(ending);
-      };
-      this.#open.set(txn, { txn, ...placeOf(decider), dueAt: performance.now() + HELD_MS, position, end });
-      this.#requests.get(txn)?.answer(position);
-    });
+  async #hold(txn: TxnId, decider: string, position: Position, withinMs: Millis): Promise<Ending | undefined> {
+    const { promise, resolve: end } = deferred<Ending | undefined>();
+    this.#open.set(txn, { txn, ...placeOf(decider), dueAt: performance.now() + HELD_MS, position, end });
+    this.#requests.get(txn)?.answer(position);
+    const ending = await within(withinMs, promise, { ref: false });
+    return ending === TIMED_OUT ? undefined : ending;
   }
 
   /** Resolves with the position of its commit once the replicas have promised it, so that its store may commit. */
@@ -110,10 +108,7 @@ export class StoreClaims {
   }
 
   #request(txn: TxnId): Request {
-    let answer: Request["answer"] = () => undefined;
-    const promised = new Promise<Position | undefined>((resolve) => {
-      answer = resolve;
-    });
+    const { promise: promised, resolve: answer } = deferred<Position | undefined>();
     const request = this.#requests.get(txn) ?? { promised, answer, isBegun: false };
     this.#requests.set(txn, request);
     return request;
@@ -157,28 +152,26 @@ export class StoreClaims {
     const known = this.#settling.get(txn);
     if (known) return known.told;
     const silent = new Set(this.#options.replicas);
-    let end: Settling["end"] = () => undefined;
-    const told = new Promise<void>((resolve, reject) => {
-      let timer: NodeJS.Timeout | undefined;
-      end = (error) => {
-        clearTimeout(timer);
-        this.#settling.delete(txn);
-        if (error) reject(error);
-        else resolve();
-      };
-      const say = (tries: number) => {
-        if (tries > AGAIN_MOST)
-          return end(
-            new AyesError(
-              "unavailable",
-              `${[...silent].join(", ")} did not acknowledge the outcome of transaction ${txn}`,
-            ),
-          );
-        for (const node of silent) this.#options.tell(node, decide);
-        timer = setTimeout(say, AGAIN_MS, tries + 1).unref();
-      };
-      say(1);
-    });
+    const { promise: told, resolve, reject } = deferred();
+    let timer: NodeJS.Timeout | undefined;
+    const end = (error?: AyesError) => {
+      clearTimeout(timer);
+      this.#settling.delete(txn);
+      if (error) reject(error);
+      else resolve();
+    };
+    const say = (tries: number) => {
+      if (tries > AGAIN_MOST)
+        return end(
+          new AyesError(
+            "unavailable",
+            `${[...silent].join(", ")} did not acknowledge the outcome of transaction ${txn}`,
+          ),
+        );
+      for (const node of silent) this.#options.tell(node, decide);
+      timer = setTimeout(say, AGAIN_MS, tries + 1).unref();
+    };
+    say(1);
     this.#settling.set(txn, { silent, told, end });
     return told;
   }

@@ -3,8 +3,8 @@
 import type { IncomingMessage } from "node:http";
 import type { Interface } from "node:readline";
 import { createInterface } from "node:readline";
-import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../../api/errors.js";
+import { TIMED_OUT, within } from "../../../async/deadline.js";
 import type { EtcdClient } from "./client.js";
 import { answerIn } from "./failures.js";
 import type { EtcdEntry, WireEntry } from "./messages.js";
@@ -76,11 +76,9 @@ export class EventStream {
   }
 
   async #page(withinMs: number): Promise<WireEvents | undefined> {
-    const stop = new AbortController();
-    const late = sleep(Math.max(1, withinMs), undefined, { signal: stop.signal }).catch(() => undefined);
     this.#next ??= this.#iterator.next().catch(() => ENDED);
-    const line = await Promise.race([this.#next, late]).finally(() => stop.abort());
-    if (!line) return undefined;
+    const line = await within(withinMs, this.#next);
+    if (line === TIMED_OUT) return undefined;
     this.#next = undefined;
     const page = line.done ? undefined : answerIn<{ result: WireEvents }>(line.value);
     if (!page) throw new AyesError("unavailable", `etcd ended the watch: ${line.value ?? "the connection was lost"}`);

@@ -2,6 +2,7 @@
 
 import type { HttpBindings } from "@hono/node-server";
 import { AyesError } from "../../../api/errors.js";
+import { withinOrThrow } from "../../../async/deadline.js";
 import { HttpError } from "./answers.js";
 
 /** A client must send this much in each `patienceMs`. */
@@ -21,7 +22,7 @@ export async function* piecesOf(bindings: HttpBindings, patienceMs: number): Asy
   try {
     for (;;) {
       const began = performance.now();
-      const { done, value } = await within(next(), patienceMs - waited, () => tooSlow(patienceMs));
+      const { done, value } = await withinOrThrow(patienceMs - waited, next(), () => tooSlow(patienceMs));
       if (done) return;
       waited += performance.now() - began;
       received += value.length;
@@ -51,13 +52,6 @@ export function tooSlow(patienceMs: number): AyesError {
 /** Refuses a body whose connection has ended too early. */
 export function cutOff(): AyesError {
   return new AyesError("invalid", "the connection closed before the request body was complete");
-}
-
-export function within<T>(work: Promise<T>, ms: number, late: () => Error): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(late()), Math.max(0, ms));
-    work.then(resolve, reject).finally(() => clearTimeout(timer));
-  });
 }
 
 /** Each takes up to 5 MiB of memory. */

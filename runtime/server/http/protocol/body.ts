@@ -4,12 +4,13 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { HttpBindings } from "@hono/node-server";
 import { AyesError } from "../../../api/errors.js";
 import { inUnits } from "../../../api/limits.js";
+import { withinOrThrow } from "../../../async/deadline.js";
 import { decode } from "../../../encoding/text/decoding.js";
 import { parseJson as readJson } from "../../../encoding/text/json.js";
 import { Unreadable } from "../../../encoding/text/unreadable.js";
 import { GrowingBuffer } from "../../../support/growing-buffer.js";
 import { HttpError } from "./answers.js";
-import { cutOff, invite, tooSlow, within } from "./body-stream.js";
+import { cutOff, invite, tooSlow } from "./body-stream.js";
 import { patienceOf } from "./connection-limits.js";
 import { requireParsable } from "./costly-json.js";
 import { Share } from "./memory.js";
@@ -37,7 +38,7 @@ export async function readBody(bindings: HttpBindings, most: number): Promise<Bu
   }
   invite(bindings);
   const patienceMs = patienceOf(bindings.incoming.socket);
-  return within(gather(bindings, most), patienceMs, () => tooSlow(patienceMs));
+  return withinOrThrow(patienceMs, gather(bindings, most), () => tooSlow(patienceMs));
 }
 
 /** Refuses compressed bodies: a few bytes can stand for gigabytes. */

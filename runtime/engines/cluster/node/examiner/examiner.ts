@@ -7,6 +7,7 @@ import type { Copy } from "../../../../../storage/maintenance/copy.js";
 import type { StoreHistory, Wanted } from "../../../../../storage/maintenance/history.js";
 import type { Target } from "../../../../../storage/maintenance/snapshot.js";
 import { AyesError, asAyesError } from "../../../../api/errors.js";
+import { deferred } from "../../../../async/deferred.js";
 import { isDamageSignal, nodeEnvironment, programOf } from "../../../../support/entry-files.js";
 import { readEpochs, readShape } from "../../data-folder/cluster-file.js";
 import { type NodeSpec, targetOf } from "../node-spec.js";
@@ -63,28 +64,22 @@ function reasonOf(folder: string, code: number | null, signal: NodeJS.Signals | 
 }
 
 export class Examiner {
+  readonly #ready = deferred();
+  readonly #ended = deferred();
   /** Resolves when the process runs, or has ended. */
-  readonly ready: Promise<void>;
-  readonly ended: Promise<void>;
+  readonly ready: Promise<void> = this.#ready.promise;
+  readonly ended: Promise<void> = this.#ended.promise;
   readonly #channel: ExaminerChannel;
   #waiting: Waiting | undefined;
   #over: AyesError | undefined;
-  #begin: () => void = () => undefined;
-  #exit: () => void = () => undefined;
 
   constructor(start: StartExaminer = examineHere) {
-    this.ready = new Promise((resolve) => {
-      this.#begin = resolve;
-    });
-    this.ended = new Promise((resolve) => {
-      this.#exit = resolve;
-    });
     this.#channel = start({
       hear: (message) => this.#hear(message),
       fail: (error) => this.#end(error),
       exit: (error) => {
         this.#end(error);
-        this.#exit();
+        this.#ended.resolve();
       },
     });
   }
@@ -167,7 +162,7 @@ export class Examiner {
   }
 
   #hear(message: ExaminerMessage): void {
-    if ("ready" in message) return this.#begin();
+    if ("ready" in message) return this.#ready.resolve();
     const waiting = this.#waiting;
     if (!waiting) return;
     if ("progress" in message) return waiting.onProgress(message.progress);
@@ -178,7 +173,7 @@ export class Examiner {
 
   #end(error: AyesError): void {
     this.#over ??= error;
-    this.#begin();
+    this.#ready.resolve();
     this.#waiting?.reject(this.#over);
     this.#waiting = undefined;
   }

@@ -4,6 +4,8 @@ import type { JournalLine } from "../../../../api/cluster/journal.js";
 import type { StandpointEntry } from "../../../../api/cluster/recording.js";
 import type { ErrorCode } from "../../../../api/error-codes.js";
 import type { LogEntry } from "../../../../api/log.js";
+import { deferred } from "../../../../async/deferred.js";
+import { handled } from "../../../../async/handled-promises.js";
 import { shownText } from "../../../../encoding/user-keys.js";
 import type { RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
@@ -53,19 +55,15 @@ export const ROOMY = "--min-semi-space-size=8";
 
 /** Passes the notices of a node on as events, and keeps the reason that it gave before it ended. */
 export class NoticeBoard {
-  readonly exited: Promise<never>;
+  readonly #exited = deferred<never>();
+  readonly exited: Promise<never> = handled(this.#exited.promise);
   readonly #events: HostEvents;
-  #reject: (error: Error) => void = () => undefined;
   #failure: Exit | undefined;
   #ready = false;
   #over = false;
 
   constructor(events: HostEvents) {
     this.#events = events;
-    this.exited = new Promise((_, reject) => {
-      this.#reject = reject;
-    });
-    this.exited.catch(() => undefined);
   }
 
   take(notice: Notice): void {
@@ -91,7 +89,7 @@ export class NoticeBoard {
   exit(reason: string, error: Error): void {
     if (this.#over) return;
     this.#over = true;
-    this.#reject(error);
+    this.#exited.reject(error);
     this.#events.exit(this.#failure ?? { code: undefined, reason });
   }
 }
