@@ -16,6 +16,7 @@ import { shownKey } from "../encoding/user-keys.js";
 import { describe } from "../support/json-shape.js";
 import { checkSchema } from "./json-schema.js";
 import { checkPrefix } from "./keys.js";
+import { checkBytes, checkNumber } from "./numbers.js";
 import { checkDeadline, checkProtocol, requireKind, requireObject } from "./transactions.js";
 
 const FIELDS = Object.fromEntries(CONSTRAINT_KINDS.map((kind) => [kind, []])) as Record<Kind, []>;
@@ -105,12 +106,6 @@ const LIMITS: { [K in Kind]: (limit: unknown, name: string) => Limits[K] } = {
   shape: checkSchema,
 };
 
-function checkNumber(limit: unknown, name: string): number {
-  // Adding 0 turns -0 into 0.
-  if (typeof limit === "number" && Number.isFinite(limit)) return limit + 0;
-  throw new AyesError("invalid", `${name} must be a number, not ${describe(limit)}`);
-}
-
 function checkType(limit: unknown): ValueType {
   const type = VALUE_TYPES.find((known) => known === limit);
   if (type) return type;
@@ -120,9 +115,4 @@ function checkType(limit: unknown): ValueType {
 function checkTrue(limit: unknown, name: string): true {
   if (limit === true) return limit;
   throw new AyesError("invalid", `${name} must be true, not ${describe(limit)}. To turn it off, remove the constraint`);
-}
-
-function checkBytes(limit: unknown, name: string): number {
-  if (typeof limit === "number" && Number.isSafeInteger(limit) && limit >= 0) return limit;
-  throw new AyesError("invalid", `${name} must be an integer of at least 0, not ${describe(limit)}`);
 }

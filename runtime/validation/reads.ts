@@ -12,6 +12,7 @@ import { shownKey, shownRange } from "../encoding/user-keys.js";
 import { decodeValue } from "../encoding/values.js";
 import { describe } from "../support/json-shape.js";
 import { checkPrefix, checkReadableKey } from "./keys.js";
+import { checkInteger } from "./numbers.js";
 import { checkFlag } from "./requests.js";
 import { checkChecks, checkRange, requireObject } from "./transactions.js";
 
@@ -46,14 +47,9 @@ export function checkScan(query: unknown = {}, place = ""): RangeQuery {
       next: "give either a prefix, or start and end",
     });
   }
-  if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > LIMITS.pageEntries) {
-    throw new AyesError(
-      "invalid",
-      `${at}limit must be an integer from 1 to ${LIMITS.pageEntries}, not ${describe(limit)}`,
-    );
-  }
+  const entries = checkInteger(limit, `${at}limit`, 1, LIMITS.pageEntries);
   const bounds = prefix === undefined ? { start, end } : prefixRange(checkPrefix(prefix));
-  const checked = { range: checkRange(bounds, place), limit, reverse: checkFlag(reverse, `${at}reverse`) };
+  const checked = { range: checkRange(bounds, place), limit: entries, reverse: checkFlag(reverse, `${at}reverse`) };
   return checkFlag(values, `${at}values`) ? checked : { ...checked, bare: true };
 }
 

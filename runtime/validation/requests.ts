@@ -16,6 +16,7 @@ import type { StepPlan } from "../api/cluster/stepping.js";
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import { describe, isWellFormed } from "../support/json-shape.js";
+import { checkInteger } from "./numbers.js";
 import { checkDeadline, checkId, requireObject } from "./transactions.js";
 
 const CONSISTENCIES = ["linearizable", "committed"] as const satisfies readonly Consistency[];
@@ -46,7 +47,7 @@ export function checkNode(node: unknown, name = "the node"): string {
 
 /** Checks the limit on the entries of a page. */
 export function checkLimit(limit: unknown = DEFAULT_ENTRIES): number {
-  return checkCount(limit, LIMITS.pageEntries, "the limit");
+  return checkInteger(limit, "the limit", 1, LIMITS.pageEntries);
 }
 
 /** Checks the options of `repair`: whether it is forced. */
@@ -64,7 +65,7 @@ export function checkPlan(plan: unknown = {}): CrashPlan {
     ...(at !== undefined && { at: checkChoice(at, POINT_NAMES, "at") }),
     ...(targets !== undefined && { targets: checkTargets(targets) }),
     ...(txn !== undefined && { txn: checkId(txn, "txn") }),
-    ...(hit !== undefined && { hit: checkCount(hit, Number.MAX_SAFE_INTEGER, "hit") }),
+    ...(hit !== undefined && { hit: checkInteger(hit, "hit", 1, Number.MAX_SAFE_INTEGER) }),
     ...(restart !== undefined && { restart: checkFlag(restart, "restart") }),
   };
 }
@@ -134,11 +135,6 @@ function checkChoice<Name extends string>(value: unknown, known: readonly Name[]
   const choice = known.find((candidate) => candidate === value);
   if (choice !== undefined) return choice;
   throw new AyesError("invalid", `${name} must be one of ${known.join(", ")}, not ${describe(value)}`);
-}
-
-function checkCount(count: unknown, limit: number, name: string): number {
-  if (typeof count === "number" && Number.isInteger(count) && count >= 1 && count <= limit) return count;
-  throw new AyesError("invalid", `${name} must be an integer from 1 to ${limit}, not ${describe(count)}`);
 }
 
 /** True or false. */

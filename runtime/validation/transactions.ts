@@ -29,6 +29,7 @@ import {
 } from "./file-operations.js";
 import { checkBound, checkKey, checkReadableKey } from "./keys.js";
 import { checkName, ULID } from "./names.js";
+import { checkInteger } from "./numbers.js";
 
 const PROTOCOLS = ["2pc", "3pc"] as const satisfies readonly ProtocolName[];
 const OPERATION_FIELDS: Record<Operation["op"], readonly string[]> = {
@@ -222,21 +223,14 @@ function checkLife(record: Readonly<Record<string, unknown>>, name: string): { t
   if (ttlMs !== undefined && expiresAt !== undefined) {
     throw new AyesError("invalid", `${name} has both ttlMs and expiresAt. Use only one of them`);
   }
-  if (ttlMs !== undefined) return { ttlMs: checkMillis(ttlMs, `${name}.ttlMs`, LIMITS.ttlMs) };
+  if (ttlMs !== undefined) return { ttlMs: checkInteger(ttlMs, `${name}.ttlMs`, 1, LIMITS.ttlMs) };
   if (expiresAt === undefined) return {};
-  return { expiresAt: checkMillis(expiresAt, `${name}.expiresAt`, Number.MAX_SAFE_INTEGER) };
-}
-
-function checkMillis(ms: unknown, name: string, most: number): number {
-  if (typeof ms === "number" && Number.isInteger(ms) && ms >= 1 && ms <= most) return ms;
-  throw new AyesError("invalid", `${name} must be an integer from 1 to ${most}, not ${describe(ms)}`);
+  return { expiresAt: checkInteger(expiresAt, `${name}.expiresAt`, 1, Number.MAX_SAFE_INTEGER) };
 }
 
 /** Checks how long a call may wait, 1 to 600,000 ms, and fills in the default. */
 export function checkDeadline(ms: unknown): number {
-  if (ms === undefined) return DEFAULT_DEADLINE_MS;
-  if (typeof ms === "number" && Number.isInteger(ms) && ms >= 1 && ms <= LIMITS.deadlineMs) return ms;
-  throw new AyesError("invalid", `deadlineMs must be an integer from 1 to ${LIMITS.deadlineMs}, not ${describe(ms)}`);
+  return ms === undefined ? DEFAULT_DEADLINE_MS : checkInteger(ms, "deadlineMs", 1, LIMITS.deadlineMs);
 }
 
 /** Checks the name of a protocol. */

@@ -3,8 +3,8 @@
 import type { NodeId } from "../../actors/transaction.js";
 import type { Rule } from "../../actors/validator.js";
 import { AyesError } from "../api/errors.js";
-import { describe } from "../support/json-shape.js";
 import { checkText } from "./keys.js";
+import { checkBytes, checkNumber } from "./numbers.js";
 import { checkNode } from "./requests.js";
 import { requireFields, requireKind, requireObject } from "./transactions.js";
 
@@ -29,9 +29,9 @@ export function checkRule(rule: unknown): Rule {
   const { bytes, keys, least } = record;
   switch (name) {
     case "max-value-bytes":
-      return { rule: name, bytes: checkBytes(bytes) };
+      return { rule: name, bytes: checkBytes(bytes, "bytes") };
     case "minimum":
-      return { rule: name, keys: checkPattern(keys), least: checkLeast(least) };
+      return { rule: name, keys: checkPattern(keys), least: checkNumber(least, "least") };
     case "create-only":
     case "must-exist":
       return { rule: name, ...(keys !== undefined && { keys: checkPattern(keys) }) };
@@ -59,15 +59,4 @@ export function checkVoter(
 function checkPattern(keys: unknown): string {
   if (keys === "") throw new AyesError("invalid", "keys must not be empty");
   return checkText(keys, "keys");
-}
-
-function checkBytes(bytes: unknown): number {
-  if (typeof bytes === "number" && Number.isSafeInteger(bytes) && bytes >= 0) return bytes;
-  throw new AyesError("invalid", `bytes must be an integer of at least 0, not ${describe(bytes)}`);
-}
-
-function checkLeast(least: unknown): number {
-  // Adding 0 turns -0 into 0.
-  if (typeof least === "number" && Number.isFinite(least)) return least + 0;
-  throw new AyesError("invalid", `least must be a number, not ${describe(least)}`);
 }

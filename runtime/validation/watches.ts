@@ -5,6 +5,7 @@ import { LIMITS } from "../api/limits.js";
 import type { ChangesQuery, WatchOptions } from "../api/watches.js";
 import { describe } from "../support/json-shape.js";
 import { checkPrefix } from "./keys.js";
+import { checkInteger } from "./numbers.js";
 import { checkNode } from "./requests.js";
 import { checkDeadline, requireObject } from "./transactions.js";
 
@@ -22,9 +23,7 @@ export type WatchQuery = Omit<WatchOptions, "onInterruption">;
 export function checkChanges(query: unknown = {}): CheckedChanges {
   const record = requireObject(query, "the query", [...WATCH_FIELDS, "limit", "deadlineMs"]);
   const { limit = LIMIT_DEFAULT, deadlineMs, ...options } = record as ChangesQuery;
-  if (!Number.isInteger(limit) || limit < 1 || limit > LIMITS.changes) {
-    throw new AyesError("invalid", `limit must be an integer from 1 to ${LIMITS.changes}, not ${describe(limit)}`);
-  }
+  checkInteger(limit, "limit", 1, LIMITS.changes);
   return { ...checkWatch(options), limit, deadlineMs: checkDeadline(deadlineMs) };
 }
 

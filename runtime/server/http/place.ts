@@ -3,6 +3,7 @@
 import { AyesError } from "../../api/errors.js";
 import { describe } from "../../support/json-shape.js";
 import { isLoopback } from "../../support/loopback.js";
+import { checkInteger } from "../../validation/numbers.js";
 import { readTokens } from "../access/token-file.js";
 import { Certificate, type TlsFiles } from "./certificate.js";
 
@@ -22,9 +23,7 @@ export function checkPlace({ port, host = "127.0.0.1", tls }: Place, folder: str
   if (typeof host !== "string" || host === "") {
     throw new AyesError("invalid", `host must be an address of this computer, not ${describe(host)}`);
   }
-  if (typeof port !== "number" || !Number.isInteger(port) || port < 0 || port > 65_535) {
-    throw new AyesError("invalid", `port must be an integer from 0 to 65535, not ${describe(port)}`);
-  }
+  checkInteger(port, "port", 0, 65_535);
   const certificate = tls && new Certificate(tls);
   const provesClients = certificate?.isMutual === true || readTokens(folder).length > 0;
   if (!isLoopback(host)) requireSafe(host, certificate, provesClients, folder);

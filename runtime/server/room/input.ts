@@ -2,6 +2,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import { describe, isWellFormed } from "../../support/json-shape.js";
+import { checkInteger } from "../../validation/numbers.js";
 import type { Choice, Part } from "./scene.js";
 
 const NAME_CHARACTERS = 40;
@@ -43,10 +44,7 @@ export function checkProposal(given: unknown): string {
 }
 
 export function checkSeconds(seconds: unknown = 30): number {
-  if (typeof seconds === "number" && Number.isInteger(seconds) && seconds >= 1 && seconds <= SECONDS_MOST) {
-    return seconds;
-  }
-  throw new AyesError("invalid", `seconds must be an integer from 1 to ${SECONDS_MOST}, not ${describe(seconds)}`);
+  return checkInteger(seconds, "seconds", 1, SECONDS_MOST);
 }
 
 function checkText(text: unknown, what: string, most: number): string {

@@ -1,15 +1,14 @@
 /** Lists files: turns their rows into what programs see. */
 
 import { type FileRow, fileKey, pathIn } from "../../../actors/data/file.js";
-import { AyesError } from "../../api/errors.js";
 import type { FilePage, FileStat, ListFilesQuery } from "../../api/files.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../../api/limits.js";
 import type { Entry, ReadResult, ScanPage, ScanQuery } from "../../api/reads.js";
 import { statOf } from "../../encoding/file-contents.js";
 import { noFile } from "../../engines/cluster/files/open-files.js";
 import { compact } from "../../support/defined-properties.js";
-import { describe } from "../../support/json-shape.js";
 import { checkPath, checkPathPrefix, rangeOfFiles } from "../../validation/file-paths.js";
+import { checkInteger } from "../../validation/numbers.js";
 import { requireFields, requireObject } from "../../validation/transactions.js";
 
 /** Where a file is to be read, with its path in its proper form. */
@@ -27,10 +26,8 @@ export function statIn(path: string, { value, version }: Pick<ReadResult, "value
 export function scanFor(query: unknown = {}): ScanQuery {
   const record = requireObject(query, "the query");
   requireFields(record, ["prefix", "after", "limit"], "the query");
-  const { after, limit = DEFAULT_ENTRIES } = record;
-  if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > LIMITS.pageEntries) {
-    throw new AyesError("invalid", `limit must be an integer from 1 to ${LIMITS.pageEntries}, not ${describe(limit)}`);
-  }
+  const { after, limit: given = DEFAULT_ENTRIES } = record;
+  const limit = checkInteger(given, "limit", 1, LIMITS.pageEntries);
   const from = after === undefined ? undefined : checkPath(after, "after");
   return { ...rangeOfFiles(checkPathPrefix(record.prefix), from), limit };
 }

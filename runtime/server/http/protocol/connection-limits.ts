@@ -3,8 +3,7 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { AyesError } from "../../../api/errors.js";
-import { describe } from "../../../support/json-shape.js";
+import { checkInteger } from "../../../validation/numbers.js";
 import { requireFields, requireObject } from "../../../validation/transactions.js";
 
 export type Limits = {
@@ -36,11 +35,7 @@ export function checkLimits(limits: unknown = {}): Required<Limits> {
   requireFields(record, names, "limits");
   const checked = { ...DEFAULTS };
   for (const name of names) {
-    const limit = record[name] ?? DEFAULTS[name];
-    if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > MOST) {
-      throw new AyesError("invalid", `limits.${name} must be an integer from 1 to ${MOST}, not ${describe(limit)}`);
-    }
-    checked[name] = limit;
+    checked[name] = checkInteger(record[name] ?? DEFAULTS[name], `limits.${name}`, 1, MOST);
   }
   return { ...checked, connections: Math.min(checked.connections, connectionsMost(filesMost())) };
 }
