@@ -18,9 +18,6 @@ export function optional(shape: Shape): Shape {
   return (value) => value === undefined || shape(value);
 }
 
-/** True or absent. */
-export const isMark: Shape = (value) => value === undefined || value === true;
-
 export function listOf(shape: Shape): Shape {
   return (value) => {
     if (!Array.isArray(value)) return false;

@@ -173,10 +173,6 @@ export function isBound({ duty }: ProcessState): boolean {
   return duty.is === "forming" || (duty.is === "recovering" && duty.bond !== undefined);
 }
 
-export function isOpen(state: ProcessState): boolean {
-  return stage(state) === "open";
-}
-
 /** The answer for a client. An outcome leaves only when its record is on disk. */
 export function report(state: ProcessState, { address, request }: Client, refused?: Why): Outgoing {
   const { txn } = state;

@@ -2,6 +2,7 @@
 
 import { asAyesError, explain, sentences } from "../../runtime/api/errors.js";
 import type { Status } from "../../runtime/api/operations.js";
+import { plural } from "../../runtime/support/text.js";
 import { Connection } from "../statements/link.js";
 import type { Command } from "../terminal/command.js";
 import { connect } from "../terminal/engine.js";
@@ -53,7 +54,6 @@ async function greet(link: Connection, place: string): Promise<string> {
 export function nodesIn({ nodes, hosts, chaos }: Status): string {
   const coordinators = nodes.filter(({ role }) => role !== "replica").length;
   const replicas = nodes.filter(({ role }) => role !== "coordinator").length;
-  const plural = (count: number, name: string) => `${count} ${name}${count === 1 ? "" : "s"}`;
   const extra = chaos ? ", chaos allowed" : "";
   return `${plural(coordinators, "coordinator")} and ${plural(replicas, "replica")} in ${hosts}${extra}`;
 }

@@ -1,5 +1,6 @@
 /** Says in a sentence what happens in a moment of a film. */
 
+import { listed } from "../../runtime/support/text.js";
 import { CLIENT } from "./causality.js";
 import type { Break, Mark } from "./diagram.js";
 import { type Film, type Flight, isTaken } from "./film.js";
@@ -86,8 +87,4 @@ function said(verb: string, flights: readonly Flight[]): string[] {
 /** One gets, several get. */
 function inflected(said: string): string {
   return said.replace(/(^|, | and )(get|force|note|send)\b/g, "$1$2s");
-}
-
-function listed(parts: readonly string[]): string {
-  return parts.length < 2 ? parts.join("") : `${parts.slice(0, -1).join(", ")} and ${parts.at(-1)}`;
 }

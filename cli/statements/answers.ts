@@ -2,6 +2,7 @@
 
 import { explain } from "../../runtime/api/errors.js";
 import type { Key, Value } from "../../runtime/api/operations.js";
+import { plural } from "../../runtime/support/text.js";
 import type { Failure } from "../terminal/exit.js";
 import { harmless, paint, type View } from "../terminal/view.js";
 import type { Answer } from "./client.js";
@@ -111,7 +112,7 @@ function styleOf(outcome: string): "green" | "red" | "yellow" | "dim" {
 export function summaryText(view: View, summary: Summary): string {
   const { clients, files, statements, of, seconds, committed, reads, notFound } = summary;
   const left = of - statements;
-  const title = `${counted(clients, "client")}, ${counted(files, "file")}, ${counted(statements, "statement")}, ${seconds} s`;
+  const title = `${plural(clients, "client")}, ${plural(files, "file")}, ${plural(statements, "statement")}, ${seconds} s`;
   const parts = [
     `committed ${committed}`,
     ...(["aborted", "unknown", "errors"] as const).map((name) => `${name} ${byCode(summary[name])}`),
@@ -127,8 +128,4 @@ function byCode(counts: Record<string, number>): string {
   if (parts.length === 0) return "0";
   const total = Object.values(counts).reduce((sum, times) => sum + times, 0);
   return `${total} (${parts.join(", ")})`;
-}
-
-function counted(count: number, name: string): string {
-  return `${count} ${name}${count === 1 ? "" : "s"}`;
 }

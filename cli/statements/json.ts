@@ -1,14 +1,14 @@
 /** Values as JSON, on one line, with bytes as base64. */
 
 import type { Value } from "../../runtime/api/operations.js";
-import { escaped } from "../terminal/view.js";
+import { unicodeEscape } from "../../runtime/support/text.js";
 
 /** JSON leaves these as they are: control characters, line ends, and marks that turn the direction of a text. */
 const MEANT_FOR_TERMINALS = /[\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
 
 /** One line of JSON. */
 export function jsonLine(value: unknown): string {
-  return JSON.stringify(value, bytesAsBase64).replace(MEANT_FOR_TERMINALS, escaped);
+  return JSON.stringify(value, bytesAsBase64).replace(MEANT_FOR_TERMINALS, unicodeEscape);
 }
 
 export function valueFacts(value: Value): object {

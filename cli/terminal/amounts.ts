@@ -9,6 +9,6 @@ export function bytesText(bytes: number): string {
   return `${amount.toFixed(amount < 9.95 ? 1 : 0)} ${UNITS[unit]}`;
 }
 
-export function counted(count: number, name: string): string {
-  return `${count.toLocaleString("en-US")} ${name}${count === 1 ? "" : "s"}`;
+export function counted(count: number, name: string, ending = "s"): string {
+  return `${count.toLocaleString("en-US")} ${name}${count === 1 ? "" : ending}`;
 }

@@ -2,6 +2,7 @@
 
 import pino from "pino";
 import type { Log, LogEntry, LogLevel } from "../../runtime/api/log.js";
+import { unicodeEscape } from "../../runtime/support/text.js";
 import { paint, type View } from "./view.js";
 
 export type LogOptions = {
@@ -64,5 +65,5 @@ function wordOf(value: unknown): string {
 }
 
 function escaped(text: string): string {
-  return text.replace(CONTROLS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return text.replace(CONTROLS, unicodeEscape);
 }

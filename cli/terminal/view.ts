@@ -1,6 +1,7 @@
 /** Views: the form of output for a terminal, a pipe or JSON, with or without colour. */
 
 import { styleText } from "node:util";
+import { unicodeEscape } from "../../runtime/support/text.js";
 
 export type View = {
   /** JSON, one object a line. */
@@ -52,26 +53,21 @@ const TURNING = /[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
 
 /** Escapes what could move the cursor, change the terminal or turn the direction of a text. */
 export function harmless(text: string): string {
-  return withoutControls(text).replace(TURNING, escaped);
+  return withoutControls(text).replace(TURNING, unicodeEscape);
 }
 
 /** Escapes control characters alone: programs get a name with its marks of direction. */
 export function withoutControls(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what must go
-  return text.replace(/[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g, escaped);
+  return text.replace(/[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g, unicodeEscape);
 }
 
 /** Does the same for a text with colours. */
 export function colouredOnly(text: string): string {
   return (
     text
-      .replace(TURNING, escaped)
+      .replace(TURNING, unicodeEscape)
       // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what must go
-      .replace(/\u001b(?!\[\d{1,2}m)|[\u0000-\u0008\u000b-\u001a\u001c-\u001f\u007f-\u009f]/g, escaped)
+      .replace(/\u001b(?!\[\d{1,2}m)|[\u0000-\u0008\u000b-\u001a\u001c-\u001f\u007f-\u009f]/g, unicodeEscape)
   );
-}
-
-/** A character as JSON escapes it. */
-export function escaped(char: string): string {
-  return `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }

@@ -1,6 +1,7 @@
 /** Emits process warnings. Node prints them to stderr as they are, and they can quote text from anywhere. */
 
 import type { Log, LogEntry } from "../api/log.js";
+import { unicodeEscape } from "../support/text.js";
 import { reportOf } from "../support/thrown-values.js";
 
 export type WarningCode = "AYES_JOB" | "AYES_AFTER_COMMIT" | "AYES_OVERLOOKED" | "AYES_OPTION" | "AYES_LOG";
@@ -15,11 +16,6 @@ export function warn(code: WarningCode, message: string): void {
 /** Escapes the characters that could move the cursor or change the state of a terminal. */
 export function printable(text: string): string {
   return text.replace(TERMINAL_CONTROLS, unicodeEscape);
-}
-
-/** Returns one UTF-16 code unit as JSON escapes it. */
-export function unicodeEscape(unit: string): string {
-  return `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 
 /**

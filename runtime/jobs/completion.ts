@@ -5,7 +5,7 @@ import { AyesError, asAyesError } from "../api/errors.js";
 import type { Store, StoreFunction } from "../api/store.js";
 import { type Backoff, backoffMs } from "../async/backoff.js";
 import { isRefusal, type LoopHealth } from "../diagnostics/outages.js";
-import { unicodeEscape } from "../diagnostics/warnings.js";
+import { unicodeEscape } from "../support/text.js";
 import { truncate } from "../support/thrown-values.js";
 import { type RetryPolicy, retryAt } from "./retry-policy.js";
 import { leave, letGo, putBack, type Taken } from "./transitions.js";

@@ -39,3 +39,7 @@ function checkText(text: unknown, name: string): string {
   if (!bytesBeyond(normal, LIMITS.pathBytes)) return normal;
   throw new AyesError("too-large", `${name} has ${Buffer.byteLength(normal)} bytes; the limit is ${LIMITS.pathBytes}`);
 }
+
+export function noFile(path: string): AyesError {
+  return new AyesError("not-found", `file ${JSON.stringify(path)} does not exist`, { file: path });
+}

@@ -11,6 +11,7 @@ import { shownKey } from "../../../runtime/encoding/user-keys.js";
 import type { BackupEntry } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { grouped } from "../../../runtime/validation/constraints.js";
 import { decodeStored } from "../../../storage/codec.js";
+import { base64 } from "../../statements/json.js";
 
 /** Raised when an older `import` could not read it. */
 export const EXPORT_FORMAT = 1;
@@ -89,8 +90,4 @@ export class Exporter {
 
 function headOf(path: string, { type, modified }: FileRow): object {
   return { file: path, ...(type !== undefined && { type }), ...(modified !== undefined && { modifiedAt: modified }) };
-}
-
-function base64(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("base64");
 }

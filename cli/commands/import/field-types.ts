@@ -2,6 +2,7 @@
 
 import { isExact, parseExactly } from "../../../runtime/encoding/text/json.js";
 import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
+import { shortened } from "../../../runtime/support/text.js";
 import { Problem } from "../../terminal/problem.js";
 
 type Reader = (text: string, column: string) => unknown;
@@ -133,5 +134,5 @@ function booleanIn(text: string): boolean {
 }
 
 function quoted(text: string): string {
-  return JSON.stringify(text.length > 40 ? `${text.slice(0, 40)}…` : text);
+  return JSON.stringify(shortened(text));
 }

@@ -4,6 +4,7 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { NodeVerdict, Task, Verification } from "../../../runtime/api/cluster/repair.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError, withoutAdvice } from "../../../runtime/api/errors.js";
+import { shown } from "../../statements/families/status.js";
 import { Printer } from "../../statements/printer.js";
 import type { Command } from "../../terminal/command.js";
 import { verifyFolder, withCluster } from "../../terminal/engine.js";
@@ -107,8 +108,4 @@ function colourOf(node: NodeVerdict): "green" | "yellow" | "red" {
   const verdict = verdictOf(node);
   if (verdict === "whole") return "green";
   return verdict === "behind" ? "yellow" : "red";
-}
-
-function shown(count: number | undefined): string {
-  return count === undefined ? "-" : String(count);
 }

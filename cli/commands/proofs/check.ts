@@ -2,6 +2,7 @@
 
 import type { Anomaly, ShownOperation, Verdict } from "../../prove/history/verdict.js";
 import { jsonLine } from "../../statements/json.js";
+import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT } from "../../terminal/exit.js";
 import { type OutputFlags, type RemoteFlags, remote } from "../../terminal/options.js";
@@ -86,8 +87,4 @@ function request({ f, key, value, ended }: ShownOperation): string {
   const shown = value === undefined || (f === "get" && ended !== "ok") ? "" : ` ${JSON.stringify(value)}`;
   const text = `${f}${name}${read}${shown}`;
   return text.length > REQUEST_MOST ? `${text.slice(0, REQUEST_MOST)}…` : text;
-}
-
-function counted(count: number, name: string, plural = "s"): string {
-  return `${count.toLocaleString("en-US")} ${name}${count === 1 ? "" : plural}`;
 }

@@ -2,6 +2,7 @@
 
 import type { RecordableHistogram } from "node:perf_hooks";
 import type { Status } from "../../../runtime/api/operations.js";
+import { round } from "../../statements/tally.js";
 import { table } from "../../terminal/table.js";
 import { paint, type View } from "../../terminal/view.js";
 import type { Load, Tally } from "./load.js";
@@ -134,8 +135,4 @@ function percentile(histogram: RecordableHistogram, percent: number): number {
 
 function total(counts: Record<string, number>): number {
   return Object.values(counts).reduce((sum, times) => sum + times, 0);
-}
-
-function round(value: number, digits: number): number {
-  return Number(value.toFixed(digits));
 }

@@ -6,6 +6,7 @@ import { AyesError } from "../../../runtime/api/errors.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Key } from "../../../runtime/api/operations.js";
 import type { ScanQuery } from "../../../runtime/api/reads.js";
+import { plural } from "../../../runtime/support/text.js";
 import type { Confirm } from "../../terminal/confirm.js";
 import { Problem } from "../../terminal/problem.js";
 import type { ValueSource } from "../../terminal/values.js";
@@ -141,13 +142,13 @@ export async function deletePrefix(cluster: Cluster, prefix: Key, sure: boolean,
       const { code, detail, ...about } = result.why;
       const outcome =
         result.outcome === "unknown" ? "the outcome for the next batch is unknown" : "the remaining keys still exist";
-      const state = `Deleted ${counted(deleted)}, and ${outcome}`;
+      const state = `Deleted ${plural(deleted, "key")}, and ${outcome}`;
       throw new AyesError(code, `${detail ?? ERRORS[code].says}. ${state}`, about);
     }
     deleted += result.value;
     query = next;
   }
-  return { kind: "done", text: `deleted ${counted(deleted)}`, facts: { deleted } };
+  return { kind: "done", text: `deleted ${plural(deleted, "key")}`, facts: { deleted } };
 }
 
 async function deletePage(cluster: Cluster, query: ScanQuery) {
@@ -164,10 +165,6 @@ async function deletePage(cluster: Cluster, query: ScanQuery) {
 async function isConfirmed(cluster: Cluster, prefix: Key, confirm: Confirm): Promise<boolean> {
   const found = (await cluster.keys(prefix, LIMITS.lightOperations + 1)).length;
   if (found === 0) return true;
-  const count = found > LIMITS.lightOperations ? `more than ${LIMITS.lightOperations} keys` : counted(found);
+  const count = found > LIMITS.lightOperations ? `more than ${LIMITS.lightOperations} keys` : plural(found, "key");
   return confirm(`Delete ${count} with the prefix ${JSON.stringify(prefix)}?`);
-}
-
-function counted(keys: number): string {
-  return `${keys} key${keys === 1 ? "" : "s"}`;
 }

@@ -4,6 +4,7 @@ import type { Key, KeyPart, Value } from "../../../runtime/api/operations.js";
 import { isKept, NotJson, parseJson } from "../../../runtime/encoding/text/json.js";
 import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
 import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
+import { shortened } from "../../../runtime/support/text.js";
 import { Problem } from "../../terminal/problem.js";
 import type { ValueSource } from "../../terminal/values.js";
 import type { Token } from "./tokens.js";
@@ -208,7 +209,7 @@ export function numberOf(token: Token, what: string): number {
   }
   if (isKept(token.text)) return Number(token.text);
   throw new Problem(
-    `${what} must be a number that a 64-bit float represents exactly, not ${brief(token.text)}`,
+    `${what} must be a number that a 64-bit float represents exactly, not ${shortened(token.text)}`,
     token.start,
   );
 }
@@ -245,7 +246,7 @@ function bareValue(token: Token): Value {
 function requireKept(token: Token): void {
   if (isKept(token.text)) return;
   throw new Problem(
-    `${brief(token.text)} would lose precision as a number. Quote it to store it as a string`,
+    `${shortened(token.text)} would lose precision as a number. Quote it to store it as a string`,
     token.start,
   );
 }
@@ -272,9 +273,5 @@ function isOption(token: Token): boolean {
 
 /** A word as an error message shows it. */
 export function quote(text: string): string {
-  return JSON.stringify(brief(text));
-}
-
-function brief(text: string): string {
-  return text.length > 40 ? `${text.slice(0, 40)}…` : text;
+  return JSON.stringify(shortened(text));
 }

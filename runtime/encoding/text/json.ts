@@ -1,6 +1,7 @@
 /** JSON text as a value: every number as it was written, or a refusal that names line, cause and remedy. */
 
 import { createRequire } from "node:module";
+import { shortened } from "../../support/text.js";
 import { causeIn, placeIn, Unreadable } from "./unreadable.js";
 
 /** A text that is not JSON at all. */
@@ -24,7 +25,7 @@ export function parseJson(text: string, name = "it", isRight = isKept): unknown 
   const lost = lostNumber(body, isRight);
   if (!lost) return value;
   throw new Unreadable(
-    `${brief(lost.digits)} cannot be represented exactly as a number. Put it in quotes to store it as a string`,
+    `${shortened(lost.digits)} cannot be represented exactly as a number. Put it in quotes to store it as a string`,
     placeIn(body, lost.at),
   );
 }
@@ -132,7 +133,7 @@ const SEARCHED_MOST = 1024 * 1024;
 function mistakeIn(text: string, name: string, { message }: Error): NotJson {
   if (text.trim() === "") return new NotJson(`${name} is empty, but must be JSON`);
   const first = text.length > SEARCHED_MOST ? undefined : firstMistake(text);
-  if (!first) return new NotJson(`${name} is not valid JSON: ${brief(message)}`);
+  if (!first) return new NotJson(`${name} is not valid JSON: ${shortened(message)}`);
   const { kind, offset, length } = first;
   const cause = offset < 2 ? causeIn(text.slice(0, 1024), name) : undefined;
   if (cause !== undefined) return new NotJson(cause);
@@ -160,9 +161,5 @@ function wordsFor(text: string, at: number, found: string): string {
   if (found === "#") return "comments are not allowed";
   const isClosing = found === "}" || found === "]";
   if (isClosing && /,\s*$/.test(text.slice(0, at))) return `a trailing comma before ${found} is not allowed`;
-  return `unexpected ${JSON.stringify(brief(found))}. Names and strings need double quotes, as in {"x":"y"}`;
-}
-
-function brief(text: string): string {
-  return text.length > 40 ? `${text.slice(0, 40)}…` : text;
+  return `unexpected ${JSON.stringify(shortened(found))}. Names and strings need double quotes, as in {"x":"y"}`;
 }

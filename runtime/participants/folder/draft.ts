@@ -4,7 +4,7 @@ import { AyesError, type Why } from "../../api/errors.js";
 import type { FileSource } from "../../api/files.js";
 import type { FolderFileStat, TransactionFolder } from "../../api/folders.js";
 import { handleAll } from "../../async/handled-promises.js";
-import { checkPathPrefix } from "../../validation/file-paths.js";
+import { checkPathPrefix, noFile } from "../../validation/file-paths.js";
 import type { AttachedFolder } from "./attached-folder.js";
 import { type Layout, onDisk } from "./layout.js";
 import { listFiles } from "./listing.js";
@@ -148,7 +148,3 @@ export class FolderDraft implements TransactionFolder {
 }
 
 handleAll(FolderDraft.prototype);
-
-function noFile(path: string): AyesError {
-  return new AyesError("not-found", `file ${JSON.stringify(path)} does not exist`, { file: path });
-}

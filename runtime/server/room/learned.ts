@@ -3,7 +3,7 @@
 import type { Message } from "../../../actors/message.js";
 import type { NodeId, Outcome, TxnId } from "../../../actors/transaction.js";
 import type { Step, TraceEvent } from "../../api/cluster/tracing.js";
-import { listed } from "./round.js";
+import { listed } from "../../support/text.js";
 
 /** What one node told another one. `voted`: it has merely voted yes. `unvoted`: it had not voted, and so votes no. */
 type Told = { from: NodeId; to: NodeId; says: "voted" | "unvoted" | Outcome; when: "before" | "meanwhile" | "after" };

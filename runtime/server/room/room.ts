@@ -28,7 +28,6 @@ export type RoomOptions = {
 
 /** Moments at which the coordinator's node can be killed from the room. */
 export const MOMENTS = ["now", "before-decision", "after-decision", "partial-decision"] as const;
-export type Moment = (typeof MOMENTS)[number];
 
 /** What is in the log of the server. What people say is not. */
 const LOGGED: Partial<Record<Line["kind"], string>> = { came: "person-came", went: "person-went" };

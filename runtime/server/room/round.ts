@@ -1,6 +1,7 @@
 /** One vote of the people in the room: who votes at which node, how long, and whose vote is missing. */
 
 import type { NodeId, TxnId } from "../../../actors/transaction.js";
+import { listed } from "../../support/text.js";
 import type { CastVote, Choice } from "./scene.js";
 
 export type Voter = { name: string; node: NodeId };
@@ -140,8 +141,4 @@ export class Round {
       else if (this.#end) answer(this.objection ?? "");
     }
   }
-}
-
-export function listed(names: readonly string[]): string {
-  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
 }

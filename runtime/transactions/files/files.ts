@@ -20,7 +20,7 @@ import type { Result, TransactOptions } from "../../api/operations.js";
 import type { ReadOptions, ScanPage, ScanQuery, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import { describedBy } from "../../encoding/file-contents.js";
 import { type Sent, send, stage } from "../../encoding/file-sources.js";
-import { noFile } from "../../engines/cluster/files/open-files.js";
+import { noFile } from "../../validation/file-paths.js";
 import { warnOfOptions } from "../../validation/options.js";
 import { asArgument } from "../../validation/transactions.js";
 import { pageOf } from "../scans.js";

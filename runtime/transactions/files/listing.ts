@@ -5,9 +5,8 @@ import type { FilePage, FileStat, ListFilesQuery } from "../../api/files.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../../api/limits.js";
 import type { Entry, ReadResult, ScanPage, ScanQuery } from "../../api/reads.js";
 import { statOf } from "../../encoding/file-contents.js";
-import { noFile } from "../../engines/cluster/files/open-files.js";
 import { compact } from "../../support/defined-properties.js";
-import { checkPath, checkPathPrefix, rangeOfFiles } from "../../validation/file-paths.js";
+import { checkPath, checkPathPrefix, noFile, rangeOfFiles } from "../../validation/file-paths.js";
 import { checkInteger } from "../../validation/numbers.js";
 import { requireFields, requireObject } from "../../validation/transactions.js";
 

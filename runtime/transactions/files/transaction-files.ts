@@ -19,7 +19,7 @@ import type { ReadResult, ScanPage, ScanQuery } from "../../api/reads.js";
 import { handleAll } from "../../async/handled-promises.js";
 import { describedBy, sha256 } from "../../encoding/file-contents.js";
 import { type Sent, send } from "../../encoding/file-sources.js";
-import { noFile } from "../../engines/cluster/files/open-files.js";
+import { noFile } from "../../validation/file-paths.js";
 import { warnOfOptions } from "../../validation/options.js";
 import type { During } from "../collections.js";
 import { isStaged } from "./files.js";

@@ -20,7 +20,7 @@ import { laneOf } from "../../../participants/recovery/reports.js";
 import { checkOrder } from "../../../validation/heuristic-decisions.js";
 import { checkId } from "../../../validation/transactions.js";
 import type { Call, NodeDoubts } from "../node/control.js";
-import type { Child } from "../supervision/child.js";
+import { type Child, callIfUp } from "../supervision/child.js";
 import type { FaultInjector } from "../supervision/fault-injector.js";
 import type { Supervisor } from "../supervision/supervisor.js";
 
@@ -82,7 +82,7 @@ export class DoubtService implements Doubts {
     const { attempt, position } = promiseIn(accounts) as Promised;
     const targets = targetsOf(accounts, nodes);
     for (const { node, child } of targets) {
-      const seen = await callOn(child, async (control) => {
+      const seen = await callIfUp(child, async (control) => {
         await control.obey({ kind: "force", txn: id, attempt, outcome, position, reason, by });
         return control.evidenceOf([id]);
       });
@@ -112,7 +112,7 @@ export class DoubtService implements Doubts {
         `transaction ${id} cannot be forgotten, because its real outcome is not known yet`,
       );
     }
-    for (const { child } of wrong) await callOn(child, (control) => control.obey({ kind: "forget", txn: id }));
+    for (const { child } of wrong) await callIfUp(child, (control) => control.obey({ kind: "forget", txn: id }));
     return { txn: id, nodes: wrong.map(({ node }) => node) };
   }
 
@@ -143,7 +143,7 @@ export class DoubtService implements Doubts {
   }
 
   async #ask<T>(child: Child, work: Call<T>): Promise<T | undefined> {
-    return child.host && this.#faults.isPaused(child.host) ? undefined : callOn(child, work);
+    return child.host && this.#faults.isPaused(child.host) ? undefined : callIfUp(child, work);
   }
 }
 
@@ -151,11 +151,6 @@ function notInDoubt(txn: string): AyesError {
   return new AyesError("not-found", `transaction ${txn} is not in doubt and has no heuristic decision`, {
     next: "run `ayes doubt` to list the transactions in doubt",
   });
-}
-
-async function callOn<T>({ state, host }: Child, work: Call<T>): Promise<T | undefined> {
-  if (state !== "up" || !host) return undefined;
-  return host.control.call(work).catch(() => undefined);
 }
 
 /** Leaves out commits that only wait for acknowledgements: they are decided. */

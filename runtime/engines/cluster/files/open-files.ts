@@ -8,7 +8,7 @@ import { handled } from "../../../async/handled-promises.js";
 import { statOf } from "../../../encoding/file-contents.js";
 import { newId } from "../../../encoding/ids.js";
 import { describe } from "../../../support/json-shape.js";
-import { checkPath } from "../../../validation/file-paths.js";
+import { checkPath, noFile } from "../../../validation/file-paths.js";
 import type { Keeper } from "./keeper.js";
 import { type OnDamage, VerifiedContent } from "./verified.js";
 
@@ -95,8 +95,4 @@ export class OpenFiles implements Pick<FileTraffic, "openFile" | "readFile" | "c
     const before = performance.now() - IDLE_MS;
     for (const [id, { touchedAt }] of this.#readings) if (touchedAt < before) handled(this.closeFile(id));
   }
-}
-
-export function noFile(path: string): AyesError {
-  return new AyesError("not-found", `file ${JSON.stringify(path)} does not exist`, { file: path });
 }

@@ -11,6 +11,7 @@ import { isHiddenKey } from "../../../../actors/data/key-order.js";
 import type { Follow } from "../../../../actors/message.js";
 import { COPIED } from "../../../../actors/positions.js";
 import type { Change, NodeId, Position } from "../../../../actors/transaction.js";
+import { sizeOf } from "../../../../storage/changes.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
 import { SingleFlight } from "../../../async/single-flight.js";
@@ -182,10 +183,6 @@ export class RecentChanges {
   #firstAfter(since: Position): number {
     return partitionPoint(this.#changes, ({ position }) => position <= since);
   }
-}
-
-function sizeOf({ writes }: Change): number {
-  return writes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 64);
 }
 
 /** `since`: a position, or `begin` for all that the replica knows. Without it the answer is where the replica stands. */

@@ -13,6 +13,9 @@ import type { Clock } from "../node/clock.js";
 import type { Demand, RouterOptions } from "./router.js";
 import type { End, VoteCounter } from "./vote-counter.js";
 
+/** What a question to the coordinator of a transaction asks for. */
+export type AskTerms = Omit<Ask, "kind" | "request" | "txn" | "protocol">;
+
 /** `isUnseen`: the coordinator of its id does not know it, and has not forgotten it. */
 export type Joinable = Demand & { isUnseen?: true };
 
@@ -23,12 +26,7 @@ type Ground<Of> = Pick<RouterOptions, "replicas" | "register" | "membership"> & 
   resultOf(demand: Of, home: NodeId, end: End): Result;
   begin(demand: Of): Promise<Result>;
   /** Asks the coordinator of an id. */
-  ask(
-    txn: TxnId,
-    how: Omit<Ask, "kind" | "request" | "txn" | "protocol">,
-    withinMs: Millis,
-    then: (report?: OutcomeReport) => void,
-  ): void;
+  ask(txn: TxnId, how: AskTerms, withinMs: Millis, then: (report?: OutcomeReport) => void): void;
   /** Apart from its id. */
   needsNoCoordinator(demand: Of): boolean;
 };

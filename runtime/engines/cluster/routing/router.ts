@@ -1,7 +1,6 @@
 /** Routes questions of clients to nodes: numbers them, matches the answers, and knows when to stop waiting. */
 
 import type {
-  Ask,
   Begin,
   ChangesReport,
   Envelope,
@@ -10,14 +9,7 @@ import type {
   OutcomeReport,
   Values,
 } from "../../../../actors/message.js";
-import type {
-  Millis,
-  NodeId,
-  Position,
-  ProtocolName,
-  TransactionStatus,
-  TxnId,
-} from "../../../../actors/transaction.js";
+import type { Millis, NodeId, Position, ProtocolName, TxnId } from "../../../../actors/transaction.js";
 import { unavailable } from "../../../../actors/two-phase/coordinator-state.js";
 import type { Counted } from "../../../../actors/two-phase/vote-count.js";
 import type { Membership } from "../../../api/cluster/shape.js";
@@ -41,7 +33,7 @@ import { DiskLag } from "../node/slow-disks.js";
 import type { Transport } from "../node/transport/transport.js";
 import { Coordinators } from "./coordinators.js";
 import type { StoreClaims } from "./database-decisions.js";
-import { type Joinable, jointCommits } from "./joint-commits.js";
+import { type AskTerms, type Joinable, jointCommits } from "./joint-commits.js";
 import { Outbox, Responders } from "./outbox.js";
 import { type Handlers, OpenQuestions } from "./pending-requests.js";
 import { Replicas } from "./replica-choice.js";
@@ -345,12 +337,7 @@ export class Router {
   }
 
   /** Asks the coordinator of an id, and again when it is back. */
-  #askHome(
-    txn: TxnId,
-    how: Omit<Ask, "kind" | "request" | "txn" | "protocol">,
-    withinMs: Millis,
-    then: (report?: OutcomeReport) => void,
-  ) {
+  #askHome(txn: TxnId, how: AskTerms, withinMs: Millis, then: (report?: OutcomeReport) => void) {
     const node = this.#coordinators.homeOf(txn);
     const ask = () => this.#outbox.post(node, { kind: "ask", request, txn, protocol: "2pc", ...how });
     const request = this.#ask(node, withinMs, {
@@ -406,4 +393,4 @@ export class Router {
   }
 }
 
-const isEnd = ({ state }: TransactionStatus) => state === "committed" || state === "aborted";
+const isEnd = ({ state }: OutcomeReport["standing"]) => state === "committed" || state === "aborted";

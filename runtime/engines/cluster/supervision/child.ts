@@ -6,6 +6,7 @@ import type { CrashPoint } from "../../../api/cluster/crash-points.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import type { ErrorCode } from "../../../api/error-codes.js";
 import type { NodeState } from "../../../api/operations.js";
+import type { Call } from "../node/control.js";
 import type { Host } from "../node/hosts/host.js";
 import type { NodeSpec } from "../node/node-spec.js";
 import type { TraceFilter } from "../node/trace-filter.js";
@@ -48,6 +49,11 @@ export function isOptional({ spec }: Child): boolean {
 
 export function isRunning(child: Child): child is Running {
   return child.state === "up" && child.host !== undefined;
+}
+
+/** Calls a node. Resolves with undefined if the node is not up, or the call fails. */
+export async function callIfUp<T>({ state, host }: Child, work: Call<T>, deadlineMs?: number): Promise<T | undefined> {
+  return state === "up" ? host?.control.call(work, deadlineMs).catch(() => undefined) : undefined;
 }
 
 /** Errors are ignored: a node that ends meanwhile gets the filter when it starts again. */

@@ -10,7 +10,7 @@ import { AyesError } from "../../../api/errors.js";
 import type { NodeReport } from "../node/control.js";
 import type { Examiner } from "../node/examiner/examiner.js";
 import { targetOf } from "../node/node-spec.js";
-import type { Child } from "./child.js";
+import { type Child, callIfUp } from "./child.js";
 import type { Supervisor } from "./supervisor.js";
 
 /** Finds the `nodes` that have all data, in their order. */
@@ -91,9 +91,8 @@ async function lacksOf(nodes: readonly NodeId[], supervisor: Supervisor): Promis
   return (await Promise.all(nodes.map((node) => lackOf(node, supervisor)))).filter(Boolean).join("; ");
 }
 
-async function reportOf({ state, host }: Child): Promise<NodeReport | undefined> {
-  if (state !== "up") return undefined;
-  return host?.control.call((control) => control.inspect()).catch(() => undefined);
+function reportOf(child: Child): Promise<NodeReport | undefined> {
+  return callIfUp(child, (control) => control.inspect());
 }
 
 const LOOK_EVERY_MS = 20;
@@ -113,9 +112,8 @@ export async function waitUntilServing(supervisor: Supervisor, withinMs: number)
 }
 
 /** Whether a node catches up, and needs no person for that. */
-async function mayComeToServe({ state, host }: Child, away: readonly string[]): Promise<boolean> {
-  if (state !== "up") return false;
-  const report = await host?.control.call((control) => control.inspect()).catch(() => undefined);
+async function mayComeToServe(child: Child, away: readonly string[]): Promise<boolean> {
+  const report = await reportOf(child);
   const { serves = true, waitingFor = [] } = report?.membership ?? {};
   return !serves && !waitingFor.some((node) => away.includes(node));
 }

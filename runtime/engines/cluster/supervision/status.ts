@@ -10,7 +10,7 @@ import { isIrreplaceable, roleOf } from "../data-folder/cluster-file.js";
 import { ANSWER_MS, type NodeReport } from "../node/control.js";
 import type { Host } from "../node/hosts/host.js";
 import { ADVICE_FOR_RIGHTS, adviceFor, adviceForCoordinator } from "./advice.js";
-import type { Child } from "./child.js";
+import { type Child, callIfUp } from "./child.js";
 import { isServing, waitText } from "./serving-replicas.js";
 
 /** Asks every node that is up. One that does not answer has no details, nor has any with `isBrief`. */
@@ -44,9 +44,8 @@ export async function statusOf(
   return { nodes, ...found, ...(leader !== undefined && { leader }) };
 }
 
-async function inspect({ state, host }: Child, isBrief: boolean): Promise<NodeReport | undefined> {
-  if (state !== "up" || !host) return undefined;
-  return host.control.call((control) => control.inspect(isBrief), ANSWER_MS).catch(() => undefined);
+function inspect(child: Child, isBrief: boolean): Promise<NodeReport | undefined> {
+  return callIfUp(child, (control) => control.inspect(isBrief), ANSWER_MS);
 }
 
 function nodeStatus(child: Child, report: NodeReport | undefined, shape: Shape): NodeStatus {
