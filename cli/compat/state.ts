@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync
 import { join, resolve } from "node:path";
 import { newId } from "../../runtime/encoding/ids.js";
 import { lockFolder, ownerOf } from "../../runtime/engines/cluster/data-folder/lock-file.js";
-import { messageOf } from "../../runtime/support/thrown-values.js";
+import { messageOf, tryOr } from "../../runtime/support/thrown-values.js";
 import { linkOrCopy } from "../../storage/system.js";
 import { Problem } from "../terminal/problem.js";
 
@@ -98,9 +98,5 @@ export function cleanState(given: string): { stopped: number } {
 }
 
 function list(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
+  return tryOr([], () => readdirSync(folder));
 }

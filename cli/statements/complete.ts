@@ -3,6 +3,7 @@
 import { VALUE_TYPES } from "../../actors/data/value-rules.js";
 import { POINTS } from "../../runtime/api/cluster/crash-points.js";
 import type { Key } from "../../runtime/api/operations.js";
+import { tryOr } from "../../runtime/support/thrown-values.js";
 import { CONSTRAINT_ACTIONS, KIND_WORDS } from "./families/constraint.js";
 import {
   COMMAND_NAMES,
@@ -128,9 +129,5 @@ const UNQUOTED = /^[^\s'"\\;,@#{[-][^\s'"\\;,]*$/;
 function wholeParts(typed: string): Key {
   const comma = typed.lastIndexOf(",");
   if (comma < 0) return "";
-  try {
-    return JSON.parse(`${typed.slice(0, comma)}]`) as Key;
-  } catch {
-    return "";
-  }
+  return tryOr("", () => JSON.parse(`${typed.slice(0, comma)}]`) as Key);
 }

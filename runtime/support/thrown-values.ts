@@ -51,6 +51,15 @@ export function reportOf(thrown: unknown): string {
   return summaryOf(thrown, true, new Set()) + (frames?.[0] ?? "");
 }
 
+/** Returns the result of `work`, or `fallback` if `work` throws. */
+export function tryOr<T, Fallback>(fallback: Fallback, work: () => T): T | Fallback {
+  try {
+    return work();
+  } catch {
+    return fallback;
+  }
+}
+
 /** Cuts a text to at most `limit` UTF-16 code units. The result is well formed: no database stores half of a surrogate pair. */
 export function truncate(text: string, limit: number): string {
   const cut = text.length > limit ? text.slice(0, limit).replace(/\p{Surrogate}$/u, "") : text;

@@ -4,6 +4,7 @@ import { userInfo } from "node:os";
 import type { Outcome } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import type { Order, ResolveOptions } from "../api/in-doubt.js";
+import { tryOr } from "../support/thrown-values.js";
 import { checkNode, checkReason } from "./requests.js";
 import { requireObject } from "./transactions.js";
 
@@ -37,9 +38,5 @@ export function checkResolveOptions(options: unknown): ResolveOptions {
 
 /** The name of the user that runs this program. */
 export function userName(): string {
-  try {
-    return userInfo().username;
-  } catch {
-    return UNKNOWN_USER;
-  }
+  return tryOr(UNKNOWN_USER, () => userInfo().username);
 }

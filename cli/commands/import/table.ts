@@ -3,6 +3,7 @@
 import { type Line, lines } from "../../../runtime/encoding/text/decoding.js";
 import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
 import { causeIn, Unreadable } from "../../../runtime/encoding/text/unreadable.js";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { Problem } from "../../terminal/problem.js";
 import { fieldsIn, SEPARATORS } from "../csv.js";
 import { type Types, typed } from "./field-types.js";
@@ -134,11 +135,7 @@ function separatorsOf(row: WholeRow, names: readonly string[]): string[] {
 }
 
 function columnsIn(text: string, ...separators: string[]): string[] {
-  try {
-    return fieldsIn(text, separators);
-  } catch {
-    return [];
-  }
+  return tryOr([], () => fieldsIn(text, separators));
 }
 
 class Header {

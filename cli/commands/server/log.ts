@@ -3,6 +3,7 @@
 import { closeSync, fstatSync, openSync, readlinkSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
 import type { Log } from "../../../runtime/api/log.js";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 import type { Command } from "../../terminal/command.js";
 import { viewOf } from "../../terminal/view.js";
 
@@ -89,9 +90,5 @@ export class ServiceLog implements LogStream {
 
 /** The path of the file that stderr was sent to. Only Linux tells it. */
 function fileOfStderr(): string | undefined {
-  try {
-    return fstatSync(STDERR).isFile() ? readlinkSync(`/proc/self/fd/${STDERR}`) : undefined;
-  } catch {
-    return undefined;
-  }
+  return tryOr(undefined, () => (fstatSync(STDERR).isFile() ? readlinkSync(`/proc/self/fd/${STDERR}`) : undefined));
 }

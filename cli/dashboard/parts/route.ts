@@ -1,6 +1,7 @@
 /** The route: the open view and its subject, behind the `#` of the address, so that it works below any path. */
 
 import { signal } from "@preact/signals";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 
 /** `#/transactions/ID?node=n1` is the view `transactions`, the subject `ID`, and what the view asks for. */
 export type Route = { view: string; subject: string | undefined; query: URLSearchParams; hash: string };
@@ -36,9 +37,5 @@ function read(): Route {
 }
 
 function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
+  return tryOr(text, () => decodeURIComponent(text));
 }

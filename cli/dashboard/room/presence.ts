@@ -2,6 +2,7 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Line, News, Part } from "../../../runtime/server/room/scene.js";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { follow, type Place, post, Refusal } from "./requests.js";
 
 export type Presence = {
@@ -99,11 +100,7 @@ async function comeBack({ name, part }: Place, { move, refuse }: Listener): Prom
 
 /** A page that is loaded again goes on; another window is another person. */
 function remembered(): Place | undefined {
-  try {
-    return (JSON.parse(sessionStorage.getItem(STORED) ?? "null") as Place | null) ?? undefined;
-  } catch {
-    return undefined;
-  }
+  return tryOr(undefined, () => (JSON.parse(sessionStorage.getItem(STORED) ?? "null") as Place | null) ?? undefined);
 }
 
 function remember(place: Place | undefined): void {

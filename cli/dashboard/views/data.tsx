@@ -1,6 +1,7 @@
 /** Keys and files of all replicas side by side, with differences marked, and a line for statements. */
 
 import type { Key, NodeStatus } from "../../../runtime/api/operations.js";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { cluster } from "../live/cluster.js";
 import { usePolled } from "../live/polled.js";
 import { isAdmin } from "../live/session.js";
@@ -53,11 +54,7 @@ type Turned = { place: PageStart; before: number };
 
 /** The address has it, so a link leads to the same page; a broken one to the first. */
 function turnedTo(from: string): Turned | undefined {
-  try {
-    return from === "" ? undefined : (JSON.parse(from) as Turned);
-  } catch {
-    return undefined;
-  }
+  return tryOr(undefined, () => (from === "" ? undefined : (JSON.parse(from) as Turned)));
 }
 
 /** A step in the history: the browser's button leads back. */

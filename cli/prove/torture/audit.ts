@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { isEnd, type LogRecord } from "../../../actors/record.js";
 import { homeOf } from "../../../actors/transaction.js";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 import type { End } from "./clerk.js";
 import { RETAINED } from "./server.js";
 import { list, readStores, type StoreContents, storeViolations } from "./stores.js";
@@ -86,17 +87,9 @@ export function strayProcesses(data: string): string[] {
 }
 
 function namesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
+  return tryOr([], () => readdirSync(folder));
 }
 
 function maps(pid: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/maps`, "utf8");
-  } catch {
-    return "";
-  }
+  return tryOr("", () => readFileSync(`/proc/${pid}/maps`, "utf8"));
 }

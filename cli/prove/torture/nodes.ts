@@ -1,6 +1,7 @@
 /** Finds the process of a node, and sends it signals. */
 
 import type { NodeStatus, Status } from "../../../runtime/api/operations.js";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 
 export function nodeOf({ nodes }: Status, id: string): NodeStatus {
   const node = nodes.find((candidate) => candidate.id === id);
@@ -10,9 +11,5 @@ export function nodeOf({ nodes }: Status, id: string): NodeStatus {
 
 /** Sends a signal. False when the process is gone already. */
 export function signal(pid: number, name: NodeJS.Signals): boolean {
-  try {
-    return process.kill(pid, name);
-  } catch {
-    return false;
-  }
+  return tryOr(false, () => process.kill(pid, name));
 }

@@ -3,6 +3,7 @@
 import { AyesError } from "../../../runtime/api/errors.js";
 import type { FileReading, FileStat } from "../../../runtime/api/files.js";
 import type { ReadOptions } from "../../../runtime/api/reads.js";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { checkPath } from "../../../runtime/validation/file-paths.js";
 import { bytesText } from "../../terminal/amounts.js";
 import { Problem } from "../../terminal/problem.js";
@@ -275,11 +276,7 @@ function fileText(view: View, { file, bytes }: ReplyWith<"file">): Shown {
 /** Decodes bytes that are a text: UTF-8 without NUL. */
 export function textIn(bytes: Uint8Array): string | undefined {
   if (bytes.includes(0)) return undefined;
-  try {
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    return undefined;
-  }
+  return tryOr(undefined, () => new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes));
 }
 
 function filesText(view: View, { files, more }: ReplyWith<"files">): Shown {

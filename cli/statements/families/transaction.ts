@@ -4,6 +4,7 @@ import type { ProtocolName } from "../../../actors/transaction.js";
 import { LOOK_UP } from "../../../runtime/api/error-codes.js";
 import { AyesError, explain, type Why } from "../../../runtime/api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../../runtime/api/operations.js";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { EXIT } from "../../terminal/exit.js";
 import { harmless, paint, type Shown, type View } from "../../terminal/view.js";
 import { accountLines } from "../operations.js";
@@ -184,11 +185,7 @@ function stepsIn(input: Arguments, language: Language, isOver = (_: readonly Tok
 
 /** Whether the words are an operation already. `put a put` is one: it sets the text `put`. */
 function isWhole(tokens: readonly Token[], input: Arguments, language: Language): boolean {
-  try {
-    return language.step(tokens, input) !== undefined;
-  } catch {
-    return false;
-  }
+  return tryOr(false, () => language.step(tokens, input) !== undefined);
 }
 
 /** The cause, whether anything was written, and the advice, in the words of the error that the API throws. */

@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { messageOf } from "../../../../runtime/support/thrown-values.js";
+import { messageOf, tryOr } from "../../../../runtime/support/thrown-values.js";
 import { signal } from "../../../prove/torture/nodes.js";
 import { until } from "../../../prove/torture/polling.js";
 import { type Case, environmentOf, WrongLine } from "../grading.js";
@@ -210,11 +210,7 @@ class Coordinator {
 }
 
 function jsonIn(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  return tryOr(undefined, () => JSON.parse(text));
 }
 
 async function freePort(): Promise<number> {

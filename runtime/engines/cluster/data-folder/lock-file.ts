@@ -22,7 +22,7 @@ import { openLocked, pause, removeLocked } from "../../../../storage/system.js";
 import { ERRORS } from "../../../api/error-codes.js";
 import { AyesError } from "../../../api/errors.js";
 import { nodeEnvironment, programOf } from "../../../support/entry-files.js";
-import { messageOf } from "../../../support/thrown-values.js";
+import { messageOf, tryOr } from "../../../support/thrown-values.js";
 
 /** Content of the lock file, written by the owner. Earlier releases know `pid` and `startedAt` only. */
 type Note = Owner & {
@@ -291,25 +291,17 @@ function startOf(pid: number): string {
 }
 
 function bootOf(): string | undefined {
-  return readable(() => readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim());
+  return tryOr(undefined, () => readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim());
 }
 
 /** The fields of `/proc/PID/stat` after the name; none on systems without that file. */
 function statusOf(pid: number): string[] {
-  return readable(() => readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)?.split(" ")) ?? [];
+  return tryOr(undefined, () => readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)?.split(" ")) ?? [];
 }
 
 /** The namespace of process numbers, which is that of the container. */
 function containerOf(): string | undefined {
-  return readable(() => readlinkSync("/proc/self/ns/pid"));
-}
-
-function readable<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
+  return tryOr(undefined, () => readlinkSync("/proc/self/ns/pid"));
 }
 
 const ENTRY = new URL("./open-nodes-entry.js", import.meta.url);

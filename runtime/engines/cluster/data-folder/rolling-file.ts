@@ -4,6 +4,7 @@
  */
 
 import { closeSync, fstatSync, openSync, readFileSync, renameSync, writeSync } from "node:fs";
+import { tryOr } from "../../../support/thrown-values.js";
 
 export class RollingFile {
   readonly #path: string;
@@ -33,13 +34,7 @@ export class RollingFile {
 
   /** All entries, oldest first, also those of earlier programs. `parse` throws for a line that was cut. */
   entries<Entry>(parse: (line: string) => Entry): Entry[] {
-    return [this.#older, this.#path].flatMap(linesIn).flatMap((line) => {
-      try {
-        return [parse(line)];
-      } catch {
-        return [];
-      }
-    });
+    return [this.#older, this.#path].flatMap(linesIn).flatMap((line) => tryOr([], () => [parse(line)]));
   }
 
   close(): void {

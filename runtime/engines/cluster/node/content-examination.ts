@@ -8,6 +8,7 @@ import { ContentReader } from "../../../../storage/contents/content-reader.js";
 import { contentsFolder } from "../../../../storage/contents/contents.js";
 import type { Snapshot } from "../../../../storage/maintenance/snapshot.js";
 import { CHUNK_BYTES, type Content, chunkDigests, chunkSize, sha256 } from "../../../encoding/file-contents.js";
+import { tryOr } from "../../../support/thrown-values.js";
 
 /** A content with one of the files that need it. */
 export type Needed = { path: string; content: Content };
@@ -76,11 +77,7 @@ function digestIn(key: Key): Digest[] {
 
 /** The folder is missing where a replica has not run since there are files. */
 function namesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
+  return tryOr([], () => readdirSync(folder));
 }
 
 /** Flaw of a stored content; `missing` when there is no file that can be read. */
