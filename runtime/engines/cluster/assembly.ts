@@ -47,7 +47,7 @@ import { Feed } from "./reads/change-feed.js";
 import { Inspection } from "./reads/inspection.js";
 import { Sharing } from "./reads/sharing.js";
 import { Barrier } from "./routing/barrier.js";
-import { StoreClaims } from "./routing/database-decisions.js";
+import { StoreClaims } from "./routing/last-resource-decisions.js";
 import { Router } from "./routing/router.js";
 import { type Runnable, Runner } from "./runner.js";
 import { FaultInjector } from "./supervision/fault-injector.js";

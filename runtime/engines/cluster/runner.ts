@@ -18,7 +18,7 @@ import { pausesMs, requireSafe } from "./machines/options.js";
 import type { Distance } from "./node/hosts/distance.js";
 import { isTraced, type Spans } from "./node/spans.js";
 import type { Barrier } from "./routing/barrier.js";
-import type { StoreClaims } from "./routing/database-decisions.js";
+import type { StoreClaims } from "./routing/last-resource-decisions.js";
 import type { Demand, Router } from "./routing/router.js";
 import type { BallotBox } from "./validators/ballot-box.js";
 

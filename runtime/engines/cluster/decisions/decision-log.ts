@@ -19,7 +19,7 @@ import { describe } from "../../../support/json-shape.js";
 import { checkReports, checkSteps, checkTxns } from "../../../validation/decisions.js";
 import { type CheckedTransaction, checkId } from "../../../validation/transactions.js";
 import { type Ask, questionFor, rowPages } from "../reads/row-pages.js";
-import type { Awaited, StoreClaims } from "../routing/database-decisions.js";
+import type { Awaited, StoreClaims } from "../routing/last-resource-decisions.js";
 import { lineOf } from "../tracing/participant-steps.js";
 import type { Tracer } from "../tracing/tracer.js";
 

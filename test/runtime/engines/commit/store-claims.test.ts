@@ -4,7 +4,7 @@ import t from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
-import { StoreClaims } from "../../../../runtime/engines/cluster/routing/database-decisions.js";
+import { StoreClaims } from "../../../../runtime/engines/cluster/routing/last-resource-decisions.js";
 
 const DECIDER = "orders/0123456789abcdef";
 
