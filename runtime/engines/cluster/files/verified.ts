@@ -1,6 +1,7 @@
 /** Reads a content in chunks, compares each with its digest, and goes on at another replica when one has lost or damaged it. */
 
 import { AyesError } from "../../../api/errors.js";
+import { Semaphore } from "../../../async/semaphore.js";
 import { CHUNK_BYTES, type Content, chunkDigests, chunkSize, sha256 } from "../../../encoding/file-contents.js";
 import type { Keeper, Reading } from "./keeper.js";
 
@@ -18,7 +19,7 @@ export class VerifiedContent {
   #away: AyesError | undefined;
   #closed = false;
   /** Looks for another replica, one search at a time. */
-  #search: Promise<unknown> = Promise.resolve();
+  readonly #search = new Semaphore(1);
 
   /** The keepers in the order in which they are asked. */
   constructor(content: Content, keepers: readonly Keeper[], onDamage: OnDamage) {
@@ -65,9 +66,7 @@ export class VerifiedContent {
   }
 
   #searchFor<T>(look: (reader: Reading) => Promise<T | undefined>): Promise<T | undefined> {
-    const found = this.#search.then(() => this.#ask(look));
-    this.#search = found.catch(() => undefined);
-    return found;
+    return this.#search.run(() => this.#ask(look));
   }
 
   /** Tries one replica after the other: each may have damaged other chunks. */

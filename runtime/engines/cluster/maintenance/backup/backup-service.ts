@@ -2,6 +2,7 @@
 
 import type { Compacted, Keeping } from "../../../../api/cluster/backups.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
+import { Semaphore } from "../../../../async/semaphore.js";
 import type { Examiners } from "../../node/examiner/examiner.js";
 import type { Tasks } from "../../node/tasks.js";
 import { waitUntilServing } from "../../supervision/serving-replicas.js";
@@ -27,7 +28,7 @@ const SERVING_WITHIN_MS = 60_000;
 export class BackupService implements Keeping {
   readonly #options: BackupServiceOptions;
   readonly #contents: KeptContents;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #compactions = new Semaphore(1);
 
   constructor(options: BackupServiceOptions) {
     this.#options = options;
@@ -53,9 +54,7 @@ export class BackupService implements Keeping {
     checkOpen();
     const nodes = node === undefined ? supervisor.children().map(({ spec }) => spec.self) : [node];
     // One after the other, so that at most one node is down.
-    const done = this.#last.then(() => this.#compactAll(nodes));
-    this.#last = done.catch(() => undefined);
-    return done;
+    return this.#compactions.run(() => this.#compactAll(nodes));
   }
 
   async #compactAll(nodes: readonly string[]): Promise<Compacted[]> {
