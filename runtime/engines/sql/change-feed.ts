@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isHiddenKey } from "../../../actors/data/key-order.js";
 import { AyesError } from "../../api/errors.js";
 import type { ChangesPage, WatchEvent } from "../../api/watches.js";
+import { type Backoff, backoffMs } from "../../async/backoff.js";
 import { BEGIN } from "../../encoding/positions.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { decodeValue } from "../../encoding/values.js";
@@ -16,8 +17,7 @@ import { includes, isExact, type Moment, markOf, momentIn, movedTo, textOf } fro
 import type { KeyReader } from "./reads.js";
 
 /** The first and the longest wait for a commit in flight that has the next number. */
-const GAP_MS = 5;
-const LONG_GAP_MS = 200;
+const AT_GAP: Backoff = { firstMs: 5, maxMs: 200 };
 /** The pause after a look that has found several commits: under load each look costs the database as much as a commit does. */
 const REST_MS = 10;
 const SEVERAL = 3;
@@ -84,7 +84,7 @@ export class KeyChanges {
   /** Most gaps are commits in flight, which a short wait resolves at no cost to the database. */
   async #waitAtGap(stalls: number): Promise<number | undefined> {
     const settled = stalls > 0 ? await this.#parts.order.settle() : undefined;
-    if (settled === undefined) await sleep(Math.min(GAP_MS * 2 ** stalls, LONG_GAP_MS));
+    if (settled === undefined) await sleep(backoffMs(AT_GAP, stalls + 1));
     return settled;
   }
 

@@ -3,6 +3,7 @@
  * be lost, so they look now and then in any case.
  */
 
+import { Bell } from "../../async/wake-up.js";
 import type { KeyTables, Listening } from "../../participants/database/adapter.js";
 
 /** How often to look when all is quiet: without news, and with them. */
@@ -16,7 +17,7 @@ const DEAF_MS = 30_000;
 export class News {
   readonly #tables: KeyTables;
   readonly #report: (error: unknown) => void;
-  readonly #waiting = new Set<() => void>();
+  readonly #waiting = new Set<Bell>();
   #count = 0;
   #listening: Listening | undefined;
   #triedAt = Number.NEGATIVE_INFINITY;
@@ -47,15 +48,10 @@ export class News {
     if (this.#listening?.isOver !== false) this.#listen();
     const quietMs = this.#listening?.isOver === false ? SELDOM_MS : LOOK_MS;
     if (this.#count !== count || this.#isClosed) return;
-    await new Promise<void>((resolve) => {
-      const wake = () => {
-        clearTimeout(timer);
-        this.#waiting.delete(wake);
-        resolve();
-      };
-      const timer = setTimeout(wake, Math.min(quietMs, withinMs));
-      this.#waiting.add(wake);
-    });
+    const bell = new Bell();
+    this.#waiting.add(bell);
+    await bell.wait(Math.min(quietMs, withinMs));
+    this.#waiting.delete(bell);
   }
 
   close(): void {
@@ -67,7 +63,7 @@ export class News {
 
   readonly #hear = (): void => {
     this.#count += 1;
-    for (const wake of this.#waiting) wake();
+    for (const bell of this.#waiting) bell.ring();
   };
 
   #tell(): void {

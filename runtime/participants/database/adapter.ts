@@ -89,7 +89,6 @@ export interface KeyBranch {
 
 /** The SQL for keys that differs between databases. */
 export type Dialect = {
-  create(place: string): readonly string[];
   /** A text literal. */
   text(value: string): string;
   /** A binary literal. */

@@ -20,6 +20,13 @@ export const RULED_OUT_S = 2 * DAY_S;
  */
 export const OLDEST_S = DAY_S;
 
+/** How long `verdict` waits for a commit that is in flight. */
+export const VERDICT_MS = 5000;
+const ID = /^[\w-]{1,64}$/;
+
+/** A decision log. `table` is a qualified name, because a transaction function may switch to another schema. */
+export type DecisionTable = { scope: string; table: string };
+
 /** The role may not create the table of decisions. The advice ends with the SQL to run, so that more SQL can be appended. */
 export class MissingTable extends AyesError {
   constructor(detail: string, next: string) {
@@ -58,4 +65,20 @@ export function decisionIn(txn: string, said: string): Decision {
     throw new Error(`the row for transaction ${txn} in ${DECISIONS_TABLE} has an invalid value: ${said}`);
   const ending: Ending = outcome;
   return { txn, outcome: ending, stores: ending === "committed" && stores !== "" ? stores.split(",") : [] };
+}
+
+/** The outcome in a row that must exist, because `verdict` has inserted an abort if it was missing. */
+export function outcomeIn(table: string, txn: string, said: string | undefined): Ending {
+  if (said !== undefined) return decisionIn(txn, said).outcome;
+  throw new AyesError("unavailable", `the outcome of transaction ${txn} could not be read from ${table}`);
+}
+
+/** Returns an id that is safe inside an SQL literal, and throws for any other. */
+export function checkedId(id: string): string {
+  if (!ID.test(id)) throw new AyesError("invalid", `${JSON.stringify(id)} is not a valid transaction id`);
+  return id;
+}
+
+export function quotedId(id: string): string {
+  return `'${checkedId(id)}'`;
 }

@@ -7,19 +7,6 @@ import { AyesError } from "../../api/errors.js";
 
 /** Tells most texts from those that have to be taken apart. */
 const SUSPECT = /\b(?:begin|start|commit|end|rollback|abort|prepare)\b/i;
-/** A comment in PostgreSQL, which may hold others. */
-const NESTED = [1, 2, 3].reduce((inner) => `/\\*(?:${inner}(?!/\\*|\\*/)[\\s\\S])*\\*/|`, "").slice(0, -1);
-/** Texts, names and comments, in which a semicolon ends nothing. They differ in backslashes, in `#` and in `$$`. */
-const PIECES = {
-  postgres: new RegExp(
-    String.raw`\be'[^'\\]*(?:\\[\s\S][^'\\]*)*'|'[^']*'|"[^"]*"|\$(\w*)\$[\s\S]*?\$\1\$|--[^\n]*|${NESTED}|;|\w+|[\s\S]`,
-    "gi",
-  ),
-  mysql:
-    /'[^'\\]*(?:\\[\s\S][^'\\]*)*'|"[^"\\]*(?:\\[\s\S][^"\\]*)*"|`[^`]*`|(?:--\s|#)[^\n]*|\/\*[\s\S]*?\*\/|;|\w+|[\s\S]/g,
-  sqlite: /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|;|\w+|[\s\S]/g,
-};
-export type Dialect = keyof typeof PIECES;
 const COMMENT = /^(?:--|#|\/\*)[\s\S]/;
 /** What has a body of statements, whose BEGIN and END are its own. */
 const BODY = /\bbegin\s+atomic\b|\bcreate\s+(?:temp(?:orary)?\s+)?trigger\b/i;
@@ -33,8 +20,9 @@ export class Savepoints {
   readonly #pieces: RegExp;
   #depth = 0;
 
-  constructor(dialect: Dialect) {
-    this.#pieces = PIECES[dialect];
+  /** `tokens` is a global pattern that matches a whole literal, quoted name or comment, and otherwise a word or one character. */
+  constructor(tokens: RegExp) {
+    this.#pieces = tokens;
   }
 
   /** Rejects what would end the transaction of the function itself. */

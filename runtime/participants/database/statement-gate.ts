@@ -5,7 +5,7 @@
 
 import { AyesError, asAyesError } from "../../api/errors.js";
 import { causesOf } from "../error-causes.js";
-import { type Dialect, Savepoints } from "./savepoints.js";
+import { Savepoints } from "./savepoints.js";
 
 const OVER = "the statement was not sent, because the transaction of this connection has already ended";
 const AWAIT = "await every statement inside the transaction function";
@@ -20,8 +20,8 @@ export class Gate {
   #failure: unknown;
   #loss: AyesError | undefined;
 
-  constructor(dialect: Dialect) {
-    this.#savepoints = new Savepoints(dialect);
+  constructor(tokens: RegExp) {
+    this.#savepoints = new Savepoints(tokens);
   }
 
   /** Whether a call came after the end. */

@@ -8,6 +8,10 @@ export function plainText(value: string): string | undefined {
   return PLAIN.test(value) ? `'${value}'` : undefined;
 }
 
+export function hexOf(value: string | Uint8Array): string {
+  return Buffer.from(value).toString("hex");
+}
+
 export function insert(table: string, columns: readonly string[], rows: readonly string[]): string {
   return `insert into ${table} (${columns.join(", ")}) values ${rows.join(", ")}`;
 }

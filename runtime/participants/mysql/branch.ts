@@ -1,94 +1,73 @@
 /** A branch in MariaDB or MySQL, which keeps its connection until it has ended. */
 
 import type { DatabaseBranch, Ending } from "../../api/participants.js";
-import type { KeyBranch, Row } from "../database/adapter.js";
+import type { Row } from "../database/adapter.js";
+import { type KeyStatements, PreparingBranch } from "../database/branch.js";
 import type { NamedBranch } from "../database/branch-name.js";
-import { deprecatedVote, type Vote } from "../method-names.js";
+import type { Vote } from "../method-names.js";
 import type { Connection } from "./connection.js";
-import { end, promise, rollBack } from "./prepared-transactions.js";
-import type { LostPromises } from "./xa/unlisted-transactions.js";
+import { end, prepare, rollBack } from "./prepared-transactions.js";
+import type { UnlistedTransactions } from "./xa/unlisted-transactions.js";
 
 type BranchParts = {
   connection: Connection;
   id: NamedBranch;
-  lost: LostPromises;
+  lost: UnlistedTransactions;
   /** Resolves the prepared transaction over another connection. Resolves with whether the server has acknowledged that. */
   endElsewhere(ending: Ending): Promise<boolean>;
 };
 
-export class MysqlBranch implements DatabaseBranch<object>, KeyBranch {
-  isUnacknowledged = false;
+export class MysqlBranch extends PreparingBranch<object> implements DatabaseBranch<object> {
   readonly #connection: Connection;
   readonly #id: NamedBranch;
   readonly #parts: BranchParts;
-  #last: (() => Promise<void>) | undefined;
-  #state: "working" | "promising" | "promised" | "over" = "working";
+  #state: "working" | "preparing" | "prepared" | "over" = "working";
 
   constructor(parts: BranchParts) {
+    super(parts.connection.guarded);
     this.#parts = parts;
     this.#connection = parts.connection;
     this.#id = parts.id;
-  }
-
-  get handle(): object {
-    return this.#connection.guarded.handle;
   }
 
   get hasWritten(): boolean {
     return this.#connection.guarded.writes === "something";
   }
 
-  get wasCalledLate(): boolean {
-    return this.#connection.guarded.wasCalledLate;
-  }
-
-  hasFailedWith(error: unknown): boolean {
-    return this.#connection.guarded.hasFailedWith(error);
-  }
-
-  seal(): void {
-    this.#connection.guarded.close();
-  }
-
   ask(statements: readonly string[]): Promise<readonly Row[]> {
     return this.#connection.send(statements);
   }
 
-  append(statements: readonly string[], take: (rows: readonly Row[]) => void): void {
+  override append(last: KeyStatements, take: (rows: readonly Row[]) => void): void {
     this.#connection.guarded.noteWrite();
-    this.#last = async () => take(await this.ask(statements));
+    super.append(last, take);
   }
 
   async prepare(): Promise<Vote> {
-    this.#connection.guarded.close();
-    this.#state = "promising";
+    this.seal();
+    this.#state = "preparing";
     try {
-      await this.#last?.();
-      const vote = await promise(this.#connection, this.#id);
-      if (this.#state === "promising") this.#state = "promised";
+      await this.writeKeys();
+      const vote = await prepare(this.#connection, this.#id);
+      if (this.#state === "preparing") this.#state = "prepared";
       if (vote === "unchanged") this.#leave("release");
       return vote;
     } catch (error) {
-      this.#connection.guarded.noteFailure(error);
+      this.#connection.guarded.gate.noteFailure(error);
       // What cannot be ended here is left to recovery.
       await this.end("aborted").catch(() => undefined);
       throw error;
     }
   }
 
-  /** @deprecated Use `prepare`. */
-  promise(): Promise<"promised" | "unchanged"> {
-    return this.prepare().then(deprecatedVote);
-  }
-
   async end(ending: Ending | "unknown"): Promise<void> {
     const state = this.#state;
     if (state === "over") return;
-    this.#connection.guarded.close();
-    // Closed, it lets others end its promise, and leaves nothing of what it has not promised.
+    this.seal();
+    // Closed, it lets others resolve its prepared transaction, and rolls back one that is not prepared.
     if (ending === "unknown") return this.#leave("destroy");
     try {
-      if (state === "promised") await end(this.#connection, this.#id, ending);
+      if (state === "prepared") await end(this.#connection, this.#id, ending);
       else await rollBack(this.#connection, this.#id);
       this.#leave(this.#connection.guarded.hasMetReadOnly ? "destroy" : "release");
     } catch (error) {

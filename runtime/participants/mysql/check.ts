@@ -12,12 +12,12 @@ const NAMED_MOST = 5;
 
 type Settings = Partial<Record<(typeof SETTINGS)[number], string>>;
 
-export async function findingsOf(connection: DriverConnection, role: "promises" | "decides"): Promise<Finding[]> {
+export async function findingsOf(connection: DriverConnection, role: "prepares" | "decides"): Promise<Finding[]> {
   const names = SETTINGS.map((name) => `'${name}'`).join(", ");
   const rows = await connection.ask(`show global variables where variable_name in (${names})`);
   const settings = Object.fromEntries(rows.map(([name, value]) => [String(name), String(value)])) as Settings;
   const found = [flushOf(settings), logOf(settings), await tablesOf(connection)];
-  if (role === "promises") {
+  if (role === "prepares") {
     found.push(ageOf(settings), clusterOf(settings), replicasOf(settings), await rightsOf(connection));
   }
   return found.filter((finding) => finding !== undefined);

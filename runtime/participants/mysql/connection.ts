@@ -2,9 +2,11 @@
 
 import { AyesError } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
+import type { Row } from "../database/adapter.js";
+import { lockMsOf } from "../database/lock-timeout.js";
 import { withinText } from "../error-labels.js";
 import { isReadOnly } from "../read-only.js";
-import type { DriverConnection, DriverPool, Row } from "./drivers/pools.js";
+import type { DriverConnection, DriverPool } from "./drivers/pools.js";
 import { explain, numberOf, SERVER_ERRORS } from "./errors.js";
 
 export type Connection = DriverConnection & {
@@ -122,4 +124,30 @@ function knowing(connection: DriverConnection, isMariadb: boolean): Connection {
     return rows;
   };
   return { ...connection, isMariadb, send };
+}
+
+/** Settings of a session for the time of a branch. */
+function limitsOf({ isMariadb }: Connection, deadlineMs: number): [name: string, value: number][] {
+  const milliseconds = Math.max(1, Math.ceil(deadlineMs));
+  const seconds = Math.ceil(milliseconds / 1000);
+  const locks: [string, number] = ["innodb_lock_wait_timeout", Math.ceil(lockMsOf(milliseconds) / 1000)];
+  // The last setting closes the connection of a frozen process, which releases its locks.
+  // MySQL's limit for statements covers only queries, so the wait for the lock of a table needs its own.
+  if (!isMariadb) {
+    return [locks, ["max_execution_time", milliseconds], ["lock_wait_timeout", seconds], ["wait_timeout", seconds]];
+  }
+  return [locks, ["max_statement_time", milliseconds / 1000], ["idle_transaction_timeout", seconds]];
+}
+
+/** Sets what no statement may take longer than. What the session had is kept beside it. */
+export function limit(connection: Connection, deadlineMs: number): string {
+  const limits = limitsOf(connection, deadlineMs);
+  const kept = limits.map(([name]) => `@ayes_${name} = @@${name}`);
+  return `set ${[...kept, ...limits.map(([name, value]) => `${name} = ${value}`)].join(", ")}`;
+}
+
+/** Puts back what the session had, for the next user of the connection. */
+export function unlimit(connection: Connection): string {
+  const settings = limitsOf(connection, 0).map(([name]) => `${name} = @ayes_${name}`);
+  return `set ${settings.join(", ")}`;
 }

@@ -1,12 +1,26 @@
-/** The transaction by which MariaDB or MySQL decides for others. */
+/**
+ * The plain transaction by which MariaDB or MySQL decides for others. XA would have the server refuse all that commits too early, but
+ * with a binary log a crash can turn an acknowledged `xa commit ... one phase` into a prepared transaction that nobody resolves.
+ */
 
 import { AyesError } from "../../api/errors.js";
 import type { BranchOptions, DecidingBranch, Ending } from "../../api/participants.js";
-import type { KeyBranch, Row } from "../database/adapter.js";
+import type { Row } from "../database/adapter.js";
+import { AdapterBranch } from "../database/branch.js";
 import { committedText, OLDEST_S } from "../database/decision-rows.js";
 import type { Connection } from "./connection.js";
+import { limit, ON_PRIMARY, unlimit } from "./connection.js";
 import { explain, isRefusal, numberOf, SERVER_ERRORS } from "./errors.js";
-import { beginPlain, commitPlain, requireNoCommit, rollBackPlain } from "./plain-transaction.js";
+
+/** It goes with the transaction: by it a commit finds out whether that is still the same one. */
+const MARK = "ayes_decides";
+
+/** Texts, names and comments, in which nothing is a statement. What stands in a comment that begins with `!` is run. */
+const SILENT =
+  /'[^'\\]*(?:\\[\s\S][^'\\]*)*'|"[^"\\]*(?:\\[\s\S][^"\\]*)*"|`[^`]*`|(?:--(?=\s|$)|#)[^\n]*|\/\*M?!\d*|\/\*[\s\S]*?\*\/|\*\//g;
+/** How statements begin that commit or end the transaction before they run. */
+const ENDS_IT =
+  /^\s*(?:alter|analyze(?:\s+\w+)?\s+tables?|begin(?!\s+not)|cache|change|check\s|commit|create(?!(?:\s+or\s+replace)?\s+temporary)|drop(?!\s+temporary)|flush|grant|install|load\s+index|lock|optimize|rename|repair|reset|revoke|rollback(?!(?:\s+work)?\s+to\s)|set\s+password|set\s[\s\S]*\bautocommit|start|stop|truncate|uninstall|xa)\b/i;
 
 type DecidingParts = {
   connection: Connection;
@@ -16,62 +30,45 @@ type DecidingParts = {
   verdict(): Promise<Ending>;
 };
 
-export class MysqlDecidingBranch implements DecidingBranch<object>, KeyBranch {
+export class MysqlDecidingBranch extends AdapterBranch<object> implements DecidingBranch<object> {
   readonly #parts: DecidingParts;
-  #last: readonly string[] = [];
-  #take: ((rows: readonly Row[]) => void) | undefined;
   #state: "working" | "ending" | "over" = "working";
 
   constructor(parts: DecidingParts) {
+    super(parts.connection.guarded);
     this.#parts = parts;
   }
 
-  get handle(): object {
-    return this.#parts.connection.guarded.handle;
-  }
-
-  get wasCalledLate(): boolean {
-    return this.#parts.connection.guarded.wasCalledLate;
-  }
-
-  hasFailedWith(error: unknown): boolean {
-    return this.#parts.connection.guarded.hasFailedWith(error);
-  }
-
-  lastAnswers(): Promise<void> | undefined {
-    return this.#parts.connection.guarded.lastAnswers();
-  }
-
-  async begin(options: BranchOptions): Promise<void> {
+  /**
+   * First rolls back what the last user of the connection has left open. Without `autocommit`, what a transaction function does after
+   * a deadlock, which rolls back everything, cannot commit by itself.
+   */
+  async begin({ isolation, deadlineMs }: BranchOptions): Promise<void> {
     const { connection } = this.#parts;
-    await connection.send(beginPlain(connection, options));
+    const kept = "@ayes_began = unix_timestamp(), @ayes_autocommit = @@autocommit, autocommit = 0";
+    const isolate = isolation ? [`set transaction isolation level ${isolation}`] : [];
+    const settings = `${limit(connection, deadlineMs)}, ${kept}`;
+    await connection.send(["rollback", settings, ...isolate, "start transaction", `savepoint ${MARK}`]);
     connection.guarded.examineAll(requireNoCommit);
-  }
-
-  seal(): void {
-    this.#parts.connection.guarded.close();
   }
 
   ask(statements: readonly string[]): Promise<readonly Row[]> {
     return this.#parts.connection.send(statements);
   }
 
-  append(statements: readonly string[], take: (rows: readonly Row[]) => void): void {
-    this.#last = statements;
-    this.#take = take;
-  }
-
   async commit(stores: readonly string[]): Promise<"committed" | "unknown"> {
     const { connection, table, txn, verdict } = this.#parts;
-    connection.guarded.close();
+    this.seal();
     this.#state = "ending";
     // Null is refused there, by both servers in all their modes.
     const said = `if(unix_timestamp() - @ayes_began < ${OLDEST_S}, '${committedText(stores)}', null)`;
     try {
       const decision = `insert into ${table} values ('${txn}', ${said})`;
-      const rows = await connection.send(commitPlain(connection, [decision, ...this.#last]));
+      const writes = [decision, ...(this.appended?.last ?? [])];
+      const checks = [ON_PRIMARY, `release savepoint ${MARK}`];
+      const rows = await connection.send([...checks, ...writes, "commit", restore(connection)]);
       this.#leave("release");
-      this.#take?.(rows);
+      this.appended?.take(rows);
       return "committed";
     } catch (error) {
       // Closed, it commits nothing that it has not committed already.
@@ -80,7 +77,7 @@ export class MysqlDecidingBranch implements DecidingBranch<object>, KeyBranch {
       if (ending !== "aborted") return ending;
       const number = numberOf(error) ?? 0;
       // After a deadlock, also one that the function has caught, it may run again.
-      const { failure } = connection.guarded;
+      const { failure } = connection.guarded.gate;
       if (number === SERVER_ERRORS.noSavepoint && explain(failure)) throw failure;
       throw REFUSALS[number]?.(txn) ?? error;
     }
@@ -88,11 +85,11 @@ export class MysqlDecidingBranch implements DecidingBranch<object>, KeyBranch {
 
   async end(): Promise<void> {
     const { connection } = this.#parts;
-    connection.guarded.close();
+    this.seal();
     if (this.#state !== "working") return this.#leave("destroy");
     this.#state = "ending";
     if (connection.guarded.hasMetReadOnly) return this.#leave("destroy");
-    await connection.send(rollBackPlain(connection)).then(
+    await connection.send(["rollback", restore(connection)]).then(
       () => this.#leave("release"),
       () => this.#leave("destroy"),
     );
@@ -118,3 +115,17 @@ const REFUSALS: Readonly<Record<number, (txn: string) => AyesError>> = {
   [SERVER_ERRORS.duplicate]: (txn) =>
     new AyesError("abandoned", `transaction ${txn} took so long that recovery in another process aborted it`),
 };
+
+/** Refuses a text that would commit the transaction on the way. */
+function requireNoCommit(text: string): void {
+  const statements = text.replace(SILENT, (piece) => (/^['"`]/.test(piece) ? "''" : " ")).split(";");
+  const ending = statements.find((statement) => ENDS_IT.test(statement));
+  if (ending === undefined) return;
+  const [verb = ""] = /\w+/.exec(ending) ?? [];
+  const detail = `${verb.toUpperCase()} would end the database transaction early, so the statement was not sent`;
+  throw new AyesError("invalid", detail, { next: "run it outside the transaction function" });
+}
+
+function restore(connection: Connection): string {
+  return `${unlimit(connection)}, autocommit = @ayes_autocommit`;
+}

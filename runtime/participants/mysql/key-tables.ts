@@ -1,86 +1,26 @@
-/**
- * Keys in tables of MariaDB and MySQL. A key that is absent has no row to lock, so each is locked by one of many rows that stay, and the
- * first of these is the order of commits.
- */
+/** The key tables of MariaDB and MySQL. */
 
-import { Hash } from "../../../actors/data/hash.js";
 import { AyesError, type Why } from "../../api/errors.js";
+import { Lazy } from "../../async/lazy.js";
 import { propertyOf } from "../../support/thrown-values.js";
 import type { Dialect, KeyTables, PacketLimit, Row, Run } from "../database/adapter.js";
 import { CHANGES_TABLE, KEYS_TABLE, unsupported } from "../database/key-tables.js";
-import { insert, plainText } from "../database/statements.js";
 import { reasonIn } from "../error-causes.js";
 import { type Connection, ON_PRIMARY, type Server } from "./connection.js";
+import { DIALECT, LOCKS_TABLE } from "./dialect.js";
 import { explain, numberOf, SERVER_ERRORS } from "./errors.js";
+import { createKeyTables, keyMigration, lockRowsIn, placeOf } from "./schema.js";
 
-const LOCKS_TABLE = "ayes_locks";
-const LOCKS = 4096;
-/** Rows with several digits make the rows of the locks. */
-const DIGITS =
-  "(select 0 n union select 1 union select 2 union select 3 union select 4 union select 5 union select 6 union select 7)";
-const NOW = "(timestampdiff(microsecond, '1970-01-01', utc_timestamp(3)) div 1000)";
-const TEXT = "character set utf8mb4 collate utf8mb4_bin";
-
-/** Fails with the error of a subquery that has several rows. MySQL cannot raise an error outside of stored programs. */
-const FAILURE = "(select 1 union all select 2)";
 /** From this many changes on, it is cheaper to ask whether any transaction is prepared than to scan them. */
 const LONG_SCAN = 10_000;
 const READ_COMMITTED = ["set transaction isolation level read committed", "start transaction"];
-
-const DIALECT: Dialect = {
-  now: NOW,
-  canReadUncommitted: true,
-  create: (place) => [
-    `create table if not exists ${place}${KEYS_TABLE} (encoded varbinary(1100) primary key, name text ${TEXT} not null,
-      value longtext ${TEXT}, bytes longblob, version varchar(128) ${TEXT} not null, expires bigint, index (expires)) engine = innodb`,
-    `create table if not exists ${place}${CHANGES_TABLE} (number bigint auto_increment primary key, txn varchar(128) ${TEXT} not null,
-      changes longtext ${TEXT} not null, made bigint not null) engine = innodb`,
-    `create table if not exists ${place}${LOCKS_TABLE} (number int primary key) engine = innodb`,
-    lockRowsIn(place),
-    `insert into ${place}${CHANGES_TABLE} (txn, changes, made)
-      select '', '', ${NOW} from (select 1) one where not exists (select 1 from ${place}${CHANGES_TABLE})`,
-  ],
-  text: (value) => plainText(value) ?? `convert(${bytesOf(Buffer.from(value))} using utf8mb4)`,
-  bytes: bytesOf,
-  hex: (column) => `hex(${column})`,
-  asText: (expression) => `cast(${expression} as char)`,
-  storedText: (column) => `cast(${column} as binary)`,
-  idIn: String,
-  onPrimary: (query) => [ON_PRIMARY, query],
-  size: (column) => `octet_length(${column})`,
-  replace: (table, columns, rows) => {
-    const set = columns.slice(1).map((column) => `${column} = values(${column})`);
-    return `${insert(table, columns, rows)} on duplicate key update ${set.join(", ")}`;
-  },
-  insertChange: (table, txn, changes) => [
-    insert(table, ["txn", "changes", "made"], [`(${DIALECT.text(txn)}, ${DIALECT.text(changes)}, ${NOW})`]),
-    "select last_insert_id() as number",
-  ],
-  lock: ({ written, read, isAlone }, place) => {
-    const among = (numbers: readonly number[], how: string) => {
-      const rows = `${place}${LOCKS_TABLE} where number in (${numbers.join(", ")}) order by number ${how}`;
-      // A row that is missing would lock nothing.
-      const locked = `select if(count(*) = ${numbers.length}, 1, ${FAILURE}) from (select number from ${rows}) l`;
-      return numbers.length === 0 ? [] : [`set @ayes_locked = (${locked})`];
-    };
-    if (isAlone) return among([0], "for update");
-    const own = new Set(written.map(numberIn));
-    const others = new Set(read.map(numberIn).filter((number) => !own.has(number)));
-    return [...among([0, ...others], "lock in share mode"), ...among([...own], "for update")];
-  },
-  occupy: (table, keys) => {
-    const rows = keys.map((key) => `(${bytesOf(Buffer.from(key))}, '', '', 0)`);
-    return `${insert(table, ["encoded", "name", "version", "expires"], rows)} on duplicate key update expires = expires`;
-  },
-  latest: "lock in share mode",
-};
 
 export class MysqlKeys implements KeyTables {
   readonly dialect: Dialect = DIALECT;
   packetLimit: PacketLimit | undefined;
   readonly #server: Server;
   readonly #place: () => Promise<string>;
-  #making: Promise<string> | undefined;
+  readonly #tables = new Lazy(() => this.#make());
   #readsUncommitted = false;
   #refilling: Promise<void> | undefined;
   /** Why the rows of the locks could not be inserted again. */
@@ -129,7 +69,7 @@ export class MysqlKeys implements KeyTables {
 
   /** Explains an error of our own statements. Missing lock rows are inserted again, and the transaction is retried. */
   explain(error: unknown): Why | undefined {
-    if (!this.#making || !isOfLocks(error)) return undefined;
+    if (!this.#tables.current || !isOfLocks(error)) return undefined;
     this.#refilling ??= this.#refill().finally(() => {
       this.#refilling = undefined;
     });
@@ -158,7 +98,7 @@ export class MysqlKeys implements KeyTables {
 
   async migration(): Promise<string> {
     const [row] = await this.ask(["select database()"]);
-    return DIALECT.create(`\`${String(row?.[0]).replaceAll("`", "``")}\`.`).join("; ");
+    return keyMigration(placeOf(String(row?.[0])));
   }
 
   async find(): Promise<string | undefined> {
@@ -169,11 +109,7 @@ export class MysqlKeys implements KeyTables {
   }
 
   make(): Promise<string> {
-    this.#making ??= this.#make().catch((error: unknown) => {
-      this.#making = undefined;
-      throw error;
-    });
-    return this.#making;
+    return this.#tables.get();
   }
 
   async #make(): Promise<string> {
@@ -182,15 +118,7 @@ export class MysqlKeys implements KeyTables {
       await this.#readSettings(connection);
     });
     const place = await this.#place();
-    const statements = DIALECT.create(place);
-    await this.#server.use(async (connection) => {
-      const missing = { nothing: [], rows: statements.filter((text) => text.startsWith("insert")), tables: statements };
-      for (const statement of missing[await whatIsMissing(connection, place)]) {
-        await connection.send([ON_PRIMARY]);
-        await connection.ask(statement).catch((error) => explainRights(error, statements));
-      }
-      await connection.send(["commit"]);
-    });
+    await this.#server.use((connection) => createKeyTables(connection, place));
     return place;
   }
 
@@ -211,31 +139,11 @@ function mayHavePrepared(connection: Connection): Promise<boolean> {
   );
 }
 
-function lockRowsIn(place: string): string {
-  return `insert ignore into ${place}${LOCKS_TABLE} select a.n + 8 * b.n + 64 * c.n + 512 * d.n
-      from ${DIGITS} a, ${DIGITS} b, ${DIGITS} c, ${DIGITS} d`;
-}
-
 /** The application's own statements can fail with the same number, so the text of the statement must be ours. */
 function isOfLocks(error: unknown): boolean {
   return (
     numberOf(error) === SERVER_ERRORS.severalRows && String(propertyOf(error, "statement")).includes("@ayes_locked")
   );
-}
-
-/**
- * The first change is written last. The migrations of an ORM create the tables without their rows. `create table if not exists`
- * cannot do the checking, because it needs the privilege even for a table that exists.
- */
-async function whatIsMissing(connection: Connection, place: string): Promise<"nothing" | "rows" | "tables"> {
-  const tables = [CHANGES_TABLE, LOCKS_TABLE, KEYS_TABLE].map((table) => `(select 1 from ${place}${table} limit 1)`);
-  try {
-    const [row] = await connection.send(["rollback", `select ${tables.join(", ")}`]);
-    return row?.[0] && row[1] ? "nothing" : "rows";
-  } catch (error) {
-    if ([SERVER_ERRORS.noSuchTable, ...SERVER_ERRORS.mayNotCreate].includes(numberOf(error) ?? 0)) return "tables";
-    throw error;
-  }
 }
 
 /** The change feed needs numbers that rise in the order in which they are taken. */
@@ -250,19 +158,4 @@ async function requireSupported(connection: Connection): Promise<void> {
     `the database cannot hold keys or jobs, because auto_increment_increment is ${row?.[0]}, as in a setup with several primaries`,
     { next: "use a database with a single primary and auto_increment_increment = 1" },
   );
-}
-
-function explainRights(error: unknown, statements: readonly string[]): never {
-  if (!SERVER_ERRORS.mayNotCreate.includes(numberOf(error) ?? 0)) throw error;
-  const detail = "the user lacks the privilege to create the tables for keys and jobs";
-  throw new AyesError("invalid", detail, { next: `run this SQL as an administrator: ${statements.join("; ")}` });
-}
-
-function bytesOf(value: Uint8Array): string {
-  return `x'${Buffer.from(value).toString("hex")}'`;
-}
-
-/** The row by which a key is locked. Two keys may have the same. */
-function numberIn(key: string): number {
-  return 1 + (new Hash().text(key).digest() % (LOCKS - 1));
 }

@@ -1,23 +1,23 @@
-/** MariaDB or MySQL as a store that promises. */
+/** MariaDB or MySQL as a participant that prepares transactions. */
 
-import type { Why } from "../../api/errors.js";
 import type { BranchId, BranchOptions, Ending, Finding, PreparedBranch } from "../../api/participants.js";
 import type { PreparingAdapter } from "../database/adapter.js";
+import { AdapterParticipant } from "../database/participant.js";
 import { MysqlBranch } from "./branch.js";
 import { findingsOf, RESETS } from "./check.js";
 import { ON_PRIMARY, type Server } from "./connection.js";
 import { MysqlDecider } from "./decider.js";
 import { begin } from "./prepared-transactions.js";
-import { endPromise, promisesOf } from "./xa/recover.js";
-import { LostPromises } from "./xa/unlisted-transactions.js";
+import { preparedIn, resolvePrepared } from "./xa/recover.js";
+import { UnlistedTransactions } from "./xa/unlisted-transactions.js";
 
-export class MysqlParticipant implements PreparingAdapter<object> {
-  readonly explain = (error: unknown): Why | undefined => this.decider.explain(error);
+export class MysqlParticipant extends AdapterParticipant<object> implements PreparingAdapter<object> {
   readonly decider: MysqlDecider;
   readonly #server: Server;
-  readonly #lost = new LostPromises();
+  readonly #lost = new UnlistedTransactions();
 
   constructor(server: Server) {
+    super();
     this.#server = server;
     this.decider = new MysqlDecider(server);
   }
@@ -34,34 +34,21 @@ export class MysqlParticipant implements PreparingAdapter<object> {
   prepared(scope?: string): Promise<PreparedBranch[]> {
     return this.#server.use(async (connection) => {
       await connection.send([ON_PRIMARY]);
-      const listed = await promisesOf(connection, scope);
+      const listed = await preparedIn(connection, scope);
       return [...listed, ...(await this.#lost.besides(listed, connection, scope))];
     });
-  }
-
-  /** @deprecated Use `prepared`. */
-  promised(scope?: string): Promise<PreparedBranch[]> {
-    return this.prepared(scope);
-  }
-
-  async end(id: BranchId, ending: Ending): Promise<void> {
-    await this.endAcknowledged(id, ending);
   }
 
   async endAcknowledged(id: BranchId, ending: Ending): Promise<boolean> {
     this.#lost.requireListed(id);
     return this.#server.use(async (connection) => {
       await connection.send([ON_PRIMARY]);
-      return endPromise(connection, id, ending);
+      return resolvePrepared(connection, id, ending);
     });
   }
 
   async check(): Promise<Finding[]> {
-    const found = await this.#server.use((connection) => findingsOf(connection, "promises"));
+    const found = await this.#server.use((connection) => findingsOf(connection, "prepares"));
     return (await this.#server.resets()) ? [RESETS, ...found] : found;
-  }
-
-  isExhausted(): boolean {
-    return this.#server.isExhausted;
   }
 }

@@ -1,18 +1,19 @@
-/** A transaction of PostgreSQL that commits with the others of its whole, or not at all. */
+/** A branch in PostgreSQL, which votes with PREPARE TRANSACTION and keeps its connection until it has ended. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { BranchId, DatabaseBranch, Ending } from "../../api/participants.js";
-import type { Closing, KeyBranch, Row } from "../database/adapter.js";
-import { deprecatedVote, type Vote } from "../method-names.js";
+import { TIMED_OUT, within } from "../../async/deadline.js";
+import type { Row } from "../database/adapter.js";
+import { PreparingBranch } from "../database/branch.js";
+import type { Vote } from "../method-names.js";
 import type { Session } from "./connection.js";
+import { examination, rowsOf } from "./connection.js";
 import { isRefusal, requireIntact, stateOf } from "./errors.js";
-import { rowsOf } from "./key-tables.js";
 import { refusedIn } from "./keys/write-function.js";
-import { examination, finish, hold, letGo, ownerOf, promise } from "./prepared-transactions.js";
+import { finish, hold, letGo, ownerOf, prepare } from "./prepared-transactions.js";
 
-/** How long to wait for a server to hear that a promise is let go. */
+/** How long to wait for the server to confirm that a prepared transaction is left to recovery. */
 const LET_GO_MS = 1000;
-/** Said of a promise that has ended, or never was. */
+/** The state of a prepared transaction that has ended, or never existed. */
 const NOT_THERE = "42704";
 
 export type BranchParts<Handle> = {
@@ -25,38 +26,21 @@ export type BranchParts<Handle> = {
   endElsewhere(ending: Ending): Promise<boolean>;
 };
 
-export class PostgresBranch<Handle> implements DatabaseBranch<Handle>, KeyBranch {
-  isUnacknowledged = false;
+export class PostgresBranch<Handle> extends PreparingBranch<Handle> implements DatabaseBranch<Handle> {
   readonly #parts: BranchParts<Handle>;
-  #state: "open" | "promised" | "over" = "open";
-  #last: (() => Promise<void>) | undefined;
-  #promising: Promise<Vote> | undefined;
+  #state: "open" | "prepared" | "over" = "open";
+  #preparing: Promise<Vote> | undefined;
   #ending: Promise<void> | undefined;
   /** Calls under way. */
   #calls = 0;
 
   constructor(parts: BranchParts<Handle>) {
+    super(parts.session);
     this.#parts = parts;
-  }
-
-  get handle(): Handle {
-    return this.#parts.session.handle;
   }
 
   get hasWritten(): boolean {
     return this.#parts.session.hasWritten;
-  }
-
-  get wasCalledLate(): boolean {
-    return this.#parts.session.gate.wasCalledLate;
-  }
-
-  hasFailedWith(error: unknown): boolean {
-    return this.#parts.session.gate.hasFailedWith(error);
-  }
-
-  seal(): void {
-    this.#parts.session.gate.close();
   }
 
   async ask(statements: readonly string[]): Promise<readonly Row[]> {
@@ -64,18 +48,9 @@ export class PostgresBranch<Handle> implements DatabaseBranch<Handle>, KeyBranch
     return rowsOf(await requireIntact(session.ask(statements), session));
   }
 
-  append(last: readonly string[] | Closing, take: (rows: readonly Row[]) => void): void {
-    this.#last = async () => take(await this.ask(typeof last === "function" ? [last()] : last));
-  }
-
   prepare(): Promise<Vote> {
-    this.#promising ??= this.#during(this.#prepare());
-    return this.#promising;
-  }
-
-  /** @deprecated Use `prepare`. */
-  promise(): Promise<"promised" | "unchanged"> {
-    return this.prepare().then(deprecatedVote);
+    this.#preparing ??= this.#during(this.#prepare());
+    return this.#preparing;
   }
 
   async end(ending: Ending | "unknown"): Promise<void> {
@@ -86,24 +61,24 @@ export class PostgresBranch<Handle> implements DatabaseBranch<Handle>, KeyBranch
 
   async #prepare(): Promise<Vote> {
     const { session, endElsewhere } = this.#parts;
-    session.gate.close();
+    this.seal();
     try {
-      await this.#last?.();
-      const isPromised = await this.#vote();
-      this.#state = isPromised ? "promised" : "over";
-      if (isPromised) session.share?.();
+      await this.writeKeys();
+      const isPrepared = await this.#vote();
+      this.#state = isPrepared ? "prepared" : "over";
+      if (isPrepared) session.share?.();
       else await session.commit();
-      return isPromised ? "prepared" : "unchanged";
+      return isPrepared ? "prepared" : "unchanged";
     } catch (error) {
       this.#state = "over";
       await session.rollback();
-      // It may have promised all the same. What cannot be ended here is left to recovery.
+      // It may be prepared all the same. What cannot be ended here is left to recovery.
       if (!isRefusal(error)) await endElsewhere("aborted").catch(() => undefined);
       throw refusedIn(error) ?? error;
     }
   }
 
-  /** Resolves with whether there was anything to promise. */
+  /** Resolves with whether there was anything to prepare. */
   async #vote(): Promise<boolean> {
     const { session, id, connection, holding } = this.#parts;
     if (!session.hasWritten || !holding.has(connection)) {
@@ -112,13 +87,13 @@ export class PostgresBranch<Handle> implements DatabaseBranch<Handle>, KeyBranch
       holding.add(connection);
       if (rows[0]?.written !== "true") return false;
     }
-    await requireIntact(session.run(promise({ ...id, owner: ownerOf(connection) })), session);
+    await requireIntact(session.run(prepare({ ...id, owner: ownerOf(connection) })), session);
     return true;
   }
 
   async #end(ending: Ending | "unknown"): Promise<void> {
     const { session, endElsewhere } = this.#parts;
-    await this.#promising?.catch(() => undefined);
+    await this.#preparing?.catch(() => undefined);
     const state = this.#state;
     this.#state = "over";
     if (state === "over") return;
@@ -136,8 +111,7 @@ export class PostgresBranch<Handle> implements DatabaseBranch<Handle>, KeyBranch
     let isAcknowledged = ending !== "unknown";
     if (ending === "unknown") {
       holding.delete(connection);
-      const late = sleep(LET_GO_MS, undefined, { ref: false }).then(() => Promise.reject(new Error("no response")));
-      await Promise.race([session.run(letGo(connection)), late]);
+      if ((await within(LET_GO_MS, session.run(letGo(connection)))) === TIMED_OUT) throw new Error("no response");
     } else {
       const branch = { ...id, owner: ownerOf(connection) };
       await session.run(finish(branch, ending)).catch((error: unknown) => {

@@ -4,7 +4,7 @@ import type { Finding } from "../../api/participants.js";
 import type { Database } from "./connection.js";
 
 /** Whether it promises, or decides for all. */
-export type Role = "promises" | "decides";
+export type Role = "prepares" | "decides";
 
 const SETTINGS = `select current_setting('server_version_num') as version, pg_is_in_recovery()::text as standby,
   current_setting('max_prepared_transactions') as promises, current_setting('fsync') as fsync,
@@ -33,8 +33,8 @@ export async function findingsOf(database: Database<unknown>, role: Role): Promi
       next: "connect to the primary server",
     },
     standby !== "true" && (await database.isShared?.()) === true && SHARED,
-    role === "promises" && Number(promises) === 0 && (pglite ? PGLITE_CANNOT_PROMISE : CANNOT_PROMISE),
-    role === "promises" && (await database.isMultiplexed?.()) === true && OWNERS_UNKNOWN,
+    role === "prepares" && Number(promises) === 0 && (pglite ? PGLITE_CANNOT_PROMISE : CANNOT_PROMISE),
+    role === "prepares" && (await database.isMultiplexed?.()) === true && OWNERS_UNKNOWN,
     fsync === "off" && (pglite ? PGLITE_NEVER_FLUSHES : NEVER_FLUSHES),
     synchronous === "off" && COMMITS_UNFLUSHED,
   ];

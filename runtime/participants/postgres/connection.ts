@@ -1,11 +1,16 @@
-/** What a store needs of any library for PostgreSQL: how a transaction begins, and how a text is run in it and outside of it. */
+/**
+ * What the adapter needs of any PostgreSQL driver, and how a transaction begins. Each of our texts is a single statement: some
+ * libraries take no more at a time. The names of columns are single words: some libraries turn `two_words` into `twoWords`. Booleans
+ * are selected as text, because the application can replace the parser of any other type.
+ */
 
 import { AyesError } from "../../api/errors.js";
 import type { BranchOptions } from "../../api/participants.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
-import type { Listening } from "../database/adapter.js";
+import type { Listening, Row } from "../database/adapter.js";
+import { lockMsOf } from "../database/lock-timeout.js";
 import type { Gate } from "../database/statement-gate.js";
-import type { Settings } from "./prepared-transactions.js";
+import { withinText } from "../error-labels.js";
 
 export type Answer = {
   rows: readonly Readonly<Record<string, unknown>>[];
@@ -21,12 +26,12 @@ export interface Database<Handle> {
   begin(settings: Settings, options: BeginOptions): Promise<Begun<Handle>>;
   /** Runs a statement outside of any transaction. */
   run(statement: string): Promise<Answer>;
-  /** Whether there is one connection for all, and nothing ends the wait for a lock: then no promise may be left beside it. */
+  /** Whether there is one connection for all, and nothing ends the wait for a lock: then no prepared transaction may be left in doubt. */
   readonly isSingle?: boolean;
   /** Listens to a channel over a connection of its own, if it can spare one. `hear` is called for each message, and at the end. */
   listen?(channel: string, hear: () => void): Promise<Listening | undefined>;
   /** See `Participant`. */
-  isExhausted?(): boolean;
+  isExhausted(): boolean;
   /** Whether statements outside of a transaction use the connection of that transaction. */
   isShared?(): Promise<boolean>;
   /** Whether a pooler between here and the server gives each transaction any of its connections, where that can be seen. */
@@ -47,7 +52,7 @@ export interface Session<Handle> {
   readonly gate: Gate;
   /** Runs a statement in the transaction, or after it. */
   run(statement: string): Promise<Answer>;
-  /** Lets `run` of the database use its connection: the transaction has left it by a promise. */
+  /** Lets `run` of the database use its connection: the transaction is prepared and no longer needs it. */
   share?(): void;
   /**
    * Commits, after last statements if there are any, and resolves with the rows of these. Rejects when it has not committed, or when
@@ -65,6 +70,7 @@ export interface Session<Handle> {
 
 /** How long a statement outside of any transaction may take. */
 const ANSWER_MS = 10_000;
+const LONGEST_MS = 2 ** 30;
 
 /** The answer to such a statement. A line can be dead without a word, and recovery would wait for it for ever. */
 export async function answered<T>(answer: Promise<T>): Promise<T> {
@@ -73,8 +79,104 @@ export async function answered<T>(answer: Promise<T>): Promise<T> {
   throw new AyesError("unavailable", `the database did not respond within ${ANSWER_MS} ms`);
 }
 
-/** Lets the role of this program use what another one makes. */
-export async function grantOn(database: Database<unknown>, names: string): Promise<string> {
-  const { rows } = await database.run("select quote_ident(current_user) as role");
-  return `grant all on ${names} to ${rows[0]?.role}`;
+/** Begins a transaction within its deadline, also where a pool would wait for a free connection forever. */
+export async function beginIn<Handle>(
+  database: Database<Handle>,
+  txn: string,
+  options: BeginOptions,
+): Promise<Begun<Handle>> {
+  const leftMs = Math.min(Math.max(1, Math.ceil(options.deadlineMs)), LONGEST_MS);
+  const beginning = database.begin(settingsOf(txn, leftMs), { ...options, deadlineMs: leftMs });
+  const begun = await within(leftMs, beginning);
+  if (begun !== TIMED_OUT) return begun;
+  const isExhausted = database.isExhausted();
+  beginning.then(({ session }) => session.rollback()).catch(() => undefined);
+  const waited = withinText(leftMs);
+  if (database.isSingle) {
+    const detail = `the database has a single connection, and another transaction did not release it ${waited}`;
+    throw new AyesError("unavailable", detail, { next: "keep transactions short, or raise deadlineMs" });
+  }
+  if (!isExhausted) throw new AyesError("unavailable", `the database did not respond ${waited}`);
+  const next = "make the pool larger, or look for code that holds connections for a long time";
+  throw new AyesError("unavailable", `the database had no free connection in its pool ${waited}`, { next });
+}
+
+/** Runs a transaction of our own in read committed. `work` commits it, and a failure rolls it back. */
+export async function inTransaction(
+  database: Database<unknown>,
+  txn: string,
+  deadlineMs: number,
+  work: (session: Session<unknown>) => Promise<unknown>,
+): Promise<void> {
+  const { session } = await beginIn(database, txn, { deadlineMs, isolation: "read committed" });
+  try {
+    await work(session);
+  } catch (error) {
+    await session.rollback();
+    throw error;
+  }
+}
+
+/** The values of the rows of an answer, in the order of their columns. */
+export function rowsOf({ rows }: Answer): readonly Row[] {
+  return rows.map((row) => Object.values(row));
+}
+
+/** Numbers a connection by its process and by the start of the server, which may give a process the same id again. */
+const CONNECTION = `((pg_backend_pid()::bigint * 1000003
+  + (extract(epoch from pg_postmaster_start_time()) * 1000000)::bigint) % 16777216)::int::text`;
+/** A program that has stopped loses its locks this long after its transaction was to end. */
+const STOPPED_MS = 5000;
+
+/**
+ * True on a primary, and an error on a standby. A standby can lag, and lists no prepared transactions until it is promoted. As a
+ * subquery it is evaluated even when the statement finds no rows.
+ */
+const IS_PRIMARY = "(select case when pg_is_in_recovery() then pg_current_xact_id() is not null else true end)";
+
+/** The same query, which fails on a standby. */
+export function onPrimary(query: string): string {
+  return `select * from (${query}) primary_only where ${IS_PRIMARY}`;
+}
+
+/** Closes the connection that runs it, if that leads to a standby. Most libraries offer no other way to drop a connection. */
+export const LEAVE_STANDBY = "select pg_terminate_backend(pg_backend_pid())::text as ended where pg_is_in_recovery()";
+
+/** What is set for one transaction alone. */
+export type Settings = Readonly<Record<string, string | number>>;
+
+function settingsOf(txn: string, leftMs: number): Settings {
+  return {
+    lock_timeout: lockMsOf(leftMs),
+    statement_timeout: leftMs,
+    idle_in_transaction_session_timeout: leftMs + STOPPED_MS,
+    "ayes.txn": txn,
+  };
+}
+
+/** The first statement of a transaction: it sets all, and numbers the connection. */
+export function opening(settings: Settings): string {
+  const set = Object.entries(settings).map(([name, value]) => `set_config('${name}', '${value}', true)`);
+  return `select ${CONNECTION} as connection, concat(${set.join(", ")}) as settings where ${IS_PRIMARY}`;
+}
+
+/** The same in a third of the time, as several statements, for a connection whose number is known. */
+export function shortOpening(settings: Settings): string[] {
+  return Object.entries(settings).map(([name, value]) => `set local ${name} = '${value}'`);
+}
+
+/** True, and has the commit wait for its flush: a decision that a power cut takes back would leave other stores alone. */
+export const FLUSHED = `coalesce(case current_setting('synchronous_commit')
+  when 'off' then set_config('synchronous_commit', 'on', true) end, '') is not null`;
+
+/** Ends the sessions that wait in a transaction for their program, and have run a statement last that begins like this. */
+export function endIdle(statement: string): string {
+  return `select pg_terminate_backend(pid) as ended from pg_stat_activity
+    where state = 'idle in transaction' and starts_with(query, '${statement.replaceAll("'", "''")}')`;
+}
+
+/** Tells what a transaction has done. Fails after a failed statement, also when the function has caught the error. */
+export function examination(txn: string): string {
+  return `select (coalesce(current_setting('ayes.txn', true), '') = '${txn}')::text as ours,
+    (pg_current_xact_id_if_assigned() is not null)::text as written`;
 }

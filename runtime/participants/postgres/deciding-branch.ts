@@ -2,13 +2,13 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { DecidingBranch, Ending } from "../../api/participants.js";
-import type { Closing, KeyBranch, Row } from "../database/adapter.js";
+import type { Row } from "../database/adapter.js";
+import { AdapterBranch, type KeyStatements } from "../database/branch.js";
 import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
 import type { Answer, Session } from "./connection.js";
+import { examination, FLUSHED, rowsOf } from "./connection.js";
 import { explain, isRefusal, messageOf, requireIntact, stateOf } from "./errors.js";
-import { rowsOf } from "./key-tables.js";
 import { refusedIn } from "./keys/write-function.js";
-import { examination, FLUSHED } from "./prepared-transactions.js";
 
 /** Why the row of the decision was refused. */
 const REFUSALS: Readonly<Record<string, AyesError["why"]>> = {
@@ -36,39 +36,24 @@ type DecidingParts<Handle> = {
   verdict(): Promise<Ending>;
 };
 
-export class PostgresDecidingBranch<Handle> implements DecidingBranch<Handle>, KeyBranch {
+export class PostgresDecidingBranch<Handle>
+  extends AdapterBranch<Handle, KeyStatements>
+  implements DecidingBranch<Handle>
+{
   readonly #parts: DecidingParts<Handle>;
   readonly #session: Session<Handle>;
   #state: "open" | "ending" | "over" = "open";
   /** The answer to the decision that was written before the commit. */
   #foreseen: Promise<Answer> | undefined;
-  /** Statements that run with the commit, and who takes their rows. */
-  #last: readonly string[] | Closing = [];
-  #take: ((rows: readonly Row[]) => void) | undefined;
 
   constructor(parts: DecidingParts<Handle>) {
+    super(parts.session);
     this.#parts = parts;
     this.#session = parts.session;
   }
 
-  get handle(): Handle {
-    return this.#session.handle;
-  }
-
-  get wasCalledLate(): boolean {
-    return this.#session.gate.wasCalledLate;
-  }
-
   get isOver(): boolean {
     return this.#state === "over";
-  }
-
-  hasFailedWith(error: unknown): boolean {
-    return this.#session.gate.hasFailedWith(error);
-  }
-
-  lastAnswers(): Promise<void> | undefined {
-    return this.#session.gate.lastAnswers();
   }
 
   /** The answer to a write of the function is proof enough. */
@@ -78,39 +63,30 @@ export class PostgresDecidingBranch<Handle> implements DecidingBranch<Handle>, K
   }
 
   foresee(stores: readonly string[]): void {
-    this.#session.gate.close();
+    this.seal();
     if (!this.#session.hasWritten) return;
     this.#foreseen = requireIntact(this.#session.run(this.#decision(stores)), this.#session);
     // The commit tells of it.
     this.#foreseen.catch(() => undefined);
   }
 
-  seal(): void {
-    this.#session.gate.close();
-  }
-
   async ask(statements: readonly string[]): Promise<readonly Row[]> {
     return rowsOf(await requireIntact(this.#session.ask(statements), this.#session));
   }
 
-  append(last: readonly string[] | Closing, take: (rows: readonly Row[]) => void): void {
-    this.#last = last;
-    this.#take = take;
-  }
-
   async commit(stores: readonly string[]): Promise<"committed" | "unknown"> {
     this.#state = "ending";
-    this.#session.gate.close();
+    this.seal();
     try {
       if (this.#foreseen) await this.#foreseen;
-      const isWritten = this.#take !== undefined || stores.length > 0;
+      const isWritten = this.appended !== undefined || stores.length > 0;
       const isMissing = !this.#foreseen && (isWritten || (await this.#hasWritten()));
       const answer = await requireIntact(
         this.#session.commit(this.#closing(isMissing ? stores : undefined)),
         this.#session,
       );
       this.#state = "over";
-      this.#take?.(rowsOf(answer));
+      this.appended?.take(rowsOf(answer));
       return "committed";
     } catch (error) {
       if (isRefusal(error)) {
@@ -136,7 +112,7 @@ export class PostgresDecidingBranch<Handle> implements DecidingBranch<Handle>, K
   /** The last statements, with the decision for these stores unless that is written. The rows of the keys come last. */
   #closing(stores: readonly string[] | undefined): readonly string[] {
     const { txn, oldestS } = this.#parts;
-    const last = this.#last;
+    const last = this.appended?.last ?? [];
     if (typeof last !== "function") return stores ? [this.#decision(stores), ...last] : last;
     return [last(stores && { txn, oldestS, said: committedText(stores) })];
   }

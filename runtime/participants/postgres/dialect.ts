@@ -1,12 +1,19 @@
-/** The SQL for keys in PostgreSQL and PGlite. */
+/** The SQL dialect of PostgreSQL and PGlite. */
 
 import type { Key } from "../../../actors/transaction.js";
 import type { Dialect, Snapshots } from "../database/adapter.js";
-import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
-import { insertOrReplace, plainText } from "../database/statements.js";
+import { hexOf, insertOrReplace, plainText } from "../database/statements.js";
+import { onPrimary } from "./connection.js";
 import { lockAll } from "./keys/advisory-locks.js";
 import { highestOf, numberAbove } from "./keys/change-numbers.js";
-import { onPrimary } from "./prepared-transactions.js";
+
+/** A block comment, which may hold others. */
+const NESTED = [1, 2, 3].reduce((inner) => `/\\*(?:${inner}(?!/\\*|\\*/)[\\s\\S])*\\*/|`, "").slice(0, -1);
+/** Splits a text so that a semicolon in a literal, a quoted name or a comment ends no statement. */
+export const TOKENS: RegExp = new RegExp(
+  String.raw`\be'[^'\\]*(?:\\[\s\S][^'\\]*)*'|'[^']*'|"[^"]*"|\$(\w*)\$[\s\S]*?\$\1\$|--[^\n]*|${NESTED}|;|\w+|[\s\S]`,
+  "gi",
+);
 
 export const NOW = "floor(date_part('epoch', clock_timestamp()) * 1000)::bigint";
 export const USES_SNAPSHOT = "current_setting('transaction_isolation') in ('repeatable read', 'serializable')";
@@ -60,7 +67,6 @@ export function dialectOf(facts: Facts): Dialect {
   return {
     now: NOW,
     snapshots: SNAPSHOTS,
-    create,
     text,
     bytes: bytesOf,
     among: (values) => `= any(${arrayOf(values)})`,
@@ -87,18 +93,6 @@ export function dialectOf(facts: Facts): Dialect {
   };
 }
 
-function create(place: string): string[] {
-  return [
-    `create table if not exists ${place}${KEYS_TABLE}
-      (encoded bytea primary key, name text not null, value text, bytes bytea, version text not null, expires bigint)`,
-    `create index if not exists ${KEYS_TABLE}_expires on ${place}${KEYS_TABLE} (expires) where expires is not null`,
-    `create table if not exists ${place}${CHANGES_TABLE}
-      (number bigserial primary key, txn text not null, changes text not null, made bigint not null)`,
-    // Watches of older releases need a change to start from.
-    `insert into ${place}${CHANGES_TABLE} (txn, changes, made) values ('', '', ${NOW})`,
-  ];
-}
-
 function unescapeForeign(text: string, facts: Facts): string {
   return text.replace(/\\u([0-9a-f]{4})/g, (escaped, digits: string) => {
     const unit = String.fromCharCode(Number.parseInt(digits, 16));
@@ -107,11 +101,11 @@ function unescapeForeign(text: string, facts: Facts): string {
 }
 
 function bytesOf(value: Uint8Array): string {
-  return `decode('${Buffer.from(value).toString("hex")}', 'hex')`;
+  return `decode('${hexOf(value)}', 'hex')`;
 }
 
 /** The planner weighs each item of a list that it can see, so a long list is passed as one text. */
 function arrayOf(values: readonly (Key | Uint8Array)[]): string {
-  const list = values.map((value) => Buffer.from(value).toString("hex")).join(",");
+  const list = values.map(hexOf).join(",");
   return `array(select decode(digits, 'hex') from unnest('{${list}}'::text[]) digits)`;
 }

@@ -1,21 +1,20 @@
 /** Keys in tables of PostgreSQL and PGlite. */
 
-import { AyesError, type Why } from "../../api/errors.js";
+import type { AyesError, Why } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
+import { Lazy } from "../../async/lazy.js";
 import type { Dialect, KeyTables, Listening, Row, WriteKeys } from "../database/adapter.js";
 import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
-import { beginIn } from "./begin.js";
 import { isPglite } from "./check.js";
-import { type Answer, type Database, grantOn } from "./connection.js";
+import { type Database, onPrimary, rowsOf } from "./connection.js";
 import { dialectOf, type Facts, foreignIn, literalOf } from "./dialect.js";
-import { explain, messageOf, stateOf } from "./errors.js";
-import { locking, numbersOf, ORDER_LOCKS, waitForWriters } from "./keys/advisory-locks.js";
+import { messageOf, stateOf } from "./errors.js";
+import { waitForWriters } from "./keys/advisory-locks.js";
 import { catchUp, type Numbering, repairOf } from "./keys/change-numbers.js";
 import { requireSupported, rowSecurityIn } from "./keys/requirements.js";
-import { FUNCTION_NAME, KeyFunction } from "./keys/write-function.js";
-import { onPrimary } from "./prepared-transactions.js";
+import { findWriteFunction } from "./keys/write-function.js";
+import { createKeyTables, FUNCTION_NAME, keyMigration, writeFunctionIn } from "./schema.js";
 
-const MAKE_MS = 10_000;
 /** The channel on which programs say that they have committed keys. */
 const NEWS = "ayes_changes";
 const HEARD_MS = 1000;
@@ -28,9 +27,9 @@ export class PostgresKeys implements KeyTables {
   isSingle: boolean;
   readonly #database: Database<unknown>;
   readonly #place: () => Promise<string>;
-  #making: Promise<string> | undefined;
+  readonly #tables = new Lazy(() => this.#initialize());
   #numbering: Numbering | undefined;
-  #function: KeyFunction | undefined;
+  #function: { name: string; create: string } | undefined;
   #write: WriteKeys | undefined;
   /** Whether the function was dropped while this process used it. The next refresh creates it again. */
   #isFunctionLost = false;
@@ -92,23 +91,19 @@ export class PostgresKeys implements KeyTables {
   }
 
   make(): Promise<string> {
-    if (this.#refusal) return Promise.reject(this.#refusal);
-    this.#making ??= this.#prepare().catch((error: unknown) => {
-      this.#making = undefined;
-      throw error;
-    });
-    return this.#making;
+    return this.#refusal ? Promise.reject(this.#refusal) : this.#tables.get();
   }
 
   async optimize(): Promise<void> {
     await this.make();
     if (this.#write) return;
-    await this.#function?.create();
+    // A failure is harmless: another process was faster, or the role lacks the privilege and sends plain statements.
+    if (this.#function) await this.#database.run(this.#function.create).catch(() => undefined);
     await this.#findFunction();
   }
 
   async refresh(): Promise<void> {
-    const place = await this.#making;
+    const place = await this.#tables.current;
     if (place === undefined) return;
     this.#refusal = await rowSecurityIn(this.#database, place);
     if (this.#refusal) throw this.#refusal;
@@ -139,11 +134,11 @@ export class PostgresKeys implements KeyTables {
     return { code: "store-refused", detail: `the database refused to use the sequence: ${message}`, next };
   }
 
-  async migration(): Promise<string> {
-    return this.#migrationIn("");
+  migration(): Promise<string> {
+    return keyMigration(this.#database, "");
   }
 
-  async #prepare(): Promise<string> {
+  async #initialize(): Promise<string> {
     const [[version, encoding] = []] = await this.ask([
       "select version() as product, current_setting('server_encoding') as encoding",
     ]);
@@ -151,7 +146,9 @@ export class PostgresKeys implements KeyTables {
     // A library such as Drizzle does not show that PGlite is behind it.
     this.isSingle ||= isPglite(String(version));
     this.#facts.foreign = foreignIn(String(encoding));
-    const place = await this.#make();
+    const found = await this.find();
+    const place = found ?? (await this.#place());
+    if (found === undefined) await createKeyTables(this.#database, place);
     const refusal = await rowSecurityIn(this.#database, place);
     if (refusal) throw refusal;
     const [table, decisions] = [place + CHANGES_TABLE, await this.#place()];
@@ -164,54 +161,13 @@ export class PostgresKeys implements KeyTables {
     this.#numbering = { table, sequence };
     // A read-only database cannot move the sequence. A commit reports that failure, and so does the next refresh.
     await this.#database.run(catchUp(this.#numbering)).catch(() => undefined);
-    this.#function = new KeyFunction(this.#database, { keys: place, decisions, sequence }, this.#facts);
+    this.#function = writeFunctionIn({ keys: place, decisions, sequence });
     await this.#findFunction();
     return place;
   }
 
   async #findFunction(): Promise<void> {
-    const own = this.#function;
-    if (!(await own?.exists()) || !own) return;
-    this.#write = (txn, written, locks) => own.call(txn, written, locks && numbersOf(locks.written));
+    const write = this.#function && (await findWriteFunction(this.#database, this.#function.name, this.#facts));
+    if (write) this.#write = write;
   }
-
-  async #make(): Promise<string> {
-    const found = await this.find();
-    if (found !== undefined) return found;
-    const place = await this.#place();
-    try {
-      await this.#create(this.dialect.create(place));
-      return place;
-    } catch (error) {
-      if (explain(error)) throw error;
-      const detail = `the database has no tables for keys and jobs, and Ayes could not create them: ${messageOf(error)}`;
-      const next = `run this SQL as the owner of the schema: ${await this.#migrationIn(place)}`;
-      throw new AyesError("invalid", detail, { next });
-    }
-  }
-
-  async #migrationIn(place: string): Promise<string> {
-    const tables = await grantOn(this.#database, `${place}${KEYS_TABLE}, ${place}${CHANGES_TABLE}`);
-    const sequence = await grantOn(this.#database, `sequence ${place}${CHANGES_TABLE}_number_seq`);
-    return [...this.dialect.create(place), tables, sequence].join("; ");
-  }
-
-  /** One program after the other, and all tables or none. */
-  async #create(statements: readonly string[]): Promise<void> {
-    const options = { deadlineMs: MAKE_MS, isolation: "read committed" } as const;
-    const { session } = await beginIn(this.#database, "make", options);
-    try {
-      await session.run(locking([`pg_advisory_xact_lock(${ORDER_LOCKS}, 1)`]));
-      for (const statement of statements) await session.run(statement);
-      await session.commit();
-    } catch (error) {
-      await session.rollback();
-      throw error;
-    }
-  }
-}
-
-/** The values of the rows of an answer, in the order of their columns. */
-export function rowsOf({ rows }: Answer): readonly Row[] {
-  return rows.map((row) => Object.values(row));
 }

@@ -1,19 +1,20 @@
-/** PostgreSQL as a store that promises, by PREPARE TRANSACTION. */
+/** PostgreSQL as a participant that prepares transactions, with PREPARE TRANSACTION. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { AyesError, type Why } from "../../api/errors.js";
+import { AyesError } from "../../api/errors.js";
 import type { BranchId, BranchOptions, Ending, Finding, PreparedBranch } from "../../api/participants.js";
 import type { PreparingAdapter } from "../database/adapter.js";
 import { branchIn, type NamedBranch } from "../database/branch-name.js";
-import { beginIn } from "./begin.js";
+import { AdapterParticipant } from "../database/participant.js";
 import { PostgresBranch } from "./branch.js";
 import { findingsOf } from "./check.js";
 import type { Answer, Database } from "./connection.js";
+import { beginIn } from "./connection.js";
 import { PostgresDecider } from "./decider.js";
 import { stateOf } from "./errors.js";
-import { ANY_PROMISE, CHANGED_TABLES, finish, HOLDERS, ownerOf, promises } from "./prepared-transactions.js";
+import { ANY_PREPARED, CHANGED_TABLES, finish, HOLDERS, listPrepared, ownerOf } from "./prepared-transactions.js";
 
-/** Said of a promise that somebody else ends at this moment, or has ended. */
+/** The states of a prepared transaction that another connection is resolving, or has resolved. */
 const BUSY_OR_GONE = new Set(["55000", "42704"]);
 const AGAIN_MS = 10;
 const AGAIN_MOST = 500;
@@ -21,21 +22,21 @@ const LEFT_BEHIND =
   "the database has an in-doubt prepared transaction, whose locks could block its single connection forever";
 const AFTER_RECOVERY = "try again when that transaction has been resolved (see `ayes doubt`)";
 
-export class PostgresParticipant<Handle> implements PreparingAdapter<Handle> {
-  readonly explain = (error: unknown): Why | undefined => this.decider.explain(error);
+export class PostgresParticipant<Handle> extends AdapterParticipant<Handle> implements PreparingAdapter<Handle> {
   readonly decider: PostgresDecider<Handle>;
   readonly #database: Database<Handle>;
   /** Connections that hold the lock of their number. */
   readonly #holding = new Set<number>();
 
   constructor(database: Database<Handle>) {
+    super();
     this.#database = database;
     this.decider = new PostgresDecider(database);
   }
 
   async begin(id: BranchId, options: BranchOptions): Promise<PostgresBranch<Handle>> {
     const { session, connection } = await beginIn(this.#database, id.txn, options);
-    if (this.#database.isSingle && (await session.run(ANY_PROMISE)).rows.length > 0) {
+    if (this.#database.isSingle && (await session.run(ANY_PREPARED)).rows.length > 0) {
       await session.rollback();
       throw new AyesError("unavailable", LEFT_BEHIND, { next: AFTER_RECOVERY });
     }
@@ -46,7 +47,7 @@ export class PostgresParticipant<Handle> implements PreparingAdapter<Handle> {
   async prepared(scope?: string): Promise<PreparedBranch[]> {
     const found = await this.#list(scope);
     if (found.length === 0) return [];
-    // After the promises: a connection that holds no lock now ends none of them.
+    // After the list: a connection that holds no lock now will resolve none of these transactions.
     const { rows: holders } = await this.#database.run(HOLDERS);
     const { rows: changed } = await this.#database.run(CHANGED_TABLES);
     return found.map(({ branch: { scope, txn, store, owner }, row }) => {
@@ -55,15 +56,6 @@ export class PostgresParticipant<Handle> implements PreparingAdapter<Handle> {
       const names = [row.owner, holder?.name].filter(Boolean).join(" ");
       return { scope, txn, store, since: Number(row.since), isHeld: holder !== undefined, owner: names, locks };
     });
-  }
-
-  /** @deprecated Use `prepared`. */
-  promised(scope?: string): Promise<PreparedBranch[]> {
-    return this.prepared(scope);
-  }
-
-  async end(id: BranchId, ending: Ending): Promise<void> {
-    await this.endAcknowledged(id, ending);
   }
 
   async endAcknowledged({ scope, txn, store }: BranchId, ending: Ending): Promise<boolean> {
@@ -80,16 +72,12 @@ export class PostgresParticipant<Handle> implements PreparingAdapter<Handle> {
     }
   }
 
-  isExhausted(): boolean {
-    return this.#database.isExhausted?.() ?? false;
-  }
-
   check(): Promise<Finding[]> {
-    return findingsOf(this.#database, "promises");
+    return findingsOf(this.#database, "prepares");
   }
 
   async #list(scope?: string): Promise<{ branch: NamedBranch; row: Answer["rows"][number] }[]> {
-    const { rows } = await this.#database.run(promises(scope));
+    const { rows } = await this.#database.run(listPrepared(scope));
     return rows.flatMap((row) => {
       const branch = branchIn(String(row.gid));
       return branch ? [{ branch, row }] : [];

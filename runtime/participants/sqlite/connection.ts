@@ -5,6 +5,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../api/errors.js";
+import { Lazy } from "../../async/lazy.js";
+import type { Row } from "../database/adapter.js";
 import { withinText } from "../error-labels.js";
 import type { Opener, SqliteDatabase } from "./drivers/opener.js";
 import { isBusy } from "./errors.js";
@@ -26,7 +28,7 @@ export type Held = { db: SqliteDatabase; leave(): void };
 export class SqliteFile {
   readonly #opener: Opener;
   #writer: SqliteDatabase | undefined;
-  #reader: Promise<SqliteDatabase> | undefined;
+  readonly #reader = new Lazy(() => this.#connect(SETTINGS));
   /** Settled when all have left that came before. */
   #queue: Promise<unknown> = Promise.resolve();
   #waiting = 0;
@@ -82,11 +84,12 @@ export class SqliteFile {
   }
 
   /** Writes in a transaction of its own. */
-  async write(work: (db: SqliteDatabase) => unknown): Promise<void> {
+  async write<Answer>(work: (db: SqliteDatabase) => Answer): Promise<Answer> {
     const { db, leave } = await this.begin();
     try {
-      work(db);
+      const answer = work(db);
       db.exec("commit");
+      return answer;
     } catch (error) {
       rollBack(db);
       throw error;
@@ -97,20 +100,16 @@ export class SqliteFile {
 
   /** Reads what is committed, also while a transaction is under way. */
   async read<Answer>(work: (db: SqliteDatabase) => Answer): Promise<Answer> {
-    this.#reader ??= this.#connect(SETTINGS).catch((error: unknown) => {
-      this.#reader = undefined;
-      throw error;
-    });
-    const db = await this.#reader;
+    const db = await this.#reader.get();
     return patiently(performance.now() + PATIENCE_MS, PATIENCE_MS, () => work(db));
   }
 
   /** Closes it when nothing is under way. It opens again when it is used again. */
   async close(): Promise<void> {
     const leave = await this.#enter();
-    const open = [this.#writer, await this.#reader?.catch(() => undefined)];
+    const open = [this.#writer, await this.#reader.current?.catch(() => undefined)];
     this.#writer = undefined;
-    this.#reader = undefined;
+    this.#reader.reset();
     for (const db of open) db?.close();
     leave();
   }
@@ -186,4 +185,18 @@ async function patiently<Answer>(until: number, withinMs: number, work: () => An
     }
     await sleep(Math.random() * AGAIN_MS);
   }
+}
+
+/** Runs statements, and gives the rows of the last one that has any. */
+export function rowsOf(db: SqliteDatabase, statements: readonly string[]): readonly Row[] {
+  let last: readonly Row[] = [];
+  for (const text of statements) {
+    const statement = db.prepare(text);
+    if (!/^select|returning number$/.test(text)) statement.run();
+    else {
+      const rows = statement.all();
+      if (rows.length > 0) last = rows.map((row) => Object.values(row as object));
+    }
+  }
+  return last;
 }

@@ -1,6 +1,5 @@
 /** A file of SQLite as a database that decides: it commits its own work together with the outcome. */
 
-import { AyesError } from "../../api/errors.js";
 import type { BranchOptions, Decision, Ending, Finding } from "../../api/participants.js";
 import type { DecidingAdapter } from "../database/adapter.js";
 import {
@@ -8,17 +7,17 @@ import {
   DECISIONS_TABLE,
   decisionIn,
   newScope,
+  outcomeIn,
   RULED_OUT_S,
   SCOPE_ROW,
 } from "../database/decision-rows.js";
+import { findingsOf } from "./check.js";
 import type { SqliteFile } from "./connection.js";
 import { SqliteDecidingBranch } from "./deciding-branch.js";
 import type { SqliteDatabase } from "./drivers/opener.js";
 import { explain } from "./errors.js";
 import { SqliteKeys } from "./key-tables.js";
-
-const TABLE = `main.${DECISIONS_TABLE}`;
-const MAKE = `create table if not exists ${TABLE} (txn text primary key, said text not null) without rowid`;
+import { CREATE_DECISIONS, DECISIONS } from "./schema.js";
 
 type Row = { txn: string; said: string };
 
@@ -39,8 +38,8 @@ export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
   async scope(): Promise<string> {
     if (this.#scope !== undefined) return this.#scope;
     await this.#file.write((db) => {
-      db.exec(MAKE);
-      db.prepare(`insert or ignore into ${TABLE} values (?, ?)`).run(SCOPE_ROW, newScope());
+      db.exec(CREATE_DECISIONS);
+      db.prepare(`insert or ignore into ${DECISIONS} values (?, ?)`).run(SCOPE_ROW, newScope());
     });
     this.#scope = await this.#file.read((db) => saidOf(db, SCOPE_ROW));
     return String(this.#scope);
@@ -66,16 +65,11 @@ export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
 
   async verdict(txn: string): Promise<Ending> {
     const known = await this.#file.read((db) => saidOf(db, txn));
-    if (known !== undefined) return decisionIn(txn, known).outcome;
-    let said: Ending | undefined;
-    await this.#file.write((db) => {
-      said = ruleOut(db, txn);
-    });
-    return said ?? "aborted";
+    return known === undefined ? this.#file.write((db) => ruleOut(db, txn)) : decisionIn(txn, known).outcome;
   }
 
   async decisions(): Promise<Decision[]> {
-    const kept = `select txn, said from ${TABLE} where said like 'committed%'`;
+    const kept = `select txn, said from ${DECISIONS} where said like 'committed%'`;
     const rows = await this.#file.read((db) => db.prepare(kept).all() as Row[]);
     return rows.map(({ txn, said }) => decisionIn(txn, said));
   }
@@ -84,9 +78,9 @@ export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
   async forget(txns: readonly string[]): Promise<void> {
     const old = abortedText(Date.now() - RULED_OUT_S * 1000);
     await this.#file.write((db) => {
-      const forget = db.prepare(`delete from ${TABLE} where txn = ?`);
+      const forget = db.prepare(`delete from ${DECISIONS} where txn = ?`);
       for (const txn of txns) forget.run(txn);
-      db.prepare(`delete from ${TABLE} where said like 'aborted %' and said < ?`).run(old);
+      db.prepare(`delete from ${DECISIONS} where said like 'aborted %' and said < ?`).run(old);
     });
   }
 
@@ -94,11 +88,8 @@ export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
     return this.#file.isWaitedFor;
   }
 
-  async check(): Promise<Finding[]> {
-    const mode = await this.#file.journalMode();
-    if (mode === "wal") return [];
-    const says = `the database uses journal mode ${mode} because its file system does not support WAL, so readers block writers`;
-    return [{ prevents: false, says, next: "move the file to a local disk" }];
+  check(): Promise<Finding[]> {
+    return findingsOf(this.#file);
   }
 
   close(): Promise<void> {
@@ -107,14 +98,11 @@ export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
 }
 
 function saidOf(db: SqliteDatabase, txn: string): string | undefined {
-  return (db.prepare(`select said from ${TABLE} where txn = ?`).get(txn) as Row | undefined)?.said;
+  return (db.prepare(`select said from ${DECISIONS} where txn = ?`).get(txn) as Row | undefined)?.said;
 }
 
 /** Writes that it was aborted, unless it is committed. */
 function ruleOut(db: SqliteDatabase, txn: string): Ending {
-  db.prepare(`insert or ignore into ${TABLE} values (?, ?)`).run(txn, abortedText(Date.now()));
-  const said = saidOf(db, txn);
-  if (said === undefined)
-    throw new AyesError("unavailable", `the outcome of transaction ${txn} could not be read from ${DECISIONS_TABLE}`);
-  return decisionIn(txn, said).outcome;
+  db.prepare(`insert or ignore into ${DECISIONS} values (?, ?)`).run(txn, abortedText(Date.now()));
+  return outcomeIn(DECISIONS_TABLE, txn, saidOf(db, txn));
 }

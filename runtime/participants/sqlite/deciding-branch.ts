@@ -2,11 +2,11 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { DecidingBranch, Ending } from "../../api/participants.js";
-import type { KeyBranch, Row } from "../database/adapter.js";
+import type { Row } from "../database/adapter.js";
+import { AdapterBranch } from "../database/branch.js";
 import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
-import { type Held, rollBack } from "./connection.js";
+import { type Held, rollBack, rowsOf } from "./connection.js";
 import { GuardedConnection } from "./drivers/guarded-connection.js";
-import { rowsOf } from "./key-tables.js";
 
 /** It goes with the transaction: by it a commit finds out whether that is still the same one. */
 const MARK = "ayes_decides";
@@ -21,41 +21,26 @@ type DecidingParts<Handle> = {
   ruleOut(): Ending;
 };
 
-export class SqliteDecidingBranch<Handle> implements DecidingBranch<Handle>, KeyBranch {
-  readonly handle: Handle;
+export class SqliteDecidingBranch<Handle> extends AdapterBranch<Handle> implements DecidingBranch<Handle> {
   readonly #parts: DecidingParts<Handle>;
   readonly #guarded: GuardedConnection;
-  #last: readonly string[] = [];
-  #take: ((rows: readonly Row[]) => void) | undefined;
   #isOver = false;
 
   constructor(parts: DecidingParts<Handle>) {
     const { held, lay } = parts;
-    this.#parts = parts;
-    this.#guarded = new GuardedConnection(held.db);
+    const guarded = new GuardedConnection(held.db);
     held.db.exec(`savepoint ${MARK}`);
-    this.handle = lay(this.#guarded.handle);
+    super({ handle: lay(guarded.handle), gate: guarded.gate });
+    this.#parts = parts;
+    this.#guarded = guarded;
   }
 
-  get wasCalledLate(): boolean {
-    return this.#guarded.gate.wasCalledLate;
-  }
-
-  hasFailedWith(error: unknown): boolean {
-    return this.#guarded.gate.hasFailedWith(error);
-  }
-
-  seal(): void {
+  override seal(): void {
     this.#guarded.close();
   }
 
   async ask(statements: readonly string[]): Promise<readonly Row[]> {
     return rowsOf(this.#parts.held.db, statements);
-  }
-
-  append(statements: readonly string[], take: (rows: readonly Row[]) => void): void {
-    this.#last = statements;
-    this.#take = take;
   }
 
   /** Without other stores there is nothing to keep: nobody will ask. */
@@ -69,9 +54,9 @@ export class SqliteDecidingBranch<Handle> implements DecidingBranch<Handle>, Key
       if (stores.length > 0) {
         db.prepare(`insert into main.${DECISIONS_TABLE} values (?, ?)`).run(txn, committedText(stores));
       }
-      const rows = rowsOf(db, this.#last);
+      const rows = rowsOf(db, this.appended?.last ?? []);
       db.exec("commit");
-      this.#take?.(rows);
+      this.appended?.take(rows);
       this.#leave();
       return "committed";
     } catch (error) {

@@ -7,6 +7,7 @@ import { Readable } from "node:stream";
 import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
 import { Gate, refused } from "../../database/statement-gate.js";
 import { isReadOnly } from "../../read-only.js";
+import { TOKENS } from "../dialect.js";
 import { explain } from "../errors.js";
 
 const IGNORED = ["release", "end", "close", "destroy", Symbol.dispose, Symbol.asyncDispose];
@@ -33,7 +34,7 @@ const READS = /^\s*(?:select|with|show|explain|begin|start|savepoint)\b/i;
 type Writes = "nothing" | "counted" | "something";
 
 export class GuardedConnection {
-  readonly #gate = new Gate("mysql");
+  readonly gate = new Gate(TOKENS);
   readonly handle: object;
   #writes: Writes = "nothing";
   #note: (() => Promise<unknown>) | undefined;
@@ -41,28 +42,13 @@ export class GuardedConnection {
 
   constructor(connection: object) {
     const ways = { ignored: IGNORED, forms: FORMS, statements: STATEMENTS, call: this.#call, refuse };
-    this.handle = lend(connection, { gate: this.#gate, ...ways });
-  }
-
-  /** What the first statement of the function was refused for. */
-  get failure(): unknown {
-    return this.#gate.failure;
-  }
-
-  /** Records the failure of one of our own statements. */
-  noteFailure(error: unknown): void {
-    this.#gate.noteFailure(error);
+    this.handle = lend(connection, { gate: this.gate, ...ways });
   }
 
   /** Such a connection is closed after its transaction, so that the pool opens one to the new primary. */
   get hasMetReadOnly(): boolean {
-    const why = this.failure === undefined ? undefined : explain(this.failure);
+    const why = explain(this.gate.failure);
     return why !== undefined && isReadOnly(why);
-  }
-
-  /** Whether this is the error of a statement of the function. */
-  hasFailedWith(error: unknown): boolean {
-    return this.#gate.hasFailedWith(error);
   }
 
   get writes(): Writes {
@@ -84,19 +70,6 @@ export class GuardedConnection {
     this.#examine = examine;
   }
 
-  get wasCalledLate(): boolean {
-    return this.#gate.wasCalledLate;
-  }
-
-  lastAnswers(): Promise<void> | undefined {
-    return this.#gate.lastAnswers();
-  }
-
-  /** Refuses all further statements. */
-  close(): void {
-    this.#gate.close();
-  }
-
   readonly #call: Call = (form, method, given) => {
     const verb = Object.hasOwn(VERBS, method) ? VERBS[method] : undefined;
     const [asked, ...more] = verb === undefined ? given : [verb, ...given];
@@ -106,7 +79,7 @@ export class GuardedConnection {
     if (this.#writes === "nothing" && !FORMS.includes(String(method))) this.#begin(isQuery ? textOf(asked) : undefined);
     const driver = Reflect.get(form, verb === undefined ? method : "query", form);
     const answer: unknown = Reflect.apply(driver, form, isQuery ? [this.#rewritten(asked), ...more] : given);
-    if (answer instanceof Promise) this.#gate.note(answer).then(isQuery ? this.#look : undefined, () => undefined);
+    if (answer instanceof Promise) this.gate.note(answer).then(isQuery ? this.#look : undefined, () => undefined);
     return answer;
   };
 
@@ -120,7 +93,7 @@ export class GuardedConnection {
   #rewritten(asked: unknown): unknown {
     const text = textOf(asked);
     if (text === undefined || !VERB.test(text)) return asked;
-    const sql = this.#gate.pass(text);
+    const sql = this.gate.pass(text);
     return typeof asked === "string" ? sql : { ...(asked as object), sql };
   }
 

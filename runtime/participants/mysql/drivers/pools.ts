@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { AyesError } from "../../../api/errors.js";
 import { describe } from "../../../support/json-shape.js";
-import { isWaitedFor } from "../../database/pools.js";
+import type { Row } from "../../database/adapter.js";
 import { GuardedConnection } from "./guarded-connection.js";
 
 /** A pool from `createPool` of `mysql2/promise`, `mysql2` or `mariadb`. */
@@ -17,9 +17,6 @@ export type ConnectionOf<Pool> = Pool extends { getConnection(): Promise<infer C
   : Pool extends { getConnection(take: (error: unknown, connection: infer Connection) => void): unknown }
     ? Connection
     : never;
-
-/** The columns of a row, in their order. */
-export type Row = readonly unknown[];
 
 export type DriverConnection = {
   /** A short random name that a connection keeps for as long as it lives. */
@@ -58,7 +55,9 @@ type DrivenPool = {
   /** With mysql2, of a pool with callbacks. */
   promise?(): DrivenPool;
   /** With mysql2, the same pool with callbacks. */
-  readonly pool?: { readonly config?: { resetOnRelease?: boolean } };
+  readonly pool?: { readonly config?: { resetOnRelease?: boolean }; readonly _connectionQueue?: { length: number } };
+  /** With mariadb, the number of requests that wait for a connection. */
+  taskQueueSize?(): number;
 };
 
 /** The form of our own answers, whatever the pool has been set to: rows as lists, without their columns, in plain values. */
@@ -83,7 +82,7 @@ export function driverPoolOf(pool: unknown): DriverPool {
     return {
       connect: async () => ofMysql2(await promising.getConnection(), hasCallbacks),
       resets: async () => promising.pool?.config?.resetOnRelease === true,
-      isExhausted: () => isWaitedFor(promising.pool),
+      isExhausted: () => (promising.pool?._connectionQueue?.length ?? 0) > 0,
     };
   }
   if (given.getConnection.length > 0) {
@@ -95,7 +94,7 @@ export function driverPoolOf(pool: unknown): DriverPool {
   return {
     connect: async () => ofMariadb(await promising.getConnection()),
     resets: () => losesLocks(promising),
-    isExhausted: () => isWaitedFor(promising),
+    isExhausted: () => (promising.taskQueueSize?.() ?? 0) > 0,
   };
 }
 

@@ -1,8 +1,9 @@
-/** Finds and ends promises over any connection, also those of other programs. */
+/** Lists and resolves prepared transactions over any connection, also those of other processes. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../../api/errors.js";
 import type { BranchId, Ending, PreparedBranch } from "../../../api/participants.js";
+import { backoffMs } from "../../../async/backoff.js";
 import { timeOf } from "../../../encoding/ids.js";
 import { compact } from "../../../support/defined-properties.js";
 import { branchIn, type NamedBranch } from "../../database/branch-name.js";
@@ -13,7 +14,7 @@ import { end, FORMAT_ID, lockOf } from "../prepared-transactions.js";
 /** How long a server may take to let go of a branch whose connection was closed. */
 const PATIENCE_MS = 5000;
 
-export async function promisesOf(connection: DriverConnection, scope?: string): Promise<PreparedBranch[]> {
+export async function preparedIn(connection: DriverConnection, scope?: string): Promise<PreparedBranch[]> {
   const branches = await listed(connection, scope);
   const holders = await holdersOf(connection, branches);
   return branches.map(({ owner, ...branch }) => {
@@ -31,10 +32,10 @@ export async function promisesOf(connection: DriverConnection, scope?: string): 
  * Resolves a prepared transaction, and waits until the server lists it no more: its errors do not tell "ended" from "taken". Resolves
  * with whether the server has acknowledged our statement.
  */
-export async function endPromise(connection: DriverConnection, id: BranchId, ending: Ending): Promise<boolean> {
+export async function resolvePrepared(connection: DriverConnection, id: BranchId, ending: Ending): Promise<boolean> {
   let isAcknowledged = false;
   const giveUpAt = performance.now() + PATIENCE_MS;
-  for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, 100)) {
+  for (let attempt = 1; ; attempt += 1) {
     const left = (await listed(connection, id.scope)).filter(({ txn, store }) => txn === id.txn && store === id.store);
     if (left.length === 0) return isAcknowledged;
     if (performance.now() > giveUpAt) {
@@ -44,7 +45,7 @@ export async function endPromise(connection: DriverConnection, id: BranchId, end
       );
     }
     for (const branch of left) isAcknowledged = await endOne(connection, branch, ending);
-    await sleep(pauseMs);
+    await sleep(backoffMs({ firstMs: 1, maxMs: 100 }, attempt));
   }
 }
 
@@ -57,7 +58,7 @@ async function endOne(connection: DriverConnection, branch: NamedBranch, ending:
     if (number === undefined || number === SERVER_ERRORS.readOnly) throw error;
     // Any other answer of the server is one of a branch that has ended meanwhile, or has only read.
     if (number !== SERVER_ERRORS.unknownXid) return false;
-    // Only the connection that promised can end it, and it does not.
+    // Only the connection that prepared it can end it, and it does not.
     const holder = (await holdersOf(connection, [branch])).get(branch.owner);
     if (holder) await connection.ask(`kill ${holder.id}`).catch(ignoreGone);
     return false;
@@ -79,7 +80,7 @@ export async function listed(connection: DriverConnection, scope: string | undef
 
 type Holder = { id: number; owner: string };
 
-/** The connections that are still there of those that have promised, by the name of the owner. */
+/** The connections that are still there of those that have prepared, by the name of the owner. */
 async function holdersOf(connection: DriverConnection, branches: readonly NamedBranch[]): Promise<Map<string, Holder>> {
   if (branches.length === 0) return new Map();
   const asked = branches.map((branch) => `select '${branch.owner}' as owner, is_used_lock('${lockOf(branch)}') as id`);

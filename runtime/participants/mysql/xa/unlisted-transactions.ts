@@ -14,7 +14,7 @@ const STAY_OPEN = "set session wait_timeout = 31536000";
 
 type Lost = { branch: PreparedBranch; reason: string; connection: DriverConnection; at: number };
 
-export class LostPromises {
+export class UnlistedTransactions {
   readonly #lost = new Map<string, Lost>();
 
   /** Keeps the connection of a promise that could not be committed, if that is the only thing that still holds it. */

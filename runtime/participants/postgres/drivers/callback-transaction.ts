@@ -5,9 +5,18 @@ import type { BranchOptions } from "../../../api/participants.js";
 import { within } from "../../../async/deadline.js";
 import { Gate } from "../../database/statement-gate.js";
 import { STANDBY } from "../../read-only.js";
-import { type Answer, answered, type Begun, type Database, type Session } from "../connection.js";
+import {
+  type Answer,
+  answered,
+  type Begun,
+  type Database,
+  LEAVE_STANDBY,
+  opening,
+  type Session,
+  type Settings,
+} from "../connection.js";
+import { TOKENS } from "../dialect.js";
 import { explain, Unproved } from "../errors.js";
-import { LEAVE_STANDBY, opening, type Settings } from "../prepared-transactions.js";
 
 /** How a library begins a transaction, and how it runs a text in one, or outside of any. */
 export type Library<Tx extends object> = {
@@ -113,7 +122,7 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
     options: BranchOptions,
     share: (session: Session<Tx> | undefined) => void,
   ): Promise<CallbackSession<Tx>> {
-    const gate = new Gate("postgres");
+    const gate = new Gate(TOKENS);
     return new Promise((begun, failed) => {
       const ended: Promise<unknown> = library.transaction(
         (tx) =>

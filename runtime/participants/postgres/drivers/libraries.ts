@@ -2,7 +2,6 @@
 
 import { AyesError } from "../../../api/errors.js";
 import type { BranchOptions } from "../../../api/participants.js";
-import { isWaitedFor } from "../../database/pools.js";
 import type { Gate } from "../../database/statement-gate.js";
 import { SHARED } from "../check.js";
 import type { Answer } from "../connection.js";
@@ -12,6 +11,7 @@ import type { Library } from "./callback-transaction.js";
 import { beginDrizzle } from "./drizzle.js";
 import { beginKnex, guardKnex, runKnex } from "./knex.js";
 import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./library-guards.js";
+import { isWaitedFor } from "./pg-pool.js";
 import { beginPrisma } from "./prisma.js";
 
 type Work = (tx: object) => Promise<void>;

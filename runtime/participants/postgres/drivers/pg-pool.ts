@@ -2,11 +2,20 @@
 
 import { TIMED_OUT, within } from "../../../async/deadline.js";
 import type { Listening } from "../../database/adapter.js";
-import { isWaitedFor } from "../../database/pools.js";
 import { Gate } from "../../database/statement-gate.js";
-import { type Answer, answered, type BeginOptions, type Begun, type Database, type Session } from "../connection.js";
+import {
+  type Answer,
+  answered,
+  type BeginOptions,
+  type Begun,
+  type Database,
+  opening,
+  type Session,
+  type Settings,
+  shortOpening,
+} from "../connection.js";
+import { TOKENS } from "../dialect.js";
 import { READ_ONLY, stateOf } from "../errors.js";
-import { opening, type Settings, shortOpening } from "../prepared-transactions.js";
 import { GuardedClient } from "./pg-guarded-client.js";
 import { listenOn } from "./pg-listener.js";
 
@@ -125,7 +134,7 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
 class ClientSession<Handle extends object> implements Session<Handle> {
   readonly #client: Client;
   readonly #guarded: GuardedClient<Handle>;
-  readonly gate = new Gate("postgres");
+  readonly gate = new Gate(TOKENS);
   isLazy = false;
   /** How it begins, until it has. */
   #begin: readonly string[] | undefined;
@@ -227,6 +236,12 @@ function connected(pool: Pool): Promise<unknown> {
     const answer = pool.connect(take);
     if (answer instanceof Promise) answer.then((client) => client && take(undefined, client), reject);
   });
+}
+
+/** Whether a request waits for a connection in a pool of `pg` or Knex. */
+export function isWaitedFor(pool: unknown): boolean {
+  const queue = (pool ?? {}) as { readonly waitingCount?: number; numPendingAcquires?(): number };
+  return (queue.waitingCount ?? queue.numPendingAcquires?.() ?? 0) > 0;
 }
 
 function giveBack(client: Client, isLost = false): void {

@@ -3,8 +3,8 @@
 import { Hash } from "../../../../actors/data/hash.js";
 import type { Locks } from "../../database/adapter.js";
 import type { Database } from "../connection.js";
+import { onPrimary } from "../connection.js";
 import { stateOf } from "../errors.js";
-import { onPrimary } from "../prepared-transactions.js";
 
 /** The first number of our advisory locks: on keys, and on the order of commits. */
 export const KEY_LOCKS = 0x61796b73;

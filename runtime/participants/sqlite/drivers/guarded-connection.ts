@@ -2,6 +2,7 @@
 
 import { Gate } from "../../database/statement-gate.js";
 import { isIdle } from "../connection.js";
+import { TOKENS } from "../dialect.js";
 import type { SqliteDatabase } from "./opener.js";
 
 const IGNORED: readonly PropertyKey[] = ["close", Symbol.dispose];
@@ -9,7 +10,7 @@ const IGNORED: readonly PropertyKey[] = ["close", Symbol.dispose];
 const SENDS: readonly PropertyKey[] = ["exec", "prepare"];
 
 export class GuardedConnection {
-  readonly gate = new Gate("sqlite");
+  readonly gate = new Gate(TOKENS);
   readonly handle: SqliteDatabase;
   readonly #db: SqliteDatabase;
   /** Rows that are being read. Until all are, some drivers commit nothing. */

@@ -4,6 +4,7 @@ import t from "tap";
 import { lend } from "../../../../runtime/participants/database/lent-connection.js";
 import { Gate } from "../../../../runtime/participants/database/statement-gate.js";
 import { causesOf } from "../../../../runtime/participants/error-causes.js";
+import { TOKENS } from "../../../../runtime/participants/postgres/dialect.js";
 
 class Connection {
   readonly sent: string[] = [];
@@ -41,7 +42,7 @@ class Connection {
 
 t.test("it has the driver's methods, fields and class", async (t) => {
   const connection = new Connection();
-  const handle = lend(connection, { gate: new Gate("postgres"), ignored: ["release"] });
+  const handle = lend(connection, { gate: new Gate(TOKENS), ignored: ["release"] });
   t.equal(await handle.query("select 1"), 1);
   t.same(connection.sent, ["first select 1"]);
   t.equal(handle.name, "first");
@@ -51,7 +52,7 @@ t.test("it has the driver's methods, fields and class", async (t) => {
 
 t.test("the function cannot give it back", async (t) => {
   const connection = new Connection();
-  const handle = lend(connection, { gate: new Gate("postgres"), ignored: ["release"] });
+  const handle = lend(connection, { gate: new Gate(TOKENS), ignored: ["release"] });
   await handle.release();
   await new Promise<void>((resolve) => handle.release(resolve));
   t.equal(connection.releases, 0);
@@ -60,7 +61,7 @@ t.test("the function cannot give it back", async (t) => {
 t.test("once taken back, it refuses every call, in each of its forms", async (t) => {
   const connection = new Connection();
   connection.inner = new Connection();
-  const gate = new Gate("postgres");
+  const gate = new Gate(TOKENS);
   const handle = lend(connection, { gate, ignored: [], forms: ["inner", "other"], statements: ["prepare"] });
   const [inner, other] = [handle.inner, handle.other()];
   t.equal(await other?.query("select 1"), 1);

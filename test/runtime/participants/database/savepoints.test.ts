@@ -2,9 +2,13 @@
 
 import t from "tap";
 import { Savepoints } from "../../../../runtime/participants/database/savepoints.js";
+import { TOKENS as mysql } from "../../../../runtime/participants/mysql/dialect.js";
+import { TOKENS as postgres } from "../../../../runtime/participants/postgres/dialect.js";
+
+const TOKENS = { postgres, mysql };
 
 t.test("a transaction in the transaction is a savepoint", async (t) => {
-  const savepoints = new Savepoints("postgres");
+  const savepoints = new Savepoints(TOKENS.postgres);
   const rewritten = (text: string) => savepoints.rewrite(text);
   t.equal(rewritten("BEGIN"), "savepoint ayes_1");
   t.equal(rewritten("start  transaction isolation level serializable"), "savepoint ayes_2");
@@ -23,7 +27,10 @@ t.test("the transaction of all stores ends with its function alone", async (t) =
     "rollback /* to */",
   ];
   for (const text of [...plain, ...commented]) {
-    t.throws(() => new Savepoints("postgres").rewrite(text), { code: "invalid", message: /Return from the function/ });
+    t.throws(() => new Savepoints(TOKENS.postgres).rewrite(text), {
+      code: "invalid",
+      message: /Return from the function/,
+    });
   }
 });
 
@@ -58,11 +65,11 @@ const UNTOUCHED = {
 
 for (const dialect of ["postgres", "mysql"] as const) {
   t.test(`all others stay as they are: ${dialect}`, async (t) => {
-    for (const text of UNTOUCHED[dialect]) t.equal(new Savepoints(dialect).rewrite(text), text);
+    for (const text of UNTOUCHED[dialect]) t.equal(new Savepoints(TOKENS[dialect]).rewrite(text), text);
   });
 }
 
 t.test("a long text costs no more than its length", async (t) => {
   const long = `insert into a values ('${"it''s; commit ".repeat(100_000)}')`;
-  t.equal(new Savepoints("postgres").rewrite(long) === long, true);
+  t.equal(new Savepoints(TOKENS.postgres).rewrite(long) === long, true);
 });

@@ -7,7 +7,7 @@ import t, { type Test } from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { type Branch, join, type Participant, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
-import { FLUSHED } from "../../../../runtime/participants/postgres/prepared-transactions.js";
+import { FLUSHED } from "../../../../runtime/participants/postgres/connection.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 
 const DEADLINE_MS = 60_000;

@@ -1,0 +1,63 @@
+/** What the branches of all adapters share: the handle, its gate, and the statements that write keys before the vote or the commit. */
+
+import { deprecatedVote, type Vote } from "../method-names.js";
+import type { Closing, KeyBranch, Row } from "./adapter.js";
+import type { Gate } from "./statement-gate.js";
+
+/** The statements that write keys. A branch receives a `Closing` only if its key tables have `write`. */
+export type KeyStatements = readonly string[] | Closing;
+type Appended<Last> = { last: Last; take(rows: readonly Row[]): void };
+
+export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonly string[]> implements KeyBranch {
+  readonly handle: Handle;
+  readonly #gate: Gate;
+  #appended: Appended<Last> | undefined;
+
+  constructor({ handle, gate }: { handle: Handle; gate: Gate }) {
+    this.handle = handle;
+    this.#gate = gate;
+  }
+
+  abstract ask(statements: readonly string[]): Promise<readonly Row[]>;
+
+  get wasCalledLate(): boolean {
+    return this.#gate.wasCalledLate;
+  }
+
+  hasFailedWith(error: unknown): boolean {
+    return this.#gate.hasFailedWith(error);
+  }
+
+  lastAnswers(): Promise<void> | undefined {
+    return this.#gate.lastAnswers();
+  }
+
+  seal(): void {
+    this.#gate.close();
+  }
+
+  append(last: Last, take: (rows: readonly Row[]) => void): void {
+    this.#appended = { last, take };
+  }
+
+  protected get appended(): Appended<Last> | undefined {
+    return this.#appended;
+  }
+}
+
+export abstract class PreparingBranch<Handle> extends AdapterBranch<Handle, KeyStatements> {
+  isUnacknowledged = false;
+
+  abstract prepare(): Promise<Vote>;
+
+  /** @deprecated Use `prepare`. */
+  promise(): Promise<"promised" | "unchanged"> {
+    return this.prepare().then(deprecatedVote);
+  }
+
+  protected async writeKeys(): Promise<void> {
+    if (!this.appended) return;
+    const { last, take } = this.appended;
+    take(await this.ask(typeof last === "function" ? [last()] : last));
+  }
+}

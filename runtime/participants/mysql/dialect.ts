@@ -1,0 +1,66 @@
+/**
+ * The SQL dialect of MariaDB and MySQL. A key that is absent has no row to lock, so each is locked by one of many rows that stay, and the
+ * first of these is the order of commits.
+ */
+
+import { Hash } from "../../../actors/data/hash.js";
+import type { Dialect } from "../database/adapter.js";
+import { hexOf, insert, plainText } from "../database/statements.js";
+import { ON_PRIMARY } from "./connection.js";
+
+/** Splits a text so that a semicolon in a literal, a quoted name or a comment ends no statement. */
+export const TOKENS: RegExp =
+  /'[^'\\]*(?:\\[\s\S][^'\\]*)*'|"[^"\\]*(?:\\[\s\S][^"\\]*)*"|`[^`]*`|(?:--\s|#)[^\n]*|\/\*[\s\S]*?\*\/|;|\w+|[\s\S]/g;
+
+export const LOCKS_TABLE = "ayes_locks";
+const LOCKS = 4096;
+export const NOW = "(timestampdiff(microsecond, '1970-01-01', utc_timestamp(3)) div 1000)";
+/** Fails with the error of a subquery that has several rows. MySQL cannot raise an error outside of stored programs. */
+const FAILURE = "(select 1 union all select 2)";
+
+export const DIALECT: Dialect = {
+  now: NOW,
+  canReadUncommitted: true,
+  text: (value) => plainText(value) ?? `convert(${bytesOf(value)} using utf8mb4)`,
+  bytes: bytesOf,
+  hex: (column) => `hex(${column})`,
+  asText: (expression) => `cast(${expression} as char)`,
+  storedText: (column) => `cast(${column} as binary)`,
+  idIn: String,
+  onPrimary: (query) => [ON_PRIMARY, query],
+  size: (column) => `octet_length(${column})`,
+  replace: (table, columns, rows) => {
+    const set = columns.slice(1).map((column) => `${column} = values(${column})`);
+    return `${insert(table, columns, rows)} on duplicate key update ${set.join(", ")}`;
+  },
+  insertChange: (table, txn, changes) => [
+    insert(table, ["txn", "changes", "made"], [`(${DIALECT.text(txn)}, ${DIALECT.text(changes)}, ${NOW})`]),
+    "select last_insert_id() as number",
+  ],
+  lock: ({ written, read, isAlone }, place) => {
+    const among = (numbers: readonly number[], how: string) => {
+      const rows = `${place}${LOCKS_TABLE} where number in (${numbers.join(", ")}) order by number ${how}`;
+      // A row that is missing would lock nothing.
+      const locked = `select if(count(*) = ${numbers.length}, 1, ${FAILURE}) from (select number from ${rows}) l`;
+      return numbers.length === 0 ? [] : [`set @ayes_locked = (${locked})`];
+    };
+    if (isAlone) return among([0], "for update");
+    const own = new Set(written.map(numberIn));
+    const others = new Set(read.map(numberIn).filter((number) => !own.has(number)));
+    return [...among([0, ...others], "lock in share mode"), ...among([...own], "for update")];
+  },
+  occupy: (table, keys) => {
+    const rows = keys.map((key) => `(${bytesOf(key)}, '', '', 0)`);
+    return `${insert(table, ["encoded", "name", "version", "expires"], rows)} on duplicate key update expires = expires`;
+  },
+  latest: "lock in share mode",
+};
+
+function bytesOf(value: string | Uint8Array): string {
+  return `x'${hexOf(value)}'`;
+}
+
+/** The row by which a key is locked. Two keys may have the same. */
+function numberIn(key: string): number {
+  return 1 + (new Hash().text(key).digest() % (LOCKS - 1));
+}

@@ -1,0 +1,185 @@
+/** Everything that Ayes creates in PostgreSQL: the decision log, the key tables, the function that writes keys, and their grants. */
+
+import { Hash } from "../../../actors/data/hash.js";
+import { AyesError } from "../../api/errors.js";
+import { DECISIONS_TABLE, MissingTable } from "../database/decision-rows.js";
+import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
+import { type Database, FLUSHED, inTransaction, onPrimary } from "./connection.js";
+import { literalOf, NOW, reserving, USES_SNAPSHOT } from "./dialect.js";
+import { explain, messageOf } from "./errors.js";
+import { KEY_LOCKS, locking, ORDER_LOCKS } from "./keys/advisory-locks.js";
+import { highestOf, numberAbove } from "./keys/change-numbers.js";
+
+const CREATE_MS = 10_000;
+const CREATE_DECISIONS = `create table ${DECISIONS_TABLE} (txn text primary key, said text not null)`;
+const FIND_DECISIONS = `select format('%I.%I', n.nspname, c.relname) as name from pg_class c
+  join pg_namespace n on n.oid = c.relnamespace where c.oid = to_regclass('${DECISIONS_TABLE}')`;
+
+function keyTablesIn(place: string): string[] {
+  return [
+    `create table if not exists ${place}${KEYS_TABLE}
+      (encoded bytea primary key, name text not null, value text, bytes bytea, version text not null, expires bigint)`,
+    `create index if not exists ${KEYS_TABLE}_expires on ${place}${KEYS_TABLE} (expires) where expires is not null`,
+    `create table if not exists ${place}${CHANGES_TABLE}
+      (number bigserial primary key, txn text not null, changes text not null, made bigint not null)`,
+    // Watches of older releases need a change to start from.
+    `insert into ${place}${CHANGES_TABLE} (txn, changes, made) values ('', '', ${NOW})`,
+  ];
+}
+
+/** Resolves with the qualified name of the table, if the search path has it. */
+export async function findDecisionTable(database: Database<unknown>): Promise<string | undefined> {
+  const { rows } = await database.run(onPrimary(FIND_DECISIONS));
+  return rows[0] && String(rows[0].name);
+}
+
+export async function createDecisionTable(database: Database<unknown>): Promise<string> {
+  const refusal = await database.run(CREATE_DECISIONS).then(
+    () => undefined,
+    (error: unknown) => error,
+  );
+  // Another process may have been faster.
+  const table = await findDecisionTable(database);
+  if (table !== undefined) return table;
+  if (explain(refusal)) throw refusal;
+  const detail = `the database has no table ${DECISIONS_TABLE}, and Ayes could not create it: ${messageOf(refusal)}`;
+  const grant = await grantOn(database, DECISIONS_TABLE);
+  throw new MissingTable(detail, `run this SQL as the owner of the schema: ${CREATE_DECISIONS}; ${grant}`);
+}
+
+/** Creates all tables or none, in one process at a time. */
+export async function createKeyTables(database: Database<unknown>, place: string): Promise<void> {
+  try {
+    await inTransaction(database, "make", CREATE_MS, async (session) => {
+      await session.run(locking([`pg_advisory_xact_lock(${ORDER_LOCKS}, 1)`]));
+      for (const statement of keyTablesIn(place)) await session.run(statement);
+      await session.commit();
+    });
+  } catch (error) {
+    if (explain(error)) throw error;
+    const detail = `the database has no tables for keys and jobs, and Ayes could not create them: ${messageOf(error)}`;
+    const next = `run this SQL as the owner of the schema: ${await keyMigration(database, place)}`;
+    throw new AyesError("invalid", detail, { next });
+  }
+}
+
+export async function keyMigration(database: Database<unknown>, place: string): Promise<string> {
+  const tables = await grantOn(database, `${place}${KEYS_TABLE}, ${place}${CHANGES_TABLE}`);
+  const sequence = await grantOn(database, `sequence ${place}${CHANGES_TABLE}_number_seq`);
+  return [...keyTablesIn(place), tables, sequence].join("; ");
+}
+
+/** Lets the role of the application use what another role creates. */
+async function grantOn(database: Database<unknown>, names: string): Promise<string> {
+  const { rows } = await database.run("select quote_ident(current_user) as role");
+  return `grant all on ${names} to ${rows[0]?.role}`;
+}
+
+/** How the name of the function that writes keys begins. The rest is a hash of the text, because processes of several releases use one database. */
+export const FUNCTION_NAME = "ayes_write_";
+
+const PARAMETERS = "decided text, decision text, oldest interval, id text, locks int[], written text";
+/** Plans outlive the size of their table: one for a queue that was empty would read all jobs of a burst, for each key. */
+const SETTINGS = "set enable_seqscan = off";
+/** Parts of `written` for each key: what to do, the key in base 16 and as JSON, its name, its value, and when it expires. */
+const PARTS = 6;
+
+/** `keys` and `decisions` qualify the names of the tables. `sequence` is a quoted name. */
+export type Places = { keys: string; decisions: string; sequence: string };
+
+/** The qualified name of the function, and the statement that creates it. keys/write-function.ts calls it. */
+export function writeFunctionIn({ keys, decisions, sequence }: Places): { name: string; create: string } {
+  const body = bodyIn(keys, decisions + DECISIONS_TABLE, sequence);
+  const name = keys + FUNCTION_NAME + new Hash().text(PARAMETERS).text(SETTINGS).text(body).digest().toString(36);
+  const head = `create function ${name}(${PARAMETERS}) returns bigint language plpgsql ${SETTINGS}`;
+  return { name, create: `${head} as $ayes$${body}$ayes$` };
+}
+
+/** Each operator on the way is prepared again in each transaction. So a plain value, a text that does not expire, has a short way. */
+function bodyIn(place: string, decisions: string, sequence: string): string {
+  const numbering = { table: place + CHANGES_TABLE, sequence };
+  const insert = `insert into ${place}${KEYS_TABLE} (encoded, name, value, bytes, version, expires) values`;
+  return `
+declare
+  parts text[] := string_to_array(translate(written, chr(9), chr(92)), chr(10));
+  result text; base float8; delta float8; told text[]; is_set bool; lock_number int; numbered bigint; highest bigint;
+begin
+  insert into ${decisions} select decided, case when current_setting('ayes.txn', true) = decided
+    and clock_timestamp() - now() < oldest and ${FLUSHED} then decision end where decided is not null;
+  is_set := pg_advisory_xact_lock_shared(${ORDER_LOCKS}, 0) is null;
+  foreach lock_number in array locks loop
+    is_set := pg_advisory_xact_lock(${KEY_LOCKS}, lock_number) is null;
+  end loop;
+  for i in 1 .. cardinality(parts) by ${PARTS} loop
+    if parts[i] <> 'plain' then
+      if parts[i] = 'del' then
+${deletionIn(place)}
+        told := told || ('[' || parts[i + 2] || ']');
+        continue;
+      elsif parts[i] <> 'add' then
+        ${insert} (decode(parts[i + 1], 'hex'), parts[i + 3],
+          case when parts[i] = 'text' then parts[i + 4] end, case when parts[i] = 'bytes' then decode(parts[i + 4], 'hex') end,
+          id, case when parts[i + 5] like '+%' then ${NOW} else 0 end + nullif(parts[i + 5], '')::bigint) ${REPLACING};
+        told := told || ('[' || parts[i + 2] || ',' || case when parts[i] = 'text' then to_json(parts[i + 4])::text
+          else '"' || translate(encode(decode(parts[i + 4], 'hex'), 'base64'), chr(10), '') || '",1' end || ']');
+        continue;
+      end if;
+${additionIn(place)}
+      parts[i + 4] := result;
+    end if;
+    ${insert} (decode(parts[i + 1], 'hex'), parts[i + 3], parts[i + 4], null, id, null) ${REPLACING};
+    told := told || format('[%s,%s]', parts[i + 2], to_json(parts[i + 4]));
+  end loop;
+  if ${USES_SNAPSHOT} then
+    highest := ${highestOf(numbering)};
+  else
+    select number into highest from ${place}${CHANGES_TABLE} order by number desc limit 1;
+  end if;
+  numbered := nextval(${sequence});
+  if numbered <= highest then
+    numbered := ${numberAbove(numbering, "highest")};
+  end if;
+  insert into ${place}${CHANGES_TABLE} (number, txn, changes, made) overriding system value
+    values (numbered, id, format('[%s]', array_to_string(told, ',')), ${NOW});
+  return numbered;
+end`;
+}
+
+const REPLACING = `on conflict (encoded) do update set name = excluded.name, value = excluded.value, bytes = excluded.bytes,
+        version = excluded.version, expires = excluded.expires`;
+
+/** A delete that finds no row proves nothing where a snapshot or row-level security can hide one. */
+function deletionIn(place: string): string {
+  const [table, encoded] = [place + KEYS_TABLE, "decode(parts[i + 1], 'hex')"];
+  return `        delete from ${table} where encoded = ${encoded};
+        if not found and (${USES_SNAPSHOT} or row_security_active(${literalOf(table)})) then
+          ${reserving(table, `${encoded} encoded`)} on conflict do nothing;
+          delete from ${table} where encoded = ${encoded};
+          if not found then
+            raise exception 'row-level security keeps this role from deleting rows of ${KEYS_TABLE}';
+          end if;
+        end if;`;
+}
+
+/** Adds as the core does it. Locking the row fails with a serialization error if the row was deleted since the snapshot. */
+function additionIn(place: string): string {
+  return `      delta := parts[i + 4];
+      if ${USES_SNAPSHOT} then
+        perform from ${place}${KEYS_TABLE} where encoded = decode(parts[i + 1], 'hex') for update;
+      end if;
+      select coalesce(value, '""') into result from ${place}${KEYS_TABLE}
+        where encoded = decode(parts[i + 1], 'hex') and (expires is null or expires > ${NOW});
+      if json_typeof(result::json) <> 'number' then
+        raise exception 'ayes not-a-number %: add needs a number', parts[i + 1];
+      end if;
+      base := coalesce(result::float8, 0);
+      if abs(trunc(base + delta)) > 9007199254740991 or base + delta - delta <> base then
+        raise exception 'ayes out-of-range %: the sum cannot be held exactly', parts[i + 1];
+      end if;
+      if base + delta = trunc(base + delta) then
+        result := (base + delta)::bigint;
+      else
+        is_set := set_config('extra_float_digits', '1', true) is null;
+        result := (base + delta)::text::numeric;
+      end if;`;
+}
