@@ -1,6 +1,6 @@
 /**
- * Rows by which a database decides for other stores: a table of two columns, `txn` and `said`. A commit is written by
- * the transaction itself and names the stores that have promised; a question rules out what has not committed.
+ * The decision log of a deciding database: a table of two columns, `txn` and `said`. A transaction writes its own commit, which names
+ * the prepared participants. Recovery writes an abort for a transaction that has not committed.
  */
 
 import { randomBytes } from "node:crypto";
@@ -15,7 +15,7 @@ const DAY_S = 24 * 60 * 60;
 /** How long a row says that a transaction was ruled out, by the clock of the database. Commits never go by time. */
 export const RULED_OUT_S = 2 * DAY_S;
 /**
- * The greatest age at which a transaction is decided, by the same clock and from before any store promises: a program may
+ * The greatest age at which a transaction is decided, by the same clock and from before any participant prepares: a process may
  * wake after the row that ruled it out has gone.
  */
 export const OLDEST_S = DAY_S;
@@ -39,12 +39,12 @@ export function newScope(): string {
   return randomBytes(12).toString("base64url");
 }
 
-/** How a row names a cluster that has promised, among the stores, with the position there. No store has such a name. */
+/** How a row names a cluster that is prepared, with the position there. No participant has such a name. */
 export function clusterAt(position: string): string {
   return `@${position}`;
 }
 
-/** The position of a commit in this cluster, if that has promised it. */
+/** The position of a commit in this cluster, if the cluster has prepared it. */
 export function positionIn(cluster: string, stores: readonly string[]): string | undefined {
   return stores.find((store) => store.startsWith(clusterAt(`${cluster}.`)))?.slice(1);
 }

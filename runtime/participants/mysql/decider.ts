@@ -149,7 +149,7 @@ async function read(
 }
 
 /**
- * Ends what programs of older versions have left: they decide by XA, and after a crash of a server with a binary log such a commit
+ * Ends what processes of older releases have left: they decide by XA, and after a crash of a server with a binary log such a commit
  * can be prepared again. All participants had voted yes by then. A participant of that name is told apart by the decision, which lists it.
  */
 async function endLeft(connection: Connection, scope: string, table: string): Promise<void> {

@@ -2,6 +2,7 @@
 
 import { AyesError, type Why } from "../../api/errors.js";
 import { Lazy } from "../../async/lazy.js";
+import { SingleFlight } from "../../async/single-flight.js";
 import { propertyOf } from "../../support/thrown-values.js";
 import type { Dialect, KeyTables, PacketLimit, Row, Run } from "../database/adapter.js";
 import { CHANGES_TABLE, KEYS_TABLE, unsupported } from "../database/key-tables.js";
@@ -22,7 +23,7 @@ export class MysqlKeys implements KeyTables {
   readonly #place: () => Promise<string>;
   readonly #tables = new Lazy(() => this.#make());
   #readsUncommitted = false;
-  #refilling: Promise<void> | undefined;
+  readonly #refilling = new SingleFlight();
   /** Why the rows of the locks could not be inserted again. */
   #refillFailure: unknown;
 
@@ -70,9 +71,7 @@ export class MysqlKeys implements KeyTables {
   /** Explains an error of our own statements. Missing lock rows are inserted again, and the transaction is retried. */
   explain(error: unknown): Why | undefined {
     if (!this.#tables.current || !isOfLocks(error)) return undefined;
-    this.#refilling ??= this.#refill().finally(() => {
-      this.#refilling = undefined;
-    });
+    void this.#refilling.run(() => this.#refill());
     const detail = `rows of the table ${LOCKS_TABLE} are missing`;
     if (this.#refillFailure === undefined)
       return { code: "conflict", detail: `${detail}, and are being inserted again` };

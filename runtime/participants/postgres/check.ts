@@ -1,9 +1,9 @@
-/** Finds what keeps a PostgreSQL from taking part, or from promising, or weakens its word, and says what to change. */
+/** Finds what keeps a PostgreSQL from taking part, or from preparing, or weakens its durability, and says what to change. */
 
 import type { Finding } from "../../api/participants.js";
 import type { Database } from "./connection.js";
 
-/** Whether it promises, or decides for all. */
+/** Whether the database prepares transactions, or is the deciding database. */
 export type Role = "prepares" | "decides";
 
 const SETTINGS = `select current_setting('server_version_num') as version, pg_is_in_recovery()::text as standby,

@@ -72,7 +72,7 @@ export interface Session<Handle> {
 const ANSWER_MS = 10_000;
 const LONGEST_MS = 2 ** 30;
 
-/** The answer to such a statement. A line can be dead without a word, and recovery would wait for it for ever. */
+/** The answer to such a statement. A connection can die silently, and recovery would wait for it forever. */
 export async function answered<T>(answer: Promise<T>): Promise<T> {
   const result = await within(ANSWER_MS, answer);
   if (result !== TIMED_OUT) return result;
@@ -125,7 +125,7 @@ export function rowsOf({ rows }: Answer): readonly Row[] {
 /** Numbers a connection by its process and by the start of the server, which may give a process the same id again. */
 const CONNECTION = `((pg_backend_pid()::bigint * 1000003
   + (extract(epoch from pg_postmaster_start_time()) * 1000000)::bigint) % 16777216)::int::text`;
-/** A program that has stopped loses its locks this long after its transaction was to end. */
+/** A frozen process loses its locks this long after its transaction was to end. */
 const STOPPED_MS = 5000;
 
 /**
@@ -165,11 +165,11 @@ export function shortOpening(settings: Settings): string[] {
   return Object.entries(settings).map(([name, value]) => `set local ${name} = '${value}'`);
 }
 
-/** True, and has the commit wait for its flush: a decision that a power cut takes back would leave other stores alone. */
+/** True, and has the commit wait for its flush: a decision that a power cut takes back would leave the other participants committed. */
 export const FLUSHED = `coalesce(case current_setting('synchronous_commit')
   when 'off' then set_config('synchronous_commit', 'on', true) end, '') is not null`;
 
-/** Ends the sessions that wait in a transaction for their program, and have run a statement last that begins like this. */
+/** Ends the sessions that wait in a transaction for their client, and have run a statement last that begins like this. */
 export function endIdle(statement: string): string {
   return `select pg_terminate_backend(pid) as ended from pg_stat_activity
     where state = 'idle in transaction' and starts_with(query, '${statement.replaceAll("'", "''")}')`;

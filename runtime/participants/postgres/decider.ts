@@ -102,7 +102,7 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
 
   /**
    * Writes that it was aborted, unless its commit is there first. It waits for one that is under way, and ends the session of
-   * a program that has stopped in the middle of it.
+   * a process that has frozen in the middle of it.
    */
   async #ruleOut(table: string, txn: string): Promise<void> {
     const insert = `insert into ${table} values (${quotedId(txn)}, 'aborted ' || ${NOW_MS}) on conflict do nothing`;

@@ -109,7 +109,7 @@ export class PostgresDecidingBranch<Handle>
     this.#state = "over";
   }
 
-  /** The last statements, with the decision for these stores unless that is written. The rows of the keys come last. */
+  /** The last statements, with the decision for these participants unless that is written. The rows of the keys come last. */
   #closing(stores: readonly string[] | undefined): readonly string[] {
     const { txn, oldestS } = this.#parts;
     const last = this.appended?.last ?? [];

@@ -1,4 +1,4 @@
-/** Errors of PostgreSQL, as libraries wrap them: which are due to others, and which mean that the connection is lost. */
+/** Classifies the errors of PostgreSQL, however a library wraps them: which are retried, and which prove that nothing has committed. */
 
 import type { Why } from "../../api/errors.js";
 import { isInstance, messageOf as textOf } from "../../support/thrown-values.js";

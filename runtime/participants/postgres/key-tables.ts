@@ -2,6 +2,7 @@
 
 import type { AyesError, Why } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
+import { deferred } from "../../async/deferred.js";
 import { Lazy } from "../../async/lazy.js";
 import type { Dialect, KeyTables, Listening, Row, WriteKeys } from "../database/adapter.js";
 import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
@@ -15,8 +16,8 @@ import { requireSupported, rowSecurityIn } from "./keys/requirements.js";
 import { findWriteFunction } from "./keys/write-function.js";
 import { createKeyTables, FUNCTION_NAME, keyMigration, writeFunctionIn } from "./schema.js";
 
-/** The channel on which programs say that they have committed keys. */
-const NEWS = "ayes_changes";
+/** The channel on which processes announce that they have committed keys. */
+const CHANNEL = "ayes_changes";
 const HEARD_MS = 1000;
 const [NOT_ALLOWED, NO_FUNCTION, DUPLICATE] = ["42501", "42883", "23505"];
 
@@ -53,24 +54,21 @@ export class PostgresKeys implements KeyTables {
   }
 
   async tell(): Promise<void> {
-    if (!this.isSingle) await this.#database.run(`notify ${NEWS}`);
+    if (!this.isSingle) await this.#database.run(`notify ${CHANNEL}`);
   }
 
-  /** A pooler may keep the news to itself: so it listens only if it hears itself. */
+  /** A pooler may swallow notifications, so the connection is kept only if it receives a test notification. */
   async listen(hear: () => void): Promise<Listening | undefined> {
-    let wasHeard = () => {};
-    const heard = new Promise<void>((resolve) => {
-      wasHeard = resolve;
-    });
-    const listening = await this.#database.listen?.(NEWS, () => {
-      wasHeard();
+    const heard = deferred();
+    const listening = await this.#database.listen?.(CHANNEL, () => {
+      heard.resolve();
       hear();
     });
     if (!listening) return undefined;
     let isHeard = false;
     try {
       await this.tell();
-      isHeard = (await within(HEARD_MS, heard)) !== TIMED_OUT;
+      isHeard = (await within(HEARD_MS, heard.promise)) !== TIMED_OUT;
     } finally {
       if (!isHeard) listening.close();
     }

@@ -1,17 +1,18 @@
 /**
  * A file of SQLite, with two connections of our own: one writes, for one transaction after the other, and one reads beside it.
- * Nothing waits inside of SQLite: that would stop this program, which may itself have the lock.
+ * Nothing waits inside of SQLite: that would stop this process, which may itself have the lock.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../api/errors.js";
+import { deferred } from "../../async/deferred.js";
 import { Lazy } from "../../async/lazy.js";
 import type { Row } from "../database/adapter.js";
 import { withinText } from "../error-labels.js";
 import type { Opener, SqliteDatabase } from "./drivers/opener.js";
 import { isBusy } from "./errors.js";
 
-/** The most that is waited between two tries to get the lock of another program. */
+/** The most that is waited between two tries to get the lock of another process. */
 const AGAIN_MS = 20;
 /** How long a question waits for a transaction that is under way. */
 const PATIENCE_MS = 5000;
@@ -49,7 +50,7 @@ export class SqliteFile {
     return String((await this.read(switched))[0]?.journal_mode);
   }
 
-  /** Whether a transaction waits for another one of this program. */
+  /** Whether a transaction waits for another one of this process. */
   get isWaitedFor(): boolean {
     return this.#waiting > 0;
   }
@@ -116,16 +117,14 @@ export class SqliteFile {
 
   async #enter(): Promise<() => void> {
     const before = this.#queue;
-    let end = () => {};
-    this.#queue = new Promise<void>((resolve) => {
-      end = resolve;
-    });
+    const left = deferred();
+    this.#queue = left.promise;
     this.#waiting += 1;
     await before;
     this.#waiting -= 1;
     return () => {
       this.#leftAt = performance.now();
-      end();
+      left.resolve();
     };
   }
 
@@ -171,7 +170,7 @@ export function rollBack(db: SqliteDatabase): boolean {
   }
 }
 
-/** Tries again while another program writes to the file. */
+/** Tries again while another process writes to the file. */
 async function patiently<Answer>(until: number, withinMs: number, work: () => Answer): Promise<Answer> {
   for (;;) {
     try {

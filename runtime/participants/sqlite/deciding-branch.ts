@@ -43,7 +43,7 @@ export class SqliteDecidingBranch<Handle> extends AdapterBranch<Handle> implemen
     return rowsOf(this.#parts.held.db, statements);
   }
 
-  /** Without other stores there is nothing to keep: nobody will ask. */
+  /** Without other participants no decision is written, because no recovery will ask for it. */
   async commit(stores: readonly string[]): Promise<"committed" | "unknown"> {
     const { held, txn } = this.#parts;
     const { db } = held;

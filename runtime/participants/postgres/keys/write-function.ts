@@ -1,6 +1,6 @@
 /**
  * Calls the function of schema.ts that writes keys. PostgreSQL plans each statement that comes as a text, which takes longer than to run it, and
- * keeps the plans of a function. Numbers are added to where they are: nobody waits for their locks while a program computes.
+ * keeps the plans of a function. Numbers are added to where they are: nobody waits for their locks while the application computes.
  */
 
 import type { AyesError } from "../../../api/errors.js";
