@@ -4,7 +4,7 @@ import t, { type Test } from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { connect, type EtcdUrl, type Store } from "../../../../runtime/client.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
-import { MuteLine } from "../../../servers/mute-line.js";
+import { MuteLine } from "../../../servers/fault-proxy.js";
 import { PlainStore } from "../../participants/memory-participant.js";
 
 /** Adds to one key from several sides, and requires that what was told is true. */

@@ -9,7 +9,7 @@ import { until } from "../../../../cli/prove/torture/polling.js";
 import { type Cluster, connect, type EtcdUrl, open, type Store, type Transaction } from "../../../../runtime/client.js";
 import { connectEtcd } from "../../../../runtime/engines/etcd/engine.js";
 import { runAyes } from "../../../cli/ayes.js";
-import { EtcdLine } from "../../../servers/etcd-line.js";
+import { EtcdLine } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { DecidingStore, PlainStore } from "../../participants/memory-participant.js";

@@ -6,7 +6,7 @@ import t, { type Test } from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { connect, type EtcdUrl } from "../../../../runtime/client.js";
 import { EtcdClient } from "../../../../runtime/engines/etcd/client/client.js";
-import { EtcdLine, TROUBLES } from "../../../servers/etcd-line.js";
+import { EtcdLine, TROUBLES } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { connect, postgres } from "../../../../runtime/client.js";
-import { type Asked, EtcdLine, TROUBLES, type Trouble } from "../../../servers/etcd-line.js";
+import { type Asked, EtcdLine, TROUBLES, type Trouble } from "../../../servers/etcd-proxy.js";
 import { EtcdServer } from "../../../servers/etcd-server.js";
 import { PostgresServer } from "../../../servers/postgres-server.js";
 import { CAN_FAIL_FLUSHES, CAN_FILL_DISKS, failFlushes, fillDisk } from "../../../servers/server-faults.js";

@@ -8,10 +8,10 @@ import { createPool, type Pool as MariadbPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { type Group, join, mysql, postgres } from "../../../../runtime/client.js";
+import { MOMENTS, type Moment, type Trap, TrappedLine } from "../../../servers/breakpoint-proxy.js";
 import { MariadbServer } from "../../../servers/mariadb-server.js";
 import { PostgresServer } from "../../../servers/postgres-server.js";
 import { CAN_FAIL_FLUSHES, CAN_FILL_DISKS, failFlushes, fillDisk } from "../../../servers/server-faults.js";
-import { MOMENTS, type Moment, type Trap, TrappedLine } from "../../../servers/trapped-line.js";
 
 export const KINDS = ["postgres", "mariadb"] as const;
 export type Kind = (typeof KINDS)[number];

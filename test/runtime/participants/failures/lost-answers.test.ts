@@ -3,8 +3,8 @@
 import { Pool } from "pg";
 import t, { type Test } from "tap";
 import { join, open, postgres } from "../../../../runtime/client.js";
+import { type Trap, TrappedLine } from "../../../servers/breakpoint-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
-import { type Trap, TrappedLine } from "../../../servers/trapped-line.js";
 
 const OUTAGE: Trap = { text: /./s, moment: "before", spring: async (cut) => cut() };
 

@@ -4,7 +4,7 @@ import { Pool } from "pg";
 import t from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { join, postgres } from "../../../../runtime/client.js";
-import { type Lie, LyingLine } from "../../../servers/lying-line.js";
+import { type Lie, LyingLine } from "../../../servers/postgres-error-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 
 const LIES: Readonly<Record<string, Lie | "nothing">> = {

@@ -6,8 +6,8 @@ import t from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { join, mysql } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
+import { MuteLine } from "../../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
-import { MuteLine } from "../../../servers/mute-line.js";
 
 const OPTIONS = { deadlineMs: 20_000 };
 const DAY_S = 24 * 60 * 60;

@@ -6,8 +6,8 @@ import t from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { type BranchOptions, mysql } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
+import { MuteLine } from "../../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
-import { MuteLine } from "../../../servers/mute-line.js";
 
 const SCOPE = "0123456789abcdef";
 

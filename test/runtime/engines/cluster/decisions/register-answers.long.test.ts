@@ -4,7 +4,7 @@ import t from "tap";
 import { until } from "../../../../../cli/prove/torture/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { sample } from "../../../../sample.js";
-import { type Asked, EtcdLine, TROUBLES } from "../../../../servers/etcd-line.js";
+import { type Asked, EtcdLine, TROUBLES } from "../../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 
 /** What nodes ask of the register. */
