@@ -3,8 +3,8 @@
 import { createConnection, createPool, type Pool } from "mysql2/promise";
 import { until } from "../../cli/prove/torture/polling.js";
 import { mysql } from "../../runtime/client.js";
+import { BreakpointProxy } from "../servers/breakpoint-proxy.js";
 import { MariadbServer } from "../servers/mariadb-server.js";
-import { Address } from "./address.js";
 import type { Replicated } from "./replicated.js";
 
 const POOL_SIZE = 24;
@@ -24,14 +24,14 @@ type Servers = { primary: MariadbServer; replica: MariadbServer };
 
 export class ReplicatedMariadb implements Replicated {
   readonly statements = { prepare: /xa prepare/, commitPrepared: /xa commit (?!.*one phase)/ };
-  readonly address: Address;
+  readonly address: BreakpointProxy;
   /** Replication needs TCP, and the servers listen only on their Unix sockets. */
-  readonly #replicationAddress: Address;
+  readonly #replicationAddress: BreakpointProxy;
   readonly #servers: Servers;
   readonly #pools: Pool[] = [];
   #current: MariadbServer;
 
-  private constructor(servers: Servers, address: Address, replicationAddress: Address) {
+  private constructor(servers: Servers, address: BreakpointProxy, replicationAddress: BreakpointProxy) {
     this.#servers = servers;
     this.#current = servers.primary;
     this.address = address;
@@ -41,7 +41,7 @@ export class ReplicatedMariadb implements Replicated {
   static async start(): Promise<ReplicatedMariadb> {
     const [primary, replica] = [await MariadbServer.start(PRIMARY), await MariadbServer.start(REPLICA)];
     const { socketPath } = primary.options;
-    const [address, replication] = [await Address.of(socketPath), await Address.of(socketPath)];
+    const [address, replication] = [await BreakpointProxy.to(socketPath), await BreakpointProxy.to(socketPath)];
     const { host, port } = replication.options;
     // The replica starts at the current position, because the installer has written to both servers.
     const [{ File: file, Position: position } = {}] = await queryOn(primary, "show master status");
@@ -83,7 +83,7 @@ export class ReplicatedMariadb implements Replicated {
   }
 
   moveAddress(): void {
-    this.address.moveTo(this.#servers.replica.options.socketPath);
+    this.address.target = this.#servers.replica.options.socketPath;
   }
 
   async promote(): Promise<void> {

@@ -1,11 +1,10 @@
 /** PostgreSQL behind an address, alone or with a synchronous streaming standby. */
 
-import { join } from "node:path";
 import { Client, Pool } from "pg";
 import { until } from "../../cli/prove/torture/polling.js";
 import { postgres } from "../../runtime/client.js";
+import { BreakpointProxy } from "../servers/breakpoint-proxy.js";
 import { PostgresServer } from "../servers/postgres-server.js";
-import { Address } from "./address.js";
 import type { Database, Replicated } from "./replicated.js";
 
 /** A pool has room for every transaction that a test holds at a breakpoint, and for recovery. */
@@ -13,18 +12,18 @@ const POOL_SIZE = 24;
 
 export class SinglePostgres implements Database {
   readonly statements = { prepare: /prepare transaction/, commitPrepared: /commit prepared/ };
-  readonly address: Address;
+  readonly address: BreakpointProxy;
   protected primary: PostgresServer;
   readonly #pools: Pool[] = [];
 
-  protected constructor(primary: PostgresServer, address: Address) {
+  protected constructor(primary: PostgresServer, address: BreakpointProxy) {
     this.primary = primary;
     this.address = address;
   }
 
   static async start(): Promise<SinglePostgres> {
     const server = await PostgresServer.start();
-    return new SinglePostgres(server, await Address.of(socketOf(server)));
+    return new SinglePostgres(server, await BreakpointProxy.to(server.socketPath));
   }
 
   /** Options for a pool that connects through the address. */
@@ -60,7 +59,7 @@ export class ReplicatedPostgres extends SinglePostgres implements Replicated {
   readonly #original: PostgresServer;
   readonly #standby: PostgresServer;
 
-  private constructor(primary: PostgresServer, standby: PostgresServer, address: Address) {
+  private constructor(primary: PostgresServer, standby: PostgresServer, address: BreakpointProxy) {
     super(primary, address);
     this.#original = primary;
     this.#standby = standby;
@@ -69,7 +68,7 @@ export class ReplicatedPostgres extends SinglePostgres implements Replicated {
   static override async start(): Promise<ReplicatedPostgres> {
     const primary = await PostgresServer.start({ synchronous_standby_names: "*" });
     const standby = await PostgresServer.startStandbyOf(primary);
-    const database = new ReplicatedPostgres(primary, standby, await Address.of(socketOf(primary)));
+    const database = new ReplicatedPostgres(primary, standby, await BreakpointProxy.to(primary.socketPath));
     const synchronous = "select 1 from pg_stat_replication where sync_state = 'sync'";
     await until("the standby is synchronous", async () => (await database.query(synchronous)).length > 0);
     return database;
@@ -80,7 +79,7 @@ export class ReplicatedPostgres extends SinglePostgres implements Replicated {
   }
 
   moveAddress(): void {
-    this.address.moveTo(socketOf(this.#standby));
+    this.address.target = this.#standby.socketPath;
   }
 
   async promote(): Promise<void> {
@@ -93,8 +92,4 @@ export class ReplicatedPostgres extends SinglePostgres implements Replicated {
     await super.stop();
     await Promise.all([this.#original.stop(), this.#standby.stop()]);
   }
-}
-
-function socketOf({ folder }: PostgresServer): string {
-  return join(folder, ".s.PGSQL.5432");
 }

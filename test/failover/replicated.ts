@@ -1,13 +1,13 @@
 /** A database with a primary and a synchronous standby, as the failover tests see it. */
 
 import type { Participant } from "../../runtime/client.js";
-import type { Address } from "./address.js";
+import type { BreakpointProxy } from "../servers/breakpoint-proxy.js";
 
 export type Client = { query(text: string): Promise<unknown> };
 
 export type Database = {
-  /** The application reaches the database through this address. */
-  readonly address: Address;
+  /** The application reaches the database through this address. A failover points it at the standby. */
+  readonly address: BreakpointProxy;
   /** The statements by which a transaction is prepared, and by which a prepared transaction is committed. */
   readonly statements: { prepare: RegExp; commitPrepared: RegExp };
   /** Makes a store with its own pool, which `stop` closes. */

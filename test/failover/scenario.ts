@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { Breakpoint } from "./address.js";
+import type { Breakpoint } from "../servers/breakpoint-proxy.js";
 import { SinglePostgres } from "./postgres.js";
 import type { Database, Replicated } from "./replicated.js";
 import { type Databases, type Order, type Roles, Shop } from "./shop.js";
@@ -115,7 +115,7 @@ function placeAndHold(shop: Shop, order: Order, step: Step, released: Promise<vo
     held.heldAttempt = shop.attempts.findLast(isOf(order.name));
     return released;
   };
-  step.database.address.breakAt({ ...step, marker: Shop.markerOf(order), hold });
+  step.database.address.breakAt({ ...step, marker: Shop.markerOf(order), action: hold });
   const held: HeldOrder = { ...order, step, answer: shop.place(order) };
   return held;
 }

@@ -1,84 +1,61 @@
-/** A line to a database that lets something happen at a chosen statement: before it arrives, while it runs, or before its answer. */
+/** A proxy to a SQL database that stops a connection at a chosen statement, so that a test can inject a fault at that moment. */
 
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import type { Socket } from "node:net";
+import { FaultProxy, type Rule } from "./fault-proxy.js";
 
+/** `before` holds the statement. `during` forwards the statement and holds later requests. `after` holds the response. */
 export const MOMENTS = ["before", "during", "after"] as const;
 export type Moment = (typeof MOMENTS)[number];
 
-export type Trap = {
-  /** What the statement contains. */
-  text: RegExp;
+export type Breakpoint = {
+  statement: RegExp;
   moment: Moment;
-  /** What happens then. The statement, or its answer, goes on afterwards, unless its connection was cut. */
-  spring(cut: () => void): Promise<unknown>;
+  /**
+   * The connection continues when the returned promise resolves. `cut` closes the connection. `stall` keeps the connection open
+   * and never resolves.
+   */
+  action(connection: { cut(): void; stall(): Promise<never> }): unknown;
 };
+type MarkedBreakpoint = Breakpoint & { marker: string };
 
-export class TrappedLine {
-  readonly #server: Server;
-  readonly #traps: Trap[] = [];
-  readonly #callers = new Set<Socket>();
+export class BreakpointProxy extends FaultProxy {
+  /** Breakpoints that have not been reached. Only the first applies, on any connection, and it is then removed. */
+  sequence: Breakpoint[] = [];
+  readonly #marked = new Set<MarkedBreakpoint>();
 
-  private constructor(path: string) {
-    this.#server = createServer((caller) => this.#carry(caller, connect({ path })));
+  /** Adds a breakpoint for the connection that has most recently sent the text `marker`. It applies once. */
+  breakAt(breakpoint: MarkedBreakpoint): void {
+    this.#marked.add(breakpoint);
   }
 
-  static async to(path: string): Promise<TrappedLine> {
-    const line = new TrappedLine(path);
-    await once(line.#server.listen(0, "127.0.0.1"), "listening");
-    return line;
-  }
-
-  get port(): number {
-    return (this.#server.address() as AddressInfo).port;
-  }
-
-  /** Each trap springs once, in this order. */
-  set(traps: readonly Trap[]): void {
-    this.#traps.splice(0, this.#traps.length, ...traps);
-  }
-
-  /** Traps that have not sprung. */
-  get left(): number {
-    return this.#traps.length;
-  }
-
-  /** Also cuts connections that are silent: their pool would wait for them. */
-  close(): void {
-    this.#server.close();
-    for (const caller of this.#callers) caller.destroy();
-  }
-
-  #carry(caller: Socket, answering: Socket): void {
-    this.#callers.add(caller);
-    caller.on("close", () => this.#callers.delete(caller));
-    const cut = () => {
-      caller.destroy();
-      answering.destroy();
+  override rule: Rule = ({ client, server, cut }) => {
+    let armed: MarkedBreakpoint | undefined;
+    let awaitsResponse: Breakpoint | undefined;
+    const reachedBy = (text: string) => {
+      armed = [...this.#marked].find(({ marker }) => text.includes(marker)) ?? armed;
+      if (armed?.statement.test(text) && this.#marked.delete(armed)) return armed;
+      return this.sequence[0]?.statement.test(text) ? this.sequence.shift() : undefined;
     };
-    for (const socket of [caller, answering]) socket.on("error", cut).on("close", cut);
-    let held: Trap | undefined;
-    caller.on("data", async (asked) => {
-      const trap = this.#sprungBy(asked);
-      if (!trap) return void answering.write(asked);
-      caller.pause();
-      if (trap.moment === "before") await trap.spring(cut);
-      if (trap.moment === "after") held = trap;
-      if (!answering.destroyed) answering.write(asked);
-      if (trap.moment === "during") await trap.spring(cut);
-      if (!caller.destroyed) caller.resume();
-    });
-    answering.on("data", async (answer) => {
-      const trap = held;
-      held = undefined;
-      answering.pause();
-      await trap?.spring(cut);
-      if (!caller.destroyed) caller.write(answer);
-      if (!answering.destroyed) answering.resume();
-    });
-  }
+    return {
+      request: async (chunk, forward) => {
+        const reached = reachedBy(chunk.toString("latin1"));
+        if (reached?.moment === "before") await reached.action({ cut, stall: () => stall(client) });
+        if (reached?.moment === "after") awaitsResponse = reached;
+        forward(chunk);
+        if (reached?.moment === "during") await reached.action({ cut, stall: () => stall(client) });
+      },
+      response: async (chunk, forward) => {
+        const reached = awaitsResponse;
+        awaitsResponse = undefined;
+        await reached?.action({ cut, stall: () => stall(server) });
+        forward(chunk);
+      },
+    };
+  };
+}
 
-  #sprungBy(asked: Buffer): Trap | undefined {
-    return this.#traps[0]?.text.test(asked.toString("latin1")) ? this.#traps.shift() : undefined;
-  }
+/** Stops reading, so that the other side does not even learn when this side gives up and closes. */
+function stall(source: Socket): Promise<never> {
+  source.pause();
+  return new Promise(() => undefined);
 }

@@ -1,52 +1,99 @@
-/** A line to a server that can be cut after a statement has arrived and before its answer is back. */
+/** A TCP proxy on loopback that injects faults. It knows no protocol: a `Rule` adds that knowledge. */
 
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
-type Place = { path: string } | { port: number; host: "127.0.0.1" };
+const HOST = "127.0.0.1";
 
-export class MuteLine {
-  readonly #server: Server;
-  readonly #answers = new Map<Socket, Socket>();
+/** The path of a Unix socket, or a port on loopback. */
+export type Target = string | number;
+/** One proxied connection. `cut` closes both sockets. */
+export type Connection = { client: Socket; server: Socket; cut(): void };
+/** Decides what becomes of a chunk. Later chunks in the same direction are held until the returned promise resolves. */
+export type Interceptor = (chunk: Buffer, forward: (bytes: Buffer) => void) => unknown;
+/** Called once for each new connection. A direction without an interceptor is forwarded unchanged. */
+export type Rule = (connection: Connection) => { request?: Interceptor; response?: Interceptor };
 
-  private constructor(place: Place) {
-    this.#server = createServer((caller) => {
-      const answering = connect(place);
-      for (const [one, other] of [
-        [caller, answering],
-        [answering, caller],
-      ] as const) {
-        one.pipe(other);
-        one.on("error", () => other.destroy());
-        one.on("close", () => other.destroy());
-      }
-      this.#answers.set(caller, answering);
-      caller.on("close", () => this.#answers.delete(caller));
-    });
+export class FaultProxy {
+  /** Where new connections go. As with DNS, a change does not affect open connections. */
+  target: Target;
+  rule: Rule = () => ({});
+  /** While this is true, the responses on all connections are lost, including connections that are opened later. */
+  dropsResponses = false;
+  readonly #listener = createServer({ noDelay: true }, (client) => this.#accept(client));
+  readonly #connections = new Set<Connection>();
+  /** The sockets that receive nothing any more. */
+  readonly #muted = new WeakSet<Socket>();
+
+  constructor(target: Target) {
+    this.target = target;
   }
 
-  /** Opens a port that leads to this socket, or to this port. */
-  static async to(place: Place): Promise<MuteLine> {
-    const line = new MuteLine(place);
-    await once(line.#server.listen(0, "127.0.0.1"), "listening");
-    return line;
+  /** Starts a proxy of this class on a free port. */
+  static async to<Proxy extends FaultProxy>(this: new (target: Target) => Proxy, target: Target): Promise<Proxy> {
+    const proxy = new this(target);
+    await once(proxy.#listener.listen(0, HOST), "listening");
+    return proxy;
   }
 
-  get port(): number {
-    return (this.#server.address() as AddressInfo).port;
+  /** Options for a client that connects through the proxy. */
+  get options(): { host: string; port: number } {
+    return { host: HOST, port: (this.#listener.address() as AddressInfo).port };
   }
 
-  /** Holds back all answers on the connections that there are. Returns how to cut these. */
-  mute(): () => void {
-    const lines = [...this.#answers];
-    for (const [caller, answering] of lines) answering.unpipe(caller);
+  get url(): string {
+    return `http://${HOST}:${this.options.port}`;
+  }
+
+  /** Drops traffic on the open connections without closing them. Returns a function that cuts these connections. */
+  mute(directions: "responses" | "both" = "responses"): () => void {
+    const connections = [...this.#connections];
+    for (const { client, server } of connections) {
+      this.#muted.add(client);
+      if (directions === "both") this.#muted.add(server);
+    }
     return () => {
-      for (const [caller] of lines) caller.destroy();
+      for (const { cut } of connections) cut();
     };
   }
 
-  close(): void {
-    this.#server.close();
-    this.mute()();
+  /** Closes the open connections. */
+  cut(): void {
+    for (const { cut } of this.#connections) cut();
   }
+
+  /** Ends the open connections with a TCP reset, as a machine does that no longer knows them. */
+  reset(): void {
+    for (const { client } of this.#connections) client.resetAndDestroy();
+  }
+
+  /** Closes the open connections and refuses new connections. */
+  close(): void {
+    this.#listener.close();
+    this.cut();
+  }
+
+  #accept(client: Socket): void {
+    const { target } = this;
+    const server = connect(typeof target === "string" ? { path: target } : { host: HOST, port: target, noDelay: true });
+    const cut = () => {
+      this.#connections.delete(connection);
+      client.destroy();
+      server.destroy();
+    };
+    const connection = { client, server, cut };
+    this.#connections.add(connection);
+    for (const socket of [client, server]) socket.on("error", cut).on("close", cut);
+    const { request, response } = this.rule(connection);
+    relay(client, (bytes) => this.#muted.has(server) || server.write(bytes), request);
+    relay(server, (bytes) => this.#muted.has(client) || this.dropsResponses || client.write(bytes), response);
+  }
+}
+
+/** The chunks form a chain of promises, so that later bytes do not overtake bytes that are held. */
+function relay(source: Socket, forward: (bytes: Buffer) => void, intercept: Interceptor = forward): void {
+  let previous: Promise<unknown> = Promise.resolve();
+  source.on("data", (chunk: Buffer) => {
+    previous = previous.then(() => source.destroyed || intercept(chunk, forward));
+  });
 }

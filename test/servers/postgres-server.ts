@@ -61,6 +61,10 @@ export class PostgresServer extends ServerProcess {
     });
   }
 
+  get socketPath(): string {
+    return join(this.folder, ".s.PGSQL.5432");
+  }
+
   /** Options for a pool or a client of `pg`. */
   get options(): { host: string; user: string; database: string } {
     return { host: this.folder, user: "ayes", database: "postgres" };

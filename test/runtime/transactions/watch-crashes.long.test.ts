@@ -3,7 +3,7 @@
 import t from "tap";
 import { open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
-import { linked, Wire } from "../engines/remote/link-session.js";
+import { linkedThroughProxy } from "../engines/remote/link-session.js";
 import { commits, opened, take } from "./watching.js";
 
 t.test("nothing is missed and nothing comes twice while replicas crash, whichever is asked", async (t) => {
@@ -67,20 +67,18 @@ t.test("over a connection: it goes on by itself when that is lost, and when the 
   const data = t.testdir();
   let cluster = await open({ data });
   let serving = await serve(cluster, { port: 0, chaos: false });
-  const { port } = new URL(serving.url);
-  const wire = await Wire.stretch(t, () => Number(port));
-  const link = await linked(t, wire.url);
+  const { link, proxy } = await linkedThroughProxy(t, serving.port);
   const watch = link.watch();
   await watch.started;
   const txns = await commits(cluster, 5, "a");
   const seen = await take(watch, 3);
-  wire.cut();
+  proxy.cut();
   txns.push(...(await commits(cluster, 5, "b")));
   seen.push(...(await take(watch, 4)));
   await serving.close();
   await cluster.close();
   cluster = await open({ data });
-  serving = await serve(cluster, { port: Number(port), chaos: false });
+  serving = await serve(cluster, { port: serving.port, chaos: false });
   txns.push(...(await commits(cluster, 5, "c")));
   seen.push(...(await take(watch, 8)));
   t.same(

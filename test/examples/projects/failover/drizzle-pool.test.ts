@@ -24,7 +24,7 @@ test.skipIf(NO_POSTGRES)(
       database.moveAddress();
       hasFailedOver = true;
     };
-    database.address.breakAt({ marker: "begin", statement: /begin/, moment: "before", hold });
+    database.address.breakAt({ marker: "begin", statement: /begin/, moment: "before", action: hold });
     const result = await shop.transaction(async (t) => void (await (await t.join("orders")).execute(sql`select 1`)), {
       deadlineMs: PATIENCE_MS,
     });

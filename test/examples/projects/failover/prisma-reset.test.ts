@@ -17,8 +17,8 @@ test.skipIf(NO_POSTGRES)(
     const db = new PrismaClient({ adapter: new PrismaPg(database.options) });
     onTestFinished(() => db.$disconnect());
     await using shop = await join({ orders: postgres(db) }, { log: () => undefined });
-    const hold = async () => database.address.resetConnections();
-    database.address.breakAt({ marker: "'tea'", statement: /select 'tea'/, moment: "before", hold });
+    const action = () => database.address.reset();
+    database.address.breakAt({ marker: "'tea'", statement: /select 'tea'/, moment: "before", action });
     const result = await shop.transaction(async (t) => (await t.join("orders")).$queryRaw`select 'tea' as item`, {
       deadlineMs: PATIENCE_MS,
     });

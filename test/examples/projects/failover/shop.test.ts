@@ -106,7 +106,12 @@ async function sellOut<Tx>(database: ReplicatedPostgres, { store, insert }: Libr
 async function failOverAtSale(database: ReplicatedPostgres): Promise<void> {
   await new Promise<void>((resolve) => {
     const hold = () => database.killPrimary().then(resolve);
-    database.address.breakAt({ marker: `tea number ${FATAL_SALE}.`, statement: /\bcommit\b/i, moment: "after", hold });
+    database.address.breakAt({
+      marker: `tea number ${FATAL_SALE}.`,
+      statement: /\bcommit\b/i,
+      moment: "after",
+      action: hold,
+    });
   });
   database.moveAddress();
   await sleep(UNPROMOTED_MS);

@@ -13,7 +13,7 @@ import { Client, Pool } from "pg";
 import connectTo from "postgres";
 import { DataSource } from "typeorm";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { Address } from "../../../failover/address.js";
+import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { PATIENCE_MS } from "./server.js";
 
@@ -106,21 +106,21 @@ describe.skipIf(NO_POSTGRES)("connections", { timeout: PATIENCE_MS }, () => {
     const standby = await PostgresServer.startStandbyOf(server);
     onTestFinished(() => standby.stop());
     await poolOf({ ...server.options, host: standby.folder }).query("select pg_wal_replay_pause()");
-    const address = await Address.of(`${server.folder}/.s.PGSQL.5432`);
+    const address = await FaultProxy.to(server.socketPath);
     onTestFinished(() => address.close());
     const db = (await open({ ...server.options, ...address.options })) as Pool;
     await using shop = await join({ db: postgres(db) }, { aborts: "throw" });
     await other.put(name, "new");
 
-    address.moveTo(`${standby.folder}/.s.PGSQL.5432`);
-    address.disconnect();
+    address.target = standby.socketPath;
+    address.cut();
     const reason = () =>
       shop.get(name, { deadlineMs: 1000 }).then(
         ({ value }) => value,
         ({ message }) => message,
       );
     await expect.poll(reason, { timeout: 30_000 }).toMatch(/standby/);
-    address.moveTo(`${server.folder}/.s.PGSQL.5432`);
+    address.target = server.socketPath;
     const patient = { deadlineMs: 30_000 };
     expect((await shop.get(name, patient)).value).toBe("new");
     await shop.put(name, "newer", patient);

@@ -4,7 +4,7 @@ import t, { type Test } from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { connect, type EtcdUrl, type Store } from "../../../../runtime/client.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
-import { MuteLine } from "../../../servers/fault-proxy.js";
+import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { PlainStore } from "../../participants/memory-participant.js";
 
 /** Adds to one key from several sides, and requires that what was told is true. */
@@ -69,13 +69,13 @@ t.test("an answer is lost", { skip: NO_ETCD }, async (t) => {
   const server = await EtcdServer.start();
   t.teardown(() => server.stop());
   const port = Number(/:(\d+)\//.exec(server.url())?.[1]);
-  const line = await MuteLine.to({ port, host: "127.0.0.1" });
-  t.teardown(() => line.close());
-  const shop = await connect(`etcd://127.0.0.1:${line.port}/test`);
+  const proxy = await FaultProxy.to(port);
+  t.teardown(() => proxy.close());
+  const shop = await connect(`etcd://127.0.0.1:${proxy.options.port}/test`);
   const other = await connect(server.url() as EtcdUrl);
   t.teardown(() => Promise.all([shop.close(), other.close()]));
   await shop.put("sum", 1);
-  const cut = line.mute();
+  const cut = proxy.mute();
   const adding = shop.put("sum", 2);
   await until("it has arrived", async () => (await other.get("sum")).value === 2);
   await other.put("sum", 3);

@@ -9,7 +9,7 @@ import { until } from "../../../../cli/prove/torture/polling.js";
 import { type Cluster, connect, type EtcdUrl, open, type Store, type Transaction } from "../../../../runtime/client.js";
 import { connectEtcd } from "../../../../runtime/engines/etcd/engine.js";
 import { runAyes } from "../../../cli/ayes.js";
-import { EtcdLine } from "../../../servers/etcd-proxy.js";
+import { EtcdProxy, type EtcdRequest } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { DecidingStore, PlainStore } from "../../participants/memory-participant.js";
@@ -55,10 +55,16 @@ t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {
   });
 
   t.test("a request that arrives late has no effect", async (t) => {
-    const line = await EtcdLine.to(server.url("late"));
-    t.teardown(() => line.close());
-    const late = await connect(line.url);
-    line.holdNext("decisions/");
+    const { proxy, url } = await EtcdProxy.before(server.url("late"));
+    t.teardown(() => proxy.close());
+    const late = await connect(url);
+    let held: EtcdRequest | undefined;
+    proxy.fault = (request) => {
+      if (held || !request.steps.some((step) => step.startsWith("put decisions/"))) return undefined;
+      held = request;
+      return { trouble: "cut", isLate: false };
+    };
+    const deliverHeld = async () => JSON.parse(await proxy.deliver(held as EtcdRequest));
     t.match(await late.put("late", 1), { outcome: "committed" }, "it was sent again");
     await late.put("late", 2);
     t.match(await late.put("other", 2), { outcome: "committed" });
@@ -66,10 +72,10 @@ t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {
     const client = server.client("late");
     t.teardown(() => client.close());
     await until("what was answered is forgotten", async () => (await decisions())?.entries.length === 1);
-    t.match(await line.deliver(), { succeeded: undefined });
+    t.match(await deliverHeld(), { succeeded: undefined });
     await late.close();
     t.same((await decisions())?.entries, [], "its outcome goes with its program");
-    t.match(await line.deliver(), { succeeded: undefined });
+    t.match(await deliverHeld(), { succeeded: undefined });
     const after = await connect(server.url("late") as EtcdUrl);
     t.teardown(() => after.close());
     t.equal((await after.get("late")).value, 2);

@@ -6,27 +6,27 @@ import t, { type Test } from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { connect, type EtcdUrl } from "../../../../runtime/client.js";
 import { EtcdClient } from "../../../../runtime/engines/etcd/client/client.js";
-import { EtcdLine, TROUBLES } from "../../../servers/etcd-proxy.js";
+import { EtcdProxy, TROUBLES } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 
 async function linked(t: Test, options?: Parameters<typeof EtcdServer.start>[1]) {
   const server = await EtcdServer.start(1, options);
-  const line = await EtcdLine.to(server.url());
-  const shop = await connect(line.url);
+  const { proxy, url } = await EtcdProxy.before(server.url());
+  const shop = await connect(url);
   t.teardown(async () => {
     await shop.close();
-    line.close();
+    proxy.close();
     await server.stop();
   });
-  return { server, line, shop };
+  return { server, proxy, shop };
 }
 
 t.test("answers that are not etcd's own", { skip: NO_ETCD }, async (t) => {
-  const { line, shop } = await linked(t);
+  const { proxy, shop } = await linked(t);
   for (const trouble of TROUBLES.filter((trouble) => trouble !== "silence")) {
     let count = 0;
-    line.fault = ({ steps }) => {
+    proxy.fault = ({ steps }) => {
       if (!steps.includes("put data/sum")) return undefined;
       count += 1;
       return count < 3 ? { trouble, isLate: count === 2 } : undefined;
@@ -36,29 +36,29 @@ t.test("answers that are not etcd's own", { skip: NO_ETCD }, async (t) => {
     t.equal((await shop.get("sum")).value, before + 1, "asked for until etcd answers, and done once");
     t.equal(count, 3);
   }
-  line.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "504", isLate: true } : undefined);
+  proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "504", isLate: true } : undefined);
   const lost = await shop.put("sum", "lost", { deadlineMs: 300 });
   t.match(lost, { outcome: "unknown", why: { detail: /status 504.*proxy/ } });
   t.match(await shop.outcome("txn" in lost ? lost.txn : ""), { outcome: "committed" });
-  line.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "busy", isLate: false } : undefined);
+  proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "busy", isLate: false } : undefined);
   t.match(await shop.put("sum", 0, { deadlineMs: 1000 }), { outcome: "aborted", why: { code: "overloaded" } });
-  line.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "503", isLate: false } : undefined);
+  proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "503", isLate: false } : undefined);
   const refused = await shop.put("sum", "refused", { deadlineMs: 300 });
   t.match(refused, { outcome: "unknown" });
-  line.fault = () => undefined;
+  proxy.fault = () => undefined;
   t.match(await shop.outcome("txn" in refused ? refused.txn : ""), { outcome: "aborted" });
   t.equal((await shop.get("sum")).value, "lost");
 });
 
 t.test("an id that is sent again after a lost answer", { skip: NO_ETCD }, async (t) => {
-  const { server, line, shop } = await linked(t);
+  const { server, proxy, shop } = await linked(t);
   const other = await connect(server.url());
   t.teardown(() => other.close());
   const order = { op: "add", key: "sum", delta: 1 } as const;
   const checks = [{ key: "sum", is: "absent" } as const];
-  line.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "cut", isLate: true } : undefined);
+  proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "cut", isLate: true } : undefined);
   t.match(await shop.transact([order], { id: "order 1", checks, deadlineMs: 300 }), { outcome: "unknown" });
-  line.fault = () => undefined;
+  proxy.fault = () => undefined;
   for (const store of [shop, other]) {
     const again = await store.transact([order], { id: "order 1", checks });
     t.match(again, { outcome: "committed" }, "though its own commit has made the check fail");
@@ -71,12 +71,12 @@ t.test("an id that is sent again after a lost answer", { skip: NO_ETCD }, async 
 
 for (const hours of [0, 2]) {
   t.test(`a program that sleeps ${hours} hours after a lost answer`, { skip: NO_ETCD }, async (t) => {
-    const { server, line, shop } = await linked(t);
+    const { server, proxy, shop } = await linked(t);
     const client = server.client();
     t.teardown(() => client.close());
     let hasArrived = false;
     // Nothing comes back once the sum has arrived, for longer than this program counts as alive.
-    line.fault = ({ steps }) => {
+    proxy.fault = ({ steps }) => {
       hasArrived ||= steps.includes("put data/sum");
       return hasArrived ? { trouble: "cut", isLate: steps.includes("put data/sum") } : undefined;
     };
@@ -89,7 +89,7 @@ for (const hours of [0, 2]) {
     t.teardown(() => Object.assign(Date, { now: clock }));
     Date.now = () => clock() + hours * 3_600_000;
     if (hours > 0) await client.transact({ do: [{ remove: "decisions/", end: "decisions0" }] });
-    line.fault = () => undefined;
+    proxy.fault = () => undefined;
     const outcome = hours === 0 ? "committed" : "unknown";
     t.match(await adding, { outcome }, "it hears what has become of it, as long as that is known");
     t.equal((await shop.get("sum")).value, 1, "and does not do it again");
@@ -97,9 +97,9 @@ for (const hours of [0, 2]) {
 }
 
 t.test("a write that goes over the quota is done, and told as this, too", { skip: NO_ETCD }, async (t) => {
-  const { line, shop } = await linked(t);
+  const { proxy, shop } = await linked(t);
   for (const isLate of [false, true]) {
-    line.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "full", isLate } : undefined);
+    proxy.fault = ({ steps }) => (steps.includes("put data/sum") ? { trouble: "full", isLate } : undefined);
     const result = await shop.put("sum", `${isLate}`);
     t.match(result, isLate ? { outcome: "committed" } : { outcome: "aborted", why: { code: "disk-full" } });
     t.equal((await shop.get("sum")).value, isLate ? "true" : undefined);

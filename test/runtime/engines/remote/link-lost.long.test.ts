@@ -10,29 +10,27 @@ import { connectLink } from "../../../../runtime/engines/remote/engine.js";
 import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame } from "../../../../runtime/engines/transport/frames.js";
 import { serve } from "../../../../runtime/server/http/server.js";
-import { hasNoticed, linked, passing, rawLink, startLinks, Wire } from "./link-session.js";
+import { hasNoticed, linked, linkedThroughProxy, passing, rawLink, startLinks } from "./link-session.js";
 
 const { cluster, serving } = await startLinks();
 
 t.test("a lost connection: writes are unknown and can be asked for, reads say so", async (t) => {
-  const wire = await Wire.stretch(t, () => serving.port);
-  const link = await linked(t, wire.url);
-  wire.keepsAnswers = true;
+  const { link, proxy } = await linkedThroughProxy(t, serving.port);
+  proxy.dropsResponses = true;
   const writes = [link.put("lost", 1), link.del("lost too"), link.transact([{ op: "add", key: "n", delta: 1 }])];
   const read = t.rejects(link.get("lost"), { code: "gateway-lost", definite: false });
   while ((await cluster.get("lost")).value !== 1) await passing(5);
-  wire.cut();
+  proxy.cut();
   await read;
   const results = await Promise.all(writes);
   for (const result of results) t.match(result, { outcome: "unknown", txn: String, why: { code: "gateway-lost" } });
-  wire.keepsAnswers = false;
+  proxy.dropsResponses = false;
   t.match(await link.outcome(results[0]?.txn ?? ""), { outcome: "committed" }, "asked by its id, after it reconnected");
 });
 
 t.test("an answer that does not come: unknown after the deadline and some slack", async (t) => {
-  const wire = await Wire.stretch(t, () => serving.port);
-  const link = await linked(t, wire.url);
-  wire.keepsAnswers = true;
+  const { link, proxy } = await linkedThroughProxy(t, serving.port);
+  proxy.dropsResponses = true;
   const read = t.rejects(link.get("slow", { deadlineMs: 50 }), { code: "timeout", definite: false });
   t.match(await link.put("slow", 1, { deadlineMs: 50, id: "slow" }), {
     outcome: "unknown",
@@ -49,29 +47,25 @@ t.test("an answer that does not come: unknown after the deadline and some slack"
 });
 
 t.test("calls made while there is no connection wait for the next one", async (t) => {
-  let port = serving.port;
-  const wire = await Wire.stretch(t, () => port);
-  const link = await linked(t, wire.url);
-  port = 1;
-  wire.cut();
+  const { link, proxy } = await linkedThroughProxy(t, serving.port);
+  proxy.target = 1;
+  proxy.cut();
   await hasNoticed(link);
   await t.rejects(link.put("gone", 1, { deadlineMs: 100 }), { code: "no-cluster", definite: true });
   t.equal((await cluster.get("gone")).value, undefined);
   const patient = link.put("patient", 1);
-  port = serving.port;
+  proxy.target = serving.port;
   t.match(await patient, { outcome: "committed" });
 });
 
 t.test("another cluster behind the same address is not taken for the one that was lost", async (t) => {
   const other = await open({ temporary: true, replicas: 1 });
   const otherServing = await serve(other, { port: 0, chaos: false });
-  let port = serving.port;
-  const wire = await Wire.stretch(t, () => port);
-  const link = await linked(t, wire.url);
+  const { link, proxy } = await linkedThroughProxy(t, serving.port);
   const watch = link.watch();
   await watch.started;
-  port = otherServing.port;
-  wire.cut();
+  proxy.target = otherServing.port;
+  proxy.cut();
   await t.rejects(watch.next(), { code: "no-cluster", message: /now runs cluster/ }, "also who only listens is told");
   t.match(await watch.next(), { done: true });
   await t.rejects(link.put("a", 1, { deadlineMs: 500 }), { code: "no-cluster", message: /now runs cluster/ });
@@ -80,27 +74,24 @@ t.test("another cluster behind the same address is not taken for the one that wa
 });
 
 t.test("a watch says when it has no connection and when it has one again, and misses nothing", async (t) => {
-  let port = serving.port;
-  const wire = await Wire.stretch(t, () => port);
-  const link = await linked(t, wire.url);
+  const { link, proxy } = await linkedThroughProxy(t, serving.port);
   const told: (string | undefined)[] = [];
   const watch = link.watch({ prefix: "heard", onInterruption: (why) => told.push(why?.code) });
   await watch.started;
   const next = watch.next();
-  port = 1;
-  wire.cut();
+  proxy.target = 1;
+  proxy.cut();
   await until("the watch says so", () => told.length > 0);
   await cluster.put("heard", 1);
-  port = serving.port;
+  proxy.target = serving.port;
   t.match(await next, { value: { changes: [{ key: "heard", value: 1 }] } });
   t.same(told, ["gateway-lost", undefined]);
   t.throws(() => link.watch({ onInterruption: 1 as never }), { code: "invalid", message: /onInterruption/ });
 });
 
 t.test("a connection that died without a word is replaced", async (t) => {
-  const wire = await Wire.stretch(t, () => serving.port);
-  const link = await linked(t, wire.url);
-  wire.die();
+  const { link, proxy } = await linkedThroughProxy(t, serving.port);
+  proxy.mute("both");
   await t.rejects(link.get("a", { deadlineMs: 50 }), { code: "timeout" });
   await until("it is connected again", () => link.get("a", { deadlineMs: 50 }).then(Boolean, () => false));
 });
@@ -129,9 +120,8 @@ t.test("connecting fails with the address and the reason", async (t) => {
 
 t.test("closing", async (t) => {
   const link = await linked(t, serving.url);
-  const wire = await Wire.stretch(t, () => serving.port);
-  const cutOff = await linked(t, wire.url);
-  wire.keepsAnswers = true;
+  const { link: cutOff, proxy } = await linkedThroughProxy(t, serving.port);
+  proxy.dropsResponses = true;
   const write = cutOff.put("close", 1);
   await passing(20);
   await cutOff.close();

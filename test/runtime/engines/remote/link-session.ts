@@ -1,8 +1,7 @@
-/** A cluster that serves links for one test file, with wires that can be cut and links that say what no client would. */
+/** A cluster that serves links for one test file, with connections that can be cut and links that say what no client would. */
 
-import { once } from "node:events";
 import { request } from "node:http";
-import { type AddressInfo, connect as connectSocket, createServer, type Server, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import t, { type Test } from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
@@ -11,6 +10,7 @@ import { open } from "../../../../runtime/client.js";
 import { connectLink } from "../../../../runtime/engines/remote/engine.js";
 import { FrameReader } from "../../../../runtime/engines/transport/frames.js";
 import { type Serving, serve } from "../../../../runtime/server/http/server.js";
+import { FaultProxy } from "../../../servers/fault-proxy.js";
 
 /** One real cluster, served. */
 export type LinkSession = { cluster: Cluster; serving: Serving };
@@ -50,61 +50,11 @@ export async function hasNoticed(link: Cluster, why = /./): Promise<void> {
   await until("the link knows that it is cut", isRefused);
 }
 
-/** A wire with a person on it: passes everything on, or keeps what the cluster answers, or is cut. */
-export class Wire {
-  readonly #server: Server;
-  readonly #pairs = new Set<[Socket, Socket]>();
-  /** Connections on which nothing passes any more, while both ends stay open. */
-  readonly #dead = new WeakSet<Socket>();
-  keepsAnswers = false;
-
-  private constructor(server: Server, targetPort: () => number) {
-    this.#server = server;
-    server.on("connection", (near) => {
-      const far = connectSocket(targetPort(), "127.0.0.1");
-      const pair: [Socket, Socket] = [near, far];
-      this.#pairs.add(pair);
-      near.on("data", (chunk) => this.#dead.has(near) || far.write(chunk));
-      far.on("data", (chunk) => this.keepsAnswers || this.#dead.has(near) || near.write(chunk));
-      for (const [socket, other] of [pair, [far, near] as const]) {
-        socket.on("error", () => {});
-        socket.on("close", () => {
-          other.destroy();
-          this.#pairs.delete(pair);
-        });
-      }
-    });
-  }
-
-  static async stretch(t: Test, targetPort: () => number): Promise<Wire> {
-    const server = createServer().listen(0, "127.0.0.1");
-    await once(server, "listening");
-    const wire = new Wire(server, targetPort);
-    t.teardown(() => wire.down());
-    return wire;
-  }
-
-  get port(): number {
-    return (this.#server.address() as AddressInfo).port;
-  }
-
-  get url(): string {
-    return `http://127.0.0.1:${this.port}`;
-  }
-
-  /** As when the other computer loses its power. New connections are as always. */
-  die(): void {
-    for (const [near] of this.#pairs) this.#dead.add(near);
-  }
-
-  cut(): void {
-    for (const [near] of this.#pairs) near.destroy();
-  }
-
-  down(): void {
-    this.#server.close();
-    this.cut();
-  }
+/** A link through a proxy. Both end with the test. */
+export async function linkedThroughProxy(t: Test, port: number): Promise<{ link: Cluster; proxy: FaultProxy }> {
+  const proxy = await FaultProxy.to(port);
+  t.teardown(() => proxy.close());
+  return { link: await linked(t, proxy.url), proxy };
 }
 
 /** A link by hand, to send what our own client never would. */

@@ -5,7 +5,7 @@ import type { Result } from "../../../../runtime/api/operations.js";
 import { open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { type Ground, runFunction } from "../../../../runtime/transactions/retry-loop.js";
-import { hasNoticed, linked, passing, Wire } from "./link-session.js";
+import { hasNoticed, linkedThroughProxy, passing } from "./link-session.js";
 
 const cluster = await open({ temporary: true, replicas: 2 });
 t.teardown(() => cluster.close());
@@ -53,12 +53,11 @@ t.test(
 t.test("an outcome that cannot be asked for stays unknown", async (t) => {
   const serving = await serve(cluster, { port: 0, chaos: false });
   t.teardown(() => serving.close());
-  const wire = await Wire.stretch(t, () => Number(new URL(serving.url).port));
-  const link = await linked(t, wire.url);
-  wire.keepsAnswers = true;
+  const { link, proxy } = await linkedThroughProxy(t, serving.port);
+  proxy.dropsResponses = true;
   const running = link.transaction((t) => t.put("heard of", "no"), { deadlineMs: 2000 });
   while ((await cluster.get("heard of")).value === undefined) await passing(5);
-  wire.down();
+  proxy.close();
   const result = await running;
   t.match(result, { outcome: "unknown", why: { code: "gateway-lost" } });
   t.match(await cluster.outcome(result.txn ?? ""), { outcome: "committed" });
@@ -67,9 +66,8 @@ t.test("an outcome that cannot be asked for stays unknown", async (t) => {
 t.test("a cluster that is gone is the reason, whatever a function was waiting for", async (t) => {
   const serving = await serve(cluster, { port: 0, chaos: false });
   t.teardown(() => serving.close());
-  const wire = await Wire.stretch(t, () => Number(new URL(serving.url).port));
-  const link = await linked(t, wire.url);
-  wire.down();
+  const { link, proxy } = await linkedThroughProxy(t, serving.port);
+  proxy.close();
   await hasNoticed(link);
   const reads = await link.transaction(async (t) => t.put("a", (await t.get("a")).value ?? 1), { deadlineMs: 1000 });
   t.match(reads, { outcome: "aborted", why: { code: "no-cluster" } });

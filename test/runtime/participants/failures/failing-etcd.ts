@@ -6,23 +6,29 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { connect, postgres } from "../../../../runtime/client.js";
-import { type Asked, EtcdLine, TROUBLES, type Trouble } from "../../../servers/etcd-proxy.js";
+import { EtcdProxy, type EtcdRequest, TROUBLES, type Trouble } from "../../../servers/etcd-proxy.js";
 import { EtcdServer } from "../../../servers/etcd-server.js";
 import { PostgresServer } from "../../../servers/postgres-server.js";
 import { CAN_FAIL_FLUSHES, CAN_FILL_DISKS, failFlushes, fillDisk } from "../../../servers/server-faults.js";
 
 /** What is asked in each step. `isCut`: commits do not arrive for as long as an order lasts, so that the step is reached. */
 const STEPS = {
-  read: { has: ({ steps }: Asked) => steps.includes("get data/sold") },
-  lease: { has: ({ path }: Asked) => path === "/v3/lease/grant" },
+  read: { has: ({ steps }: EtcdRequest) => steps.includes("get data/sold") },
+  lease: { has: ({ path }: EtcdRequest) => path === "/v3/lease/grant" },
   commit: { has: isCommit },
-  question: { has: ({ steps }: Asked) => /^get decisions/.test(steps[0] ?? "") && steps.length === 2, isCut: true },
-  verdict: { has: ({ steps }: Asked) => steps.length === 1 && /^put decisions/.test(steps[0] ?? ""), isCut: true },
-  forgetting: { has: ({ steps }: Asked) => /^remove decisions/.test(steps[0] ?? "") },
-  "sign of life": { has: ({ path }: Asked) => path === "/v3/lease/keepalive" },
+  question: {
+    has: ({ steps }: EtcdRequest) => /^get decisions/.test(steps[0] ?? "") && steps.length === 2,
+    isCut: true,
+  },
+  verdict: {
+    has: ({ steps }: EtcdRequest) => steps.length === 1 && /^put decisions/.test(steps[0] ?? ""),
+    isCut: true,
+  },
+  forgetting: { has: ({ steps }: EtcdRequest) => /^remove decisions/.test(steps[0] ?? "") },
+  "sign of life": { has: ({ path }: EtcdRequest) => path === "/v3/lease/keepalive" },
 } as const satisfies Record<string, Trap>;
 
-type Trap = { has(asked: Asked): boolean; isCut?: boolean };
+type Trap = { has(asked: EtcdRequest): boolean; isCut?: boolean };
 type Step = keyof typeof STEPS;
 /** `lasts`: it happens to every request of this kind for as long as the order lasts. */
 export type Case = {
@@ -49,18 +55,19 @@ const DISK_MB = 200;
 const BROKEN_MS = 1500;
 const PATIENT = { deadlineMs: 60_000 };
 
-function isCommit({ steps }: Asked): boolean {
+function isCommit({ steps }: EtcdRequest): boolean {
   return steps.some((step) => step.startsWith("put data/paid"));
 }
 
-/** Both, a shop that reaches etcd over a line, and another program. */
+/** Both, a shop that reaches etcd through a proxy, and another program. */
 async function start() {
   const diskMb = CAN_FILL_DISKS ? DISK_MB : undefined;
   const [etcd, database] = [await EtcdServer.start(1, { flushes: true, diskMb }), await PostgresServer.start()];
-  const [line, pool] = [await EtcdLine.to(etcd.url()), new Pool(database.options)];
+  const { proxy, url } = await EtcdProxy.before(etcd.url());
+  const pool = new Pool(database.options);
   await pool.query("create table orders (id int); create table shelf (n int); insert into shelf values (0)");
-  const shop = await connect(line.url, { stores: { orders: postgres(pool) } });
-  return { etcd, database, line, pool, shop, other: await connect(etcd.url()) };
+  const shop = await connect(url, { stores: { orders: postgres(pool) } });
+  return { etcd, database, proxy, pool, shop, other: await connect(etcd.url()) };
 }
 
 export class FailingEtcd {
@@ -80,9 +87,9 @@ export class FailingEtcd {
   /** Sells something while etcd fails. Resolves with what is wrong afterwards; with nothing if all is well. */
   async sell({ step, trouble, isLate = false, lasts = false }: Case): Promise<string> {
     const { has, isCut = false }: Trap = STEPS[step];
-    const { line } = this.#parts;
+    const { proxy } = this.#parts;
     let hits = 0;
-    line.fault = (asked) => {
+    proxy.fault = (asked) => {
       if (has(asked) && (lasts || hits === 0)) {
         hits += 1;
         if (trouble === "disk full" || trouble === "flush fails") return this.#breakDisk(trouble);
@@ -92,15 +99,15 @@ export class FailingEtcd {
     };
     const outcome = await this.#order();
     await until(`${step} has come`, () => hits > 0);
-    line.fault = () => undefined;
+    proxy.fault = () => undefined;
     await this.#relief;
     return this.#compare(outcome);
   }
 
   async close(): Promise<void> {
-    const { etcd, database, line, pool, shop, other } = this.#parts;
+    const { etcd, database, proxy, pool, shop, other } = this.#parts;
     await Promise.all([shop.close(), other.close()]);
-    line.close();
+    proxy.close();
     await pool.end();
     await Promise.all([etcd.stop(), database.stop()]);
   }

@@ -8,7 +8,7 @@ import { createPool, type Pool as MariadbPool } from "mysql2/promise";
 import { Pool } from "pg";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { type Group, join, mysql, postgres } from "../../../../runtime/client.js";
-import { MOMENTS, type Moment, type Trap, TrappedLine } from "../../../servers/breakpoint-proxy.js";
+import { type Breakpoint, BreakpointProxy, MOMENTS, type Moment } from "../../../servers/breakpoint-proxy.js";
 import { MariadbServer } from "../../../servers/mariadb-server.js";
 import { PostgresServer } from "../../../servers/postgres-server.js";
 import { CAN_FAIL_FLUSHES, CAN_FILL_DISKS, failFlushes, fillDisk } from "../../../servers/server-faults.js";
@@ -86,7 +86,7 @@ type Asked = { query(text: string): Promise<unknown> };
 
 export class FailingServer {
   readonly #servers: { postgres: PostgresServer; mariadb: MariadbServer };
-  readonly #line: TrappedLine;
+  readonly #proxy: BreakpointProxy;
   readonly #failing: Kind;
   readonly #role: Role;
   readonly #pools: { postgres: Pool; mariadb: MariadbPool };
@@ -98,12 +98,12 @@ export class FailingServer {
   #sold = 0;
   #relief: Promise<unknown> = Promise.resolve();
 
-  private constructor(servers: FailingServer["servers"], line: TrappedLine, failing: Kind, role: Role) {
+  private constructor(servers: FailingServer["servers"], proxy: BreakpointProxy, failing: Kind, role: Role) {
     this.#servers = servers;
-    this.#line = line;
+    this.#proxy = proxy;
     this.#failing = failing;
     this.#role = role;
-    const far = { host: "127.0.0.1", port: line.port };
+    const far = proxy.options;
     const { postgres, mariadb } = servers;
     const { socketPath, ...named } = mariadb.options;
     this.#pools = {
@@ -123,11 +123,8 @@ export class FailingServer {
         ofMariadb,
       ),
     };
-    const sockets = {
-      postgres: `${servers.postgres.folder}/.s.PGSQL.5432`,
-      mariadb: servers.mariadb.options.socketPath,
-    };
-    const scene = new FailingServer(servers, await TrappedLine.to(sockets[failing]), failing, role);
+    const sockets = { postgres: servers.postgres.socketPath, mariadb: servers.mariadb.options.socketPath };
+    const scene = new FailingServer(servers, await BreakpointProxy.to(sockets[failing]), failing, role);
     for (const kind of KINDS) for (const text of TABLES) await scene.#ask(kind, text);
     await scene.open();
     return scene;
@@ -153,16 +150,16 @@ export class FailingServer {
   /** Sells something while the server fails. Resolves with what is wrong afterwards; with nothing if all is well. */
   async sell({ step, fault, moment }: Case): Promise<string> {
     const { text, cut: [cutAt, cutMoment, times = 1] = [] } = STEPS[this.#failing][this.#role][step] as Step;
-    const cuts = cutAt && cutMoment ? new Array<Trap>(times).fill(this.#trap(cutAt, cutMoment, "cut")) : [];
-    this.#line.set([...cuts, this.#trap(text, moment, fault)]);
+    const cuts = cutAt && cutMoment ? new Array<Breakpoint>(times).fill(this.#breakpoint(cutAt, cutMoment, "cut")) : [];
+    this.#proxy.sequence = [...cuts, this.#breakpoint(text, moment, fault)];
     const outcome = await this.#sell();
-    if (step.endsWith("recovery")) await until("recovery has come so far", () => this.#line.left === 0);
+    if (step.endsWith("recovery")) await until("recovery has come so far", () => this.#proxy.sequence.length === 0);
     await this.#relief;
-    return this.#line.left > 0 ? "the step was not reached" : this.#compare(outcome);
+    return this.#proxy.sequence.length > 0 ? "the step was not reached" : this.#compare(outcome);
   }
 
-  #trap(text: RegExp, moment: Moment, fault: Fault): Trap {
-    return { text, moment, spring: this.#faults[fault] };
+  #breakpoint(statement: RegExp, moment: Moment, fault: Fault): Breakpoint {
+    return { statement, moment, action: this.#faults[fault] };
   }
 
   /** Sells something, and kills both servers as soon as that is acknowledged. */
@@ -174,7 +171,7 @@ export class FailingServer {
 
   async close(): Promise<void> {
     await this.#shop?.close();
-    this.#line.close();
+    this.#proxy.close();
     for (const kind of KINDS) {
       await Promise.all([this.#pools[kind].end(), this.#outside[kind].end()]);
       await this.#servers[kind].stop();
@@ -197,11 +194,11 @@ export class FailingServer {
     return result?.outcome ?? "no answer";
   }
 
-  readonly #faults: Readonly<Record<Fault, Trap["spring"]>> = {
-    cut: async (cut) => cut(),
+  readonly #faults: Readonly<Record<Fault, Breakpoint["action"]>> = {
+    cut: ({ cut }) => cut(),
     // The connection stays, but nothing comes through any more.
-    silent: () => new Promise(() => undefined),
-    killed: async (cut) => {
+    silent: ({ stall }) => stall(),
+    killed: ({ cut }) => {
       this.#relief = this.#servers[this.#failing].restart();
       cut();
     },

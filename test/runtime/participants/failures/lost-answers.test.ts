@@ -3,29 +3,29 @@
 import { Pool } from "pg";
 import t, { type Test } from "tap";
 import { join, open, postgres } from "../../../../runtime/client.js";
-import { type Trap, TrappedLine } from "../../../servers/breakpoint-proxy.js";
+import { type Breakpoint, BreakpointProxy } from "../../../servers/breakpoint-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 
-const OUTAGE: Trap = { text: /./s, moment: "before", spring: async (cut) => cut() };
+const OUTAGE: Breakpoint = { statement: /./s, moment: "before", action: ({ cut }) => cut() };
 
 async function database(t: Test) {
   const server = await PostgresServer.start({ max_prepared_transactions: 0 });
-  const line = await TrappedLine.to(`${server.folder}/.s.PGSQL.5432`);
-  const pool = new Pool({ ...server.options, host: "127.0.0.1", port: line.port });
+  const proxy = await BreakpointProxy.to(server.socketPath);
+  const pool = new Pool({ ...server.options, ...proxy.options });
   t.teardown(async () => {
-    line.close();
+    proxy.close();
     await pool.end();
     await server.stop();
   });
   await pool.query("create table orders (item text)");
   /** Loses the answer to the commit, and keeps the database unreachable until `write` has ended. */
   async function withLostAnswer<T>(write: () => Promise<T>): Promise<T> {
-    const spring = async (cut: () => void) => {
-      line.set(new Array(10_000).fill(OUTAGE));
+    const action: Breakpoint["action"] = ({ cut }) => {
+      proxy.sequence = new Array(10_000).fill(OUTAGE);
       cut();
     };
-    line.set([{ text: /ayes_write_|insert into \S*ayes_decisions/, moment: "after", spring }]);
-    return write().finally(() => line.set([]));
+    proxy.sequence = [{ statement: /ayes_write_|insert into \S*ayes_decisions/, moment: "after", action }];
+    return write().finally(() => proxy.sequence.splice(0));
   }
   return { pool, withLostAnswer };
 }

@@ -4,16 +4,16 @@ import { Pool } from "pg";
 import t from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { join, postgres } from "../../../../runtime/client.js";
-import { type Lie, LyingLine } from "../../../servers/postgres-error-proxy.js";
+import { type Forgery, PostgresErrorProxy } from "../../../servers/postgres-error-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 
-const LIES: Readonly<Record<string, Lie | "nothing">> = {
+const FORGERIES: Readonly<Record<string, Forgery>> = {
   "a panic": { severity: "PANIC", code: "58030" },
   "a full disk": { severity: "PANIC", code: "53100" },
   "the end of a session": { severity: "FATAL", code: "57P01" },
-  "a pooler that has lost its server": { severity: "ERROR", code: "XX000", goesOn: true },
-  "an error in another language": { severity: "FEHLER", code: "23505", goesOn: true },
-  "a connection that closes": "nothing",
+  "a pooler that has lost its server": { severity: "ERROR", code: "XX000", staysOpen: true },
+  "an error in another language": { severity: "FEHLER", code: "23505", staysOpen: true },
+  "a connection that closes": "cut",
 };
 /** What the server has done. After a promise that nobody heard of the function may run again. */
 const STEPS = ["COMMIT", "PREPARE TRANSACTION", "COMMIT PREPARED"];
@@ -24,8 +24,8 @@ t.test("all or nothing, and the answer says which", { skip: NO_POSTGRES }, async
   await orders.query("create database stock");
   const stock = new Pool({ ...server.options, database: "stock" });
   for (const pool of [orders, stock]) await pool.query("create table entries (id text)");
-  const line = await LyingLine.to(`${server.options.host}/.s.PGSQL.5432`);
-  const there = { user: "ayes", host: "127.0.0.1", port: line.port };
+  const proxy = await PostgresErrorProxy.to(server.socketPath);
+  const there = { user: "ayes", ...proxy.options };
   const [deciding, promising] = [
     new Pool({ ...there, database: "postgres" }),
     new Pool({ ...there, database: "stock" }),
@@ -34,23 +34,23 @@ t.test("all or nothing, and the answer says which", { skip: NO_POSTGRES }, async
   t.teardown(async () => {
     await both.close();
     await Promise.all([orders, stock, deciding, promising].map((pool) => pool.end()));
-    line.close();
+    proxy.close();
     await server.stop();
   });
   const count = async (pool: Pool, id: string) =>
     (await pool.query("select from entries where id = $1", [id])).rowCount;
 
   for (const step of STEPS) {
-    for (const [what, lie] of Object.entries(LIES)) {
+    for (const [what, forgery] of Object.entries(FORGERIES)) {
       await t.test(`${step}: ${what}`, async (t) => {
         const id = `${step} ${what}`;
-        line.lieAbout(step, lie);
+        proxy.pending = { tag: step, forgery };
         const { outcome } = await both.transaction(async (t) => {
           for (const name of ["orders", "stock"] as const) {
             await (await t.join(name)).query("insert into entries values ($1)", [id]);
           }
         });
-        t.ok(line.hasLied);
+        t.equal(proxy.pending, undefined, "the response was replaced");
         t.match(outcome, step === "PREPARE TRANSACTION" ? /^(?:committed|aborted)$/ : "committed");
         await until(
           "nothing is promised",

@@ -6,7 +6,7 @@ import t from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { join, mysql } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
-import { MuteLine } from "../../../servers/fault-proxy.js";
+import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 
 const OPTIONS = { deadlineMs: 20_000 };
@@ -106,19 +106,19 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
 
   await t.test("has committed when only the answer was lost", async (t) => {
     const { database, socketPath, user } = server.options;
-    const line = await MuteLine.to({ path: socketPath });
-    const far = createPool({ host: "127.0.0.1", port: line.port, user, database });
+    const proxy = await FaultProxy.to(socketPath);
+    const far = createPool({ ...proxy.options, user, database });
     const txn = newId();
     const branch = await mysql(far, { decides: true }).begin(txn, OPTIONS);
     await branch.handle.query("insert into orders values (8)");
-    const cut = line.mute();
+    const cut = proxy.mute();
     const commit = branch.commit(["stock"]);
     await until("it has committed", async () => (await decider.decisions()).some((decision) => decision.txn === txn));
     cut();
     t.equal(await commit, "committed");
     await branch.end();
     await far.end();
-    line.close();
+    proxy.close();
   });
 
   await t.test("ends a decision by XA that a crash has turned into a promise", async (t) => {

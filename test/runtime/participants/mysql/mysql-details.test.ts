@@ -6,7 +6,7 @@ import t from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { type BranchOptions, mysql } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
-import { MuteLine } from "../../../servers/fault-proxy.js";
+import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 
 const SCOPE = "0123456789abcdef";
@@ -155,12 +155,12 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
 
   await t.test("a lost answer leaves no promise, and no doubt", async (t) => {
     const { database, socketPath, user } = server.options;
-    const line = await MuteLine.to({ path: socketPath });
-    const far = createPool({ host: "127.0.0.1", port: line.port, user, database });
+    const proxy = await FaultProxy.to(socketPath);
+    const far = createPool({ ...proxy.options, user, database });
     const listed = async () => (await store.promised(SCOPE)).length;
     const first = await begin({}, mysql(far));
     await first.handle.query(change);
-    const cutPromise = line.mute();
+    const cutPromise = proxy.mute();
     const promise = first.promise();
     await until("it has promised", async () => (await listed()) === 1);
     cutPromise();
@@ -170,30 +170,30 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
     const second = await begin({}, mysql(far));
     await second.handle.query(change);
     t.equal(await second.promise(), "promised");
-    const cutEnd = line.mute();
+    const cutEnd = proxy.mute();
     const end = second.end("committed");
     await until("it has committed", async () => (await listed()) === 0);
     cutEnd();
     await end;
     t.equal((await ask("select n from stock where id = 1"))[0]?.n, before?.n + 1);
     await far.end();
-    line.close();
+    proxy.close();
   });
 
   await t.test("a database that does not answer costs the pool no connection", async (t) => {
     const { database, socketPath, user } = server.options;
-    const line = await MuteLine.to({ path: socketPath });
-    const far = createPool({ host: "127.0.0.1", port: line.port, user, database, connectionLimit: 1 });
+    const proxy = await FaultProxy.to(socketPath);
+    const far = createPool({ ...proxy.options, user, database, connectionLimit: 1 });
     const away = mysql(far);
     await far.query("select 1");
-    line.mute();
+    proxy.mute();
     await t.rejects(begin({ deadlineMs: 100 }, away), {
       code: "unavailable",
       message: /did not respond within 100 ms/,
     });
     await (await begin({}, away)).end("aborted");
     await far.end();
-    line.close();
+    proxy.close();
   });
 
   await t.test("a pool without a free connection is named", async (t) => {

@@ -4,7 +4,7 @@ import t from "tap";
 import { until } from "../../../../../cli/prove/torture/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { sample } from "../../../../sample.js";
-import { type Asked, EtcdLine, TROUBLES } from "../../../../servers/etcd-proxy.js";
+import { EtcdProxy, TROUBLES } from "../../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 
 /** What nodes ask of the register. */
@@ -21,23 +21,23 @@ const CASES = Object.entries(STEPS).flatMap(([step, has]) =>
 
 t.test("a cluster whose decisions are in etcd", { skip: NO_ETCD }, async (t) => {
   const etcd = await EtcdServer.start();
-  const line = await EtcdLine.to(etcd.url());
-  const cluster = await open({ temporary: true, replicas: 2, register: line.url });
+  const { proxy, url } = await EtcdProxy.before(etcd.url());
+  const cluster = await open({ temporary: true, replicas: 2, register: url });
   t.teardown(async () => {
     await cluster.close();
-    line.close();
+    proxy.close();
     await etcd.stop();
   });
   for (const [index, { step, has, trouble, isLate, times }] of sample(CASES, { stride: 13, first: 5 }).entries()) {
     let hits = 0;
-    line.fault = ({ steps }: Asked) => {
+    proxy.fault = ({ steps }) => {
       if (!steps.some((one) => has.test(one)) || hits >= times) return undefined;
       hits += 1;
       return { trouble, isLate };
     };
     const { outcome } = await cluster.put("order", index, { deadlineMs: 1000 });
     await until(`${step} has come`, () => hits > 0);
-    line.fault = () => undefined;
+    proxy.fault = () => undefined;
     await until("all is decided", async () => (await cluster.status()).inDoubt.length === 0);
     const seen = await Promise.all(
       ["n1", "n2"].map(async (replica) => (await cluster.get("order", { replica })).value),
