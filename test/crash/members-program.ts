@@ -1,8 +1,8 @@
 /** A program that changes the members of its cluster under load, and dies by SIGKILL before the n-th rename on its disk. */
 
-import { writeSync } from "node:fs";
 import { open } from "../../runtime/client.js";
 import { DiskSteps } from "./folders/disk-steps.js";
+import { report } from "./kill-loop.js";
 
 const [data = "", hosts = "", change = "", last = ""] = process.argv.slice(2);
 if (data === "") process.exit(0); // Started by somebody who takes it for a test.
@@ -15,7 +15,7 @@ let stopped = false;
 async function client(name: number): Promise<void> {
   for (let round = 1; !stopped; round += 1) {
     const { outcome } = await cluster.put(`client/${name}`, round);
-    if (outcome === "committed") writeSync(1, `${JSON.stringify([name, round])}\n`);
+    if (outcome === "committed") report([name, round]);
   }
 }
 

@@ -1,17 +1,15 @@
 /** The program dies at steps of a change of members: its folder holds the old ones or the new ones, and all that was said. */
 
-import { spawn } from "node:child_process";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import t, { type Test } from "tap";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
 import { open } from "../../runtime/client.js";
 import { rounds } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { runChild } from "./kill-loop.js";
 
-const PROGRAM = fileURLToPath(new URL("./members-program.js", import.meta.url));
+const PROGRAM = new URL("./members-program.js", import.meta.url);
 const OLD = "c1 n1 n2";
 /** Who may belong after a change was cut short, and how many renames there are at least. */
 const CHANGES = {
@@ -27,18 +25,6 @@ const template = temporaryFolder(t);
 const first = await open({ data: template, replicas: 2 });
 for (let key = 0; key < 50; key += 1) await first.put(`key/${key}`, key);
 await first.close();
-
-/** What was acknowledged before the program ended; whether it got to its end. */
-async function run(words: readonly string[]): Promise<{ told: Map<number, number>; ended: boolean }> {
-  const { NODE_OPTIONS: _, ...env } = process.env;
-  const child = spawn(process.execPath, [PROGRAM, ...words], { env, stdio: ["ignore", "pipe", "inherit"] });
-  const code = new Promise<number | null>((resolve) => child.once("close", resolve));
-  const told = new Map<number, number>();
-  for await (const line of createInterface({ input: child.stdout })) {
-    if (line.endsWith("]")) told.set(...(JSON.parse(line) as [number, number]));
-  }
-  return { told, ended: (await code) === 0 };
-}
 
 async function check(t: Test, data: string, told: ReadonlyMap<number, number>, members: readonly string[]) {
   const cluster = await open({ data });
@@ -64,14 +50,10 @@ for (const [change, { members, steps }] of Object.entries(CHANGES)) {
       step += STRIDE;
       const data = join(temporaryFolder(t), "data");
       cpSync(template, data, { recursive: true });
-      const result = await run([
-        data,
-        Math.ceil(step / STRIDE) % 2 === 1 ? "threads" : "processes",
-        change,
-        String(step),
-      ]);
-      await check(t, data, result.told, members);
-      ended = result.ended;
+      const hosts = Math.ceil(step / STRIDE) % 2 === 1 ? "threads" : "processes";
+      const { lines, code } = await runChild<[number, number]>(PROGRAM, [data, hosts, change, String(step)]);
+      await check(t, data, new Map(lines), members);
+      ended = code === 0;
     }
     t.ok(step > steps, `it ended when there was no step ${step}`);
   });

@@ -1,9 +1,9 @@
 /** A program that embeds a cluster and says on its standard output what it was told, until it is killed. */
 
-import { writeSync } from "node:fs";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
 import { open } from "../../runtime/client.js";
 import { newUnusedId } from "../../runtime/encoding/ids.js";
+import { report } from "./kill-loop.js";
 import { operationsOf } from "./load.js";
 
 /** `how`: the protocol, or `counted`, so that the program counts the votes. */
@@ -22,9 +22,9 @@ async function client(): Promise<never> {
     begun += 1;
     const txn = how === "counted" ? newUnusedId() : `${name}-${begun}`;
     const pick = () => Math.floor(random() * KEYS);
-    writeSync(1, `${JSON.stringify({ outcome: "unknown", txn, why: { code: "gateway-lost" } })}\n`);
+    report({ outcome: "unknown", txn, why: { code: "gateway-lost" } });
     const result = await cluster.transact(operationsOf(txn, pick(), pick()), { id: txn, ...named });
-    writeSync(1, `${JSON.stringify(result)}\n`);
+    report(result);
   }
 }
 

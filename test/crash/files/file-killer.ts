@@ -1,70 +1,49 @@
-/** Kills a program that writes files, again and again, and holds against it what it had been told. */
+/** Kills a process that writes files, and compares what the next process finds with what was acknowledged. */
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
+import { runChild } from "../kill-loop.js";
 import type { Story } from "./file-load.js";
 import type { Line } from "./files-program.js";
 
-const PROGRAM = fileURLToPath(new URL("./files-program.js", import.meta.url));
+const PROGRAM = new URL("./files-program.js", import.meta.url);
 
-/** One life of the program. */
-export type Life = {
-  /** What it found when it began. */
-  found: string[];
-  /** Versions that were answered for. */
-  committed: number;
-};
+/** The violations that a process found at its start, and the number of versions that it then committed. */
+export type Round = { violations: string[]; committed: number };
 
 export type KillerOptions = {
   data: string;
   hosts: "threads" | "processes";
   /** How many files change in one transaction. */
   files: number;
-  /** For the sockets of the dead. */
+  /** The folder for the sockets that killed processes leave behind. */
   temporary: string;
 };
 
 export class FileKiller {
   readonly #options: KillerOptions;
-  /** By story: what a reader may find next. */
+  /** For each story, the versions that the next process may find. */
   readonly #possible: Record<Story, Set<number>> = { site: new Set([0]), turn: new Set([0]) };
 
   constructor(options: KillerOptions) {
     this.#options = options;
   }
 
-  /** Lets it live until `wait` resolves, from when it writes on. Whatever it found that must not be is in the answer. */
-  async life(wait: () => Promise<void>): Promise<Life> {
+  /** Runs one process. `killDelay` is called when the process starts to write, and the process is killed when it resolves. */
+  async round(killDelay: () => Promise<void>): Promise<Round> {
     const { data, hosts, files, temporary } = this.#options;
-    const { NODE_OPTIONS: _, ...env } = process.env;
-    const program = spawn(process.execPath, [PROGRAM, data, hosts, String(files)], {
-      env: { ...env, TMPDIR: temporary },
-      stdio: ["ignore", "pipe", "inherit"],
-    });
-    const ended = once(program, "close");
-    const life: Life = { found: ["it said nothing"], committed: 0 };
-    let began = false;
-    for await (const text of createInterface({ input: program.stdout })) {
-      const line = parse(text);
-      if (!line) continue; // Cut in two by the kill.
-      this.#hear(line, life);
-      if (began) continue;
-      began = true;
-      void Promise.race([wait(), ended]).finally(() => program.kill("SIGKILL"));
-    }
-    const [code] = await ended;
-    if (code !== null) life.found.push(`it ended by itself, with ${code}`);
-    return life;
+    const options = { env: { TMPDIR: temporary }, killWhen: () => true, killDelay };
+    const { lines, code } = await runChild<Line>(PROGRAM, [data, hosts, String(files)], options);
+    const round: Round = { violations: ["the process reported nothing"], committed: 0 };
+    for (const line of lines) this.#record(line, round);
+    if (code !== null) round.violations.push(`the process exited by itself, with code ${code}`);
+    return round;
   }
 
-  #hear(line: Line, life: Life): void {
+  #record(line: Line, round: Round): void {
     if ("found" in line) {
-      life.found = line.found;
+      round.violations = line.found;
       for (const [story, version] of Object.entries(line.versions) as [Story, number][]) {
         const possible = this.#possible[story];
-        if (!possible.has(version)) life.found.push(`${story} is at ${version}, and could be at ${[...possible]} only`);
+        if (!possible.has(version)) round.violations.push(`${story} is at ${version}, not at one of ${[...possible]}`);
         this.#possible[story] = new Set([version]);
       }
       return;
@@ -74,15 +53,7 @@ export class FileKiller {
     if (outcome === "aborted") this.#possible[story].delete(version);
     if (outcome === "committed") {
       this.#possible[story] = new Set([version]);
-      life.committed += 1;
+      round.committed += 1;
     }
-  }
-}
-
-function parse(text: string): Line | undefined {
-  try {
-    return JSON.parse(text) as Line;
-  } catch {
-    return undefined;
   }
 }

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Random } from "../../../cli/prove/simulation/random.js";
+import { printResult, showProgress } from "../kill-loop.js";
 import { FileKiller } from "./file-killer.js";
 import { STEPS, seen } from "./file-steps.js";
 
@@ -20,7 +21,6 @@ const { values } = parseArgs({
     hosts: { type: "string", default: "processes" },
   },
 });
-const EACH = 25;
 /** So long it lives at most. It follows the machine: some lives come to commit something, others do not. */
 let longestMs = 600;
 const PACE = { shorter: 0.95, longer: 1.1 };
@@ -44,15 +44,16 @@ function moment(): Promise<void> {
 }
 
 let committed = 0;
-for (let kill = 0; kill <= Number(values.kills); kill += 1) {
-  const life = await killer.life(moment);
-  committed += life.committed;
-  longestMs *= life.committed > 0 ? PACE.shorter : PACE.longer;
-  if (life.found.length > 0) {
-    console.log(`after ${kill} kills: ${life.found.join("; ")}\nkept in ${data}`);
-    process.exit(1);
+// Each round checks what the kill before it has left, so there is one round more than there are kills.
+for (let kills = 0; kills <= Number(values.kills); kills += 1) {
+  const round = await killer.round(moment);
+  committed += round.committed;
+  longestMs *= round.committed > 0 ? PACE.shorter : PACE.longer;
+  if (round.violations.length > 0) {
+    printResult({ kills, committed, keptIn: data }, round.violations);
+    process.exit();
   }
-  if (kill > 0 && kill % EACH === 0) console.error(`${kill} kills, ${committed} versions committed`);
+  showProgress(`${kills} kills, ${committed} versions committed`);
 }
 rmSync(place, { recursive: true, force: true });
-console.log(`${values.kills} kills, ${committed} versions committed: each folder was exactly old or exactly new`);
+printResult({ kills: Number(values.kills), committed }, []);

@@ -22,16 +22,16 @@ for (const hosts of sample(["threads", "processes"] as const)) {
     const steps = sample(Object.entries(STEPS).filter((_, place) => hosts === "threads" || place % 2 === 0));
     for (const [index, [name, step]] of steps.entries()) {
       const node = join(data, "nodes", REPLICAS[index % REPLICAS.length] ?? "");
-      const life = await killer.life(() => seen(node, step, AFTER_MS));
-      t.same(life.found, [], `before it is killed ${name}`);
-      committed += life.committed;
+      const round = await killer.round(() => seen(node, step, AFTER_MS));
+      t.same(round.violations, [], `before it is killed ${name}`);
+      committed += round.committed;
     }
     // Each of them may have died before its first commit.
     for (let waitMs = 1000; committed === 0 && waitMs < LONGEST_MS; waitMs *= 2) {
-      committed += (await killer.life(() => sleep(waitMs))).committed;
+      committed += (await killer.round(() => sleep(waitMs))).committed;
     }
-    const last = await killer.life(async () => {});
-    t.same(last.found, []);
+    const last = await killer.round(async () => {});
+    t.same(last.violations, []);
     t.ok(committed > 0, `${committed} versions were committed`);
   });
 }

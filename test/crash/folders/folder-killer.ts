@@ -1,14 +1,12 @@
 /** Kills a program in its folder commits, again and again, and asks the next one what it finds. */
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
+import { setTimeout as sleep } from "node:timers/promises";
+import { runChild } from "../kill-loop.js";
 
-const PROGRAM = fileURLToPath(new URL("./folder-program.js", import.meta.url));
+const PROGRAM = new URL("./folder-program.js", import.meta.url);
 /** About as many steps on the disk has a commit; a few later ones fall into the next commit. */
 const STEPS = 640;
 const LONGEST_MS = 300;
@@ -59,7 +57,8 @@ async function runLane(
   let acknowledged = 0;
   for (const step of [...steps, "0"]) {
     const words = [join(home, "data"), dir, step, String(replicas)];
-    const lines = await run(words, step === "any" ? Math.random() * LONGEST_MS : undefined);
+    const killDelay = () => sleep(Math.random() * LONGEST_MS);
+    const { lines } = await runChild<Line>(PROGRAM, words, { killWhen: () => step === "any", killDelay });
     const generation = judge(tally, lines[0], acknowledged, step);
     acknowledged = generation + lines.filter(({ outcome }) => outcome === "committed").length;
     if (step !== "0") tally.kills += 1;
@@ -75,27 +74,4 @@ function judge(tally: Tally, first: Line | undefined, acknowledged: number, step
   else if (generation === acknowledged + 1) tally.fresh += 1;
   else tally.flaws.push(`generation ${generation} was found; ${acknowledged} was acknowledged`);
   return generation;
-}
-
-/** All that one life of the program said; it is killed so long after its first word, or by itself. */
-async function run(words: readonly string[], killAfterMs: number | undefined): Promise<Line[]> {
-  const { NODE_OPTIONS: _, ...env } = process.env;
-  const child = spawn(process.execPath, [PROGRAM, ...words], { env, stdio: ["ignore", "pipe", "inherit"] });
-  const ended = once(child, "close");
-  const lines: Line[] = [];
-  for await (const line of createInterface({ input: child.stdout })) {
-    lines.push(parse(line));
-    if (lines.length === 1 && killAfterMs !== undefined) setTimeout(() => child.kill("SIGKILL"), killAfterMs).unref();
-  }
-  await ended;
-  return lines;
-}
-
-/** A line may be cut in two by the kill. */
-function parse(line: string): Line {
-  try {
-    return JSON.parse(line) as Line;
-  } catch {
-    return {};
-  }
 }

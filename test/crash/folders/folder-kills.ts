@@ -1,10 +1,10 @@
 /** `npm run folder-kills -- 1000`: the long run of what `folder-kill.test.ts` does a bounded slice of. */
 
+import { longRunArguments, printResult, showProgress } from "../kill-loop.js";
 import { killFolders } from "./folder-killer.js";
 
-const [kills = "1000", lanes = "4"] = process.argv.slice(2);
-const tally = await killFolders(Number(kills), Number(lanes), 3, ({ kills: done, old, fresh, flaws }) => {
-  if (process.stderr.isTTY) process.stderr.write(`\r${done} kills: ${old} old, ${fresh} new, ${flaws.length} flaws `);
+const { rounds, words } = longRunArguments(1000);
+const { flaws, ...counts } = await killFolders(rounds, Number(words[0] ?? 4), 3, ({ kills, old, fresh, flaws }) => {
+  showProgress(`${kills} kills: ${old} old, ${fresh} new, ${flaws.length} violations`);
 });
-console.log(JSON.stringify(tally));
-process.exitCode = tally.flaws.length > 0 ? 1 : 0;
+printResult(counts, flaws);

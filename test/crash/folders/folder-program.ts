@@ -1,7 +1,7 @@
 /** A program that changes a folder and a key together, again and again, and is killed at a step of the disk or by its parent. */
 
-import { writeSync } from "node:fs";
 import { open } from "../../../runtime/client.js";
+import { report } from "../kill-loop.js";
 import { DiskSteps } from "./disk-steps.js";
 import { filesOf, flawsOf } from "./folder-load.js";
 
@@ -15,7 +15,7 @@ if (!folder) await cluster.folders.attach("site", dir);
 const generation = Number((await cluster.get("generation")).value ?? 0);
 const flaws = flawsOf(dir, generation);
 if (folder && folder.state !== "ready") flaws.push(`${folder.state}: ${folder.reason}`);
-say({ generation, flaws });
+report({ generation, flaws });
 
 if (step !== "0") {
   steps.arm((count) => {
@@ -31,11 +31,7 @@ for (let next = generation + 1; step !== "0"; next += 1) {
     await Promise.all([...shall].map(([path, text]) => site.write(path, text)));
     t.put("generation", next);
   });
-  say({ ...result, steps: steps.count - before });
+  report({ ...result, steps: steps.count - before });
   if (next > generation + 2 && step !== "any") break;
 }
 await cluster.close();
-
-function say(line: object): void {
-  writeSync(1, `${JSON.stringify(line)}\n`);
-}

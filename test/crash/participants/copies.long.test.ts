@@ -1,19 +1,16 @@
 /** Copies of a shop on one PostgreSQL with default settings: two are killed again and again, and so is the database. */
 
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { Pool } from "pg";
 import t from "tap";
 import { until } from "../../../cli/prove/torture/polling.js";
 import { join, postgres } from "../../../runtime/client.js";
 import { rounds } from "../../sample.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import { Child } from "../kill-loop.js";
 import type { Copy } from "./copy-program.js";
 
-const PROGRAM = fileURLToPath(new URL("copy-program.js", import.meta.url));
+const PROGRAM = new URL("copy-program.js", import.meta.url);
 const LIVES = rounds(6, 200);
 
 t.test("rows, keys and watches agree", { skip: NO_POSTGRES }, async (t) => {
@@ -29,13 +26,9 @@ t.test("rows, keys and watches agree", { skip: NO_POSTGRES }, async (t) => {
     for await (const { changes } of watch) for (const { key } of changes) seen.push(String(key[1]));
   })();
   const acknowledged = new Set<string>();
-  const begin = (name: string): ChildProcess => {
+  const begin = (name: string) => {
     const copy: Copy = { name, options: server.options };
-    const child = spawn(process.execPath, [PROGRAM, JSON.stringify(copy)], {
-      stdio: ["ignore", "pipe", "inherit"],
-    });
-    if (child.stdout) createInterface(child.stdout).on("line", (order) => acknowledged.add(order));
-    return child;
+    return new Child<string>(PROGRAM, [JSON.stringify(copy)], { onLine: (order) => acknowledged.add(order) });
   };
   const lasting = begin("lasting");
   for (let life = 0; life < LIVES; life += 2) {
@@ -44,11 +37,9 @@ t.test("rows, keys and watches agree", { skip: NO_POSTGRES }, async (t) => {
     await until("some are sold", () => acknowledged.size > before + 20);
     if (life % 6 === 2) await server.restart();
     await sleep(Math.random() * 100);
-    for (const copy of dying) copy.kill("SIGKILL");
-    await Promise.all(dying.map((copy) => copy.exitCode ?? copy.signalCode ?? once(copy, "exit")));
+    await Promise.all(dying.map((copy) => copy.kill()));
   }
-  lasting.kill("SIGKILL");
-  await once(lasting, "exit");
+  await lasting.kill();
   const { rows } = await pool.query<{ id: string }>("select id from orders");
   const ids = new Set(rows.map(({ id }) => id));
   const sold = [];

@@ -1,8 +1,8 @@
 /** One of several copies of a shop on one database: it sells until it is killed, and says what was acknowledged. */
 
-import { writeSync } from "node:fs";
 import { Pool, type PoolConfig } from "pg";
 import { join, postgres } from "../../../runtime/client.js";
+import { report } from "../kill-loop.js";
 
 export type Copy = { name: string; options: PoolConfig };
 
@@ -25,7 +25,7 @@ async function sell(seller: string): Promise<never> {
     });
     // While the database is away, the order is one that was never made, or nobody knows yet.
     const isSold = await selling.then(() => true).catch(() => false);
-    if (isSold) writeSync(1, `${order}\n`);
+    if (isSold) report(order);
   }
 }
 

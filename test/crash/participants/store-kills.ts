@@ -3,23 +3,21 @@
  * only those; with another number so many programs at the same time: `npm run store-kills -- 1000 etcd orders 10`.
  */
 
+import { longRunArguments, printResult, showProgress } from "../kill-loop.js";
 import { killStores } from "./store-killer.js";
 
 const CLUSTERS = ["embedded", "local", "connected", "etcd"] as const;
 const DATABASES = ["orders", "stock", "till", "keys-orders", "keys-notes", "keys-till"] as const;
 const DECIDERS = [...CLUSTERS, ...DATABASES];
-const [lives = "1000", ...wanted] = process.argv.slice(2);
-const crowd = wanted.find((word) => /^\d+$/.test(word));
-const deciders = DECIDERS.filter((decider) => wanted.includes(decider));
-const tally = await killStores({
-  lives: Number(lives),
+const { rounds, words } = longRunArguments(1000);
+const crowd = words.find((word) => /^\d+$/.test(word));
+const deciders = DECIDERS.filter((decider) => words.includes(decider));
+const { flaws, ...counts } = await killStores({
+  lives: rounds,
   deciders: deciders.length > 0 ? deciders : DECIDERS,
   ...(crowd !== undefined && { crowd: Number(crowd) }),
   restartEvery: 15,
   waitEvery: 10,
-  onLife: ({ lives: done, told, flaws }) => {
-    if (process.stderr.isTTY) process.stderr.write(`\r${done} lives, ${told} transactions, ${flaws.length} flaws `);
-  },
+  onLife: ({ lives, told, flaws }) => showProgress(`${lives} rounds, ${told} transactions, ${flaws.length} violations`),
 });
-console.log(JSON.stringify(tally));
-process.exitCode = tally.flaws.length > 0 ? 1 : 0;
+printResult(counts, flaws);

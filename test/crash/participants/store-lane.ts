@@ -1,13 +1,8 @@
 /** One lane of the kill loops: stores of its own, and one program after the other that writes to them until it is struck. */
 
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
-import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { connect, type Judge, type Stores } from "../../../runtime/client.js";
 import { isEtcd } from "../../../runtime/engines/etcd/client/address.js";
 import { EtcdClient } from "../../../runtime/engines/etcd/client/client.js";
@@ -17,6 +12,7 @@ import { compact } from "../../../runtime/support/defined-properties.js";
 import { startAyes } from "../../cli/ayes.js";
 import { freePorts } from "../../contract/ports.js";
 import { newPgliteFolder } from "../../servers/pglite-folder.js";
+import { Child } from "../kill-loop.js";
 import { StoreJudge } from "./store-judge.js";
 import { openStores, type Places } from "./store-load.js";
 import type { Life, Line } from "./store-program.js";
@@ -24,7 +20,7 @@ import type { Step } from "./store-steps.js";
 
 type Found = Parameters<StoreJudge["judge"]>[0];
 
-const PROGRAM = fileURLToPath(new URL("./store-program.js", import.meta.url));
+const PROGRAM = new URL("./store-program.js", import.meta.url);
 const TRANSACTIONS = 8;
 /** A program that is killed at any moment is so within this time. */
 const LONGEST_MS = 300;
@@ -80,7 +76,7 @@ export class StoreLane {
   readonly #places: Places;
   #cluster: Life["cluster"];
   #server: Awaited<ReturnType<typeof startAyes>> | undefined;
-  readonly #children = new Set<ChildProcess>();
+  readonly #children = new Set<Child<Line>>();
   /** The first transaction that no life has judged, and the next one. */
   #since = 0;
   #next = 0;
@@ -124,8 +120,7 @@ export class StoreLane {
 
   /** Ends programs that still run because another lane has failed. */
   async close(): Promise<void> {
-    for (const child of this.#children) child.kill("SIGKILL");
-    await Promise.all([...this.#children].map((child) => once(child, "close")));
+    await Promise.allSettled([...this.#children].map((child) => child.kill()));
     await this.#server?.stop();
   }
 
@@ -155,30 +150,26 @@ export class StoreLane {
 
   /** Resolves when it has ended. `hearFound` gets what it found at its start. */
   async #run(life: Life, fate: Fate, hearFound: (found: Found) => void): Promise<void> {
-    const { NODE_OPTIONS: _, ...env } = process.env;
-    const child = spawn(process.execPath, [PROGRAM, JSON.stringify(life)], { env, stdio: ["ignore", "pipe", "pipe"] });
-    this.#children.add(child);
-    const ended = once(child, "close").finally(() => this.#children.delete(child));
-    const errors: string[] = [];
-    child.stderr.on("data", (chunk) => errors.push(String(chunk)));
     let waking: NodeJS.Timeout | undefined;
-    for await (const line of linesOf(child)) {
-      this.judge.hear(line);
-      if ("found" in line) {
-        hearFound(line.found);
-        if (fate === "killed at any moment") setTimeout(() => child.kill("SIGKILL"), Math.random() * LONGEST_MS);
-      } else if ("stopped" in line) {
+    const child: Child<Line> = new Child(PROGRAM, [JSON.stringify(life)], {
+      capturesStderr: true,
+      killWhen: () => fate === "killed at any moment",
+      killDelay: () => sleep(Math.random() * LONGEST_MS),
+      onLine: async (line) => {
+        this.judge.hear(line);
+        if ("found" in line) hearFound(line.found);
+        if (!("stopped" in line)) return;
         this.fates.stopped += 1;
         await this.#outlast(fate);
-        waking = setInterval(() => child.kill("SIGCONT"), WAKE_MS);
-      }
-    }
-    const [code, signal] = await ended;
+        waking = setInterval(() => child.signal("SIGCONT"), WAKE_MS);
+      },
+    });
+    this.#children.add(child);
+    const { code, signal, stderr } = await child.exited;
+    this.#children.delete(child);
     clearInterval(waking);
     if (signal === "SIGKILL") this.fates.killed += 1;
-    if (signal !== "SIGKILL" && code !== 0) {
-      this.judge.flaws.push(`a program ended by ${signal ?? code}: ${errors.join("")}`);
-    }
+    else if (code !== 0) this.judge.flaws.push(`a program ended by ${signal ?? code}: ${stderr}`);
   }
 
   /** Resolves when a stopped program may be woken. */
@@ -281,15 +272,4 @@ function stepOf({ decides, ...places }: Places): Step {
 
 function pick<T>(from: readonly T[]): T {
   return from[Math.floor(Math.random() * from.length)] as T;
-}
-
-/** What a program says. Its last line may be cut in two by the kill. */
-async function* linesOf({ stdout }: ChildProcess): AsyncIterable<Line> {
-  for await (const line of createInterface({ input: stdout as Readable })) {
-    try {
-      yield JSON.parse(line) as Line;
-    } catch {
-      return;
-    }
-  }
 }

@@ -3,7 +3,6 @@
  * step of its commits it is killed, or stopped.
  */
 
-import { writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { PATIENCE_MS } from "../../../cli/prove/torture/polling.js";
 import {
@@ -16,6 +15,7 @@ import {
   type Transaction,
 } from "../../../runtime/client.js";
 import { isEtcd } from "../../../runtime/engines/etcd/client/address.js";
+import { report } from "../kill-loop.js";
 import { type Contents, filesIn, nameOf, numberOf, openStores, type Places, textOf, WORKERS } from "./store-load.js";
 import { type Step, StoreSteps } from "./store-steps.js";
 
@@ -61,7 +61,7 @@ if (seat === undefined) {
   });
   for (const { prepare } of loaded.values()) await patiently(prepare);
 }
-say({ found: seat === undefined ? await patiently(contents) : {} });
+report<Line>({ found: seat === undefined ? await patiently(contents) : {} });
 
 steps.arm();
 let next = from;
@@ -71,7 +71,7 @@ for (const { close } of loaded.values()) await close();
 
 function struck(): void {
   if (strike === "kill") process.kill(process.pid, "SIGKILL");
-  say({ stopped: true });
+  report<Line>({ stopped: true });
   process.kill(process.pid, "SIGSTOP");
 }
 
@@ -103,9 +103,9 @@ async function work(worker: number): Promise<void> {
   while (next < to) {
     const number = next;
     next += 1;
-    say({ begun: number });
+    report<Line>({ begun: number });
     const { outcome, why } = await transact(worker, number);
-    say({ ended: number, outcome, why });
+    report<Line>({ ended: number, outcome, why });
   }
 }
 
@@ -148,8 +148,4 @@ async function contents(): Promise<Record<string, Contents>> {
   }
   const folder = place && "folder" in place ? { site: { entries: filesIn(place.folder, since) } } : {};
   return { ...found, keys: { entries: keys }, files: { entries: files }, ...folder };
-}
-
-function say(line: Line): void {
-  writeSync(1, `${JSON.stringify(line)}\n`);
 }

@@ -1,16 +1,15 @@
 /** Kills programs that take orders and work their jobs, and then compares what they have told with what is stored. */
 
-import { type ChildProcess, spawn } from "node:child_process";
-import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import { Pool, type PoolConfig } from "pg";
 import { until } from "../../../cli/prove/torture/polling.js";
 import type { Store } from "../../../runtime/client.js";
 import { queuesOf } from "../../../runtime/jobs/inspection.js";
+import { Child } from "../../crash/kill-loop.js";
 import type { Way } from "./orders.js";
 import { type Place, reached } from "./place.js";
+import type { Line } from "./worker-program.js";
 
-const PROGRAM = fileURLToPath(new URL("./worker-program.js", import.meta.url));
+const PROGRAM = new URL("./worker-program.js", import.meta.url);
 /** A program dies when it has told as many things, at most. */
 const LIFE = 60;
 /** What a dead program had goes to another one after some seconds. */
@@ -19,13 +18,10 @@ const PATIENCE_MS = 120_000;
 /** The ids that jobs had, by what was told and of which order. */
 class Told {
   readonly #ids = new Map<string, string[]>();
-  count = 0;
 
-  note(line: string): void {
-    const [word, order, id = ""] = line.split(" ");
+  note({ word, order, id }: Line): void {
     const about = `${word} ${order}`;
     this.#ids.set(about, [...(this.#ids.get(about) ?? []), id]);
-    this.count += 1;
   }
 
   isDone(order: string): boolean {
@@ -40,42 +36,9 @@ class Told {
   }
 }
 
-class Victim {
-  readonly #program: ChildProcess;
-  readonly #ended: Promise<void>;
-  #lines = 0;
-
-  constructor(place: Place, name: string, told: Told) {
-    this.#program = spawn(process.execPath, [PROGRAM, JSON.stringify(place), name], {
-      stdio: ["ignore", "pipe", "inherit"],
-    });
-    this.#ended = new Promise((resolve) => this.#program.once("close", () => resolve()));
-    createInterface({ input: this.#program.stdout as NodeJS.ReadableStream }).on("line", (line) => {
-      told.note(line);
-      this.#lines += 1;
-    });
-  }
-
-  async killAfter(lines: number): Promise<void> {
-    await this.#tells(lines);
-    this.#program.kill("SIGKILL");
-    await this.#ended;
-  }
-
-  async hangAfter(lines: number): Promise<void> {
-    await this.#tells(lines);
-    this.#program.kill("SIGSTOP");
-  }
-
-  /** Lets a program that hangs go on with jobs which others have done meanwhile. */
-  async goOn(): Promise<void> {
-    this.#program.kill("SIGCONT");
-    await this.killAfter(this.#lines + 1);
-  }
-
-  #tells(lines: number): Promise<void> {
-    return until("the program works", () => this.#lines >= lines);
-  }
+/** Polls, so that the signal which follows does not always arrive directly after a report. */
+function untilReported(worker: Child<Line>, lines: number): Promise<void> {
+  return until("the worker has made progress", () => worker.lines.length >= lines);
 }
 
 async function idsUnder(shop: Store, name: string): Promise<Map<string, unknown>> {
@@ -132,29 +95,35 @@ export async function killWorkers({ place, look }: Way, kills: number) {
   const told = new Told();
   // A folder belongs to one program: the first copy opens it, and nobody could replace that one while it hangs.
   const { data, ...elsewhere } = place;
-  const all: Victim[] = [];
+  const all: Child<Line>[] = [];
+  const onLine = (line: Line) => told.note(line);
   const start = (copy: number, name: string) => {
-    all.push(new Victim(copy === 0 ? place : elsewhere, name, told));
-    return all.at(-1) as Victim;
+    all.push(new Child(PROGRAM, [JSON.stringify(copy === 0 ? place : elsewhere), name], { onLine }));
+    return all.at(-1) as Child<Line>;
   };
   const victims = [0, 1].map((copy) => start(copy, `first${copy}`));
-  const hanging: Victim[] = [];
+  const hanging: Child<Line>[] = [];
   try {
     for (let kill = 0; kill < kills; kill += 1) {
       const copy = kill % 2;
-      const victim = victims[copy] as Victim;
-      const lines = 1 + Math.floor(Math.random() * LIFE);
-      if (kill % 3 !== 1 || (copy === 0 && data !== undefined)) await victim.killAfter(lines);
+      const victim = victims[copy] as Child<Line>;
+      await untilReported(victim, 1 + Math.floor(Math.random() * LIFE));
+      if (kill % 3 !== 1 || (copy === 0 && data !== undefined)) await victim.kill();
       else {
-        await victim.hangAfter(lines);
+        victim.signal("SIGSTOP");
         hanging.push(victim);
       }
       victims[copy] = start(copy, `kill${kill}`);
     }
     const early = told.all.map(({ order }) => order);
     await patiently("others have done the jobs of those that hang", () => early.every((order) => told.isDone(order)));
-    for (const victim of hanging) await victim.goOn();
-    await Promise.all(victims.map((victim) => victim.killAfter(0)));
+    for (const victim of hanging) {
+      // The frozen worker continues with jobs that other workers have completed in the meantime.
+      victim.signal("SIGCONT");
+      await untilReported(victim, victim.lines.length + 1);
+      await victim.kill();
+    }
+    await Promise.all(victims.map((victim) => victim.kill()));
 
     for (const copy of [0, 1]) start(copy, "");
     await using shop = await reached(look);
@@ -164,6 +133,6 @@ export async function killWorkers({ place, look }: Way, kills: number) {
     const flaws = await flawsOf(shop, place, told);
     return { flaws, orders: orders.length, repeated: told.all.reduce((sum, { ids }) => sum + ids.length - 1, 0) };
   } finally {
-    await Promise.all(all.map((victim) => victim.killAfter(0)));
+    await Promise.all(all.map((victim) => victim.kill()));
   }
 }

@@ -1,10 +1,13 @@
-/** A program that takes orders and works their jobs, until it is killed. It tells at once what it has done: `WORD ORDER ID`. */
+/** A program that takes orders and works their jobs, until it is killed. It reports each step as soon as it is done. */
 
-import { writeSync } from "node:fs";
 import { Pool } from "pg";
 import { connect, join, open, postgres, type Store, type StoreTransaction } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { report } from "../../crash/kill-loop.js";
 import { type Place, reached, unlessAway } from "./place.js";
+
+/** `id` is the id of the job, if a job has done the step. */
+export type Line = { word: string; order: string; id: string };
 
 /** Without a name it takes no orders. */
 const [place = "", name = ""] = process.argv.slice(2);
@@ -24,8 +27,8 @@ async function enter(): Promise<Store<typeof stores>> {
   return reached(() => connect(url, { stores }));
 }
 
-function tell(word: string, order: unknown, id = ""): void {
-  writeSync(1, `${word} ${order} ${id}\n`);
+function tell(word: string, order: string, id = ""): void {
+  report<Line>({ word, order, id });
 }
 
 async function write(t: StoreTransaction<typeof stores>, table: string, order: string): Promise<void> {

@@ -1,11 +1,11 @@
 /** The shop of the page on files, as it stands there, killed again and again: orders and invoices always agree. */
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
 import t from "tap";
+import { runChild } from "../../../crash/kill-loop.js";
 import { rounds } from "../../../sample.js";
 
 const ROOT = new URL("../../../../../", import.meta.url).pathname;
@@ -15,8 +15,12 @@ t.test("killed between any two steps, it is right every time", async (t) => {
   const program = install(t.testdir());
   let sold = 0;
   for (let kill = 0; kill < KILLS; kill += 1) {
-    const { lines, exit } = run(program, Math.random() * 150);
-    await exit;
+    const { lines } = await runChild<string>(pathToFileURL(program), [], {
+      cwd: join(program, ".."),
+      parse: String,
+      killWhen: (lines) => lines.length === 3,
+      killDelay: () => sleep(Math.random() * 150),
+    });
     const [found = "", ...sales] = lines;
     const [, orders, invoices] = /^(\d+) orders, (\d+) invoices: right$/.exec(found) ?? [];
     t.equal(orders, invoices, found);
@@ -24,18 +28,6 @@ t.test("killed between any two steps, it is right every time", async (t) => {
     sold = Number(orders) + sales.length;
   }
 });
-
-/** Runs it until it has sold something, and so much longer. */
-function run(program: string, longerMs: number): { lines: string[]; exit: Promise<unknown> } {
-  const child = spawn(process.execPath, [program], { cwd: join(program, ".."), stdio: ["ignore", "pipe", "inherit"] });
-  t.teardown(() => child.kill("SIGKILL"));
-  const lines: string[] = [];
-  createInterface({ input: child.stdout }).on("line", (line) => {
-    lines.push(line);
-    if (lines.length === 3) setTimeout(() => child.kill("SIGKILL"), longerMs);
-  });
-  return { lines, exit: once(child, "close") };
-}
 
 /** The program in a folder where it finds the package. */
 function install(folder: string): string {

@@ -1,24 +1,19 @@
 /** The folder of a coordinator is lost: what is left is read and saved, and a new log keeps all that was acknowledged. */
 
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { existsSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import t, { type Test } from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/prove/torture/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { CrashPlan } from "../../../../../runtime/api/cluster/crash-points.js";
-import type { Result } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { newId } from "../../../../../runtime/encoding/ids.js";
 import { type History, receiptOf } from "../../../../crash/load.js";
+import { killAfterCommits } from "../../../../crash/program-killer.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 
-const PROGRAM = fileURLToPath(new URL("../../../../crash/program.js", import.meta.url));
 const COMMITS = 100;
 const QUICK = { inquireAfterMs: 100, resendAfterMs: 100 };
 
@@ -158,13 +153,7 @@ t.test("what databases have promised is decided one by one, and they are told", 
 for (const how of sample(["2pc", "counted", "3pc"], { stride: 3 })) {
   t.test(`a program is killed under load (${how}), and the log of its coordinator is lost`, async (t) => {
     const data = temporaryFolder(t);
-    const { NODE_OPTIONS: _, ...env } = process.env;
-    const child = spawn(process.execPath, [PROGRAM, data, "threads", "load", how], {
-      env,
-      stdio: ["ignore", "pipe", "inherit"],
-    });
-    t.teardown(() => child.kill("SIGKILL"));
-    const history = await hear(child);
+    const history = await killAfterCommits(COMMITS, [data, "threads", "load", how]);
     lose(data);
     const cluster = await opened(t, data);
     await repaired(t, cluster);
@@ -172,22 +161,6 @@ for (const how of sample(["2pc", "counted", "3pc"], { stride: 3 })) {
     t.match(await cluster.put("later", 1), { outcome: "committed" });
     t.match(await cluster.verify(), { whole: true });
   });
-}
-
-/** Kills the program in the middle of its load, and returns what it was told. */
-async function hear(child: ChildProcess): Promise<History> {
-  const history: History = new Map();
-  const ended = once(child, "close");
-  let commits = 0;
-  for await (const line of createInterface({ input: child.stdout as NodeJS.ReadableStream })) {
-    if (!line.endsWith("}")) continue; // Cut in two by the kill.
-    const result = JSON.parse(line) as Result;
-    history.set(result.txn, result);
-    if (result.outcome === "committed") commits += 1;
-    if (commits >= COMMITS) child.kill("SIGKILL");
-  }
-  await ended;
-  return history;
 }
 
 /** Each transaction has left a receipt and counted one, or nothing. */
