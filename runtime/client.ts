@@ -14,11 +14,16 @@ import type { ThrowingCluster, ThrowingOptions } from "./api/throwing.js";
 import { handedOut } from "./async/handled-promises.js";
 import { guardLog } from "./diagnostics/warnings.js";
 import { requireUnbundled } from "./engines/cluster/refuse-bundles.js";
+import type { ClusterEngine } from "./engines/engine.js";
 import { isEtcd } from "./engines/etcd/client/address.js";
-import { connectLink } from "./engines/remote/engine.js";
-import { joinStores } from "./engines/sql/engine.js";
-import { withStores } from "./engines/with-participants.js";
-import { handOut } from "./transactions/public-store.js";
+import { connectRemote } from "./engines/remote/engine.js";
+import { openSqlEngine } from "./engines/sql/engine.js";
+import type { ParticipantOptions } from "./engines/with-participants.js";
+import { withParticipants } from "./engines/with-participants.js";
+import { ClusterStore } from "./transactions/cluster-store.js";
+import { publicStore } from "./transactions/public-store.js";
+import type { StoreOptions } from "./transactions/store.js";
+import { EngineStore } from "./transactions/store.js";
 import { warnOfOptions } from "./validation/options.js";
 
 // The one list of what the package exports.
@@ -70,6 +75,8 @@ export { postgres } from "./participants/postgres/index.js";
 export { type SqliteDatabase, type SqliteStatement, sqlite } from "./participants/sqlite/index.js";
 export { type AttachedCluster, attach } from "./transactions/attach.js";
 
+const FOR_APPLICATIONS: StoreOptions = { ordersWrites: true };
+
 /**
  * Opens the cluster in a data folder, creating it if necessary, and runs it in this process. Resolves when the nodes
  * have started. With `aborts: "throw"`, a transaction that did not commit, or may not have, rejects with an `AyesError`.
@@ -93,16 +100,16 @@ export function open<Joined extends Stores = NoStores>(
 export function open({
   aborts,
   ...options
-}: OpenOptions | ThrowingOptions<OpenOptions> = {}): Promise<Cluster | ThrowingCluster> {
+}: OpenOptions | ThrowingOptions<OpenOptions> = {}): Promise<Store | ThrowingCluster> {
   warnOfOptions("open", { aborts, ...options }, OPEN_RULES, options.log);
-  return handedOut(handOut(() => embed(withGuardedLog(options)), aborts));
+  return handedOut(publicStore(() => embed(withGuardedLog(options)), aborts));
 }
 
 /** Loads the engine when it is first needed: programs that only connect start in half the time, and may be bundled. */
-async function embed({ stores, ...options }: OpenOptions): Promise<Cluster> {
+async function embed({ stores, ...options }: OpenOptions): Promise<EngineStore> {
   requireUnbundled();
   const cluster = await (await import("./engines/cluster/open.js")).openCluster(options);
-  return stores ? withStores(cluster, { stores, isAlone: true, log: options.log }) : cluster;
+  return clusterWith(cluster, stores, { isAlone: true, log: options.log });
 }
 
 /**
@@ -153,17 +160,25 @@ export function connect(
 ): Promise<Cluster | ThrowingCluster | Store | ThrowingStore> {
   warnOfOptions("connect", { aborts, ...options }, CONNECT_RULES, options.log);
   const guarded = withGuardedLog(options);
-  return handedOut(handOut<Store>(() => (isEtcd(url) ? toEtcd(url, guarded) : link(url, guarded)), aborts));
+  return handedOut(publicStore(() => (isEtcd(url) ? toEtcd(url, guarded) : link(url, guarded)), aborts));
 }
 
 /** Loaded when it is needed, like the engine. */
-async function toEtcd(url: string, options: ConnectOptions): Promise<Store> {
-  return (await import("./engines/etcd/engine.js")).connectEtcd(url, options);
+async function toEtcd(url: string, options: ConnectOptions): Promise<EngineStore> {
+  const { openEtcdEngine } = await import("./engines/etcd/engine.js");
+  return new EngineStore(await openEtcdEngine(url, options), FOR_APPLICATIONS);
 }
 
-async function link(url: string, { stores, log, ...options }: ConnectOptions): Promise<Cluster> {
-  const cluster = await connectLink(url, options);
-  return stores ? withStores(cluster, { stores, isAlone: false, log }) : cluster;
+async function link(url: string, { stores, log, ...options }: ConnectOptions): Promise<EngineStore> {
+  return clusterWith(await connectRemote(url, options), stores, { isAlone: false, log });
+}
+
+async function clusterWith(
+  engine: ClusterEngine,
+  stores: Stores | undefined,
+  options: Omit<ParticipantOptions, "stores">,
+): Promise<ClusterStore> {
+  return new ClusterStore(stores ? await withParticipants(engine, { stores, ...options }) : engine, FOR_APPLICATIONS);
 }
 
 /**
@@ -190,7 +205,9 @@ export function join<Joined extends Stores>(
   { aborts, ...options }: GroupOptions | ThrowingOptions<GroupOptions> = {},
 ): Promise<Group<Joined> | ThrowingGroup<Joined>> {
   warnOfOptions("join", { aborts, ...options }, GROUP_RULES, options.log);
-  return handedOut(handOut<Store>(() => joinStores(stores, withGuardedLog(options)), aborts)) as Promise<Group<Joined>>;
+  const { log } = withGuardedLog(options);
+  const opening = async () => new EngineStore(await openSqlEngine(stores, { log }), FOR_APPLICATIONS);
+  return handedOut(publicStore(opening, aborts)) as Promise<Group<Joined>>;
 }
 
 function withGuardedLog<Options extends { log?: Log | undefined }>(options: Options): Options {

@@ -27,8 +27,8 @@ const ORDER: Readonly<Record<string, readonly string[]>> = {
     "diagnostics",
     "validation",
     "participants",
-    "engines",
     "jobs",
+    "engines",
     "transactions",
     "server",
   ],
@@ -36,6 +36,7 @@ const ORDER: Readonly<Record<string, readonly string[]>> = {
 };
 const LINES_MOST = 400;
 const FUNCTION_LINES_MOST = 50;
+const FILES_MOST = 25;
 
 /** A package is the secret of these files. */
 const SECRETS: Record<string, RegExp> = {
@@ -74,6 +75,9 @@ const SECRETS: Record<string, RegExp> = {
 
 /** What a pure core must not know. The compiler already keeps Node out. */
 const IMPURE = /\b(Date|Math\.random|async|await|Promise|performance|setTimeout|setImmediate|console|process)\b/;
+
+/** The exceptions cast to a generic type that the compiler cannot evaluate, or to a type of a library. */
+const HIDDEN = /as unknown as (?!Shown<|Compact<|LibraryMetric|Pool\b)|\(\w+\.prototype[,)]/;
 
 type Source = { path: string; text: string; imports: string[] };
 
@@ -208,13 +212,37 @@ t.test("files say what they are, and stay small", async (t) => {
     const found: string[] = [];
     if (!first?.startsWith("/**")) found.push("does not open with a sentence");
     if (lines.length > LINES_MOST + 1) found.push(`has ${lines.length} lines, more than ${LINES_MOST}`);
-    if (/util|helper|common|misc|manager|base/.test(basename(path))) found.push("has a name that says nothing");
+    if (/util|helper|common|misc|manager|\bbase/.test(basename(path))) found.push("has a name that says nothing");
     if (path === "test/tidy.test.ts") return found; // It names what it forbids.
     if (/export default|as any\b|: any\b/.test(code(text))) found.push("has a default export or an any");
     if (/TODO|FIXME|XXX/.test(text)) found.push("is not finished");
     return found;
   };
   t.same(wrongs(flaws), []);
+});
+
+t.test("no folder has too many modules side by side", async (t) => {
+  const counts = new Map<string, number>();
+  for (const { path } of sources) counts.set(dirname(path), (counts.get(dirname(path)) ?? 0) + 1);
+  t.same(
+    [...counts].filter(([, count]) => count > FILES_MOST),
+    [],
+  );
+});
+
+t.test("each folder of tests for the source is named after a folder of the source", async (t) => {
+  const folders = new Set(sources.map(({ path }) => /^test\/((?:actors|storage|runtime|cli)\b.*)\//.exec(path)?.[1]));
+  t.same(
+    [...folders].filter((folder) => folder !== undefined && !existsSync(join(ROOT, folder))),
+    [],
+  );
+});
+
+t.test("runtime neither casts through unknown nor changes a prototype", async (t) => {
+  const runtime = sources.filter(({ path }) => folderOf(path) === "runtime");
+  const lines = ({ text }: Source) => code(text).split("\n");
+  const hidden = (source: Source) => lines(source).filter((line) => HIDDEN.test(line));
+  t.same(wrongs(hidden, runtime), []);
 });
 
 t.test("functions stay small", async (t) => {

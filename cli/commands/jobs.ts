@@ -7,7 +7,7 @@ import { spanText } from "../diagram/spans.js";
 import type { Reply } from "../statements/reply.js";
 import { counted } from "../terminal/amounts.js";
 import type { Command } from "../terminal/command.js";
-import { withCluster, withKeptStore } from "../terminal/engine.js";
+import { withCluster, withStore } from "../terminal/engine.js";
 import { EXIT_CODES, type RemoteFlags, remote } from "../terminal/options.js";
 import { placeOf } from "../terminal/place.js";
 import { harmlessTable } from "../terminal/table.js";
@@ -67,7 +67,7 @@ export function addJobs(program: Command): void {
     .runs((action = "list", words: string[], flags: RemoteFlags) => {
       const url = placeOf(flags.url);
       return act(["jobs", action, ...words], ACTIONS, flags, (use) =>
-        isStoreUrl(url) ? withKeptStore(url, use) : withCluster(url, use),
+        isStoreUrl(url) ? withStore(url, use, true) : withCluster(url, use),
       );
     });
 }

@@ -6,7 +6,8 @@ import { OPEN_RULES, type OpenOptions } from "../../runtime/api/cluster/open-opt
 import type { Task, Verification } from "../../runtime/api/cluster/repair.js";
 import { AyesError, withoutAdvice } from "../../runtime/api/errors.js";
 import { isStoreUrl } from "../../runtime/engines/urls.js";
-import type { PlainStore } from "../../runtime/open-url.js";
+import type { UrlEngine } from "../../runtime/open-url.js";
+import type { EngineStore } from "../../runtime/transactions/store.js";
 import { certificateIn, credentialsFor } from "./credentials.js";
 import { isUrl, placeOf } from "./place.js";
 import { Problem } from "./problem.js";
@@ -26,7 +27,7 @@ export async function connect(url: string): Promise<Cluster> {
     const { token: _, ...certificates } = credentialsFor(url);
     return (await import("../../runtime/open-url.js")).openAsCluster(url, certificates);
   }
-  return (await import("../../runtime/engines/remote/engine.js")).connectLink(url, credentialsFor(url));
+  return (await import("../../runtime/connect-link.js")).connectLink(url, credentialsFor(url));
 }
 
 /** The URL of the cluster that has a folder open, if it is the one that commands would talk to. */
@@ -38,27 +39,20 @@ export async function urlOf(folder: string): Promise<string | undefined> {
   return data === resolve(folder) ? url : undefined;
 }
 
-/** Runs something on keys in etcd or a database. With `isLazy`, only a write creates anything there. */
-export async function withStore<T>(url: string, use: (store: PlainStore) => Promise<T>, isLazy = false): Promise<T> {
-  const { token: _, ...certificates } = credentialsFor(url);
-  const store = await (await import("../../runtime/open-url.js")).openStore(url, certificates, isLazy);
-  try {
-    return await use(store);
-  } finally {
-    await store.close();
-  }
-}
+type UseStore<T> = (store: EngineStore, engine: UrlEngine) => Promise<T>;
 
-/** The same for keys that are there already. */
-export function withKeptStore<T>(url: string, use: (store: PlainStore) => Promise<T>): Promise<T> {
-  return withStore(
-    url,
-    async (store) => {
-      await (await import("../../runtime/open-url.js")).requireKept(store);
-      return use(store);
-    },
-    true,
-  );
+/** Runs something on keys in etcd or a database. With `mustExist`, it creates nothing and refuses a database without keys. */
+export async function withStore<T>(url: string, use: UseStore<T>, mustExist = false): Promise<T> {
+  const { token: _, ...certificates } = credentialsFor(url);
+  const { openEngine, requireTables } = await import("../../runtime/open-url.js");
+  const stores = await import("../../runtime/transactions/store.js");
+  const engine = await openEngine(url, certificates, mustExist);
+  try {
+    if (mustExist) await requireTables(engine);
+    return await use(new stores.EngineStore(engine), engine);
+  } finally {
+    await engine.close();
+  }
 }
 
 /** Verifies a data folder that is not in use. */

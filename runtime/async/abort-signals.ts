@@ -42,30 +42,16 @@ export async function commitUnlessAborted({ id, signal }: Asked, txn: () => stri
   return unlessAborted(signal, commit(), end("unknown"));
 }
 
-type Reading = {
-  snapshot(query: object, options?: object): Promise<unknown>;
-  count?(prefix: unknown, options?: object): Promise<unknown>;
-  changes?(query?: object): Promise<unknown>;
-};
-
-/** Has the reads of this cluster or store take a `signal`, which stays in this program. They reject when it is aborted. */
-export function withSignals<Of extends object>(cluster: Of): Of {
-  const reading = cluster as Reading;
-  for (const name of ["snapshot", "count", "changes"] as const) {
-    const call = reading[name] as ((...asked: unknown[]) => Promise<unknown>) | undefined;
-    if (!call) continue;
-    const place = name === "changes" ? 0 : 1;
-    const cancellable = (...asked: unknown[]) => {
-      const options = asked[place] as { signal?: unknown } | null | undefined;
-      if (options?.signal === undefined) return call.apply(cluster, asked);
-      const { signal: given, ...rest } = options;
-      const signal = checkSignal(given);
-      const work = signal.aborted ? new Promise(() => undefined) : call.apply(cluster, asked.with(place, rest));
-      return unlessAborted(signal, work, () => {
-        throw Object.assign(new AyesError("cancelled"), { cause: signal.reason });
-      });
-    };
-    Object.assign(cluster, { [name]: cancellable });
-  }
-  return cluster;
+/** Runs a read with its options except `signal`, which stays in this process. Rejects with `cancelled` when the signal is aborted. */
+export function readUnlessAborted<Options extends { signal?: unknown }, T>(
+  options: Options | undefined,
+  read: (options: Options | undefined) => Promise<T>,
+): Promise<T> {
+  if (options?.signal === undefined) return read(options);
+  const { signal: given, ...rest } = options;
+  const signal = checkSignal(given);
+  const reading = signal.aborted ? new Promise<T>(() => undefined) : read(rest as Options);
+  return unlessAborted(signal, reading, () => {
+    throw Object.assign(new AyesError("cancelled"), { cause: signal.reason });
+  });
 }

@@ -22,24 +22,15 @@ export function handedOut<T>(promise: Promise<T>): Promise<T> {
   return promise;
 }
 
-/** Handles all promises that the methods of this prototype return. */
-export function handleAll(prototype: object): void {
-  for (const [name, method] of methodsOf(prototype)) {
-    define(prototype, name, function (...asked) {
-      return handledAnswer(Reflect.apply(method, this, asked), handled);
-    });
-  }
-}
-
 /**
- * Wraps an object for a program: its methods return handled promises, or are replaced by `others`. Calls of its methods
- * among themselves cost nothing more.
+ * Returns a view of an object for the application, whose methods return handled promises. `wrappers` are called in place of the
+ * methods that they wrap. The object itself is not changed, so calls among its own methods cost nothing more.
  */
-export function facadeOf<Owner extends object>(owner: Owner, others: Methods = {}): Owner {
+export function facadeOf<Owner extends object>(owner: Owner, wrappers: Methods = {}, handle = handedOut): Owner {
   const facade = Object.create(owner) as Owner;
   for (const [name, method] of methodsOf(owner)) {
-    const call = others[name] ?? method;
-    define(facade, name, (...asked) => handledAnswer(Reflect.apply(call, owner, asked), handedOut));
+    const call = wrappers[name] ?? method;
+    define(facade, name, (...asked) => handledAnswer(Reflect.apply(call, owner, asked), handle));
   }
   return facade;
 }

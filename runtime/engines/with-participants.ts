@@ -1,62 +1,60 @@
-/** Gives a cluster, embedded or connected, the stores of a program. */
+/** Adds the application's databases and custom participants to a cluster, embedded or remote. */
 
-import type { Cluster } from "../api/cluster/cluster.js";
-import type { Doubts } from "../api/in-doubt.js";
 import type { Log } from "../api/log.js";
-import type { OutcomeAnswer } from "../api/operations.js";
 import type { Stores } from "../api/participants.js";
-import { facadeOf } from "../async/handled-promises.js";
 import { madeAt } from "../encoding/ids.js";
-import { StoreService } from "../participants/coordinator.js";
+import { Coordinator } from "../participants/coordinator.js";
 import { requireStores } from "../participants/member.js";
-import type { Verbs } from "../transactions/store.js";
+import type { ClusterAdmin, ClusterEngine } from "./engine.js";
 
-export type HavingStores = {
+export type ParticipantOptions = {
   stores: Stores;
-  /** Whether no other program has this cluster: one that is embedded. */
+  /** Whether no other process uses this cluster, which is true for an embedded one. */
   isAlone: boolean;
   log: Log | undefined;
 };
 
-/** Opens the stores. Closes the cluster when one of them cannot take part. */
-export async function withStores(cluster: Cluster, having: HavingStores): Promise<Cluster> {
-  const service = await opened(cluster, having).catch(async (error: unknown) => {
+/** Opens the participants. Closes the cluster if one of them cannot take part. */
+export async function withParticipants(cluster: ClusterEngine, options: ParticipantOptions): Promise<ClusterEngine> {
+  const participants = await openParticipants(cluster.admin, options).catch(async (error: unknown) => {
     await cluster.close();
     throw error;
   });
-  const { doubt } = cluster;
-  const [close, metrics] = [cluster.close.bind(cluster), cluster.metrics.bind(cluster)];
-  const outcome = cluster.outcome.bind(cluster);
-  return Object.assign(cluster as Cluster & Verbs, {
-    stores: service,
-    doubt: facadeOf(doubt, {
-      list: () => service.lookForAll().then(() => doubt.list()),
-      resolve: async (...asked) => {
-        const order = asked as Parameters<Doubts["resolve"]>;
-        return (await service.resolveLost(...order)) ?? doubt.resolve(...order);
-      },
-    }),
-    outcome: async (txn: string): Promise<OutcomeAnswer> => {
-      const answer = await outcome(txn);
+  const { name, capabilities, admin, doubt } = cluster;
+  return {
+    name,
+    capabilities: { ...capabilities, participants },
+    admin: { ...admin, metrics: () => participants.look().then(admin.metrics) },
+    doubt: {
+      list: () => participants.lookForAll().then(() => doubt.list()),
+      resolve: async (...order) => (await participants.resolveLost(...order)) ?? doubt.resolve(...order),
+      forget: (...args) => doubt.forget(...args),
+    },
+    snapshot: (query, how) => cluster.snapshot(query, how),
+    transact: (operations, how) => cluster.transact(operations, how),
+    changes: (query) => cluster.changes(query),
+    async outcome(txn) {
+      const answer = await cluster.outcome(txn);
       // A transaction that wrote only to a deciding database leaves no record in the cluster.
-      const mayHaveRun = answer.outcome === "not-found" && madeAt(txn) !== undefined && service.mayDecideAlone;
+      const mayHaveRun = answer.outcome === "not-found" && madeAt(txn) !== undefined && participants.mayDecideAlone;
       return mayHaveRun ? { outcome: "expired", txn } : answer;
     },
-    metrics: () => service.look().then(metrics),
-    close: async () => {
-      await service.close();
-      await close();
+    async close() {
+      await participants.close();
+      await cluster.close();
     },
-  });
+  };
 }
 
-async function opened(cluster: Cluster, having: HavingStores): Promise<StoreService> {
-  requireStores(having.stores);
-  const { decisions: judge } = cluster;
-  const { cluster: scope, membership, register } = await cluster.status();
-  // STORE3. Otherwise participants end transactions without their coordinator, and would not ask the store.
-  const canPromise = membership === "all" && !register;
-  const service = new StoreService({ ...having, scope, judge, audience: judge, canPromise });
-  await service.open();
-  return service;
+async function openParticipants(
+  { decisions, status }: ClusterAdmin,
+  options: ParticipantOptions,
+): Promise<Coordinator> {
+  requireStores(options.stores);
+  const { cluster: scope, membership, register } = await status();
+  // STORE3. In other clusters the replicas end transactions without their coordinator, and would not ask the deciding database.
+  const canPrepare = membership === "all" && !register;
+  const participants = new Coordinator({ ...options, scope, judge: decisions, audience: decisions, canPrepare });
+  await participants.open();
+  return participants;
 }

@@ -5,7 +5,7 @@ import type { Cluster } from "../api/cluster/cluster.js";
 import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
-import type { Entry } from "../api/reads.js";
+import type { Entry, ScanQuery, Snapshot } from "../api/reads.js";
 import type { Store, StoreFunction } from "../api/store.js";
 import { eachOf } from "../async/each-of.js";
 import { hiddenKey, hiddenParts } from "../encoding/hidden-keys.js";
@@ -44,8 +44,8 @@ const SCHEDULE_SHOWN = "-";
 /** How many queues are counted concurrently. Each takes six requests. */
 const QUEUE_CONCURRENCY = 4;
 
-/** A cluster counts without reading. */
-type Seen = Pick<Store, "snapshot"> & (Pick<Store, "scanAll"> | Pick<Cluster, "count">);
+/** Some engines can count keys without reading them. */
+type Seen = Pick<Store, "snapshot"> & { count?: Cluster["count"] | undefined };
 
 export async function queuesOf(store: Seen): Promise<QueueStatus[]> {
   const names = await Promise.all(STATES.map((state) => namesUnder(store, state)));
@@ -87,9 +87,13 @@ async function statusOf(store: Seen, queue: string): Promise<QueueStatus> {
 }
 
 async function countOf(store: Seen, prefix: string): Promise<number> {
-  if ("count" in store) return store.count(prefix);
+  if (store.count) return store.count(prefix);
   let count = 0;
-  for await (const _ of store.scanAll({ prefix, limit: LIMITS.pageEntries })) count += 1;
+  for (let scan: ScanQuery | undefined = { prefix, limit: LIMITS.pageEntries }; scan; ) {
+    const { pages }: Snapshot = await store.snapshot({ scans: [scan] });
+    count += pages[0]?.entries.length ?? 0;
+    scan = pages[0]?.next;
+  }
   return count;
 }
 

@@ -1,8 +1,8 @@
 /** The metrics of jobs: only of clusters that have some. */
 
-import type { ReadOptions } from "../api/reads.js";
+import type { Cluster } from "../api/cluster/cluster.js";
+import type { ReadOptions, Snapshot } from "../api/reads.js";
 import type { Metric } from "../diagnostics/prometheus.js";
-import type { Sharing } from "../engines/cluster/reads/sharing.js";
 import { type QueueStatus, queuesOf } from "./inspection.js";
 
 export const JOB_METRICS: readonly Metric<readonly QueueStatus[]>[] = [
@@ -29,8 +29,12 @@ function gauge(name: string, help: string, of: (queue: QueueStatus) => number): 
   return { name, help, type: "gauge", samples };
 }
 
+type Reading = Pick<Cluster, "count"> & {
+  snapshot(...args: Parameters<Cluster["snapshot"]>): Snapshot | Promise<Snapshot>;
+};
+
 /** The metrics as text; none when there are no jobs, or no replica answers. */
-export async function jobMetrics(cluster: Pick<Sharing, "snapshot" | "count">): Promise<string> {
+export async function jobMetrics(cluster: Reading): Promise<string> {
   const queues = await queuesOf({
     snapshot: async (query) => cluster.snapshot(query, READ),
     count: (prefix) => cluster.count(prefix, READ),

@@ -22,7 +22,7 @@ import type { Policy } from "./validation.js";
 /** The keys that a worker reads and writes. */
 export type Ground = Pick<Store, "transact" | "transaction" | "snapshot" | "read" | "scanAll" | "watch"> & {
   /** The most keys of a commit that does not block all other commits. Absent: no limit. */
-  readonly keysBesideOthers?: number;
+  readonly maxLockedKeys?: number | undefined;
 };
 /** What the workers of one process share. `completing` is the store, with a limit on the concurrency of its calls. */
 export type Shared = {
@@ -154,7 +154,7 @@ export class Worker implements Hearer {
   /** Takes jobs that are due. Returns when to look again. */
   async #round(): Promise<number> {
     // Each job is two keys.
-    const most = Math.min(TOGETHER, (this.#store.keysBesideOthers ?? Number.POSITIVE_INFINITY) / 2);
+    const most = Math.min(TOGETHER, (this.#store.maxLockedKeys ?? Number.POSITIVE_INFINITY) / 2);
     const room = Math.min(most, this.#task.policy.atOnce - this.#busy);
     if (room === 0) return SLOW_MS;
     if (this.#running.size - this.#busy >= MAX_UNRECORDED) return UNRECORDED_PAUSE_MS;

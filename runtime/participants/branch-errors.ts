@@ -3,7 +3,7 @@
 import { AyesError, asAyesError, type Why } from "../api/errors.js";
 import { compact } from "../support/defined-properties.js";
 import { ADAPTERS } from "./built-in-adapters.js";
-import { factsOf, named, unavailable, withinText } from "./error-labels.js";
+import { factsOf, named, namedError, unavailable, withinText } from "./error-labels.js";
 
 export function noResponse(label: string, waitedMs: number): AyesError {
   return new AyesError("store-away", `${label} did not respond ${withinText(waitedMs)}`);
@@ -61,4 +61,10 @@ export function joinNotAwaited(name: string): AyesError {
 export function alreadyEnded(): AyesError {
   const detail = "t.join cannot be used after the transaction function has returned or timed out";
   return new AyesError("invalid", detail, { next: "await every call inside the transaction function" });
+}
+
+/** Why a participant does not commit. `explained` is what the participant makes of the error. */
+export function refusalOf(error: unknown, label: string, explained: Why | undefined): Why {
+  if (error instanceof AyesError) return namedError(label, error).why;
+  return explained ?? { code: "store-refused", detail: named(label, asAyesError(error).message) };
 }

@@ -1,60 +1,52 @@
-/** The branches of one attempt of a transaction function in stores outside of the cluster. */
+/** The branches of one attempt of a transaction function: it begins them, and hands them to a commit or rolls them back. */
 
 import type { StoreStep } from "../api/decisions.js";
 import { AyesError, type Why } from "../api/errors.js";
-import type { Result } from "../api/operations.js";
-import type { BranchId, BranchOptions, DecidingBranch, Isolation, JoinOptions, Judge } from "../api/participants.js";
+import type { BranchId, BranchOptions, DecidingBranch, Isolation, JoinOptions } from "../api/participants.js";
 import { TIMED_OUT, within } from "../async/deadline.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import * as errors from "./branch-errors.js";
-import type { StoreService } from "./coordinator.js";
-import { type KeyBranch, tablesOf } from "./database/adapter.js";
+import type { Coordinator } from "./coordinator.js";
+import { type KeyBranch, keyBranchOf, tablesOf } from "./database/adapter.js";
 import { namedError, withTotalWait } from "./error-labels.js";
+import type { WriteKeysIn } from "./last-resource.js";
+import { LastResource } from "./last-resource.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./member.js";
 import type { AnyBranch } from "./method-names.js";
-import { traced } from "./traced-branch.js";
-import {
-  commitTogether,
-  type DecidingCluster,
-  type Ended,
-  endAll,
-  endDeciding,
-  impatient,
-  type KeyCommit,
-  refusalOf,
-  type Voter,
-} from "./two-phase-commit.js";
-import { votingOf } from "./voter.js";
+import type { Voter } from "./two-phase-commit.js";
+import { endAll, TwoPhaseCommit } from "./two-phase-commit.js";
+import { VotingBranch } from "./voter.js";
 
 /** Has each statement see what was committed before it: keys are checked under their locks. */
 const LATEST = "read committed";
 const ISOLATIONS: readonly unknown[] = ["read uncommitted", "read committed", "repeatable read", "serializable"];
 
 type Begun = AnyBranch<unknown> | DecidingBranch<unknown>;
-/** The store that decides, and its branch. */
-type Deciding = { member: Member; branch: DecidingBranch<unknown> };
 type Joined = { isolation: Isolation | undefined; begun: Promise<Begun> };
 
+/** The keys of a transaction, where they are rows in the participant `store`. */
+export type KeysInBranch = { readonly store: string; readonly write: WriteKeysIn };
+
 export class Branches {
-  readonly #service: StoreService;
+  readonly coordinator: Coordinator;
   readonly #leftMs: () => number;
   readonly #startedAt = performance.now();
   readonly txn: string;
   readonly #joined = new Map<string, Joined>();
-  readonly #voters: Voter[] = [];
+  /** The branches that vote, which are all but that of the deciding database. */
+  readonly #voting = new Map<string, AnyBranch<unknown>>();
   readonly #begun = new Map<string, Begun>();
   /** Stores that have been asked to begin and have not yet. */
   readonly #beginning = new Set<string>();
   readonly #steps: StoreStep[] = [];
   /** The store that decides, as far as the function has shown. The next attempt begins with it. */
   #decider: Member | undefined;
-  #deciding: DecidingBranch<unknown> | undefined;
+  #deciding: LastResource | undefined;
   /** The scope that a branch has in its name. */
   #scope: string | undefined;
-  #keys: KeyCommit | undefined;
-  #flaw: Why | undefined;
+  #failure: Why | undefined;
   /** The store whose pool the program has closed. */
   #closedStore: string | undefined;
   /** For each participant that has failed to begin in every attempt so far: when the first of these attempts asked for it. */
@@ -63,32 +55,48 @@ export class Branches {
   #isEnded = false;
 
   /** `txn` is a new id, `leftMs` tells how long the transaction may still take, and `last` is the attempt before. */
-  constructor(service: StoreService, txn: string, leftMs: () => number, last?: Branches) {
-    this.#service = service;
-    this.#decider = last ? last.#decider : service.home;
+  constructor(coordinator: Coordinator, txn: string, leftMs: () => number, last?: Branches) {
+    this.coordinator = coordinator;
+    this.#decider = last ? last.#decider : coordinator.home;
     this.#failingSince = last ? last.#failingSince : new Map();
     this.#leftMs = leftMs;
     this.txn = txn;
   }
 
-  /** Whether the function has joined a store. */
+  /** Whether the function has joined a participant. */
   get isUsed(): boolean {
     return this.#joined.size > 0;
   }
 
-  /**
-   * The open branch in the database that holds the keys, if the function has joined that database. Throws if the key tables are
-   * not ready. After the rollback the connection is back in its pool, so there is no branch.
-   */
-  get keyBranch(): KeyBranch | undefined {
-    const { keys, home } = this.#service;
-    if (!home || !this.isUsed || this.#isEnded) return undefined;
-    return this.#begun.get(keys.ready.member.name) as unknown as KeyBranch | undefined;
+  /** Whether a participant is joined and still has its connection. */
+  get isOpen(): boolean {
+    return this.isUsed && !this.#isEnded;
   }
 
-  /** Why it cannot commit, also if the function catches the error. */
-  get flaw(): Why | undefined {
-    return this.#flaw;
+  /** The branch in the deciding database, if the function has joined one. */
+  get deciding(): LastResource | undefined {
+    return this.#deciding;
+  }
+
+  /** The names of the participants that vote. */
+  get voters(): string[] {
+    return [...this.#voting.keys()];
+  }
+
+  /** Whether a participant will certainly have something to prepare. */
+  get hasWritten(): boolean {
+    return [...this.#voting.values()].some((branch) => branch.hasWritten);
+  }
+
+  /** Why the attempt cannot commit, even if the function catches the error. */
+  get failure(): Why | undefined {
+    return this.#failure;
+  }
+
+  /** The branch in the database that holds the keys, if the function has joined it. */
+  keyBranchIn(name: string): KeyBranch | undefined {
+    const branch = this.#begun.get(name);
+    return branch && keyBranchOf(branch);
   }
 
   /** Begins the branch in this store, once, and resolves with its handle. */
@@ -99,7 +107,7 @@ export class Branches {
     }
     const joined = this.#joined.get(name) ?? this.#begin(name, isolation);
     if (isolation !== undefined && joined.isolation !== isolation) {
-      throw errors.joinedBefore(this.#service.labelOf(name), joined.isolation);
+      throw errors.joinedBefore(this.coordinator.labelOf(name), joined.isolation);
     }
     const { handle } = await joined.begun;
     this.#requireOpen();
@@ -108,10 +116,10 @@ export class Branches {
 
   /** Why the function may have waited in vain: it holds a connection, and has asked its pool for another one. */
   get shortage(): Why | undefined {
-    const name = [...this.#begun.keys()].find((name) => this.#service.isExhausted(name));
+    const name = [...this.#begun.keys()].find((name) => this.coordinator.isExhausted(name));
     if (name === undefined) return undefined;
-    const isSingle = tablesOf(this.#service.known(name)?.decider)?.isSingle ?? false;
-    return errors.poolExhausted(this.#service.labelOf(name), isSingle, performance.now() - this.#startedAt);
+    const isSingle = tablesOf(this.coordinator.known(name)?.decider)?.isSingle ?? false;
+    return errors.poolExhausted(this.coordinator.labelOf(name), isSingle, performance.now() - this.#startedAt);
   }
 
   /**
@@ -121,7 +129,7 @@ export class Branches {
   explain(error: unknown): Why | undefined {
     const [own] = [...this.#begun].find(([, branch]) => branch.hasFailedWith?.(error)) ?? [];
     for (const name of own === undefined ? this.#joined.keys() : [own]) {
-      const why = this.#service.explain(name, error);
+      const why = this.coordinator.explain(name, error);
       if (why) return why;
     }
     return undefined;
@@ -132,87 +140,67 @@ export class Branches {
     this.#isOver = true;
   }
 
-  /**
-   * Commits: all promise, `cluster` decides for the stores that have promised, all end. `others` vote and end along with them.
-   * When a store decides, `cluster` promises, too. Without a cluster it is not asked, and one of the stores has the keys.
-   */
-  async commit(cluster: DecidingCluster, others: readonly Voter[] = [], keys?: KeyCommit): Promise<Ended> {
+  /** The first step of every commit: waits for statements in flight. Throws if a branch would be missing from the commit. */
+  seal(): Promise<unknown> {
     this.close();
-    this.#requireAwaited();
-    this.#keys = keys;
-    const { home } = this.#service;
-    try {
-      await afterStatements(this.#deciding, this.#leftMs());
-      if (home && !this.#hasBegun(keys)) await this.#beginRest(home, keys);
-      const deciding = this.#deciding && this.#decider && { member: this.#decider, branch: this.#deciding };
-      const voters = [...this.#voters, ...others];
-      if (deciding && (voters.length > 0 || !home)) await this.#start(deciding);
-      this.#isEnded = true;
-      this.#foresee(cluster, deciding);
-      let judges: readonly Judge[] = [];
-      const { result, isOver } = await commitTogether<Ended>(this.txn, voters, (promised) => {
-        requireAllSent(this.#begun, (name) => this.#service.labelOf(name));
-        const stores = promised.filter((voter) => !others.includes(voter)).map(({ store }) => store);
-        judges = this.#service.judgesOf(stores, deciding?.member);
-        if (!deciding) return cluster.decide(stores);
-        return home ? this.#commitIn(deciding, stores) : this.#decideIn(deciding, stores, cluster);
-      });
-      this.#service.ended(this.txn, isOver ? result.outcome : "unknown", judges);
-      const position = result.outcome === "committed" ? keys?.committed() : undefined;
-      return { ...result, ...compact({ position }) };
-    } catch (error) {
-      if (!this.#isEnded && this.#flaw) return { outcome: "aborted", txn: this.txn, why: this.#flaw };
-      this.#service.ended(this.txn, "unknown");
-      throw error;
-    } finally {
-      this.#service.tell(this.txn, this.#steps);
-      await endDeciding(this.#deciding);
-    }
+    if (this.#closedStore !== undefined) throw errors.poolClosed(this.coordinator.labelOf(this.#closedStore));
+    const [name] = this.#beginning;
+    if (name !== undefined) throw errors.joinNotAwaited(name);
+    return afterStatements(this.#deciding?.branch, this.#leftMs());
   }
 
-  /** Has the store that decides begin before any promise: its own start tells how old the transaction is. */
-  async #start({ branch, member: { name, label } }: Deciding): Promise<void> {
+  /** The branch in the deciding database, if the function has joined both that database and `keyHolder`. */
+  decidingWith(keyHolder: string | undefined): LastResource | undefined {
+    return keyHolder === undefined || this.#joined.has(keyHolder) ? this.#deciding : undefined;
+  }
+
+  /** Begins the deciding database and then `keyHolder`, as far as the function has not. Resolves with the former, or with why it failed. */
+  async beginMissing(keyHolder: string | undefined): Promise<LastResource | Why> {
     try {
-      const starting = branch.start?.();
-      if (!starting) return;
-      const leftMs = this.#leftMs();
-      if ((await within(leftMs, starting)) === TIMED_OUT) throw errors.noResponse(label, leftMs);
+      if (!this.#deciding && this.#decider) await this.#begin(this.#decider.name, keyHolder ? LATEST : undefined).begun;
+      if (keyHolder && !this.#joined.has(keyHolder)) await this.#begin(keyHolder, LATEST).begun;
     } catch (error) {
-      this.#flaw ??= refusalOf(error, label, this.#service.explain(name, error));
+      if (this.#failure) return this.#failure;
       throw error;
     }
+    if (this.#deciding) return this.#deciding;
+    throw new AyesError("invalid", "none of the databases passed to join() can hold the decision log");
   }
 
-  /** Has the one that decides work while the stores vote. */
-  #foresee(cluster: DecidingCluster, deciding: Deciding | undefined): void {
-    const names = this.#voters.map(({ store }) => store);
-    // The row names the position at which the cluster has promised. Beside keys it goes in their message.
-    const isEarly = names.length > 0 && !this.#service.canPromise && this.#keys?.store !== deciding?.member.name;
-    if (deciding && isEarly) deciding.branch.foresee?.(names);
-    else if (!deciding && this.#hasWritten) cluster.foresee?.(names);
+  /** Hands the branches to a commit, which must end them. `folders` vote along with them. */
+  beginCommit({ keys, folders = [] }: { keys?: KeysInBranch | undefined; folders?: readonly Voter[] }): TwoPhaseCommit {
+    const { coordinator, txn } = this;
+    this.#isEnded = true;
+    return new TwoPhaseCommit(txn, [...this.#votersWith(keys), ...folders], {
+      afterVotes: () => requireAllSent(this.#begun, (name) => coordinator.labelOf(name)),
+      afterEnd: (outcome, prepared) => {
+        coordinator.ended(txn, outcome, coordinator.judgesOf(prepared, this.#deciding?.member));
+        coordinator.tell(txn, this.#steps);
+        return this.#deciding?.end();
+      },
+    });
   }
 
-  /** Whether the store that decides has begun, and that of the keys. */
-  #hasBegun(keys: KeyCommit | undefined): boolean {
-    return this.#deciding !== undefined && (!keys || this.#joined.has(keys.store));
-  }
-
-  /** Begins the store that decides, then that of the keys. */
-  async #beginRest(home: Member, keys: KeyCommit | undefined): Promise<void> {
-    if (!this.#deciding) await this.#begin((this.#decider ?? home).name, keys && LATEST).begun;
-    if (keys && !this.#joined.has(keys.store)) await this.#begin(keys.store, LATEST).begun;
-  }
-
-  /** Undoes everything, unless `commit` was called. Resolves when the locks of the branches are free. */
+  /** Rolls everything back, unless a commit has begun. Resolves when the locks of the branches are free. */
   end(): Promise<void> | undefined {
     this.close();
-    return this.#isEnded || !this.isUsed ? undefined : this.#undo();
+    return this.isOpen ? this.#rollBack() : undefined;
   }
 
-  async #undo(): Promise<void> {
+  async #rollBack(): Promise<void> {
     this.#isEnded = true;
-    const [isOver] = await Promise.all([endAll(this.#voters, "aborted"), endDeciding(this.#deciding)]);
-    this.#service.ended(this.txn, isOver ? "aborted" : "unknown");
+    const [haveEnded] = await Promise.all([endAll(this.#votersWith(undefined), "aborted"), this.#deciding?.end()]);
+    this.coordinator.ended(this.txn, haveEnded ? "aborted" : "unknown");
+  }
+
+  #votersWith(keys: KeysInBranch | undefined): Voter[] {
+    return [...this.#voting].map(([name, begun]) => {
+      const label = this.coordinator.labelOf(name);
+      const note = (is: StoreStep["is"]) => void this.#steps.push({ store: name, at: Date.now(), is });
+      const writeKeys = keys?.store === name ? keys.write : undefined;
+      const branch = new VotingBranch(begun, { label, note, writeKeys, leftMs: this.#leftMs });
+      return { name, label, branch, explain: (error) => this.coordinator.explain(name, error) };
+    });
   }
 
   #begin(name: string, isolation: Isolation | undefined): Joined {
@@ -221,7 +209,7 @@ export class Branches {
     const spareMs = Math.min(200, leftMs / 4);
     const deadlineMs = Math.max(1, Math.floor(leftMs - spareMs));
     const options = { deadlineMs, ...(isolation !== undefined && { isolation }) };
-    this.#service.begun(this.txn);
+    this.coordinator.begun(this.txn);
     const askedAt = performance.now();
     const begun = this.#open(name, options, deadlineMs + spareMs / 2).catch((error: unknown) => {
       throw this.#failureToBegin(name, error, askedAt);
@@ -232,24 +220,25 @@ export class Branches {
   }
 
   #failureToBegin(name: string, error: unknown, askedAt: number): AyesError {
-    const label = this.#service.labelOf(name);
+    const label = this.coordinator.labelOf(name);
     if (error instanceof AyesError && error.kind === "request") return namedError(label, error);
     if (errors.isPoolClosed(error)) {
       this.#closedStore = name;
       return errors.poolClosed(label);
     }
-    const why = this.#service.explain(name, error) ?? errors.notBegun(label, error);
+    const why = this.coordinator.explain(name, error) ?? errors.notBegun(label, error);
     const since = this.#failingSince.get(name);
     this.#failingSince.set(name, since ?? askedAt);
-    this.#flaw ??= since === undefined ? why : withTotalWait(why, performance.now() - since);
-    return new AyesError(this.#flaw.code, this.#flaw.detail, compact({ next: this.#flaw.next }));
+    this.#failure ??= since === undefined ? why : withTotalWait(why, performance.now() - since);
+    return new AyesError(this.#failure.code, this.#failure.detail, compact({ next: this.#failure.next }));
   }
 
   async #open(name: string, options: BranchOptions, withinMs: number): Promise<Begun> {
-    const { admission } = this.#service;
+    const { admission } = this.coordinator;
     let opening: Promise<Begun> | undefined;
+    let member = this.coordinator.known(name);
     const open = async () => {
-      const member = this.#service.known(name) ?? (await this.#service.memberOf(name));
+      member ??= await this.coordinator.memberOf(name);
       const decides = this.#decidesHere(member);
       const entering = admission.enter(this.txn);
       if (entering) await entering;
@@ -263,11 +252,11 @@ export class Branches {
     try {
       const begun = await within(withinMs, open());
       if (this.#isEnded) throw errors.alreadyEnded();
-      if (begun === TIMED_OUT) throw errors.noResponse(this.#service.labelOf(name), withinMs);
+      if (begun === TIMED_OUT || !member) throw errors.noResponse(this.coordinator.labelOf(name), withinMs);
       this.#begun.set(name, begun);
       this.#failingSince.delete(name);
-      if ("commit" in begun) this.#deciding = begun;
-      else this.#voters.push(this.#voterOf(name, begun));
+      if ("commit" in begun) this.#deciding = this.#lastResource(member, begun);
+      else this.#voting.set(name, begun);
       return begun;
     } catch (error) {
       void opening?.then(undo).catch(() => undefined);
@@ -285,16 +274,17 @@ export class Branches {
     const isJoined = decider !== undefined && this.#joined.has(decider.name);
     if (isJoined && decider.decides) throw eitherOf(decider, member);
     this.#decider = member;
-    if (!isJoined && (this.#scope ?? this.#service.scopeFor(member)) === this.#service.scopeFor(member)) return true;
+    if (!isJoined && (this.#scope ?? this.coordinator.scopeFor(member)) === this.coordinator.scopeFor(member))
+      return true;
     const detail = `${member.label} is the deciding database, so the transaction must join it before any other participant`;
-    this.#flaw ??= { code: "conflict", detail };
+    this.#failure ??= { code: "conflict", detail };
     throw new AyesError("conflict", detail);
   }
 
   /** Names a branch, as late as its store lets it be named. */
   #idIn(store: string): BranchId {
     const scope = () => {
-      this.#scope = this.#service.scopeFor(this.#decider);
+      this.#scope = this.coordinator.scopeFor(this.#decider);
       return this.#scope;
     };
     return {
@@ -306,71 +296,13 @@ export class Branches {
     };
   }
 
-  /** Whether a store will certainly have something to promise. */
-  get #hasWritten(): boolean {
-    return [...this.#begun.values()].some((branch) => "hasWritten" in branch && branch.hasWritten);
-  }
-
-  #voterOf(store: string, branch: AnyBranch<unknown>): Voter {
-    const voting = votingOf(branch, () => (this.#keys?.store === store ? this.#keys : undefined));
-    const seen = traced(voting, store, (step) => void this.#steps.push(step));
-    const label = this.#service.labelOf(store);
-    return {
-      store,
-      label,
-      branch: impatient(seen, label, this.#leftMs),
-      explain: (error) => this.#service.explain(store, error),
-    };
-  }
-
-  /** Has the store decide, after the cluster has promised. */
-  async #decideIn(at: Deciding, promised: readonly string[], cluster: DecidingCluster): Promise<Ended> {
-    const { name: store, scope = "" } = at.member;
-    let refused: Result | undefined;
-    const commit = async (position?: string) => {
-      const parties = position === undefined ? promised : [...promised, this.#service.share(this.txn, position)];
-      const result = await this.#commitIn(at, parties);
-      if (result.outcome !== "aborted") return result.outcome;
-      refused = result;
-      throw new AyesError(result.why.code, result.why.detail, compact({ next: result.why.next }));
-    };
-    // Where the cluster cannot promise, stores have promised to the one that decides.
-    return cluster
-      .decide(this.#service.canPromise ? promised : [], { scope, store, commit })
-      .catch((error: unknown) => {
-        if (refused) return refused;
-        throw error;
-      });
-  }
-
-  async #commitIn({ branch, member }: Deciding, promised: readonly string[]): Promise<Result> {
-    const { txn } = this;
-    const { name, label } = member;
-    try {
-      const entering = this.#keys?.store === name && this.#keys.enter(branch as unknown as KeyBranch);
-      const lockMs = entering ? this.#leftMs() : 0;
-      if (entering && (await within(lockMs, entering)) === TIMED_OUT) {
-        return { outcome: "aborted", txn, why: this.shortage ?? errors.keysLocked(label, lockMs) };
-      }
-      const leftMs = this.#leftMs();
-      const outcome = await within(leftMs, branch.commit(promised));
-      if (outcome === "committed") return { outcome, txn };
-      const why = errors.unconfirmed(label, outcome === TIMED_OUT ? leftMs : undefined);
-      return await this.#service.judged({ outcome: "unknown", txn, why }, this.#leftMs(), member.decider);
-    } catch (error) {
-      return { outcome: "aborted", txn, why: refusalOf(error, label, this.#service.explain(name, error)) };
-    }
+  #lastResource(member: Member, branch: DecidingBranch<unknown>): LastResource {
+    const { coordinator, txn } = this;
+    return new LastResource(member, branch, { coordinator, txn, leftMs: this.#leftMs, shortage: () => this.shortage });
   }
 
   #requireOpen(): void {
     if (this.#isOver) throw errors.alreadyEnded();
-  }
-
-  /** A store that begins too late, or cannot, would be missing in the commit. */
-  #requireAwaited(): void {
-    if (this.#closedStore !== undefined) throw errors.poolClosed(this.#service.labelOf(this.#closedStore));
-    const [name] = this.#beginning;
-    if (name !== undefined) throw errors.joinNotAwaited(name);
   }
 }
 

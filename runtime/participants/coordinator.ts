@@ -1,4 +1,7 @@
-/** The stores of a program that take part in its transactions, and the transactions that are under way in them. */
+/**
+ * Coordinates the application's databases and custom participants. It knows which of them can prepare and which must decide, tracks
+ * the transactions in progress, and runs recovery. The commit paths are in `engines/commit/`.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Outcome } from "../../actors/transaction.js";
@@ -10,7 +13,6 @@ import type { Operation, Result, TransactOptions } from "../api/operations.js";
 import type { Decision, Judge, Stores } from "../api/participants.js";
 import { TIMED_OUT, within } from "../async/deadline.js";
 import { ageOf, newId, newUnusedId } from "../encoding/ids.js";
-import { KeyHomes } from "../engines/sql/key-database.js";
 import { describe } from "../support/json-shape.js";
 import { ADAPTERS } from "./built-in-adapters.js";
 import { clusterAt, OLDEST_S } from "./database/decision-rows.js";
@@ -22,18 +24,20 @@ import { endLost } from "./recovery/lost-decider.js";
 import { StoreLog } from "./recovery/outage-log.js";
 import { Recovery } from "./recovery/recovery.js";
 
-export type StoreServiceOptions = {
+export type CoordinatorOptions = {
   stores: Stores;
   /** The cluster that decides, unless a store does. Without one, a store decides in each transaction. */
   scope?: string;
   judge?: Judge;
   /** Whether the cluster can promise, so that a store may decide in its place. Others take part in rows alone. */
-  canPromise?: boolean;
+  canPrepare?: boolean;
   /** Whether no other program can have promised anything under this scope. */
   isAlone: boolean;
   log: Log | undefined;
   /** Whether nothing is created in a database before the first write, as commands that only read need it. */
   isLazy?: boolean;
+  /** The SQL for the other tables that a database will need, for a role that may not create them. */
+  migration?: (member: Member) => Promise<string | undefined>;
   /** Makes ids of transactions, if the judge has its own way. */
   newTxn?: () => string;
   /** The cluster that is told what stores do, if there is one. */
@@ -44,15 +48,16 @@ export type StoreServiceOptions = {
 const OPEN_WITHIN_MS = 5000;
 const AGAIN_MS = 50;
 
-export class StoreService {
-  readonly #options: StoreServiceOptions;
+export class Coordinator {
+  readonly #options: CoordinatorOptions;
   readonly #members: ReadonlyMap<string, Member>;
+  readonly members: readonly Member[];
   readonly #recovery: Recovery;
   readonly #log: StoreLog;
   readonly #forgetting = new Forgetting((judge, txns) => this.#forget(judge, txns));
   readonly admission = new Admission();
-  /** The keys of a group. */
-  readonly keys: KeyHomes;
+  /** The database that holds the keys, which the SQL engine sets once its tables are ready. */
+  keyHolder: Member | undefined;
   /** Transactions under way. */
   readonly #live = new Set<string>();
   /** Commits in a store, with their positions in the cluster, which has to know of them before they are forgotten there. */
@@ -65,23 +70,16 @@ export class StoreService {
   #isClosed = false;
   #home: Member | undefined;
 
-  constructor(options: StoreServiceOptions) {
-    const { stores, log, judge, isLazy = false } = options;
+  constructor(options: CoordinatorOptions) {
+    const { stores, log, isLazy = false, migration = async () => undefined } = options;
     this.#options = options;
     this.#log = new StoreLog(log, (name) => this.labelOf(name));
-    const migration = async (member: Member) => (judge ? undefined : this.keys.migrationFor(member));
     const memberOf = (name: string, store: Stores[string]) => new Member(name, store, { log, isLazy, migration });
     this.#members = new Map(Object.entries(stores).map(([name, store]) => [name, memberOf(name, store)]));
-    const members = [...this.#members.values()];
-    this.keys = new KeyHomes({
-      members,
-      decider: () => this.#home,
-      isLazy,
-      report: (name, error) => this.noteTask(name, "checking the change feed", error),
-    });
+    this.members = [...this.#members.values()];
     this.#recovery = new Recovery({
       ...options,
-      members,
+      members: this.members,
       isLive: (txn) => this.#live.has(txn) || this.#forgetting.has(txn),
       note: (task, error) => this.noteTask(undefined, task, error),
       forget: (judge, txns) => this.#delete(judge, txns),
@@ -91,17 +89,17 @@ export class StoreService {
   }
 
   /** Checks all stores, and ends what was left behind, as far as stores answer. Rejects when one cannot take part. */
-  async open(): Promise<void> {
+  async open(alongside?: () => Promise<void>): Promise<void> {
     try {
       // A token that does not allow to coordinate is refused before anything is promised.
       await this.#report([]);
-      await Promise.all([...this.#members.values()].map((member) => this.#examine(member)));
-      if (!this.#options.judge) this.#home = await homeAmong([...this.#members.values()], this.#options.isLazy);
+      await Promise.all(this.members.map((member) => this.#examine(member)));
+      if (!this.#options.judge) this.#home = await homeAmong(this.members, this.#options.isLazy);
     } catch (error) {
       await this.#closeStores();
       throw error;
     }
-    await within(OPEN_WITHIN_MS, Promise.all([this.#recovery.look(), this.#home && this.keys.look()]));
+    await within(OPEN_WITHIN_MS, Promise.all([this.#recovery.look(), alongside?.()]));
     this.#recovery.wake();
   }
 
@@ -135,10 +133,7 @@ export class StoreService {
   /** Ends by hand what was promised to another decider. Undefined when nothing was. */
   async resolveLost(...order: Parameters<Doubts["resolve"]>): Promise<Doubt | undefined> {
     const { log } = this.#options;
-    const resolved = await endLost(
-      { members: [...this.#members.values()], scopes: this.#recovery.scopes, log },
-      ...order,
-    );
+    const resolved = await endLost({ members: this.members, scopes: this.#recovery.scopes, log }, ...order);
     if (resolved) this.#recovery.lookForAll();
     return resolved;
   }
@@ -148,24 +143,24 @@ export class StoreService {
    * one can prepare and another one was configured to decide. With a cluster there is none.
    */
   get home(): Member | undefined {
-    const withKeys = this.keys.found?.member;
+    const withKeys = this.keyHolder;
     return withKeys && (withKeys.decides || this.#home?.participant) ? withKeys : this.#home;
   }
 
   /** Whether some database decides its own transactions, or has not said yet that it can prepare. */
   get mayDecideAlone(): boolean {
-    return [...this.#members.values()].some(({ decider, decides }) => decider !== undefined && decides !== false);
+    return this.members.some(({ decider, decides }) => decider !== undefined && decides !== false);
   }
 
   /** Whether the cluster can promise to a store that decides. */
-  get canPromise(): boolean {
-    return this.#hasClaims && (this.#options.canPromise ?? false);
+  get canPrepare(): boolean {
+    return this.#hasClaims && (this.#options.canPrepare ?? false);
   }
 
   /** By which stores name their promises: the cluster's, if that can promise as well, else that of the store which decides. */
   scopeFor(decider: Member | undefined): string {
     const { scope = "" } = this.#options;
-    return this.canPromise ? scope : (decider?.scope ?? scope);
+    return this.canPrepare ? scope : (decider?.scope ?? scope);
   }
 
   /** Notes that the cluster takes part in a commit that a store keeps. Returns its name there. */
@@ -177,7 +172,7 @@ export class StoreService {
   /** Who keeps a commit for these stores. */
   judgesOf(promised: readonly string[], decider: Member | undefined): readonly Judge[] {
     const { judge } = this.#options;
-    const isKept = promised.length > 0 && (this.canPromise || !decider);
+    const isKept = promised.length > 0 && (this.canPrepare || !decider);
     return [decider?.decider, isKept ? judge : undefined].filter((one) => one !== undefined);
   }
 
@@ -319,7 +314,7 @@ export class StoreService {
   }
 
   async #closeStores(): Promise<void> {
-    await Promise.all([...this.#members.values()].map(({ decider }) => decider?.close?.().catch(() => undefined)));
+    await Promise.all(this.members.map(({ decider }) => decider?.close?.().catch(() => undefined)));
   }
 
   async #forget(judge: Judge, txns: readonly string[]): Promise<void> {
@@ -333,7 +328,7 @@ export class StoreService {
   /** Decisions that cannot be deleted now are found again by recovery. */
   async #delete(judge: Judge, txns: readonly string[]): Promise<void> {
     const failure = await judge.forget(txns).catch((error: unknown) => error);
-    const member = [...this.#members.values()].find(({ decider }) => decider === judge);
+    const member = this.members.find(({ decider }) => decider === judge);
     this.noteTask(member?.name, "deleting old decisions", failure);
   }
 }

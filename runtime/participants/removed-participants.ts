@@ -1,20 +1,40 @@
-/** `doubt.forget` without a cluster: removes the decision of a commit that waits for a participant which no longer exists. */
+/** Lists and resolves in-doubt transactions where there is no cluster: with `join()` and with etcd. */
 
 import { AyesError } from "../api/errors.js";
 import type { Doubts } from "../api/in-doubt.js";
 import type { Judge } from "../api/participants.js";
 import { checkId } from "../validation/transactions.js";
-import type { StoreService } from "./coordinator.js";
+import type { Coordinator } from "./coordinator.js";
+import { withStoreDoubts } from "./recovery/in-doubt-list.js";
 import { laneOf } from "./recovery/reports.js";
 
+/** `coordinator` is the decision log in etcd, if there is one. */
+export function doubtsOf(service: Coordinator | undefined, coordinator?: Judge): Doubts {
+  return {
+    async list() {
+      const reports = (await service?.lookForAll()) ?? [];
+      return withStoreDoubts([], reports, (await (service ?? coordinator)?.decisions()) ?? []);
+    },
+    async resolve(...order) {
+      const resolved = await service?.resolveLost(...order);
+      if (resolved) return resolved;
+      throw new AyesError(
+        "not-found",
+        `there is no prepared transaction ${order[0]} whose deciding database is lost. Ayes resolves all other in-doubt transactions automatically`,
+      );
+    },
+    forget: (...args) => forgetRemovedStores(args, service, coordinator),
+  };
+}
+
 /**
- * `coordinator` is the decision log in etcd, if there is one. A prepared transaction without a decision is rolled back. So this
+ * Removes the decision of a commit that waits for a participant which no longer exists. A prepared transaction without a decision is rolled back. So this
  * refuses as long as a participant of this process, reachable or not, may still hold a part of the transaction. A process cannot
  * tell a removed database from one that it merely lacks, as every command does, so the caller must name each removed one.
  */
-export async function forgetRemovedStores(
+async function forgetRemovedStores(
   [txn, options]: Parameters<Doubts["forget"]>,
-  service: StoreService | undefined,
+  service: Coordinator | undefined,
   coordinator?: Judge,
 ): Promise<{ txn: string; nodes: string[] }> {
   const id = checkId(txn);

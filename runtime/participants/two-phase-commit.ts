@@ -1,146 +1,95 @@
 /**
- * Commits a transaction over several stores: all promise, one decides, all end. A crash at any moment leaves promises whose
- * outcome the decider knows.
+ * The two phases of a commit over participants. The caller writes the decision between them (`engines/commit/`). A crash at any
+ * moment leaves only prepared transactions whose outcome the decision log knows.
  */
 
-import { AyesError, asAyesError, type Why } from "../api/errors.js";
-import type { Operation, Result, TransactOptions } from "../api/operations.js";
-import type { CustomBranch, DecidingBranch, Ending } from "../api/participants.js";
-import { TIMED_OUT, within } from "../async/deadline.js";
-import type { KeyBranch } from "./database/adapter.js";
-import { named, namedError, withinText } from "./error-labels.js";
+import type { Why } from "../api/errors.js";
+import { asAyesError } from "../api/errors.js";
+import type { Result } from "../api/operations.js";
+import type { CustomBranch, Ending } from "../api/participants.js";
+import { refusalOf } from "./branch-errors.js";
 import type { Vote } from "./method-names.js";
 
-/** A branch as far as it votes and ends. */
-export type Voting = Pick<CustomBranch<unknown>, "prepare" | "end">;
+export type Voter = {
+  /** The participant's name in the decision. An attached folder has none, because it has a row of its own in the cluster. */
+  name?: string;
+  /** What messages call it, such as `database "orders"`. */
+  label: string;
+  branch: Pick<CustomBranch<unknown>, "prepare" | "end">;
+  explain?(error: unknown): Why | undefined;
+};
 
-/** A branch with its participant's name, the label that messages use for it, and its explanation of errors. */
-export type Voter = { store: string; label: string; branch: Voting; explain?(error: unknown): Why | undefined };
-
-/** Commits the cluster's part of a transaction. */
-export type Send = (operations: readonly Operation[], options?: TransactOptions) => Promise<Result>;
-
-/** How a transaction ended. One that only read has no id. */
+/** How a transaction ended. A transaction that only read has no id. */
 export type Ended = Result | { outcome: "committed" };
 
-/** How a commit over stores ended. `isOver`: every branch has ended, and nothing is left to recovery. */
-export type Committed<End> = { result: End | Result; isOver: boolean };
-
-/** A store that decides in place of the cluster. */
-export type DecidedAt = {
-  /** The scope from its table of decisions, which no other table has. */
-  scope: string;
-  store: string;
-  /**
-   * Commits its work with the decision. Called once the cluster has promised, with the position there, or without one if it has no
-   * part; never called if it does not promise. Rejects when it certainly did not commit and never will.
-   */
-  commit(position?: string): Promise<"committed" | "unknown">;
+type Hooks = {
+  /** Is called after all have voted yes. Throws if the transaction must not commit. */
+  afterVotes(): void;
+  /** The outcome is `unknown` if any branch is left to recovery. */
+  afterEnd(outcome: Ending | "unknown", prepared: readonly string[]): Promise<void> | undefined;
 };
 
-/** The cluster: it decides, or promises to a store that does. */
-export type DecidingCluster = Pick<DecidingBranch<unknown>, "foresee"> & {
-  decide(promised: readonly string[], at?: DecidedAt): Promise<Ended>;
-};
-/** The keys of a transaction of a group, which lie in one of its stores. */
-export type KeyCommit = {
-  readonly store: string;
-  /** Checks them, and has the branch write them. Throws why they cannot be committed. Resolves with nothing to wait for at once. */
-  enter(branch: KeyBranch): Promise<void> | undefined;
-  /** To be called when it has committed. Returns the position of the change, if it is known. */
-  committed(): string | undefined;
-};
+export class TwoPhaseCommit {
+  readonly #txn: string;
+  readonly #voters: readonly Voter[];
+  readonly #hooks: Hooks | undefined;
+  #prepared: readonly Voter[] = [];
 
-/** A store that does not end its branch within this time is left to recovery. */
-const END_WITHIN_MS = 5000;
-
-/**
- * Asks all for their promise. `decide` is called with those that have promised, once all have voted yes, and rejects only when
- * nothing was committed. Resolves when the branches have ended, or were left to recovery.
- */
-export async function commitTogether<End extends Ended>(
-  txn: string,
-  voters: readonly Voter[],
-  decide: (promised: readonly Voter[]) => Promise<End>,
-): Promise<Committed<End>> {
-  // Most transactions are of one store, which decides: then nobody votes.
-  const votes = voters.length > 0 ? await Promise.all(voters.map(voteOf)) : [];
-  const promised = voters.filter((_, index) => votes[index] === "prepared");
-  const refusal = votes.find((vote) => typeof vote === "object");
-  if (refusal) {
-    const isOver = await endAll(promised, "aborted");
-    return { result: { outcome: "aborted", txn, why: refusal }, isOver };
+  constructor(txn: string, voters: readonly Voter[], hooks?: Hooks) {
+    this.#txn = txn;
+    this.#voters = voters;
+    this.#hooks = hooks;
   }
-  let result: End;
-  try {
-    result = await decide(promised);
-  } catch (error) {
-    await endAll(promised, asAyesError(error).definite ? "aborted" : "unknown");
+
+  /** The names of the participants that voted yes and have something to commit. */
+  get prepared(): string[] {
+    return this.#prepared.flatMap(({ name }) => name ?? []);
+  }
+
+  /** Phase one. Resolves with the reason of the first no vote. A participant that votes no has rolled itself back. */
+  async prepare(): Promise<Why | undefined> {
+    // Most transactions use only the deciding database, so nobody votes.
+    const votes = this.#voters.length > 0 ? await Promise.all(this.#voters.map(voteOf)) : [];
+    this.#prepared = this.#voters.filter((_, index) => votes[index] === "prepared");
+    const refusal = votes.find((vote) => typeof vote === "object");
+    try {
+      if (!refusal) this.#hooks?.afterVotes();
+      return refusal;
+    } catch (error) {
+      return this.fail(error);
+    }
+  }
+
+  /** Phase two: commits or rolls back the prepared participants. With an unknown outcome they stay prepared, for recovery. */
+  async finish<End extends Ended>(decision: End): Promise<End> {
+    const haveEnded = this.#prepared.length === 0 || (await endAll(this.#prepared, decision.outcome));
+    const ending = this.#hooks?.afterEnd(haveEnded ? decision.outcome : "unknown", this.prepared);
+    if (ending) await ending;
+    return decision;
+  }
+
+  abort(why: Why): Promise<Result> {
+    return this.finish({ outcome: "aborted", txn: this.#txn, why });
+  }
+
+  /** Phase two after an error, which it rethrows. It rolls back only if the error proves that no decision was written. */
+  readonly fail = async (error: unknown): Promise<never> => {
+    await endAll(this.#prepared, asAyesError(error).definite ? "aborted" : "unknown");
+    await this.#hooks?.afterEnd("unknown", []);
     throw error;
-  }
-  const isOver = promised.length === 0 || (await endAll(promised, result.outcome));
-  return { result, isOver: isOver && result.outcome !== "unknown" };
+  };
 }
 
-/** The vote of a store, or why it says no. */
+/** Resolves with whether all branches have ended. */
+export async function endAll(voters: readonly Voter[], ending: Ending | "unknown"): Promise<boolean> {
+  const ends = await Promise.allSettled(voters.map(({ branch }) => branch.end(ending)));
+  return ends.every(({ status }) => status === "fulfilled");
+}
+
 async function voteOf({ label, branch, explain }: Voter): Promise<Vote | Why> {
   try {
     return await branch.prepare();
   } catch (error) {
     return refusalOf(error, label, explain?.(error));
   }
-}
-
-/** Why a store does not commit. */
-export function refusalOf(error: unknown, label: string, explained: Why | undefined): Why {
-  if (error instanceof AyesError) return namedError(label, error).why;
-  return explained ?? { code: "store-refused", detail: named(label, asAyesError(error).message) };
-}
-
-/** Resolves with whether all have ended. */
-export async function endAll(voters: readonly Voter[], ending: Ending | "unknown"): Promise<boolean> {
-  const ends = voters.map(({ branch }) => {
-    return branch.end(ending).then(
-      () => true,
-      () => false,
-    );
-  });
-  return !(await Promise.all(ends)).includes(false);
-}
-
-const BUSY = "this process was busy or paused until the transaction's deadline had passed";
-const FOR_BUSY = "check for code that blocks the event loop, or raise deadlineMs";
-
-/** The same branch, but nobody waits for a store that does not answer: then it lets go, and recovery ends what it has promised. */
-export function impatient(branch: Voting, label: string, leftMs: () => number): Voting {
-  const letGo = () => branch.end("unknown").catch(() => undefined);
-  const end = async (ending: Ending | "unknown") => {
-    const ended = await within(END_WITHIN_MS, branch.end(ending)).catch(() => TIMED_OUT);
-    if (ended !== TIMED_OUT) return;
-    await letGo();
-    throw new AyesError("store-away", `${label} did not confirm the commit or rollback ${withinText(END_WITHIN_MS)}`);
-  };
-  return {
-    end,
-    async prepare() {
-      // A deadline that is over still leaves a millisecond, for those who have to wait for something.
-      if (leftMs() <= 1) {
-        await end("aborted").catch(() => undefined);
-        throw new AyesError("abandoned", `${label} could not be prepared, because ${BUSY}`, { next: FOR_BUSY });
-      }
-      const waitMs = Math.max(1, leftMs());
-      const vote = await within(waitMs, branch.prepare());
-      if (vote !== TIMED_OUT) return vote;
-      // Nobody knows whether it has promised. It never commits, since the decider is not asked.
-      await letGo();
-      throw new AyesError("store-away", `${label} did not prepare the transaction ${withinText(waitMs)}`);
-    },
-  };
-}
-
-/** Ends the branch that decides. One that does not answer is asked again, which closes its connection. */
-export async function endDeciding(branch: DecidingBranch<unknown> | undefined): Promise<void> {
-  if (!branch || branch.isOver) return;
-  const ended = await within(END_WITHIN_MS, branch.end()).catch(() => undefined);
-  if (ended === TIMED_OUT) await branch.end().catch(() => undefined);
 }

@@ -1,30 +1,94 @@
-/** The vote of a participant that may hold the keys of the transaction, and the end of its branch. */
+/** The branch of a participant as it votes and ends: within the deadline, and with its steps noted for the trace. */
 
+import type { StoreStep } from "../api/decisions.js";
 import { AyesError } from "../api/errors.js";
-import type { KeyBranch } from "./database/adapter.js";
-import { type AnyBranch, prepareBranch } from "./method-names.js";
-import type { KeyCommit, Voting } from "./two-phase-commit.js";
+import type { Ending } from "../api/participants.js";
+import { TIMED_OUT, within } from "../async/deadline.js";
+import { keyBranchOf } from "./database/adapter.js";
+import { withinText } from "./error-labels.js";
+import type { WriteKeysIn } from "./last-resource.js";
+import { type AnyBranch, prepareBranch, type Vote } from "./method-names.js";
 
-/** `keys` returns the keys that this participant has to write, which are known only when the function has ended. */
-export function votingOf(branch: AnyBranch<unknown>, keys: () => KeyCommit | undefined): Voting {
-  return {
-    async prepare() {
-      try {
-        const entering = keys()?.enter(branch as unknown as KeyBranch);
-        if (entering) await entering;
-      } catch (error) {
-        // Nobody ends a branch that has voted no, so it must release its connection and its locks here.
-        await branch.end("aborted").catch(() => undefined);
-        throw error;
-      }
-      return prepareBranch(branch);
-    },
-    async end(ending) {
-      await branch.end(ending);
-      // The rejection leaves the transaction to recovery, which keeps its decision.
-      if (ending === "committed" && branch.isUnacknowledged) {
-        throw new AyesError("store-away", "the database did not acknowledge the commit of its prepared transaction");
-      }
-    },
-  };
+/** A participant that does not end its branch within this time is left to recovery. */
+export const END_WITHIN_MS = 5000;
+const BUSY = "this process was busy or paused until the transaction's deadline had passed";
+const FOR_BUSY = "check for code that blocks the event loop, or raise deadlineMs";
+
+type Options = {
+  label: string;
+  leftMs(): number;
+  note(step: StoreStep["is"]): void;
+  /** Writes the keys of the transaction, if this participant holds them. */
+  writeKeys: WriteKeysIn | undefined;
+};
+
+export class VotingBranch {
+  readonly #branch: AnyBranch<unknown>;
+  readonly #options: Options;
+
+  constructor(branch: AnyBranch<unknown>, options: Options) {
+    this.#branch = branch;
+    this.#options = options;
+  }
+
+  async prepare(): Promise<Vote> {
+    const { label, leftMs } = this.#options;
+    // `leftMs` never falls below 1, so this is a deadline that has passed.
+    if (leftMs() <= 1) {
+      await this.end("aborted").catch(() => undefined);
+      throw new AyesError("abandoned", `${label} could not be prepared, because ${BUSY}`, { next: FOR_BUSY });
+    }
+    const waitMs = Math.max(1, leftMs());
+    const vote = await within(waitMs, this.#vote());
+    if (vote !== TIMED_OUT) return vote;
+    // The branch may be prepared. It cannot commit, because no decision is written.
+    await this.#leaveToRecovery();
+    throw new AyesError("store-away", `${label} did not prepare the transaction ${withinText(waitMs)}`);
+  }
+
+  /** Rejects if the branch is left to recovery, which then keeps the decision. */
+  async end(ending: Ending | "unknown"): Promise<void> {
+    if ((await within(END_WITHIN_MS, this.#end(ending)).catch(() => false)) === true) return;
+    await this.#leaveToRecovery();
+    const detail = `${this.#options.label} did not confirm the commit or rollback ${withinText(END_WITHIN_MS)}`;
+    throw new AyesError("store-away", detail);
+  }
+
+  async #vote(): Promise<Vote> {
+    const { note, writeKeys } = this.#options;
+    note("asked");
+    try {
+      if (writeKeys) await this.#write(writeKeys);
+      const vote = await prepareBranch(this.#branch);
+      note("yes");
+      return vote;
+    } catch (error) {
+      note("no");
+      throw error;
+    }
+  }
+
+  async #write(writeKeys: WriteKeysIn): Promise<void> {
+    try {
+      await writeKeys(keyBranchOf(this.#branch));
+    } catch (error) {
+      // Nobody ends a branch that has voted no, so it must release its connection and its locks here.
+      await this.#branch.end("aborted").catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** Resolves with whether the participant has acknowledged the end. */
+  async #end(ending: Ending | "unknown"): Promise<boolean> {
+    const { note } = this.#options;
+    if (ending !== "unknown") note(ending);
+    await this.#branch.end(ending);
+    if (ending === "committed" && this.#branch.isUnacknowledged) return false;
+    if (ending !== "unknown") note("done");
+    return true;
+  }
+
+  async #leaveToRecovery(): Promise<void> {
+    await this.#end("unknown").catch(() => undefined);
+  }
 }

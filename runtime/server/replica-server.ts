@@ -22,6 +22,7 @@ import { OperatorLog } from "../engines/cluster/tracing/operator-log.js";
 import { TraceBook } from "../engines/cluster/tracing/trace-book.js";
 import { type Certificates, readCertificates } from "../engines/transport/certificates.js";
 import type { Line } from "../engines/transport/connection.js";
+import { ClusterStore } from "../transactions/cluster-store.js";
 import { endpointOf, requireProof } from "../validation/machine-addresses.js";
 import { checkNodeId } from "../validation/names.js";
 import { listenFirst } from "./http/server.js";
@@ -83,7 +84,7 @@ async function serve(options: Checked): Promise<RunningParticipant> {
     serveContents: (line) => contents.accept(line),
     enrolled: (enrolment) => {
       spec = enrolment.spec;
-      view = viewOf(post, enrolment, { folder, lives, traces, chaos, log });
+      view = new ClusterStore(viewOf(post, enrolment, { folder, lives, traces, chaos, log }));
       void entrance.open(view);
       operator?.begin();
     },

@@ -7,14 +7,14 @@ import { MessagePort } from "node:worker_threads";
 import type { SharedCluster } from "../api/cluster/sharing.js";
 import { AyesError } from "../api/errors.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
-import { withSignals } from "../async/abort-signals.js";
-import { handleAll } from "../async/handled-promises.js";
+import { readUnlessAborted } from "../async/abort-signals.js";
+import { facadeOf } from "../async/handled-promises.js";
 import { DirectReads } from "../engines/cluster/reads/direct-reads.js";
 import type { SharedReply, SharedRequest } from "../engines/cluster/reads/sharing.js";
 import { describe } from "../support/json-shape.js";
 import { checkSnapshot } from "../validation/reads.js";
 import { checkReadOptions } from "../validation/requests.js";
-import { ReadingVerbs } from "./store.js";
+import { ReadMethods } from "./store.js";
 
 type Waiting = { resolve(snapshot: Snapshot): void; reject(error: unknown): void };
 
@@ -22,7 +22,7 @@ type Waiting = { resolve(snapshot: Snapshot): void; reject(error: unknown): void
  * Read-only access from a worker thread to a cluster that another thread has shared. Reads have the same guarantees as
  * those of `Cluster`. Close it before the thread exits.
  */
-export class AttachedCluster extends ReadingVerbs {
+export class AttachedCluster extends ReadMethods {
   readonly #port: MessagePort;
   readonly #direct: DirectReads;
   readonly #waiting = new Map<number, Waiting>();
@@ -42,7 +42,11 @@ export class AttachedCluster extends ReadingVerbs {
   }
 
   /** Reads keys and ranges from one consistent snapshot. Rejects with `check-failed` if a check in `held` fails. */
-  async snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
+  snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
+    return readUnlessAborted(options, (how) => this.#snapshot(query, how));
+  }
+
+  async #snapshot(query: SnapshotQuery, options: ReadOptions | undefined): Promise<Snapshot> {
     if (this.#isClosed) throw new AyesError("closed");
     const how = checkReadOptions(options);
     return this.#direct.snapshot(checkSnapshot(query), how, () => this.#ask({ query, options }));
@@ -85,9 +89,7 @@ export class AttachedCluster extends ReadingVerbs {
   }
 }
 
-handleAll(AttachedCluster.prototype);
-
 /** Attaches a worker thread to a cluster, for reading. Pass the result of `share()`. Anything else throws `invalid`. */
 export function attach(shared: SharedCluster): AttachedCluster {
-  return withSignals(new AttachedCluster(shared));
+  return facadeOf(new AttachedCluster(shared));
 }

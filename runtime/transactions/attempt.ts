@@ -24,7 +24,7 @@ import type {
   SnapshotScan,
 } from "../api/reads.js";
 import type { Transaction } from "../api/transactions.js";
-import { facadeOf, handleAll, type Method } from "../async/handled-promises.js";
+import { facadeOf, handled, type Method } from "../async/handled-promises.js";
 import { shownKey } from "../encoding/user-keys.js";
 import { copyOf } from "../encoding/values.js";
 import { flawOf } from "../engines/retries.js";
@@ -37,7 +37,7 @@ import { asArgument, checkChecks } from "../validation/transactions.js";
 import { AfterCommit } from "./after-commit.js";
 import { clearIn } from "./clear.js";
 import { DraftCollection, type During } from "./collections.js";
-import { AttemptParties } from "./enlisted.js";
+import { Enlisted } from "./enlisted.js";
 import { AttemptFiles, type Rows, type Stagings } from "./files/transaction-files.js";
 import { NOTHING, Reads, together, type Wanted } from "./read-set.js";
 import { entriesOf, keysOf, pageOf } from "./scans.js";
@@ -51,8 +51,9 @@ const PAGE_GROWTH = 4;
 type Wish = Wanted & { resolve(): void; reject(error: unknown): void };
 
 export class Attempt implements Transaction {
-  readonly files: TransactionFiles;
-  readonly #parties: AttemptParties;
+  readonly #stagings: Stagings;
+  #files: TransactionFiles | undefined;
+  readonly #enlisted: Enlisted;
   readonly #look: Look;
   readonly #draft = new Draft();
   readonly #checks: Check[] = [];
@@ -74,28 +75,31 @@ export class Attempt implements Transaction {
   readonly #writing = new Set<{ name: string }>();
   #isOver = false;
 
-  constructor(
-    look: Look,
-    stagings: Stagings,
-    parties = new AttemptParties(),
-    replica?: string,
-    expected: Wanted = NOTHING,
-  ) {
-    this.files = new AttemptFiles(this.#rows(), stagings);
-    this.#parties = parties;
+  constructor(look: Look, stagings: Stagings, enlisted = new Enlisted(), replica?: string, expected: Wanted = NOTHING) {
+    this.#stagings = stagings;
+    this.#enlisted = enlisted;
     this.#look = look;
     this.#replica = replica;
     this.#expected = expected;
   }
 
-  async get<T = Value>(key: Key): Promise<ReadResult<T>> {
-    const [result] = await this.read([key]);
-    return result as ReadResult<T>;
+  get files(): TransactionFiles {
+    this.#files ??= facadeOf(new AttemptFiles(this.#rows(), this.#stagings), {}, handled);
+    return this.#files;
+  }
+
+  get<T = Value>(key: Key): Promise<ReadResult<T>> {
+    return handled(this.#get(key)) as Promise<ReadResult<T>>;
+  }
+
+  async #get(key: Key): Promise<ReadResult | undefined> {
+    this.#requireOpen();
+    return (await this.#read([checkKey(key)]))[0];
   }
 
   read(keys: readonly Key[]): Promise<ReadResult[]> {
     this.#requireOpen();
-    return this.#read([...keys].map((key) => checkKey(key)));
+    return handled(this.#read([...keys].map((key) => checkKey(key))));
   }
 
   async #read(wanted: readonly string[]): Promise<ReadResult[]> {
@@ -106,11 +110,11 @@ export class Attempt implements Transaction {
   }
 
   scan(given: ScanQuery = {}): Promise<ScanPage> {
-    return pageOf(given, (part) => this.#page(part));
+    return handled(pageOf(given, (part) => this.#page(part)));
   }
 
-  async keys(query: ScanQuery = {}): Promise<KeyPage> {
-    return keysOf(query, (part) => this.#page(part));
+  keys(query: ScanQuery = {}): Promise<KeyPage> {
+    return handled(keysOf(query, (part) => this.#page(part)));
   }
 
   async #page(given: SnapshotScan): Promise<ScanPage> {
@@ -124,21 +128,22 @@ export class Attempt implements Transaction {
   /** Pages grow, unless their size is named: with each one all pages before it are checked again. */
   scanAll<T = Value>(query?: ScanQuery): AsyncIterable<Entry<T>> {
     let limit = query?.limit ?? DEFAULT_ENTRIES;
-    return entriesOf(query, (rest) => {
+    const entries = entriesOf(query, (rest) => {
       const page = { ...rest, limit };
       if (query?.limit === undefined) limit = Math.min(LIMITS.pageEntries, limit * PAGE_GROWTH);
       return this.scan(page);
-    }) as AsyncIterable<Entry<T>>;
+    });
+    return facadeOf(entries) as AsyncIterable<Entry<T>>;
   }
 
   collection<T, Input = T>(about: CollectionName | AnyCollection<T, Input>, schema?: Schema<Input, T>) {
     this.#requireOpen();
-    return DraftCollection.of(this, this.#during, about, schema);
+    return facadeOf(DraftCollection.of(this, this.#during, about, schema), {}, handled);
   }
 
   folder(name: string): TransactionFolder {
     this.#requireOpen();
-    const folder = this.#parties.folder(name);
+    const folder = this.#enlisted.folders.of(name);
     const noted = (method: "write" | "delete"): Method => {
       return (...asked) => this.#during(`t.folder().${method}`, Reflect.apply(folder[method], folder, asked));
     };
@@ -146,10 +151,11 @@ export class Attempt implements Transaction {
   }
 
   join(name: string, options?: JoinOptions): Promise<never> {
-    return refusing(() => {
+    const joining = refusing(() => {
       this.#requireOpen();
-      return this.#parties.join(name, options) as Promise<never>;
+      return this.#enlisted.join(name, options) as Promise<never>;
     });
+    return handled(joining);
   }
 
   put<T>(key: Key, value: Storable<T>, options: { ttlMs?: number } = {}): void {
@@ -159,7 +165,7 @@ export class Attempt implements Transaction {
   del(key: Key): void;
   del(key: Key, options: { existed: true }): Promise<boolean>;
   del(key: Key, { existed }: { existed?: true } = {}): Promise<boolean> | undefined {
-    if (existed) return this.#during("t.del", this.#delSeen(key));
+    if (existed) return handled(this.#during("t.del", this.#delSeen(key)));
     this.write({ op: "del", key });
     return undefined;
   }
@@ -171,7 +177,7 @@ export class Attempt implements Transaction {
   }
 
   clear(query: ClearQuery): Promise<number> {
-    return this.#during("t.clear", clearIn(this, query));
+    return handled(this.#during("t.clear", clearIn(this, query)));
   }
 
   add(key: Key, delta: number): void {
@@ -234,7 +240,7 @@ export class Attempt implements Transaction {
    * changed since.
    */
   get flaw(): Why | undefined {
-    return this.#flaw ?? this.#parties.flaw ?? this.#refusal;
+    return this.#flaw ?? this.#enlisted.failure ?? this.#refusal;
   }
 
   /** Runs the work for after the commit, if there is any. Resolves when all of it has ended. */
@@ -266,7 +272,7 @@ export class Attempt implements Transaction {
   /** Refuses all further calls. */
   end(): void {
     this.#isOver = true;
-    this.#parties.close();
+    this.#enlisted.close();
     for (const wish of this.#wishes.splice(0)) wish.reject(isOver());
   }
 
@@ -370,8 +376,6 @@ export class Attempt implements Transaction {
     if (this.#isOver) throw isOver();
   }
 }
-
-handleAll(Attempt.prototype);
 
 const OWN: Omit<ReadResult, "key"> = {
   value: undefined,

@@ -23,7 +23,6 @@ import type { DelOptions, Key, PutOptions, Value } from "../api/operations.js";
 import type { ReadOptions, ReadResult, ScanPage, ScanQuery } from "../api/reads.js";
 import type { ClearOptions, FunctionOptions, Transaction } from "../api/transactions.js";
 import type { WatchEvent, WatchOptions } from "../api/watches.js";
-import { handleAll } from "../async/handled-promises.js";
 import { describe } from "../support/json-shape.js";
 import { checkKey } from "../validation/keys.js";
 import { warnOfOptions } from "../validation/options.js";
@@ -233,8 +232,6 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
   }
 }
 
-handleAll(ClusterCollection.prototype);
-
 /** Notes a call that writes in the end, so that a function which does not await it is told so. */
 export type During = <T>(name: string, work: Promise<T>) => Promise<T>;
 
@@ -306,5 +303,3 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
     return entriesOf(query, (rest) => this.scan(rest));
   }
 }
-
-handleAll(DraftCollection.prototype);

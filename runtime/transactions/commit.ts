@@ -1,25 +1,26 @@
-/** The cluster's part in the commit of an attempt: what that has read and written, alone or as the decision for all parties. */
+/** Commits an attempt of a transaction function: chooses the commit path by what the function has enlisted. */
 
-import type { Check, Operation, Result } from "../api/operations.js";
-import type { FunctionOptions } from "../api/transactions.js";
-import { ClusterPart } from "../engines/commit/engine-part.js";
+import type { Operation, Result } from "../api/operations.js";
+import { commitDecidedForCluster } from "../engines/commit/database-decides-for-cluster.js";
+import { commitDecidedByEngine } from "../engines/commit/engine-decides.js";
+import type { Keys } from "../engines/commit/engine-part.js";
+import type { FolderPart } from "../engines/commit/folders-only.js";
+import { commitWithFolders } from "../engines/commit/folders-only.js";
+import type { Engine } from "../engines/engine.js";
 import { persist } from "../engines/retries.js";
-import type { StoreService } from "../participants/coordinator.js";
-import type { Ended, KeyCommit, Send } from "../participants/two-phase-commit.js";
+import type { Ended } from "../participants/two-phase-commit.js";
 import { compact } from "../support/defined-properties.js";
 import type { Attempt } from "./attempt.js";
-import type { Promised } from "./enlisted.js";
+import type { Enlisted } from "./enlisted.js";
 import type { Shared } from "./retry-loop.js";
 
-export class OwnCommit {
+export class AttemptCommit {
   readonly #attempt: Attempt;
   readonly #shared: Shared;
   readonly operations: readonly Operation[];
-  readonly options: { checks: readonly Check[] } & Pick<FunctionOptions, "protocol">;
-  /** The part with stores, once they are asked for their promise. */
-  #part: ClusterPart | undefined;
+  readonly options: Keys["options"];
 
-  /** Call it when the function has ended. */
+  /** The function must have returned. */
   constructor(attempt: Attempt, shared: Shared) {
     const { read, required, written } = attempt.content;
     this.#attempt = attempt;
@@ -28,71 +29,59 @@ export class OwnCommit {
     this.options = { checks: [...read, ...required], ...compact({ protocol: shared.settings.protocol }) };
   }
 
-  /** Has the replicas vote while these stores promise. */
-  foresee(stores: readonly string[], txn: string): void {
-    this.#part = this.#partFor(txn);
-    this.#part.foresee(stores);
+  async run({ branches: all, folders: drafts }: Enlisted): Promise<Ended> {
+    const { engine, deadline } = this.#shared;
+    const { operations, options } = this;
+    const branches = all?.isUsed ? all : undefined;
+    const preparing = drafts.part({ txn: branches?.txn, protocol: options.protocol });
+    const folders = preparing && (await preparing);
+    const commitAlone = () => this.#commitAlone(folders);
+    if (!branches) return await (folders ? commitWithFolders(folders, commitAlone) : commitAlone());
+
+    const { commitInBranch } = engine.capabilities;
+    if (commitInBranch) return await commitInBranch(branches, operations, options.checks);
+
+    const keys: Keys = {
+      operations,
+      options,
+      folders: folders?.voters ?? [],
+      send: folders?.send ?? ((...args) => engine.transact(...args)),
+      leftMs: () => deadline.restMs,
+      commitAlone,
+      onCommit: (result) => this.#passTurn(result),
+    };
+    const { deciding } = branches;
+    return await (deciding ? commitDecidedForCluster(branches, deciding, keys) : commitDecidedByEngine(branches, keys));
   }
 
-  /** Whether a store of the function keeps its keys, if there are any. */
-  get hasKeys(): boolean {
-    return this.#shared.ground.keysOf !== undefined && this.operations.length + this.options.checks.length > 0;
-  }
-
-  /** Its keys, where a store of the function keeps them. */
-  keysOf(txn: string): KeyCommit | Promise<KeyCommit> | undefined {
-    return this.#shared.ground.keysOf?.(this.operations, this.options.checks, txn);
-  }
-
-  /** Decides for the parties that have promised. Then the next function in line has its turn. */
-  async decide(promised: Promised): Promise<Ended> {
-    const { stores, send, at, txn } = promised;
-    if (stores.length === 0 && !send && !at && this.#attempt.onlyReads) return { outcome: "committed" };
-    const isEmpty = stores.length + this.operations.length + this.options.checks.length === 0 && !send;
-    if (at && txn !== undefined && isEmpty) return ended(txn, await at.commit());
-    const { turns } = this.#shared;
-    const result = await this.#commit(promised);
-    if (result.outcome === "committed") {
-      turns.wrote(this.operations, (key) => this.#attempt.seen(key), result);
-      turns.end();
-    }
+  async #commitAlone(folders: FolderPart | undefined): Promise<Ended> {
+    if (!folders && this.#attempt.onlyReads) return { outcome: "committed" };
+    const { engine, turns, deadline } = this.#shared;
+    const transact = () => this.#send((...args) => engine.transact(...args));
+    // Folders have prepared under one transaction id, so their commit cannot be retried under another one.
+    const sending = folders
+      ? this.#send(folders.send)
+      : turns.send(transact, this.options.checks, () => deadline.leftMs);
+    const result = await sending;
+    if (result.outcome === "committed") this.#passTurn(result);
     return result;
   }
 
-  /** Takes back what was foreseen, unless it was to commit. */
-  end(): void {
-    this.#part?.end();
-  }
-
-  #commit({ stores, txn, send, at }: Promised): Promise<Result> {
-    const { ground, turns, deadline } = this.#shared;
-    const commit: Send = (operations, options) => ground.commit(operations, options);
-    if (txn !== undefined && (stores.length > 0 || at))
-      return (this.#part ?? this.#partFor(txn)).commit(stores, send ?? commit, at);
-    if (send) return this.#send(send);
-    const leftMs = () => deadline.leftMs;
-    return turns.send(() => this.#send(commit), this.options.checks, leftMs);
-  }
-
-  #partFor(txn: string): ClusterPart {
-    const { ground, deadline } = this.#shared;
-    const { operations, options } = this;
-    const service = ground.stores as StoreService;
-    return new ClusterPart({ service, txn, operations, options, leftMs: () => deadline.restMs });
-  }
-
-  /** Asks under the same id for an answer that was lost: so nothing is done twice. */
-  #send(send: Send): Promise<Result> {
+  /** If the response is lost, the transaction is sent again under the same id, so that it commits at most once. */
+  #send(transact: Engine["transact"]): Promise<Result> {
     const { deadline, settings } = this.#shared;
     const options = { ...this.options, ...compact({ signal: settings.signal }), deadlineMs: deadline.restMs };
     return persist(
-      (how) => send(this.operations, how),
+      (how) => transact(this.operations, how),
       options,
       async ({ outcome, txn }) => (outcome === "unknown" ? { id: txn } : undefined),
     );
   }
-}
 
-function ended(txn: string, outcome: "committed" | "unknown"): Result {
-  return outcome === "committed" ? { outcome, txn } : { outcome, txn, why: { code: "timeout" } };
+  /** Lets the next function in the queue for a contended key run, with the value that this one has written. */
+  #passTurn(result: Result & { outcome: "committed" }): void {
+    const { turns } = this.#shared;
+    turns.wrote(this.operations, (key) => this.#attempt.seen(key), result);
+    turns.end();
+  }
 }

@@ -1,17 +1,14 @@
-/** Keeps what transaction functions with an id have returned, so that a repeated call is answered and not done again. */
+/** Runs a transaction function at most once for each idempotency key. `engines/idempotency.ts` defines the record. */
 
-import { AyesError, asAyesError } from "../api/errors.js";
+import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
-import type { Json, OutcomeAnswer, Value } from "../api/operations.js";
 import type { ReadResult } from "../api/reads.js";
 import type { FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
-import { hiddenKey } from "../encoding/hidden-keys.js";
 import { madeAt } from "../encoding/ids.js";
-import { encodeValue } from "../encoding/values.js";
+import { functionRecord, RETENTION_MS } from "../engines/idempotency.js";
 import { describe } from "../support/json-shape.js";
 import { checkId } from "../validation/transactions.js";
 
-const DAY_MS = 24 * 60 * 60 * 1000;
 /** Answers are kept for longer than ids are taken, since the clocks of programs differ. */
 const MARGIN_MS = 60 * 60 * 1000;
 
@@ -55,13 +52,13 @@ export class Answers {
 type Named = FunctionOptions & { id: string; keepMs: number };
 
 async function once<T>(run: Run, work: TransactionFunction<T>, { id, keepMs, ...options }: Named) {
-  const key = keyOf(id);
+  const key = functionRecord.keyOf(id);
   const ended = await run<Found<T>>(async (t) => {
     const earlier = await t.get(key);
     if (earlier.value !== undefined) return { earlier };
     if (Date.now() - (madeAt(id) ?? Date.now()) > keepMs) return { isExpired: true };
     const value = await work(t);
-    t.put(key, rowOf(value), { ttlMs: keepMs + MARGIN_MS });
+    t.put(key, functionRecord.encode(value), { ttlMs: keepMs + MARGIN_MS });
     return { value };
   }, options);
   return resultOf(id, ended);
@@ -73,41 +70,14 @@ function resultOf<T>(id: string, ended: FunctionResult<Found<T>>): FunctionResul
   if ("value" in found) return { ...rest, value: found.value, attempts };
   if ("isExpired" in found) return { outcome: "unknown", txn: id, why: { code: "expired" }, attempts: 0 };
   const { value, version = id } = found.earlier;
-  return { outcome: "committed", txn: version, value: valueIn(value) as T, attempts: attempts - 1 };
+  return { outcome: "committed", txn: version, value: functionRecord.decode(value) as T, attempts: attempts - 1 };
 }
 
-/** What became of a transaction or of a function under this id. `said` is about transactions alone. */
-export async function withAnswer(
-  said: OutcomeAnswer,
-  get: (key: string) => Promise<ReadResult>,
-): Promise<OutcomeAnswer> {
-  const { outcome, txn } = said;
-  if (outcome === "committed" || outcome === "undecided") return said;
-  try {
-    return (await get(keyOf(txn))).value === undefined ? said : { outcome: "committed", txn };
-  } catch (error) {
-    if (asAyesError(error).code === "blocked") return { outcome: "undecided", txn };
-    throw error;
-  }
-}
-
-function keyOf(id: string): string {
-  return hiddenKey(["answer", id]);
-}
-
-/** Bytes stand for themselves. */
-function rowOf(value: unknown): Value {
-  if (value === undefined) return {};
-  encodeValue(value, "the return value of a transaction function with an id");
-  return value instanceof Uint8Array ? value : { value: value as Json };
-}
-
-function valueIn(row: unknown): unknown {
-  return row instanceof Uint8Array ? row : (row as { value?: unknown }).value;
-}
-
-function checkKeep(ms: unknown = DAY_MS): number {
+function checkKeep(ms: unknown = RETENTION_MS): number {
   const most = LIMITS.ttlMs - MARGIN_MS;
-  if (typeof ms === "number" && Number.isInteger(ms) && ms >= DAY_MS && ms <= most) return ms;
-  throw new AyesError("invalid", `keepMs must be an integer from ${DAY_MS} (one day) to ${most}, not ${describe(ms)}`);
+  if (typeof ms === "number" && Number.isInteger(ms) && ms >= RETENTION_MS && ms <= most) return ms;
+  throw new AyesError(
+    "invalid",
+    `keepMs must be an integer from ${RETENTION_MS} (one day) to ${most}, not ${describe(ms)}`,
+  );
 }

@@ -1,6 +1,6 @@
 /**
- * Hands a cluster to a program, with failed commits as results or as exceptions, and a warning for those that it
- * overlooks.
+ * The view of a store that the application gets. It reports a failed commit as a result or as an exception, and warns about one that
+ * the application overlooks. Each method calls the method of the same name in `store.ts` or `cluster-store.ts`.
  */
 
 import type { Cluster } from "../api/cluster/cluster.js";
@@ -12,13 +12,12 @@ import type { Job, JobHandler, WorkOptions } from "../api/jobs.js";
 import type { Result, Value } from "../api/operations.js";
 import type { Store } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
-import { withSignals } from "../async/abort-signals.js";
 import { facadeOf, handled, type Method, type Methods } from "../async/handled-promises.js";
 import { describe } from "../support/json-shape.js";
 import { messageOf } from "../support/thrown-values.js";
-import { withPlainWrites } from "./contention/write-order.js";
+import { ClusterStore } from "./cluster-store.js";
 import { Overlooked } from "./overlooked-aborts.js";
-import type { Verbs } from "./store.js";
+import type { EngineStore } from "./store.js";
 
 /** How a failed commit is reported: as a result, or as an exception. */
 export type Aborts = "return" | "throw";
@@ -29,8 +28,8 @@ type CommitsOf<Part> = {
   [Name in keyof Part]: Part[Name] extends (...asked: never[]) => Promise<Result> ? Name : never;
 }[keyof Part];
 
-const OF_CLUSTER: Record<
-  CommitsOf<Cluster> | "transaction" | "update" | "clear" | "send" | "schedule" | "unschedule",
+const OF_STORE: Record<
+  CommitsOf<Store> | "transaction" | "update" | "clear" | "send" | "schedule" | "unschedule",
   true
 > = {
   put: true,
@@ -42,9 +41,8 @@ const OF_CLUSTER: Record<
   send: true,
   schedule: true,
   unschedule: true,
-  constrain: true,
-  unconstrain: true,
 };
+const OF_CLUSTER: Record<CommitsOf<Cluster>, true> = { ...OF_STORE, constrain: true, unconstrain: true };
 const OF_COLLECTION: Record<CommitsOf<Collection<unknown>> | "update" | "clear", true> = {
   put: true,
   del: true,
@@ -57,41 +55,49 @@ const OF_FOLDERS: Record<CommitsOf<Folders>, true> = { undo: true };
 const ADVICE =
   'The application did not check this result. Check the `outcome` of every result, or pass { aborts: "throw" } to open, connect or join';
 
-/** Parts of a cluster without commits. */
-const PARTS = ["traffic", "tracing", "doubt", "decisions", "turns", "keeping", "nodes"] as const;
+/** The parts of a cluster that commit nothing. */
+const CLUSTER_PARTS = ["traffic", "tracing", "decisions", "turns", "keeping", "nodes"] as const;
 
-/** Opens a cluster and wraps it for the program. With `throw` it is a `ThrowingCluster`. */
-export async function handOut<Of extends Store>(open: () => Promise<Of>, aborts?: Aborts): Promise<Of> {
+/** With `throw`, the result is a `ThrowingStore` or a `ThrowingCluster`. */
+export async function publicStore(open: () => Promise<EngineStore>, aborts?: Aborts): Promise<Store> {
   const commits = new Commits(checkAborts(aborts));
-  // A store lacks some of its parts.
-  const cluster = withSignals(withPlainWrites((await open()) as Store as Cluster));
-  const closeStore = async (): Promise<void> => {
-    await cluster.close();
+  const store = await open();
+  const close = async (): Promise<void> => {
+    await store.close();
     commits.close();
   };
-  const { jobs } = cluster as Partial<Pick<Verbs, "jobs">>;
-  const close = (): Promise<void> => (jobs ? jobs.close(closeStore) : closeStore());
-  const collection = (name: unknown, schema: unknown) => {
-    const made = cluster.collection(name as CollectionName, schema as Schema);
+  const collection: Method = (name, schema) => {
+    const made = store.collection(name as CollectionName, schema as Schema);
     return facadeOf(made, commits.of(made, OF_COLLECTION, `${name}.`));
   };
   const work: Method = (queue, handler, options) => {
     const handle = handler as JobHandler<Value, unknown>;
-    const own = (job: Job<Value, unknown>): unknown => {
-      const { transaction } = commits.of(job, { transaction: true }, "job.") as { transaction: Method };
-      const guarded: Method = (...asked) => handled(transaction(...asked) as Promise<unknown>);
-      return handle(Object.assign(job, { transaction: guarded }));
-    };
-    return cluster.work(queue as string, typeof handler === "function" ? own : handle, options as WorkOptions);
+    const reporting = (job: Job<Value, unknown>): unknown => handle(publicJob(job, commits));
+    return store.work(queue as string, typeof handler === "function" ? reporting : handle, options as WorkOptions);
   };
-  const own = { ...commits.of(cluster, OF_CLUSTER), work, collection, close, [Symbol.asyncDispose]: close };
-  const handed: Store = Object.assign(
-    facadeOf(cluster, own),
-    Object.fromEntries(PARTS.flatMap((name) => (cluster[name] ? [[name, facadeOf(cluster[name])]] : []))),
-    { files: facadeOf(cluster.files, commits.of(cluster.files, OF_FILES, "files.")) },
-    { folders: facadeOf(cluster.folders, commits.of(cluster.folders, OF_FOLDERS, "folders.")) },
-  );
-  return handed as Of;
+  const isCluster = store instanceof ClusterStore;
+  const writes = isCluster ? commits.of(store, OF_CLUSTER) : commits.of(store, OF_STORE);
+  const parts = {
+    ...(isCluster && Object.fromEntries(CLUSTER_PARTS.map((name) => [name, facadeOf(store[name])]))),
+    doubt: facadeOf(store.doubt),
+    files: facadeOf(store.files, commits.of(store.files, OF_FILES, "files.")),
+    folders: facadeOf(store.folders, commits.of(store.folders, OF_FOLDERS, "folders.")),
+  };
+  return Object.assign(facadeOf(store, { ...writes, work, collection, close, [Symbol.asyncDispose]: close }), parts);
+}
+
+function publicJob(job: Job<Value, unknown>, commits: Commits): Job<Value, unknown> {
+  const { transaction } = commits.of(job, { transaction: true }, "job.") as { transaction: Method };
+  const { id, data, attempt } = job;
+  return {
+    id,
+    data,
+    attempt,
+    transaction: (...args: unknown[]) => handled(transaction(...args) as Promise<unknown>),
+    get signal() {
+      return job.signal;
+    },
+  };
 }
 
 function checkAborts(aborts: unknown = "return"): Aborts {

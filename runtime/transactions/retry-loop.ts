@@ -3,44 +3,33 @@
  * return undefined, and are not awaited: under an `AsyncLocalStorage`, Node 20 and 22 call hooks for each promise.
  */
 
-import type { Turns } from "../api/cluster/turns.js";
 import { AyesError, type Why } from "../api/errors.js";
-import type { FileTraffic } from "../api/files.js";
-import type { Check, Key, Operation, Result, TransactOptions } from "../api/operations.js";
-import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
+import type { Key } from "../api/operations.js";
+import type { Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { FunctionEnd, FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { CANCELLED, checkSignal, unlessAborted } from "../async/abort-signals.js";
+import { TIMED_OUT } from "../async/deadline.js";
 import { shownKey } from "../encoding/user-keys.js";
+import type { Engine } from "../engines/engine.js";
+import { fileTrafficOf } from "../engines/engine.js";
 import { flawOf, mayPass, retryBackoffMs } from "../engines/retries.js";
-import type { KeyBranch } from "../participants/database/adapter.js";
+import { Branches } from "../participants/branches.js";
+import { FolderStagings } from "../participants/folder/staging.js";
 import { isReadOnly } from "../participants/read-only.js";
-import type { KeyCommit } from "../participants/two-phase-commit.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
+import { checkInteger } from "../validation/numbers.js";
 import { checkNode } from "../validation/requests.js";
 import { checkDeadline, checkProtocol, requireFields, requireObject } from "../validation/transactions.js";
 import { Attempt } from "./attempt.js";
-import { OwnCommit } from "./commit.js";
+import { AttemptCommit } from "./commit.js";
 import { TurnTaking } from "./contention/turn-taking.js";
 import { Deadline } from "./deadline.js";
-import { type AttemptParties, type Invited, Parties } from "./enlisted.js";
+import { Enlisted } from "./enlisted.js";
+import { FolderDrafts } from "./files/folder-drafts.js";
 import { Stagings } from "./files/transaction-files.js";
 import { requireOutside, Scope } from "./nesting.js";
 import { NOTHING, type Wanted } from "./read-set.js";
-
-/** The calls of a cluster that transaction functions are made of. */
-export type Ground = Invited & {
-  readonly turns?: Turns;
-  /** Throws for what can never be committed here, before any store promises. */
-  requireFit?(operations: readonly Operation[], checks: readonly Check[]): void;
-  /** What it has to commit together with stores, where one of them keeps the keys. */
-  keysOf?(operations: readonly Operation[], checks: readonly Check[], txn: string): KeyCommit | Promise<KeyCommit>;
-  readonly traffic: FileTraffic;
-  /** How much longer a commit takes because its coordinator was told to wait between the phases. */
-  readonly pausesMs?: number;
-  snapshot(query: SnapshotQuery, options?: ReadOptions, branch?: KeyBranch): Promise<Snapshot>;
-  commit(operations: readonly Operation[], options?: TransactOptions): Promise<Result>;
-};
 
 type Settings = Omit<FunctionOptions, "maxAttempts" | "deadlineMs"> & { maxAttempts: number; deadlineMs: number };
 
@@ -51,7 +40,7 @@ const DEFAULT_MS = 10_000;
 
 /** `key` is one that it will read and write for certain. */
 export async function runFunction<T>(
-  ground: Ground,
+  engine: Engine,
   work: TransactionFunction<T>,
   options?: FunctionOptions,
   key?: Key,
@@ -61,17 +50,20 @@ export async function runFunction<T>(
   requireOutside();
   const settings = checkFunctionOptions(options);
   const { signal } = settings;
-  const deadline = new Deadline(settings.deadlineMs + (ground.pausesMs ?? 0), signal);
-  const traffic = deadline.sparing(ground.traffic);
-  const stagings = new Stagings(async () => traffic);
-  const turns = new TurnTaking(ground.turns);
-  const parties = new Parties(ground, deadline.moving, () => deadline.restMs);
+  const { participants, folders, turns: queues, commitDelayMs = 0 } = engine.capabilities;
+  const deadline = new Deadline(settings.deadlineMs + commitDelayMs, signal);
+  const stagings = new Stagings(async () => deadline.sparing(fileTrafficOf(engine)));
+  const folderStagings = new FolderStagings(deadline.moving);
+  const turns = new TurnTaking(queues);
+  let branches: Branches | undefined;
   let expected = NOTHING;
   let last: { run: Run; result: FunctionResult<T> } | undefined;
   try {
     if (key !== undefined) await turns.expect(key, deadline.leftMs);
     for (let attempts = 1; !last; attempts += 1) {
-      const run = new Run({ ground, settings, deadline, turns }, stagings, parties.attempt(), expected);
+      branches = participants && new Branches(participants, participants.newTxn(), () => deadline.restMs, branches);
+      const enlisted = new Enlisted(new FolderDrafts(folders, folderStagings), branches);
+      const run = new Run({ engine, settings, deadline, turns }, stagings, enlisted, expected);
       const ended = await run.go(work);
       const pause = retryBackoffMs(attempts);
       const isTooLate = pause + Math.min(LEAST_MS, settings.deadlineMs / 10) >= deadline.leftMs;
@@ -84,7 +76,7 @@ export async function runFunction<T>(
     }
   } finally {
     turns.leave();
-    const releasing = [stagings.release(), parties.release()];
+    const releasing = [stagings.release(), folders?.release(folderStagings)];
     if (releasing.some(Boolean)) await Promise.all(releasing);
   }
   const finishing = last.result.outcome === "committed" && last.run.finish();
@@ -93,18 +85,18 @@ export async function runFunction<T>(
 }
 
 /** What all attempts of a function share. */
-export type Shared = { ground: Ground; settings: Settings; deadline: Deadline; turns: TurnTaking };
+export type Shared = { engine: Engine; settings: Settings; deadline: Deadline; turns: TurnTaking };
 
 class Run {
   readonly #shared: Shared;
   readonly #attempt: Attempt;
-  readonly #parties: AttemptParties;
+  readonly #enlisted: Enlisted;
   /** Whether all that it has read is what another function has left. Only its replicas know whether that is still true. */
   #isUnproven = false;
 
-  constructor(shared: Shared, stagings: Stagings, parties: AttemptParties, expected: Wanted) {
+  constructor(shared: Shared, stagings: Stagings, enlisted: Enlisted, expected: Wanted) {
     this.#shared = shared;
-    this.#parties = parties;
+    this.#enlisted = enlisted;
     const { replica: named } = shared.settings;
     const look = async (query: SnapshotQuery, replica: string | undefined) => {
       shared.turns.widen(query.keys ?? []);
@@ -112,7 +104,7 @@ class Run {
       if (found) this.#isUnproven = true;
       return found ?? this.#ask(query, replica);
     };
-    this.#attempt = new Attempt(look, stagings, parties, named, expected);
+    this.#attempt = new Attempt(look, stagings, enlisted, named, expected);
   }
 
   /** All reads of the function. */
@@ -131,7 +123,7 @@ class Run {
     } catch (thrown) {
       ended = { thrown };
     } finally {
-      const ending = this.#parties.end();
+      const ending = this.#enlisted.branches?.end();
       if (ending) await ending;
     }
     const isFinal = "thrown" in ended || (ended.outcome === "aborted" && !this.mayPass(ended));
@@ -143,7 +135,7 @@ class Run {
 
   async #go<T>(work: TransactionFunction<T>): Promise<FunctionEnd<T>> {
     const attempt = this.#attempt;
-    const { ground, turns, deadline } = this.#shared;
+    const { engine, turns, deadline } = this.#shared;
     const ended = await this.#call(work);
     if ("why" in ended) return { outcome: "aborted", why: ended.why };
     const { value } = ended;
@@ -151,22 +143,18 @@ class Run {
       // Only its replicas know whether what another function has left is still true. A commit asks them.
       const why = this.#isUnproven ? await this.#changed() : undefined;
       if (why) return { outcome: "aborted", why };
-      if (!this.#parties.isUsed) return { outcome: "committed", value };
+      if (!this.#enlisted.isUsed) return { outcome: "committed", value };
     }
-    const own = new OwnCommit(attempt, this.#shared);
-    const { operations, options } = own;
-    ground.requireFit?.(operations, options.checks);
+    const commit = new AttemptCommit(attempt, this.#shared);
+    const { operations, options } = commit;
+    engine.capabilities.requireFit?.(operations, options.checks);
     const entering = turns.enter(operations, options.checks, deadline.leftMs);
     const why = entering && (await entering);
     if (why) return { outcome: "aborted", why };
-    try {
-      const result = await this.#parties.commit(own);
-      if (result.outcome === "committed") return { ...result, value };
-      turns.distrust();
-      return result;
-    } finally {
-      own.end();
-    }
+    const result = await commit.run(this.#enlisted);
+    if (result.outcome === "committed") return { ...result, value };
+    turns.distrust();
+    return result;
   }
 
   /** Runs the function. Resolves with the reason if its attempt cannot commit. */
@@ -178,7 +166,7 @@ class Run {
       attempt.end();
       scope.end();
     };
-    let value: T | typeof LATE;
+    let value: T | typeof TIMED_OUT;
     try {
       value = await this.#shared.deadline.during(
         scope.run(async () => {
@@ -187,17 +175,17 @@ class Run {
           if (writing) await writing;
           return worked;
         }),
-        LATE,
+        TIMED_OUT,
       );
-      if (value !== LATE) attempt.requireWritten();
+      if (value !== TIMED_OUT) attempt.requireWritten();
       end();
     } catch (error) {
       end();
-      const why = attempt.flaw ?? this.#parties.explain(error);
+      const why = attempt.flaw ?? this.#enlisted.branches?.explain(error);
       if (why) return { why };
       throw error;
     }
-    if (value === LATE) return { why: this.#parties.shortage ?? lateAfter(this.#shared.settings) };
+    if (value === TIMED_OUT) return { why: this.#enlisted.branches?.shortage ?? lateAfter(this.#shared.settings) };
     return attempt.flaw ? { why: attempt.flaw } : { value };
   }
 
@@ -219,10 +207,10 @@ class Run {
 
   /** Asks a replica, which checks all earlier reads too. */
   async #ask(query: SnapshotQuery, replica: string | undefined): Promise<Snapshot> {
-    const { ground, turns, deadline } = this.#shared;
+    const { engine, turns, deadline } = this.#shared;
     try {
       const how = compact({ deadlineMs: deadline.readMs, replica });
-      const snapshot = await ground.snapshot(query, how, this.#parties.keyBranch);
+      const snapshot = await engine.snapshot(query, how, this.#enlisted.branches);
       this.#isUnproven = false;
       return snapshot;
     } catch (error) {
@@ -243,7 +231,6 @@ class Run {
   }
 }
 
-const LATE = Symbol("late");
 /** The least time for another attempt. A shorter one would end without a reason, and hide that of the one before. */
 const LEAST_MS = 100;
 
@@ -260,19 +247,8 @@ function checkFunctionOptions(options: unknown = {}): Settings {
   const record = requireObject(options, "the options");
   requireFields(record, FIELDS, "the options");
   const { protocol, maxAttempts = DEFAULT_ATTEMPTS, deadlineMs = DEFAULT_MS, replica, signal } = record;
-  if (
-    typeof maxAttempts !== "number" ||
-    !Number.isInteger(maxAttempts) ||
-    maxAttempts < 1 ||
-    maxAttempts > MOST_ATTEMPTS
-  ) {
-    throw new AyesError(
-      "invalid",
-      `maxAttempts must be an integer from 1 to ${MOST_ATTEMPTS}, not ${describe(maxAttempts)}`,
-    );
-  }
   return {
-    maxAttempts,
+    maxAttempts: checkInteger(maxAttempts, "maxAttempts", 1, MOST_ATTEMPTS),
     deadlineMs: checkDeadline(deadlineMs),
     ...(protocol !== undefined && { protocol: checkProtocol(protocol) }),
     ...(replica !== undefined && { replica: checkNode(replica, "replica") }),

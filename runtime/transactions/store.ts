@@ -1,15 +1,16 @@
-/** Implements the calls that are made of others: of `snapshot`, `transact` and `changes`. */
+/** Implements `Store` on any engine: reads, writes, transaction functions, collections, watches and jobs. */
 
 import type { Cluster } from "../api/cluster/cluster.js";
 import type { Collection, CollectionName, Schema } from "../api/collections.js";
-import { AyesError } from "../api/errors.js";
 import type { Files, FileTraffic } from "../api/files.js";
 import type { Folders } from "../api/folders.js";
+import type { Doubts } from "../api/in-doubt.js";
 import type { JobHandler, JobWorker, ScheduleOptions, SendOptions, WorkOptions } from "../api/jobs.js";
 import type {
   DelOptions,
   Key,
   Operation,
+  OutcomeAnswer,
   PutOptions,
   Result,
   Storable,
@@ -36,9 +37,11 @@ import type {
   Transaction,
   TransactionFunction,
 } from "../api/transactions.js";
-import type { Watch, Watching, WatchOptions } from "../api/watches.js";
+import type { ChangesPage, ChangesQuery, Watch, WatchOptions } from "../api/watches.js";
+import { readUnlessAborted } from "../async/abort-signals.js";
 import { newId } from "../encoding/ids.js";
-import type { Parts } from "../engines/calls/table.js";
+import type { Capabilities, Engine } from "../engines/engine.js";
+import { fileTrafficOf, missingCapability } from "../engines/engine.js";
 import { Bursts } from "../jobs/sending.js";
 import { checkSchedule } from "../jobs/validation.js";
 import { Jobs } from "../jobs/workers.js";
@@ -49,6 +52,7 @@ import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transact
 import { checkWatcher } from "../validation/watches.js";
 import { clear } from "./clear.js";
 import { ClusterCollection } from "./collections.js";
+import { WriteOrder } from "./contention/write-order.js";
 import { ClusterFiles } from "./files/files.js";
 import { Answers } from "./idempotent-functions.js";
 import { requireOutside } from "./nesting.js";
@@ -61,7 +65,7 @@ const PUT_FIELDS = [...OPTION_FIELDS, "ttlMs"];
 const DEL_FIELDS = [...OPTION_FIELDS, "existed"];
 
 /** The read methods. `Cluster` documents their guarantees. */
-export abstract class ReadingVerbs {
+export abstract class ReadMethods {
   abstract snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot>;
 
   /** Reads one key. `value` is undefined if the key does not exist. */
@@ -102,30 +106,65 @@ export abstract class ReadingVerbs {
   }
 
   /** The first keys with a prefix. */
-  async listKeys(prefix: Key = "", limit?: number): Promise<Key[]> {
+  protected async listKeys(prefix: Key = "", limit?: number): Promise<Key[]> {
     return (await this.keys({ prefix, limit })).keys;
   }
 }
 
-/** Reads, writes, watches and transaction functions, the same for an embedded cluster and over a connection. */
-export abstract class Verbs extends ReadingVerbs {
-  /** How much longer a commit takes because its coordinator was told to wait between the phases. */
-  pausesMs = 0;
+export type StoreOptions = {
+  /** Whether writes without checks to one key commit in the order of their calls. Applications get this, and servers do not. */
+  ordersWrites?: boolean;
+};
+
+export class EngineStore extends ReadMethods implements Store {
+  readonly #engine: Engine;
+  readonly #writeOrder: WriteOrder | undefined;
   readonly #answers = new Answers();
   readonly #bursts = new Bursts(this);
-  readonly jobs = new Jobs(this);
-  abstract transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result>;
-  /** Commits for a transaction function, which waits for its turns itself. */
-  commit(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
-    return this.transact(operations, options);
+  readonly #jobs = new Jobs(this);
+  readonly doubt: Doubts;
+  readonly files: Files = new ClusterFiles(this);
+  readonly traffic: FileTraffic;
+  readonly folders: Folders;
+  readonly count: Capabilities["count"];
+  readonly maxLockedKeys: number | undefined;
+
+  constructor(engine: Engine, { ordersWrites = false }: StoreOptions = {}) {
+    super();
+    const { count, maxLockedKeys } = engine.capabilities;
+    this.#engine = engine;
+    this.#writeOrder = ordersWrites ? new WriteOrder(engine) : undefined;
+    this.doubt = engine.doubt;
+    this.traffic = fileTrafficOf(engine);
+    this.folders = missingCapability("attached folders", engine);
+    this.count = count && ((prefix, options) => readUnlessAborted(options, (how) => count(prefix, how)));
+    this.maxLockedKeys = maxLockedKeys;
   }
 
-  abstract readonly changes: Watching["changes"];
-  readonly files: Files = new ClusterFiles(this);
-  abstract readonly traffic: FileTraffic;
-  abstract readonly folders: Folders;
+  snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
+    return readUnlessAborted(options, (how) => this.#engine.snapshot(query, how));
+  }
 
-  abstract close(): Promise<void>;
+  protected override listKeys(prefix?: Key, limit?: number): Promise<Key[]> {
+    return this.#engine.capabilities.listKeys?.(prefix, limit) ?? super.listKeys(prefix, limit);
+  }
+
+  transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
+    if (this.#writeOrder) return this.#writeOrder.transact(operations, options);
+    return this.#engine.transact(operations, options);
+  }
+
+  changes(query?: ChangesQuery): Promise<ChangesPage> {
+    return readUnlessAborted(query, (rest) => this.#engine.changes(rest));
+  }
+
+  outcome(txn: string): Promise<OutcomeAnswer> {
+    return this.#engine.outcome(txn);
+  }
+
+  close(): Promise<void> {
+    return this.#jobs.close(() => this.#engine.close());
+  }
 
   /** `await using cluster = await open(...)` closes it, however its block is left. */
   [Symbol.asyncDispose](): Promise<void> {
@@ -181,7 +220,7 @@ export abstract class Verbs extends ReadingVerbs {
       t.put<New>(key, changed);
       return changed as New;
     };
-    return this.#answers.run((once, how) => runFunction(this, once, how, key), work, options);
+    return this.#answers.run((once, how) => runFunction(this.#engine, once, how, key), work, options);
   }
 
   async send<T>(queue: string, data: Storable<T>, options?: SendOptions): Promise<FunctionResult<string>> {
@@ -202,7 +241,7 @@ export abstract class Verbs extends ReadingVerbs {
   }
 
   work<T = Value>(queue: string, handler: JobHandler<T, Cluster["transaction"]>, options?: WorkOptions): JobWorker {
-    return this.jobs.work(queue, handler as JobHandler<unknown, Store["transaction"]>, options);
+    return this.#jobs.work(queue, handler as JobHandler<unknown, Store["transaction"]>, options);
   }
 
   collection<T, Input = T>(name: CollectionName, schema?: Schema<Input, T>): Collection<T, Input> {
@@ -210,46 +249,6 @@ export abstract class Verbs extends ReadingVerbs {
   }
 
   transaction<T>(work: TransactionFunction<T>, options?: FunctionOptions): Promise<FunctionResult<T>> {
-    return this.#answers.run((once, how) => runFunction(this, once, how), work, options);
+    return this.#answers.run((once, how) => runFunction(this.#engine, once, how), work, options);
   }
-}
-
-/** `Verbs` for `clusterOf`, which adds the calls that they are made of. */
-class AddedVerbs extends Verbs {
-  declare readonly snapshot: Cluster["snapshot"];
-  declare readonly transact: Cluster["transact"];
-  declare readonly changes: Cluster["changes"];
-  declare readonly traffic: Cluster["traffic"];
-  declare readonly folders: Cluster["folders"];
-  declare readonly close: Cluster["close"];
-}
-
-/** The members of a cluster that are not one question and one answer. */
-type Rest = Pick<Cluster, "close"> &
-  Pick<Cluster["tracing"], "observe" | "record"> &
-  Pick<Cluster["keeping"], "backup">;
-
-/** A cluster whose calls are answered elsewhere: over a connection, or by the cluster that it restricts. */
-export function clusterOf(parts: Parts, { close, observe, record, backup }: Rest): Cluster {
-  const { traffic, folders, doubt, decisions, turns, nodes } = parts;
-  const { keys: listKeys, ...cluster } = parts.cluster;
-  const tracing = { ...parts.tracing, observe, record };
-  const keeping = { ...parts.keeping, backup };
-  const share = () => {
-    throw new AyesError("invalid", "share() works only on a cluster that this process has opened with open()");
-  };
-  return Object.assign(new AddedVerbs(), cluster, {
-    listKeys,
-    traffic,
-    folders,
-    doubt,
-    decisions,
-    turns,
-    nodes,
-    tracing,
-    keeping,
-    ...keeping,
-    share,
-    close,
-  });
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
 import { open } from "../../runtime/client.js";
-import { connectLink } from "../../runtime/engines/remote/engine.js";
+import { connectLink } from "../../runtime/connect-link.js";
 import { dialPatiently } from "../../runtime/engines/transport/connection.js";
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
 import { fillUp, MIB, noDisk, smallDisk } from "../small-disk.js";

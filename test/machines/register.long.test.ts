@@ -4,7 +4,7 @@ import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
 import type { Status } from "../../runtime/api/operations.js";
 import { connect } from "../../runtime/client.js";
-import { connectLink } from "../../runtime/engines/remote/engine.js";
+import { connectLink } from "../../runtime/connect-link.js";
 import { startParticipant } from "../../runtime/server/replica-server.js";
 import { startAyes } from "../cli/ayes.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";

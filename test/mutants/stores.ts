@@ -35,6 +35,6 @@ export const STORES: readonly Mutant[] = [
   {
     name: "stores: a refusal by one is not told to the others",
     test: TRANSACTIONS,
-    patches: [{ file: COMMIT, find: 'await endAll(promised, "aborted")', put: "true" }],
+    patches: [{ file: COMMIT, find: "this.#prepared.length === 0 ||", put: 'decision.outcome === "aborted" ||' }],
   },
 ];

@@ -6,7 +6,7 @@ import type { BackupEntry } from "../../../runtime/engines/cluster/maintenance/b
 import { isStoreUrl } from "../../../runtime/engines/urls.js";
 import { keyIn } from "../../statements/parsing/arguments.js";
 import type { Command } from "../../terminal/command.js";
-import { type RegisterFlags, withCluster, withKeptStore } from "../../terminal/engine.js";
+import { type RegisterFlags, withCluster, withStore } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { configurable, upIn } from "../../terminal/option-sources.js";
 import { type RemoteFlags, remote, withRegister } from "../../terminal/options.js";
@@ -57,7 +57,7 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
         "--csv does not work with etcd or a database. Export without --csv, import the result into a cluster, and " +
           "export from there",
       );
-    return withKeptStore(source, (store) => writeAll(exportedFrom(store)));
+    return withStore(source, (_, { capabilities }) => writeAll(exportedFrom(capabilities.export)), true);
   }
   if (isFile(place)) return pour(createReadStream(place));
   return withCluster(source, (cluster) => pour(cluster.backup()), flags);

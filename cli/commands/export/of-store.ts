@@ -1,11 +1,11 @@
 /** Keys of etcd or a database as the lines that an export of a cluster has. */
 
-import type { PlainStore } from "../../../runtime/open-url.js";
+import type { Capabilities } from "../../../runtime/engines/engine.js";
 
 /** The format of `exporter.ts`, which loads the storage. */
 const FORMAT = 1;
 
-export async function* exportedFrom(store: Pick<PlainStore, "entries" | "scope">): AsyncGenerator<string> {
+export async function* exportedFrom(store: Required<Capabilities>["export"]): AsyncGenerator<string> {
   const takenAt = new Date().toISOString();
   yield line({ export: { format: FORMAT, cluster: await store.scope(), takenAt } });
   let keys = 0;

@@ -67,9 +67,9 @@ async function importLines(words: readonly string[], flags: ImportFlags): Promis
   if (file !== "-" && !isFile(file)) throw new Problem(`no such file: ${file}`);
   if (flags.types !== undefined && flags.key === undefined) throw new Problem("--types requires --key");
   if (!isStoreUrl(url)) return withCluster(url, (cluster) => imported(cluster, file, flags));
-  return withStore(url, async (store) => {
+  return withStore(url, async (store, { capabilities }) => {
     // Makes the tables, also for an empty input.
-    await store.scope();
+    await capabilities.export.scope();
     return imported(store, file, flags);
   });
 }

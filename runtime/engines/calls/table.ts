@@ -194,12 +194,12 @@ export function partsOf(cluster: Cluster): Omit<Parts, "backups"> {
 
 /** Parts whose calls are all answered by one function. */
 export function partsFrom(answer: (method: Method, args: unknown[]) => Promise<unknown>): Parts {
-  const parts: Record<string, Record<string, unknown>> = {};
+  const parts: Partial<Record<keyof Parts, object>> = {};
   for (const method of METHODS) {
     const { part = "cluster", name = method } = rowOf(method);
     parts[part] = { ...parts[part], [name]: (...args: unknown[]) => answer(method, args) };
   }
-  return parts as unknown as Parts;
+  return parts as Parts;
 }
 
 /** Grant of a caller, and whether its cluster allows faults. */

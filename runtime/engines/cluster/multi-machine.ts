@@ -5,7 +5,7 @@ import { REPLACE_RULES, type ReplaceOptions } from "../../api/cluster/nodes.js";
 import { AyesError } from "../../api/errors.js";
 import { warnOfOptions } from "../../validation/options.js";
 import { type Parts, partsFrom, rowOf } from "../calls/table.js";
-import { connectLink } from "../remote/engine.js";
+import { connectRemote } from "../remote/engine.js";
 import type { RepairService } from "./maintenance/repair-service.js";
 import type { Distance } from "./node/hosts/distance.js";
 import type { Supervisor } from "./supervision/supervisor.js";
@@ -40,9 +40,9 @@ export function distantParts(
   async function* backup(): AsyncGenerator<Uint8Array> {
     const [node, at] = Object.entries(machines).find(([name]) => supervisor.host(name) !== undefined) ?? [];
     if (node === undefined) throw new AyesError("unavailable", "no participant is up to take the backup from");
-    const participant = await connectLink(`${certificates ? "https" : "http"}://${at}`, certificates);
+    const participant = await connectRemote(`${certificates ? "https" : "http"}://${at}`, certificates);
     try {
-      yield* participant.keeping.backup();
+      yield* participant.admin.keeping.backup();
     } finally {
       await participant.close();
     }

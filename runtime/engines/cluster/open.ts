@@ -3,20 +3,20 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve as resolvePath } from "node:path";
-import type { Cluster } from "../../api/cluster/cluster.js";
 import type { OpenOptions } from "../../api/cluster/open-options.js";
 import { AyesError } from "../../api/errors.js";
 import { onExit } from "../../support/on-exit.js";
+import type { ClusterEngine } from "../engine.js";
 import { checkRegister, checkShapeOptions, makeFolder, readShape, withVersion } from "./data-folder/cluster-file.js";
 import { warnOf } from "./data-folder/folder-warnings.js";
 import { lockFolder, trustCopy } from "./data-folder/lock-file.js";
-import { EmbeddedCluster } from "./engine.js";
+import { EmbeddedEngine } from "./engine.js";
 import { checkParticipants, distanceOf, requireSafe } from "./machines/options.js";
 import { prepareRegister, registerPlace } from "./machines/register-setup.js";
 import { requireMounted, requireOneMoment } from "./maintenance/folder-checks.js";
 import { makeSocketFolder } from "./node/transport/socket.js";
 
-export async function openCluster(options: OpenOptions): Promise<Cluster> {
+export async function openCluster(options: OpenOptions): Promise<ClusterEngine> {
   if (options.detour !== undefined && !(options.chaos && options.hosts === "processes")) {
     throw new AyesError("invalid", 'the option `detour` requires `chaos: true` and `hosts: "processes"`');
   }
@@ -39,7 +39,7 @@ export async function openCluster(options: OpenOptions): Promise<Cluster> {
     requireSafe(shape.protocol, distance);
     const sockets = options.hosts === "processes" ? await makeSocketFolder(folder) : "";
     if (sockets) cleanUp.unshift(() => rmSync(sockets, { recursive: true, force: true }));
-    const cluster = new EmbeddedCluster({ folder, shape, sockets, distance, options, cleanUp });
+    const cluster = new EmbeddedEngine({ folder, shape, sockets, distance, options, cleanUp });
     await cluster.start();
     trustCopy(folder);
     return cluster;

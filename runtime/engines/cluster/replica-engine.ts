@@ -4,19 +4,18 @@ import { join } from "node:path";
 import type { Digest } from "../../../actors/data/file.js";
 import type { LogRecord } from "../../../actors/record.js";
 import type { TxnId } from "../../../actors/transaction.js";
-import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Shape } from "../../api/cluster/shape.js";
 import type { Life, TraceQuery } from "../../api/cluster/tracing.js";
 import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
 import type { OutcomeAnswer, Status } from "../../api/operations.js";
 import type { ReadOptions } from "../../api/reads.js";
-import { handled } from "../../async/handled-promises.js";
 import { Tally } from "../../diagnostics/transaction-counts.js";
 import { shownWhy } from "../../encoding/user-keys.js";
-import { clusterOf } from "../../transactions/store.js";
 import { checkId } from "../../validation/transactions.js";
-import { type Method, partsFrom } from "../calls/table.js";
+import type { SomeCalls } from "../calls/engine.js";
+import { partialEngine } from "../calls/engine.js";
+import type { ClusterEngine } from "../engine.js";
 import { DoubtService, NO_STORES } from "./decisions/in-doubt.js";
 import { FolderKeeper } from "./files/keeper.js";
 import { OpenFiles } from "./files/open-files.js";
@@ -31,13 +30,10 @@ import { FaultInjector } from "./supervision/fault-injector.js";
 import { statusOf } from "./supervision/status.js";
 import type { TraceBook } from "./tracing/trace-book.js";
 
-/** The calls that a participant answers by itself. */
-type Own = Partial<Record<Method, (...asked: never[]) => Promise<unknown>>>;
-
 export type About = { folder: string; lives: Life[]; traces: TraceBook; chaos: boolean; log: Log | undefined };
 
 /** The cluster for clients of a participant. */
-export function viewOf(post: Post, enrolment: Enrolment, about: About): Cluster {
+export function viewOf(post: Post, enrolment: Enrolment, about: About): ClusterEngine {
   return new View(post, enrolment, about).cluster;
 }
 
@@ -55,7 +51,7 @@ class View {
     this.#shape = { format: 1, cluster, coordinators, replicas, protocol: "2pc", membership: "all", complete: true };
   }
 
-  get cluster(): Cluster {
+  get cluster(): ClusterEngine {
     const { self } = this.#enrolment.spec;
     const { supervisor, reads, examiners } = this.#post;
     const { folder, traces, log } = this.#about;
@@ -72,7 +68,7 @@ class View {
         { next: `send the request to the coordinator, ${this.#shape.coordinators.join()}` },
       );
     };
-    const own: Own = {
+    const own: SomeCalls = {
       ...reads?.calls,
       ...this.#files,
       listDoubt: () => doubt.list(),
@@ -94,18 +90,11 @@ class View {
       log: (node: string, limit?: number) => inspection.log(node, limit),
       keys: (prefix?: string, limit?: number) => inspection.keys(prefix, limit),
     };
-    const parts = partsFrom((method, asked) => handled(Reflect.apply(own[method] ?? refuse, undefined, asked)));
-    const never = () => () => undefined;
-    return clusterOf(parts, {
-      observe: never,
-      record: never,
-      backup: () => keeping.backup(),
-      close: async () => undefined,
-    });
+    return partialEngine(own, refuse, { backup: () => keeping.backup(), close: async () => undefined });
   }
 
   /** Reads files whose bytes are here. */
-  get #files(): Own {
+  get #files(): SomeCalls {
     const { self } = this.#enrolment.spec;
     const { reads } = this.#post;
     if (!reads) return {};

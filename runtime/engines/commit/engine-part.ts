@@ -1,101 +1,128 @@
-/** The cluster's part of a transaction over stores: it decides for them, or promises to the one that does. */
+/** The part that a cluster or etcd has in a commit with participants: the keys, and an entry in its decision log. */
 
-import { AyesError, type Why } from "../../api/errors.js";
-import type { Operation, Result, TransactOptions } from "../../api/operations.js";
+import type { Why } from "../../api/errors.js";
+import { AyesError } from "../../api/errors.js";
+import type { Check, Operation, Result, TransactOptions } from "../../api/operations.js";
 import { within } from "../../async/deadline.js";
 import { ofFreshId } from "../../encoding/results.js";
-import { unconfirmed } from "../../participants/branch-errors.js";
-import type { StoreService } from "../../participants/coordinator.js";
-import type { DecidedAt, Send } from "../../participants/two-phase-commit.js";
+import type { Branches } from "../../participants/branches.js";
+import type { Coordinator } from "../../participants/coordinator.js";
+import type { Member } from "../../participants/member.js";
+import type { Ended, Voter } from "../../participants/two-phase-commit.js";
+import { compact } from "../../support/defined-properties.js";
+import type { Engine } from "../engine.js";
 
-export type PartOptions = {
-  service: StoreService;
-  txn: string;
+/** The keys and folders of a transaction function that has returned. */
+export type Keys = {
   operations: readonly Operation[];
-  options: Pick<TransactOptions, "checks" | "protocol">;
-  /** How long the transaction may still take. */
-  leftMs: () => number;
+  options: { checks: readonly Check[] } & Pick<TransactOptions, "protocol">;
+  /** The attached folders. They vote with the participants. */
+  folders: readonly Voter[];
+  /** The engine's `transact`, which adds the rows of the folders. */
+  send: Engine["transact"];
+  leftMs(): number;
+  /** Commits without an entry in the decision log. */
+  commitAlone(): Promise<Ended>;
+  /** Is called as soon as the keys have committed, before the participants do. */
+  onCommit(result: Result & { outcome: "committed" }): void;
 };
 
-const LATE: Why = { code: "unavailable", detail: "the cluster did not prepare the transaction before its deadline" };
-
+/** A cluster that has voted yes. `end` passes the decision on, and resolves with the result for the caller. */
+type PreparedCluster = { position: string; end(decision: Result): Promise<Result> };
+/** `forget` are earlier decisions that this transaction deletes on its way. */
 type Request = { options: TransactOptions; forget: readonly string[] };
 
-export class ClusterPart {
-  readonly #parts: PartOptions;
-  /** What the replicas were asked to vote on: the commit has to be the same. */
-  #foreseen: Request | undefined;
+const NOT_PREPARED: Why = {
+  code: "unavailable",
+  detail: "the cluster did not prepare the transaction before its deadline",
+};
 
-  constructor(parts: PartOptions) {
-    this.#parts = parts;
+export class EnginePart {
+  readonly #coordinator: Coordinator;
+  readonly #txn: string;
+  readonly #keys: Keys;
+  /** The request that the replicas vote on early. The commit must repeat it exactly. */
+  #early: Request | undefined;
+
+  constructor({ coordinator, txn }: Branches, keys: Keys) {
+    this.#coordinator = coordinator;
+    this.#txn = txn;
+    this.#keys = keys;
   }
 
-  /** Has the replicas vote while these stores promise. */
-  foresee(stores: readonly string[]): void {
-    const { service, operations } = this.#parts;
-    this.#foreseen = this.#requestFor(stores);
-    service.foresee(operations, this.#foreseen.options);
+  get isEmpty(): boolean {
+    const { operations, options, folders } = this.#keys;
+    return operations.length + options.checks.length + folders.length === 0;
   }
 
-  /**
-   * Commits it, and keeps the outcome for the stores that have promised. It is sent once: when the answer is lost, the decision
-   * is asked for.
-   */
-  async commit(stores: readonly string[], send: Send, at?: DecidedAt): Promise<Result> {
-    const { service, operations, leftMs } = this.#parts;
-    if (at && !service.canPromise) throw neitherPromises(at, service.known(at.store)?.remedy);
-    const { options, forget } = this.#foreseen ?? this.#requestFor(stores, at);
-    this.#foreseen = undefined;
+  /** PA10. Has the replicas vote while these participants prepare. */
+  prepareEarly(participants: readonly string[]): void {
+    this.#early = this.#requestFor(participants);
+    this.#coordinator.foresee(this.#keys.operations, this.#early.options);
+  }
+
+  /** Aborts an early vote that `decide` has not followed. */
+  withdraw(): void {
+    if (!this.#early) return;
+    this.#coordinator.withdraw(this.#txn);
+    this.#coordinator.giveBack(this.#early.forget);
+  }
+
+  /** Commits the keys with the decision for these participants. It is sent once: if the response is lost, the decision log is asked. */
+  async decide(prepared: readonly string[]): Promise<Result> {
+    const request = this.#early ?? this.#requestFor(prepared);
+    this.#early = undefined;
+    const sent = await this.#send(request);
+    return this.#noted(sent.outcome === "unknown" ? await this.#coordinator.judged(sent, this.#keys.leftMs()) : sent);
+  }
+
+  /** Prepares the keys. Only the deciding database can commit them, so any failure here is an abort. */
+  async prepare(prepared: readonly string[], database: Member): Promise<PreparedCluster | (Result & { why: Why })> {
+    const [coordinator, txn] = [this.#coordinator, this.#txn];
+    if (!coordinator.canPrepare) throw neitherCanPrepare(database);
+    const sent = this.#send(this.#requestFor(prepared, `${database.name}/${database.scope ?? ""}`));
+    const position = await Promise.race([coordinator.promised(txn), sent.then(() => undefined)]);
+    if (position !== undefined) return { position, end: (decision) => this.#end(decision, sent) };
+    coordinator.settle(txn, "aborted");
+    const result = await sent;
+    return { outcome: "aborted", txn, why: "why" in result ? result.why : NOT_PREPARED };
+  }
+
+  async #end(decision: Result, sent: Promise<Result>): Promise<Result> {
+    // Recovery finds an unknown outcome in the database, and tells the cluster.
+    if (decision.outcome !== "unknown") this.#coordinator.settle(this.#txn, decision.outcome);
+    if (decision.outcome !== "committed") return decision;
+    // The decision stands whatever the cluster answers. Its answer adds the position for watches.
+    const answer = await within(this.#keys.leftMs(), sent).catch(() => undefined);
+    return this.#noted(typeof answer === "object" && answer.outcome === "committed" ? answer : decision);
+  }
+
+  async #send({ options, forget }: Request): Promise<Result> {
+    const { operations, send, leftMs } = this.#keys;
     let result: Result | undefined;
     try {
-      const sent = send(operations, { ...options, deadlineMs: leftMs() }).then(ofFreshId);
-      result = await (at ? this.#commitAt(at, sent) : sent);
+      result = ofFreshId(await send(operations, { ...options, deadlineMs: leftMs() }));
+      return result;
     } finally {
-      if (result?.outcome !== "committed") service.giveBack(forget);
+      if (result?.outcome !== "committed") this.#coordinator.giveBack(forget);
     }
-    return result.outcome === "unknown" && !at ? service.judged(result, leftMs()) : result;
   }
 
-  /** Has a store commit once the replicas have promised, and tells them. Nobody else can commit it. */
-  async #commitAt({ commit, store }: DecidedAt, sent: Promise<Result>): Promise<Result> {
-    const { service, txn, leftMs } = this.#parts;
-    const position = await Promise.race([service.promised(txn), sent.then(() => undefined)]);
-    if (position === undefined) {
-      service.settle(txn, "aborted");
-      const result = await sent;
-      return result.outcome === "aborted"
-        ? result
-        : { outcome: "aborted", txn, why: "why" in result ? result.why : LATE };
-    }
-    const outcome = await commit(position).catch((error: unknown) => {
-      service.settle(txn, "aborted");
-      throw error;
-    });
-    // Recovery asks the store, and tells the cluster.
-    if (outcome === "unknown") return { outcome, txn, why: unconfirmed(service.labelOf(store)) };
-    service.settle(txn, outcome);
-    const told = await within(Math.max(1, leftMs()), sent);
-    return typeof told === "object" && told.outcome === outcome ? told : { outcome, txn };
+  #noted(result: Result): Result {
+    if (result.outcome === "committed") this.#keys.onCommit(result);
+    return result;
   }
 
-  /** Takes back what was foreseen, unless it was to commit. */
-  end(): void {
-    if (!this.#foreseen) return;
-    const { service, txn } = this.#parts;
-    service.withdraw(txn);
-    service.giveBack(this.#foreseen.forget);
-  }
-
-  #requestFor(stores: readonly string[], at?: DecidedAt): Request {
-    const { service, txn, options, leftMs } = this.#parts;
-    const forget = service.takeOver();
-    const decision = { stores, forget, ...(at && { decider: `${at.store}/${at.scope}` }) };
-    return { options: { ...options, id: txn, deadlineMs: leftMs(), retry: false, decision }, forget };
+  #requestFor(stores: readonly string[], decider?: string): Request {
+    const { options, leftMs } = this.#keys;
+    const forget = this.#coordinator.takeOver();
+    const decision = { stores, forget, ...compact({ decider }) };
+    return { options: { ...options, id: this.#txn, deadlineMs: leftMs(), retry: false, decision }, forget };
   }
 }
 
-function neitherPromises({ store }: DecidedAt, remedy: string | undefined): AyesError {
-  const label = `database ${JSON.stringify(store)}`;
+function neitherCanPrepare({ name, remedy }: Member): AyesError {
+  const label = `database ${JSON.stringify(name)}`;
   const detail = `${label} cannot prepare transactions, so it cannot commit together with keys or files that are kept in etcd, or in a cluster that uses an external decision log (register), three-phase commit or an older release`;
   const separately = `use ${label} only in transactions without keys and files`;
   return new AyesError("invalid", detail, { next: remedy ? `${separately}, or ${remedy}` : separately });

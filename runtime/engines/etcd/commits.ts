@@ -3,7 +3,6 @@
  * effect once, since it writes the entry of its outcome.
  */
 
-import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Outcome, Stored } from "../../../actors/transaction.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
@@ -13,6 +12,7 @@ import type { Outages } from "../../diagnostics/outages.js";
 import { shownWhy } from "../../encoding/user-keys.js";
 import { committedText, decisionIn } from "../../participants/database/decision-rows.js";
 import type { CheckedTransaction } from "../../validation/transactions.js";
+import { etcdRecord, idReused, RETENTION_MS } from "../idempotency.js";
 import type { Answer, EtcdClient } from "./client/client.js";
 import type { Action, Condition, EtcdEntry } from "./client/messages.js";
 import { Forgetting } from "./decision-cleanup.js";
@@ -26,9 +26,7 @@ import { type Moments, unchangedAt } from "./reads.js";
 import { type History, type Moment, newMark, textOf } from "./restore-detection.js";
 import type { Known } from "./version-cache.js";
 
-/** How long an outcome is remembered under an id that a program has chosen, at least. */
-const REMEMBERED_S = 24 * 60 * 60;
-/** The same for marks of deleted keys, and under other ids: for longer than any deadline, also when this program sleeps. */
+/** How long marks of deleted keys are kept, and outcomes without an idempotency key: for longer than any deadline, also when this program sleeps. */
 const KEPT_S = 60 * 60;
 const PAUSE_MS = 20;
 /** The least time for the question what has become of a transaction. */
@@ -90,7 +88,7 @@ export class EtcdCommits {
     this.#kept = new LastingLease(parts.etcd, KEPT_S);
     this.#steps = new Steps(parts.etcd, this.#kept);
     this.#forgetting = new Forgetting(parts.judge, parts.outages?.loop("old decisions could not be deleted from etcd"));
-    this.#remembered = new LastingLease(parts.etcd, REMEMBERED_S);
+    this.#remembered = new LastingLease(parts.etcd, RETENTION_MS / 1000);
   }
 
   async run(checked: CheckedTransaction): Promise<Result> {
@@ -129,7 +127,7 @@ export class EtcdCommits {
   }
 
   async #run(checked: CheckedTransaction, named: { txn: string }, leases: Named["leases"]): Promise<Result> {
-    const digest = digestOf(checked.operations.map(withShortBytes));
+    const digest = etcdRecord.encode(checked.operations);
     const until = performance.now() + checked.deadlineMs;
     const { life } = this.#parts;
     const begunAt = Date.now();
@@ -302,27 +300,13 @@ function isForgotten({ begunAt, doubt }: Ending): boolean {
   return doubt.isLost && Date.now() - begunAt > KEPT_S * 1000;
 }
 
-function digestOf(operations: unknown): string {
-  return createHash("sha256").update(JSON.stringify(operations)).digest("base64url").slice(0, 16);
-}
-
-/** Bytes as a text: as JSON they take a third of a second for a megabyte. */
-function withShortBytes(operation: Named["operations"][number]): unknown {
-  const { value } = operation as { value?: unknown };
-  return value instanceof Uint8Array ? { ...operation, value: Buffer.from(value).toString("base64") } : operation;
-}
-
 /** Why etcd has not committed. Undefined: a condition does not hold. */
-function refusalIn({ txn, digest, operations }: Named, { found }: Answer, isOurs: boolean): Tried {
+function refusalIn({ txn, operations }: Named, { found }: Answer, isOurs: boolean): Tried {
   const [said, beginner] = found.map(({ entries }) => entries[0]);
   if (!said) return beginner ? undefined : { why: ASLEEP };
   const committed = committedIn(txn, said);
   if (!committed) return { why: isOurs ? RULED_OUT : REPEATED };
   const [, , earlier] = said.value.split(" ");
-  // The first release took bytes as JSON.
-  if (earlier === digest || earlier === digestOf(operations)) return committed;
-  throw new AyesError(
-    "id-reused",
-    `the id ${JSON.stringify(txn)} was already used for a different transaction, which committed`,
-  );
+  if (etcdRecord.matches(earlier, operations)) return committed;
+  throw idReused(txn);
 }

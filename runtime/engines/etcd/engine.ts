@@ -2,25 +2,22 @@
 
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { AyesError } from "../../api/errors.js";
-import type { FileTraffic } from "../../api/files.js";
-import type { Folders } from "../../api/folders.js";
 import type { Doubts } from "../../api/in-doubt.js";
-import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
+import type { Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { Outages } from "../../diagnostics/outages.js";
 import { readOf } from "../../encoding/results.js";
-import { StoreService } from "../../participants/coordinator.js";
+import { Coordinator } from "../../participants/coordinator.js";
 import { requireStores } from "../../participants/member.js";
-import { forgetRemovedStores } from "../../participants/removed-participants.js";
-import { withAnswer } from "../../transactions/idempotent-functions.js";
-import { Verbs } from "../../transactions/store.js";
+import { doubtsOf } from "../../participants/removed-participants.js";
 import { checkSnapshot, snapshotOf } from "../../validation/reads.js";
 import { checkReadOptions } from "../../validation/requests.js";
 import { checkId, checkTransaction } from "../../validation/transactions.js";
 import { checkChanges } from "../../validation/watches.js";
-import { doubtsOf, refusing } from "../sql/engine.js";
-import type { CopiedEntry } from "../sql/export.js";
+import type { Capabilities, Engine } from "../engine.js";
+import { checkWithoutProtocol } from "../engine.js";
+import { withFunctionRecord } from "../idempotency.js";
 import { EtcdChanges } from "./change-feed.js";
 import { EtcdClient } from "./client/client.js";
 import { EtcdCommits, type Parts } from "./commits.js";
@@ -34,9 +31,8 @@ import { Known } from "./version-cache.js";
 
 /** What reads name as their replica. */
 const REPLICA = "etcd";
-const NO_FILES = "files are not available with etcd";
 
-export async function connectEtcd(url: string, options: Omit<ConnectOptions, "aborts">): Promise<EtcdStore> {
+export async function openEtcdEngine(url: string, options: Omit<ConnectOptions, "aborts">): Promise<EtcdEngine> {
   const { ca, cert, key, stores, log, ...others } = options;
   const [unknown] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
   if (unknown !== undefined) {
@@ -57,38 +53,39 @@ export async function connectEtcd(url: string, options: Omit<ConnectOptions, "ab
     const judge = new EtcdJudge(etcd, life);
     const parts = { etcd, life, judge, known, moments: new Moments(etcd, known, history), history, scope, outages };
     const newTxn = () => life.newTxn();
-    const service = stores && new StoreService({ stores, scope, judge, isAlone: false, log, newTxn });
-    const store = new EtcdStore(parts, service);
+    const service = stores && new Coordinator({ stores, scope, judge, isAlone: false, log, newTxn });
+    const engine = new EtcdEngine(parts, service);
     await service?.open().catch(async (error: unknown) => {
-      await store.close();
+      await engine.close();
       throw error;
     });
-    return store;
+    return engine;
   } catch (error) {
     etcd.close();
     throw error;
   }
 }
 
-export class EtcdStore extends Verbs {
-  readonly traffic: FileTraffic = refusing(NO_FILES);
-  readonly folders: Folders = refusing(NO_FILES);
-  readonly stores: StoreService | undefined;
+export class EtcdEngine implements Engine {
+  readonly name = "etcd";
+  readonly capabilities: Capabilities & Required<Pick<Capabilities, "export">>;
   readonly doubt: Doubts;
   readonly #parts: Parts;
   readonly #commits: EtcdCommits;
   readonly #changes: EtcdChanges;
   #isClosed = false;
 
-  constructor(parts: Parts, stores: StoreService | undefined) {
-    super();
+  constructor(parts: Parts, participants: Coordinator | undefined) {
     this.#parts = parts;
     this.#commits = new EtcdCommits(parts);
     this.#changes = new EtcdChanges(parts);
-    this.stores = stores;
-    this.doubt = {
-      ...doubtsOf(stores, parts.judge),
-      forget: (...asked) => forgetRemovedStores(asked, stores, parts.judge),
+    this.doubt = doubtsOf(participants, parts.judge);
+    this.capabilities = {
+      participants,
+      export: { scope: async () => parts.scope, entries: () => entriesOf(parts.etcd) },
+      requireFit(operations, checks) {
+        if (operations.length + checks.length > 0) requireFit(checkTransaction(operations, { checks }));
+      },
     };
   }
 
@@ -108,40 +105,23 @@ export class EtcdStore extends Verbs {
 
   async transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
     this.#requireOpen();
-    const checked = checkTransaction(operations, options);
-    if (checked.protocol !== undefined)
-      throw new AyesError("invalid", "the protocol option applies only to clusters, not to etcd");
-    return this.#commits.run(checked);
+    return this.#commits.run(checkWithoutProtocol(this, operations, options));
   }
 
-  requireFit(operations: readonly Operation[], checks: readonly Check[]): void {
-    if (operations.length + checks.length > 0) requireFit(checkTransaction(operations, { checks }));
-  }
-
-  readonly changes = async (query?: ChangesQuery): Promise<ChangesPage> => {
+  async changes(query?: ChangesQuery): Promise<ChangesPage> {
     this.#requireOpen();
     return this.#changes.next(checkChanges(query));
-  };
+  }
 
   async outcome(txn: string): Promise<OutcomeAnswer> {
     this.#requireOpen();
-    return withAnswer(await this.#commits.outcome(checkId(txn)), (key) => this.get(key));
-  }
-
-  /** The id of all that is under this prefix. */
-  async scope(): Promise<string> {
-    return this.#parts.scope;
-  }
-
-  /** All keys as they were at one moment. */
-  entries(): AsyncIterable<CopiedEntry> {
-    return entriesOf(this.#parts.etcd);
+    return withFunctionRecord(await this.#commits.outcome(checkId(txn)), this);
   }
 
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    await this.stores?.close();
+    await this.capabilities.participants?.close();
     this.#changes.close();
     if (await this.#parts.life.end()) await this.#commits.close();
     this.#parts.etcd.close();

@@ -10,10 +10,11 @@ import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { newId } from "../../encoding/ids.js";
 import { underFreshId } from "../../encoding/results.js";
-import { clusterOf } from "../../transactions/store.js";
 import { isFileOperation, SOMETHING_STAGED } from "../../validation/file-operations.js";
 import { checkTransaction } from "../../validation/transactions.js";
+import { DelegatingEngine } from "../calls/engine.js";
 import { type Method, type Parts, partsFrom, rowOf } from "../calls/table.js";
+import type { ClusterEngine } from "../engine.js";
 import { Retries } from "../retries.js";
 import { readAnswer, writeArguments } from "./arguments.js";
 import { LinkCalls } from "./connection.js";
@@ -26,13 +27,30 @@ const OPENING_MS = 15_000;
  * Connects to a running cluster. Rejects with `no-cluster` when none answers, `other-version` when it is not ours,
  * `unauthenticated` when it wants another token, and `unavailable` when it does not open in time.
  */
-export async function connectLink(url: string, options: ConnectOptions = {}, openingMs = OPENING_MS): Promise<Cluster> {
+export async function connectRemote(
+  url: string,
+  options: ConnectOptions = {},
+  openingMs = OPENING_MS,
+): Promise<RemoteEngine> {
   const parsed = parseUrl(url, options);
   const link = await dialPatiently(parsed, options, openingMs);
-  return Object.assign(linked(new LinkCalls(parsed, options, link)), { pausesMs: 2 * link.delayMs });
+  return new RemoteEngine(new LinkCalls(parsed, options, link), 2 * link.delayMs);
 }
 
-function linked(calls: LinkCalls): Cluster {
+export class RemoteEngine extends DelegatingEngine implements ClusterEngine {
+  constructor(calls: LinkCalls, commitDelayMs: number) {
+    const parts = partsOver(calls);
+    const streams = {
+      backup: () => piecesOf(parts.backups),
+      observe: () => onlyEmbedded("observe", "GET /v1/live"),
+      record: () => onlyEmbedded("record", "POST /v1/recording"),
+      close: async () => calls.close(),
+    };
+    super(parts, streams, commitDelayMs);
+  }
+}
+
+function partsOver(calls: LinkCalls): Parts {
   const parts = partsFrom((method, args) => ask(calls, method, args));
   const { status, changes } = parts.cluster;
   const retries = new Retries(async (node) => {
@@ -54,23 +72,12 @@ function linked(calls: LinkCalls): Cluster {
       await ask(calls, "foresee", [crossing, how]);
     },
   };
-  return clusterOf(
-    { ...parts, cluster, decisions },
-    {
-      backup: () => piecesOf(parts.backups),
-      observe: () => {
-        const detail = "`tracing.observe()` is available only in the process that opened the cluster";
-        const next = "over HTTP, use GET /v1/live";
-        throw new AyesError("invalid", detail, { next });
-      },
-      record: () => {
-        const detail = "`tracing.record()` is available only in the process that opened the cluster";
-        const next = "over HTTP, use POST /v1/recording";
-        throw new AyesError("invalid", detail, { next });
-      },
-      close: async () => calls.close(),
-    },
-  );
+  return { ...parts, cluster, decisions };
+}
+
+function onlyEmbedded(method: string, route: string): never {
+  const detail = `\`tracing.${method}()\` is available only in the process that opened the cluster`;
+  throw new AyesError("invalid", detail, { next: `over HTTP, use ${route}` });
 }
 
 async function ask(calls: LinkCalls, method: Method, args: readonly unknown[]): Promise<unknown> {

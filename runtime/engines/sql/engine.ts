@@ -1,147 +1,115 @@
-/** A group of databases whose transactions commit together without a cluster: one of them decides, and one keeps the keys. */
+/** The SQL engine behind `join()`. There is no cluster: one of the databases decides, and one holds the keys. */
 
 import { AyesError } from "../../api/errors.js";
-import type { FileTraffic } from "../../api/files.js";
-import type { Folders } from "../../api/folders.js";
 import type { Doubts } from "../../api/in-doubt.js";
-import type { GroupOptions } from "../../api/join-options.js";
-import type { Check, Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
-import type { Judge, Stores } from "../../api/participants.js";
+import type { Log } from "../../api/log.js";
+import type { Key, Operation, OutcomeAnswer, Result, TransactOptions } from "../../api/operations.js";
+import type { Stores } from "../../api/participants.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../api/reads.js";
 import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { readOf } from "../../encoding/results.js";
-import { StoreService } from "../../participants/coordinator.js";
-import type { KeyBranch } from "../../participants/database/adapter.js";
+import type { Branches } from "../../participants/branches.js";
+import { Coordinator } from "../../participants/coordinator.js";
+import type { Member } from "../../participants/member.js";
 import { requireStores } from "../../participants/member.js";
-import { withStoreDoubts } from "../../participants/recovery/in-doubt-list.js";
-import { forgetRemovedStores } from "../../participants/removed-participants.js";
-import type { KeyCommit } from "../../participants/two-phase-commit.js";
-import { withAnswer } from "../../transactions/idempotent-functions.js";
-import { Verbs } from "../../transactions/store.js";
+import { doubtsOf } from "../../participants/removed-participants.js";
 import { checkScan, checkSnapshot, snapshotOf } from "../../validation/reads.js";
 import { checkReadOptions } from "../../validation/requests.js";
-import { checkId, checkTransaction } from "../../validation/transactions.js";
+import { checkId } from "../../validation/transactions.js";
 import { checkChanges } from "../../validation/watches.js";
-import type { CopiedEntry } from "./export.js";
-import { GroupKeys } from "./keys.js";
+import type { Capabilities, Engine } from "../engine.js";
+import { checkWithoutProtocol } from "../engine.js";
+import { withFunctionRecord } from "../idempotency.js";
+import { KeyHomes } from "./key-database.js";
+import { SqlKeys } from "./keys.js";
 import { placeOf } from "./positions.js";
 import { LOCKS_MOST } from "./writes.js";
 
-/** Opens a group. Rejects with `invalid` when no store can decide, or one cannot take part. */
-export async function joinStores(
-  stores: Stores,
-  options: Omit<GroupOptions, "aborts">,
-  isLazy = false,
-): Promise<Group> {
+export type SqlOptions = {
+  log?: Log | undefined;
+  /** Whether nothing is created in a database before the first write, for commands that only read. */
+  isLazy?: boolean;
+  /** Is called last when the engine closes, for pools that were opened for it. */
+  onClose?: () => unknown;
+};
+
+/** Rejects with `invalid` if no database can decide, or if one cannot take part. */
+export async function openSqlEngine(stores: Stores, { log, isLazy = false, onClose }: SqlOptions): Promise<SqlEngine> {
   requireStores(stores);
-  const service = new StoreService({ stores, isAlone: false, log: options.log, isLazy });
-  await service.open();
-  return new Group(service);
+  const migration = (member: Member): Promise<string | undefined> => homes.migrationFor(member);
+  const coordinator = new Coordinator({ stores, isAlone: false, log, isLazy, migration });
+  const homes = new KeyHomes(coordinator, isLazy);
+  await coordinator.open(() => homes.look());
+  return new SqlEngine(coordinator, homes, onClose);
 }
 
-export class Group extends Verbs {
-  readonly traffic: FileTraffic = refusing("files are not available with join()");
-  readonly folders: Folders = refusing("attached folders are not available with join()");
-  readonly keysBesideOthers = LOCKS_MOST;
-  readonly stores: StoreService;
+export class SqlEngine implements Engine {
+  readonly name = "join()";
+  readonly capabilities: Capabilities & Required<Pick<Capabilities, "export">>;
   readonly doubt: Doubts;
-  readonly #keys: GroupKeys;
+  readonly #keys: SqlKeys;
+  readonly #onClose: SqlOptions["onClose"];
   #isClosed = false;
 
-  constructor(stores: StoreService) {
-    super();
-    this.stores = stores;
-    this.#keys = new GroupKeys(stores);
-    this.doubt = { ...doubtsOf(stores, stores), forget: (...asked) => forgetRemovedStores(asked, stores) };
+  constructor(participants: Coordinator, homes: KeyHomes, onClose: SqlOptions["onClose"]) {
+    const keys = new SqlKeys(participants, homes);
+    this.#keys = keys;
+    this.#onClose = onClose;
+    this.doubt = doubtsOf(participants);
+    this.capabilities = {
+      participants,
+      export: keys,
+      maxLockedKeys: LOCKS_MOST,
+      commitInBranch: (...args) => keys.commitWith(...args),
+      count: (...args) => this.#count(...args),
+      // Opening does not wait for a slow database, so the tables may not have been found yet.
+      hasTables: async () => (homes.found ?? (await homes.findExisting())) !== undefined,
+    };
   }
 
-  async snapshot(query: SnapshotQuery, options?: ReadOptions, branch?: KeyBranch): Promise<Snapshot> {
+  async snapshot(query: SnapshotQuery, options?: ReadOptions, branches?: Branches): Promise<Snapshot> {
     this.#requireOpen();
     const asked = checkSnapshot(query);
     const { read, deadlineMs } = checkReadOptions(options);
-    const { store, scope, moment, flaw, ...seen } = await this.#keys.read(
-      { ...asked, checks: asked.held },
-      deadlineMs,
-      branch,
-    );
+    const question = { ...asked, checks: asked.held };
+    const { store, scope, moment, flaw, ...seen } = await this.#keys.read(question, deadlineMs, branches);
     const answer = { waited: false, position: moment.number };
     const found = readOf(flaw ? { ...answer, changed: flaw } : { ...answer, ...seen }, store);
     return snapshotOf(asked, found, { read, cluster: placeOf(scope, moment) });
   }
 
-  async count(prefix: Key = "", options?: ReadOptions): Promise<number> {
-    this.#requireOpen();
-    const { range } = checkScan({ prefix });
-    return this.#keys.count(range, checkReadOptions(options).deadlineMs);
-  }
-
   async transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
     this.#requireOpen();
-    const checked = checkTransaction(operations, options);
-    if (checked.protocol !== undefined)
-      throw new AyesError("invalid", "the protocol option applies only to clusters, not to join()");
-    return this.#keys.transact(checked);
+    return this.#keys.transact(checkWithoutProtocol(this, operations, options));
   }
 
-  /** The keys of a transaction function, which commit with the rows of its stores. */
-  keysOf(operations: readonly Operation[], checks: readonly Check[], txn: string): KeyCommit | Promise<KeyCommit> {
-    return this.#keys.commitOf({ txn, ...checkTransaction(operations, { checks }) });
-  }
-
-  readonly changes = async (query?: ChangesQuery): Promise<ChangesPage> => {
+  async changes(query?: ChangesQuery): Promise<ChangesPage> {
     this.#requireOpen();
     return this.#keys.changes(checkChanges(query));
-  };
+  }
 
   async outcome(txn: string): Promise<OutcomeAnswer> {
     this.#requireOpen();
-    return withAnswer(await this.#keys.outcome(checkId(txn)), (key) => this.get(key));
-  }
-
-  scope(): Promise<string> {
-    return this.#keys.scope();
-  }
-
-  entries(): AsyncIterable<CopiedEntry> {
-    return this.#keys.entries();
+    return withFunctionRecord(await this.#keys.outcome(checkId(txn)), this);
   }
 
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    await this.#keys.close();
-    await this.stores.close();
+    try {
+      await this.#keys.close();
+      await this.capabilities.participants?.close();
+    } finally {
+      await this.#onClose?.();
+    }
+  }
+
+  async #count(prefix: Key = "", options?: ReadOptions): Promise<number> {
+    this.#requireOpen();
+    return this.#keys.count(checkScan({ prefix }).range, checkReadOptions(options).deadlineMs);
   }
 
   #requireOpen(): void {
     if (this.#isClosed) throw new AyesError("closed");
   }
-}
-
-/** What stores have promised, where no nodes are. */
-export function doubtsOf(
-  service: StoreService | undefined,
-  judge: Pick<Judge, "decisions">,
-): Pick<Doubts, "list" | "resolve"> {
-  return {
-    list: async () => withStoreDoubts([], (await service?.lookForAll()) ?? [], await (service ?? judge).decisions()),
-    resolve: async (...order) => {
-      const resolved = await service?.resolveLost(...order);
-      if (resolved) return resolved;
-      throw new AyesError(
-        "not-found",
-        `there is no prepared transaction ${order[0]} whose deciding database is lost. Ayes resolves all other in-doubt transactions automatically`,
-      );
-    },
-  };
-}
-
-/** Parts that are there for programs without types alone: each call says why it does nothing. */
-export function refusing<Part extends object>(says: string): Part {
-  const refuse = () => {
-    throw new AyesError("invalid", `${says}. They require a cluster, which \`open\` or \`ayes up\` creates`);
-  };
-  return new Proxy({} as Part, {
-    get: (_, name) => (typeof name === "string" && name !== "then" ? refuse : undefined),
-  });
 }

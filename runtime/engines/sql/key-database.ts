@@ -3,6 +3,7 @@
 import { AyesError } from "../../api/errors.js";
 import { within } from "../../async/deadline.js";
 import { ADAPTERS } from "../../participants/built-in-adapters.js";
+import type { Coordinator } from "../../participants/coordinator.js";
 import { type KeyTables, tablesOf } from "../../participants/database/adapter.js";
 import { namedError, unavailable } from "../../participants/error-labels.js";
 import type { Member } from "../../participants/member.js";
@@ -14,25 +15,18 @@ const START_MS = 2000;
 type Able = { member: Member; tables: KeyTables };
 export type KeyHome = Able & { order: CommitOrder };
 
-type Options = {
-  members: readonly Member[];
-  /** The database that decides when no other one has to. */
-  decider(): Member | undefined;
-  /** Whether nothing is added to existing tables. */
-  isLazy: boolean;
-  /** Receives the failure of background work, or undefined after a success. */
-  report(store: string, error: unknown): void;
-};
-
 export class KeyHomes {
-  readonly #options: Options;
+  readonly #coordinator: Coordinator;
+  /** Whether nothing is added to existing tables. */
+  readonly #isLazy: boolean;
   #found: KeyHome | undefined;
   /** Why the last search has found nothing. */
   #failure: unknown;
   #finding: Promise<KeyHome> | undefined;
 
-  constructor(options: Options) {
-    this.#options = options;
+  constructor(coordinator: Coordinator, isLazy: boolean) {
+    this.#coordinator = coordinator;
+    this.#isLazy = isLazy;
   }
 
   /** The store that keeps the keys, once they are ready. */
@@ -73,7 +67,7 @@ export class KeyHomes {
   }
 
   async #find(): Promise<KeyHome> {
-    const decider = this.#options.decider();
+    const decider = this.#coordinator.home;
     const able = this.#able;
     const keeping = (await this.#having()) ?? able.find(({ member }) => member === decider) ?? able[0];
     if (!keeping) {
@@ -83,13 +77,14 @@ export class KeyHomes {
     }
     const { member, tables } = keeping;
     await member.makeScope();
-    const report = (error: unknown) => this.#options.report(member.name, error);
+    const report = (error: unknown) => this.#coordinator.noteTask(member.name, "checking the change feed", error);
     const place = await tables.make().catch((error: unknown) => {
       throw namedError(member.label, error);
     });
     const order = new CommitOrder(tables, place, report);
-    if (!this.#options.isLazy) await Promise.all([tables.optimize?.(), within(START_MS, order.start().catch(report))]);
+    if (!this.#isLazy) await Promise.all([tables.optimize?.(), within(START_MS, order.start().catch(report))]);
     this.#found = { member, tables, order };
+    this.#coordinator.keyHolder = member;
     return this.#found;
   }
 
@@ -99,7 +94,7 @@ export class KeyHomes {
   }
 
   get #able(): Able[] {
-    return this.#options.members.flatMap((member) => {
+    return this.#coordinator.members.flatMap((member) => {
       const tables = tablesOf(member.decider);
       return tables ? [{ member, tables }] : [];
     });

@@ -1,28 +1,31 @@
-/** The keys of a group of databases: reads, commits and changes in the one that keeps them. */
+/** The keys of the SQL engine: reads, commits and changes in the database that holds them. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { fingerprint } from "../../../actors/data/hash.js";
 import type { Key, KeyRange } from "../../../actors/transaction.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
-import type { OutcomeAnswer, Result } from "../../api/operations.js";
+import type { Check, Operation, OutcomeAnswer, Result } from "../../api/operations.js";
 import type { ChangesPage } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
-import { hiddenKey } from "../../encoding/hidden-keys.js";
+import type { KeysInBranch } from "../../participants/branches.js";
 import { Branches } from "../../participants/branches.js";
-import type { StoreService } from "../../participants/coordinator.js";
-import type { KeyBranch } from "../../participants/database/adapter.js";
+import type { Coordinator } from "../../participants/coordinator.js";
+import { keyBranchOf } from "../../participants/database/adapter.js";
 import { CHANGES_TABLE } from "../../participants/database/key-tables.js";
 import { namedError } from "../../participants/error-labels.js";
+import type { WriteKeysIn } from "../../participants/last-resource.js";
 import { isReadOnly, isStandby } from "../../participants/read-only.js";
-import type { DecidingCluster, KeyCommit } from "../../participants/two-phase-commit.js";
+import { compact } from "../../support/defined-properties.js";
 import type { CheckedTransaction } from "../../validation/transactions.js";
+import { checkTransaction } from "../../validation/transactions.js";
 import type { CheckedChanges } from "../../validation/watches.js";
+import { commitDecidedByDatabase } from "../commit/database-decides.js";
+import { idReused, RETENTION_MS, sqlRecord } from "../idempotency.js";
 import { retryBackoffMs } from "../retries.js";
 import { KeyChanges } from "./change-feed.js";
 import { KeyMaintenance } from "./expiry.js";
 import { type CopiedEntry, entriesIn } from "./export.js";
-import type { KeyHome } from "./key-database.js";
+import type { KeyHome, KeyHomes } from "./key-database.js";
 import { type Moment, markOf, textOf } from "./positions.js";
 import { type Found, KeyReader, type Question } from "./reads.js";
 import { type KeyPart, KeyWriter, requireKeys } from "./writes.js";
@@ -32,14 +35,15 @@ const PAUSE_MS = 20;
 const STANDBY_MS = 100;
 const EXPIRE_MS = 5000;
 const COPY_MS = 24 * 60 * 60 * 1000;
-/** How long an id of a program's own is known. */
-const REMEMBERED_MS = 24 * 60 * 60 * 1000;
 
 type Home = KeyHome & { reader: KeyReader; writer: KeyWriter; changes: KeyChanges; maintenance: KeyMaintenance };
+/** `committed` must be called after the commit. It returns the position of the change, if that is known. */
+type KeyCommit = KeysInBranch & { committed(): string | undefined };
 type Seen = Found & { moment: Moment; scope: string; store: string };
 
-export class GroupKeys {
-  readonly #service: StoreService;
+export class SqlKeys {
+  readonly #service: Coordinator;
+  readonly #homes: KeyHomes;
   /** Found when keys are first used: a group of databases alone needs no tables for them. */
   #home: Promise<Home> | undefined;
   /** The same once it is there: most commits need not wait for anything then. */
@@ -49,12 +53,14 @@ export class GroupKeys {
   /** Attempts of this program whose end nobody could tell yet, by the same ids. */
   readonly #unknown = new Map<string, string[]>();
 
-  constructor(service: StoreService) {
+  constructor(service: Coordinator, homes: KeyHomes) {
     this.#service = service;
+    this.#homes = homes;
   }
 
   /** Outside of a transaction, a read is retried while the database is unavailable. */
-  async read(question: Question, withinMs: number, branch?: KeyBranch): Promise<Seen> {
+  async read(question: Question, withinMs: number, branches?: Branches): Promise<Seen> {
+    const branch = branches?.isOpen ? branches.keyBranchIn(this.#homes.ready.member.name) : undefined;
     const read = async ({ reader, member }: Home) => {
       const ask = branch && ((texts: readonly string[]) => branch.ask(texts));
       return { ...(await reader.read(question, ask)), scope: member.scope ?? "", store: member.name };
@@ -112,12 +118,11 @@ export class GroupKeys {
       const own = this.#service.newTxn();
       const txn = id ?? own;
       named.txn = txn;
-      const keys = await this.commitOf({ txn, ...checked, ...once });
+      const keys = await this.#keysOf({ txn, ...checked, ...once });
       const result = await this.#commit(own, keys, () => until - performance.now(), txn);
       if (result.outcome === "committed") return { ...result, txn };
       if (result.outcome === "aborted" && result.why.code === "repeated") return { outcome: "committed", txn };
-      if (result.outcome === "aborted" && result.why.code === "id-reused")
-        throw new AyesError("id-reused", result.why.detail);
+      if (result.outcome === "aborted" && result.why.code === "id-reused") throw idReused(txn);
       const backoffMs = backoffAfter(result);
       if (performance.now() + backoffMs + PAUSE_MS >= until) return { ...result, txn };
       await sleep(backoffMs);
@@ -129,8 +134,24 @@ export class GroupKeys {
     return this.#unknown.get(txn)?.includes(txn) === true && (await this.outcome(txn)).outcome === "committed";
   }
 
-  /** The keys of a transaction, for its branches. */
-  commitOf(part: KeyPart): KeyCommit | Promise<KeyCommit> {
+  /** Commits the keys of a transaction function together with the rows of its branches. */
+  async commitWith(branches: Branches, operations: readonly Operation[], checks: readonly Check[]): Promise<Result> {
+    const { txn } = branches;
+    if (operations.length + checks.length === 0) return await commitDecidedByDatabase(branches);
+    try {
+      // The branches hold connections that a search for the tables may need, so the function is retried instead of waiting here.
+      void this.#homes.ready;
+    } catch (error) {
+      const { kind, why } = asAyesError(error);
+      if (kind === "request") throw error;
+      return { outcome: "aborted", txn, why };
+    }
+    const found = this.#keysOf({ txn, ...checkTransaction(operations, { checks }) });
+    const keys = "then" in found ? await found : found;
+    return withPosition(await commitDecidedByDatabase(branches, keys), keys);
+  }
+
+  #keysOf(part: KeyPart): KeyCommit | Promise<KeyCommit> {
     requireKeys(part.operations);
     return this.#found ? commitIn(this.#found, part) : this.#during(async (home) => commitIn(home, part));
   }
@@ -146,7 +167,7 @@ export class GroupKeys {
   }
 
   async #outcome(txn: string, { tables, member, reader }: Home): Promise<OutcomeAnswer> {
-    const { moment: _, values } = await reader.read({ keys: [noteOf(txn)], ranges: [], checks: [] });
+    const { moment: _, values } = await reader.read({ keys: [sqlRecord.keyOf(txn)], ranges: [], checks: [] });
     const said = tables.dialect.text(txn);
     const table = (await tables.make()) + CHANGES_TABLE;
     const query = tables.dialect.onPrimary(`select 1 as one from ${table} where txn = ${said} limit 1`);
@@ -172,7 +193,7 @@ export class GroupKeys {
     const options = { deadlineMs: COPY_MS, isolation: "repeatable read" } as const;
     const branch = await member.asDecider.begin(this.#service.newTxn(), options);
     try {
-      yield* entriesIn(tables, branch as unknown as KeyBranch);
+      yield* entriesIn(tables, keyBranchOf(branch));
     } finally {
       await branch.end();
     }
@@ -189,7 +210,7 @@ export class GroupKeys {
     const branches = new Branches(this.#service, txn, leftMs);
     this.#running.add(id);
     try {
-      const result = (await branches.commit(NO_CLUSTER, [], keys)) as Result;
+      const result = withPosition(await commitDecidedByDatabase(branches, keys), keys);
       if (result.outcome === "unknown") this.#unknown.set(id, [...(this.#unknown.get(id) ?? []), txn]);
       return result;
     } finally {
@@ -201,9 +222,9 @@ export class GroupKeys {
   async #expire(home: Omit<Home, "maintenance">, keys: readonly Key[]): Promise<void> {
     const txn = this.#service.newTxn();
     const until = performance.now() + EXPIRE_MS;
-    const enter: KeyCommit["enter"] = (branch) => home.writer.expire(branch, txn, keys);
+    const write: WriteKeysIn = (branch) => home.writer.expire(branch, txn, keys);
     const committed = () => void home.changes.news.note();
-    const expiring = { store: home.member.name, enter, committed };
+    const expiring = { store: home.member.name, write, committed };
     const result = await this.#commit(txn, expiring, () => until - performance.now());
     // The maintenance reports it, and backs off.
     if (result.outcome === "aborted") throw new AyesError(result.why.code, result.why.detail);
@@ -218,7 +239,7 @@ export class GroupKeys {
   }
 
   async #find(): Promise<Home> {
-    const found = await this.#service.keys.find();
+    const found = await this.#homes.find();
     const { tables, member, order } = found;
     const { name } = member;
     const reportOf = (task: string) => (error: unknown) => this.#service.noteTask(name, task, error);
@@ -243,7 +264,7 @@ export class GroupKeys {
 
   /** Runs work of our own in the database. Rejects with what is due to others as an error of ours. */
   async #during<Answer>(work: (home: Home) => Promise<Answer>): Promise<Answer> {
-    const { member } = await this.#service.keys.find();
+    const { member } = await this.#homes.find();
     try {
       return await work(await this.#open());
     } catch (error) {
@@ -265,7 +286,7 @@ function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart)
   let numbered: number | undefined;
   return {
     store: member.name,
-    enter: (branch) =>
+    write: (branch) =>
       writer.enter(branch, part, (number) => {
         numbered = number;
       }),
@@ -279,18 +300,12 @@ function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart)
   };
 }
 
-const NO_CLUSTER: DecidingCluster = {
-  async decide() {
-    throw new AyesError("invalid", "none of the databases passed to join() can hold the decision log");
-  },
-};
-
-/** The key that notes the transaction under an id of the program's own. */
-function noteOf(id: string): Key {
-  return hiddenKey(["id", id]);
+function withPosition(result: Result, keys: KeyCommit): Result {
+  return result.outcome === "committed" ? { ...result, ...compact({ position: keys.committed() }) } : result;
 }
 
-function onceOf(id: string, { operations, checks }: Pick<CheckedTransaction, "operations" | "checks">) {
-  const once = { key: noteOf(id), value: JSON.stringify(fingerprint(operations, checks)) };
-  return { once, operations: [...operations, { op: "put", ...once, ttlMs: REMEMBERED_MS } as const] };
+/** Adds the idempotency record to a transaction. */
+function onceOf(id: string, checked: Pick<CheckedTransaction, "operations" | "checks">) {
+  const once = { key: sqlRecord.keyOf(id), value: sqlRecord.encode(checked) };
+  return { once, operations: [...checked.operations, { op: "put", ...once, ttlMs: RETENTION_MS } as const] };
 }

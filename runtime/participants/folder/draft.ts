@@ -3,7 +3,6 @@
 import { AyesError, type Why } from "../../api/errors.js";
 import type { FileSource } from "../../api/files.js";
 import type { FolderFileStat, TransactionFolder } from "../../api/folders.js";
-import { handleAll } from "../../async/handled-promises.js";
 import { checkPathPrefix, noFile } from "../../validation/file-paths.js";
 import type { AttachedFolder } from "./attached-folder.js";
 import { type Layout, onDisk } from "./layout.js";
@@ -146,5 +145,3 @@ export class FolderDraft implements TransactionFolder {
       );
   }
 }
-
-handleAll(FolderDraft.prototype);

@@ -7,6 +7,7 @@ import type { ClientOperation } from "../../../actors/transaction.js";
 import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Operation } from "../../api/operations.js";
 import { Tally } from "../../diagnostics/transaction-counts.js";
+import { DelegatingEngine } from "../../engines/calls/engine.js";
 import {
   type Call,
   type Parts,
@@ -16,8 +17,8 @@ import {
   type Rights,
   type ScopedCall,
 } from "../../engines/calls/table.js";
+import { ClusterStore } from "../../transactions/cluster-store.js";
 import { isStaged } from "../../transactions/files/files.js";
-import { clusterOf } from "../../transactions/store.js";
 import { isFileOperation, SOMETHING_STAGED } from "../../validation/file-operations.js";
 import { checkTransaction } from "../../validation/transactions.js";
 import { requireCall } from "./rights.js";
@@ -47,12 +48,13 @@ export function restricted(cluster: Cluster, rights: Rights): Cluster {
       return work(...asked);
     };
   };
-  return clusterOf(parts, {
+  const engine = new DelegatingEngine(parts, {
     backup: ifAllowed("openBackup", () => cluster.backup()),
     observe: ifAllowed("observe", (hear) => cluster.tracing.observe(hear)),
     record: ifAllowed("record", (hear) => cluster.tracing.record(hear)),
     close: async () => undefined,
   });
+  return new ClusterStore(engine);
 }
 
 /** Calls that work with prefixes: one that the table of calls marks as `scoped` does not compile unless it is here. */

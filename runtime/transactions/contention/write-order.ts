@@ -3,39 +3,52 @@
  * one wins; only additions go together. A key that others hold is waited for in line, as transaction functions do.
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
-import type { Turns } from "../../api/cluster/turns.js";
 import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";
 import type { Key, Operation, Result, TransactOptions } from "../../api/operations.js";
 import { unlessAborted } from "../../async/abort-signals.js";
+import { within } from "../../async/deadline.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
+import type { Engine } from "../../engines/engine.js";
 import { subjectOf, TurnTaking } from "./turn-taking.js";
-
-type Transact = (operations: readonly Operation[], options?: TransactOptions) => Promise<Result>;
-type Writing = { transact: Transact; readonly turns?: Turns };
 
 /** The writes of a key that have not ended: all of them, and the last one that is no addition. */
 type Latest = { all: Promise<unknown>; alone: Promise<unknown> | undefined };
 
-/** Has the plain writes of a program that is handed this cluster wait for each other. Over HTTP and at the prompt they do not. */
-export function withPlainWrites<Of extends object>(cluster: Of): Of {
-  const { turns } = cluster as Writing;
-  const commit: Transact = (cluster as Writing).transact.bind(cluster);
-  // In a store without nodes additions to one key disturb each other (`addition-line.ts`).
-  const joinsAdditions = turns !== undefined;
-  const latest = new Map<string, Latest>();
+export class WriteOrder {
+  readonly #engine: Engine;
+  readonly #latest = new Map<string, Latest>();
 
-  async function write(operations: Operation[], options: TransactOptions = {}, earlier: Promise<unknown>[]) {
+  constructor(engine: Engine) {
+    this.#engine = engine;
+  }
+
+  transact(given: readonly Operation[], options?: TransactOptions): Promise<Result> {
+    const { operations, keys = [] } = isPlain(options) ? plannedOf(given) : {};
+    if (!operations) return this.#engine.transact(given, options);
+    // Only an engine with queues for keys commits concurrent additions together. In the others they conflict.
+    const joins = this.#engine.capabilities.turns !== undefined && operations.every(({ op }) => op === "add");
+    const earlier = keys.map((key) => this.#latest.get(key));
+    const awaited = earlier.flatMap((before) => (joins ? before?.alone : before?.all) ?? []);
+    const ending = this.#write(operations, options ?? {}, awaited);
+    for (const [place, key] of keys.entries()) {
+      const now = joins ? joined(earlier[place], ending) : { all: ending, alone: ending };
+      this.#latest.set(key, now);
+      const forget = () => this.#latest.get(key) === now && this.#latest.delete(key);
+      now.all.then(forget, forget);
+    }
+    return ending;
+  }
+
+  async #write(operations: Operation[], options: TransactOptions, earlier: Promise<unknown>[]): Promise<Result> {
     const until = performance.now() + (options.deadlineMs ?? DEFAULT_DEADLINE_MS);
     const leftMs = () => until - performance.now();
-    // One that hangs does not take all of the time.
-    const patience = () => sleep(leftMs() / 2, undefined, { ref: false });
     const waitFor = (work: Promise<unknown>) => unlessAborted(options.signal, work, () => undefined);
-    if (earlier.length > 0) await waitFor(Promise.race([Promise.allSettled(earlier), patience()]));
-    const taking = new TurnTaking(turns);
-    const send = () => commit(operations, { ...options, deadlineMs: Math.max(1, Math.ceil(leftMs())) });
+    // An earlier write that hangs may use only half of the time.
+    if (earlier.length > 0) await waitFor(within(leftMs() / 2, Promise.allSettled(earlier), { ref: false }));
+    const taking = new TurnTaking(this.#engine.capabilities.turns);
+    const send = () => this.#engine.transact(operations, { ...options, deadlineMs: Math.max(1, Math.ceil(leftMs())) });
     try {
-      // It is under way when the call returns, also if the cluster is closed at once.
+      // Without a wait, the write is sent before the call returns, so that it commits even if the store is closed at once.
       const entering = taking.enter(operations, [], leftMs() / 2);
       if (entering instanceof Promise) await waitFor(entering);
       return await taking.send(send, [], leftMs);
@@ -43,26 +56,6 @@ export function withPlainWrites<Of extends object>(cluster: Of): Of {
       taking.leave();
     }
   }
-
-  const transact: Transact = (given, options) => {
-    const { operations, keys = [] } = isPlain(options) ? plannedOf(given) : {};
-    if (!operations) return commit(given, options);
-    const joins = joinsAdditions && operations.every(({ op }) => op === "add");
-    const earlier = keys.map((key) => latest.get(key));
-    const ending = write(
-      operations,
-      options,
-      earlier.flatMap((before) => (joins ? before?.alone : before?.all) ?? []),
-    );
-    for (const [place, key] of keys.entries()) {
-      const now = joins ? joined(earlier[place], ending) : { all: ending, alone: ending };
-      latest.set(key, now);
-      const forget = () => latest.get(key) === now && latest.delete(key);
-      now.all.then(forget, forget);
-    }
-    return ending;
-  };
-  return Object.assign(cluster, { transact, commit });
 }
 
 function joined(before: Latest | undefined, addition: Promise<unknown>): Latest {

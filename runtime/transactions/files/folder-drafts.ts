@@ -2,7 +2,8 @@
 
 import { AyesError, type Why } from "../../api/errors.js";
 import type { TransactionFolder } from "../../api/folders.js";
-import type { About, FolderPart, FolderService } from "../../engines/cluster/folders/folder-service.js";
+import type { About, FolderService } from "../../engines/cluster/folders/folder-service.js";
+import type { FolderPart } from "../../engines/commit/folders-only.js";
 import { FolderDraft } from "../../participants/folder/draft.js";
 import { FolderStagings } from "../../participants/folder/staging.js";
 

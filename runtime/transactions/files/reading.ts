@@ -2,7 +2,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import type { ByteRange, FileReading, FileTraffic, OpenFile } from "../../api/files.js";
-import { handleAll, handled } from "../../async/handled-promises.js";
+import { facadeOf, handled } from "../../async/handled-promises.js";
 import { CHUNK_BYTES } from "../../encoding/file-contents.js";
 import { describe } from "../../support/json-shape.js";
 import { requireFields, requireObject } from "../../validation/transactions.js";
@@ -65,7 +65,24 @@ class OpenReading implements FileReading {
     this.#id = id;
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
+  [Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
+    return facadeOf(this.#pieces());
+  }
+
+  bytes(): Promise<Uint8Array> {
+    return handled(this.#bytes());
+  }
+
+  text(): Promise<string> {
+    return handled(this.#bytes().then((bytes) => Buffer.from(bytes).toString("utf8")));
+  }
+
+  close(): Promise<void> {
+    this.#begun = true;
+    return handled(this.#traffic.closeFile(this.#id));
+  }
+
+  async *#pieces(): AsyncGenerator<Uint8Array> {
     if (this.#begun)
       throw new AyesError(
         "invalid",
@@ -107,25 +124,14 @@ class OpenReading implements FileReading {
     return piece;
   }
 
-  async bytes(): Promise<Uint8Array> {
+  async #bytes(): Promise<Uint8Array> {
     const { start, end } = this.range;
     const all = new Uint8Array(end - start);
     let filled = 0;
-    for await (const piece of this) {
+    for await (const piece of this.#pieces()) {
       all.set(piece, filled);
       filled += piece.length;
     }
     return all;
   }
-
-  async text(): Promise<string> {
-    return Buffer.from(await this.bytes()).toString("utf8");
-  }
-
-  async close(): Promise<void> {
-    this.#begun = true;
-    await this.#traffic.closeFile(this.#id);
-  }
 }
-
-handleAll(OpenReading.prototype);

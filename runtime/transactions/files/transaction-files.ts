@@ -16,7 +16,6 @@ import {
   type WriteFileOptions,
 } from "../../api/files.js";
 import type { ReadResult, ScanPage, ScanQuery } from "../../api/reads.js";
-import { handleAll } from "../../async/handled-promises.js";
 import { describedBy, sha256 } from "../../encoding/file-contents.js";
 import { type Sent, send } from "../../encoding/file-sources.js";
 import { noFile } from "../../validation/file-paths.js";
@@ -187,8 +186,6 @@ export class AttemptFiles implements TransactionFiles {
     return statIn(path, await this.#rows.row(rowKey(path).key));
   }
 }
-
-handleAll(AttemptFiles.prototype);
 
 /** Undefined for a file that is gone. */
 function ifGone(error: unknown): undefined {

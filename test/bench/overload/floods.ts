@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { until } from "../../../cli/prove/torture/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
-import { connectLink } from "../../../runtime/engines/remote/engine.js";
+import { connectLink } from "../../../runtime/connect-link.js";
 import { MAIN } from "../../cli/ayes.js";
 import type { Row } from "../applications.js";
 import { median } from "../median.js";

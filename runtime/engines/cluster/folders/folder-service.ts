@@ -18,10 +18,11 @@ import type { RowGround } from "../../../participants/folder/row.js";
 import { FolderStagings } from "../../../participants/folder/staging.js";
 import { requireEmptied } from "../../../participants/folder/vote.js";
 import type { KnownPromises } from "../../../participants/recovery/in-doubt-list.js";
-import { commitTogether, type Send, type Voter } from "../../../participants/two-phase-commit.js";
 import { describe } from "../../../support/json-shape.js";
 import { checkName } from "../../../validation/names.js";
 import { type CheckedTransaction, checkOptions } from "../../../validation/transactions.js";
+import type { FolderPart } from "../../commit/folders-only.js";
+import { commitWithFolders } from "../../commit/folders-only.js";
 import { checkPlace, type Registered, readFolders, writeFolders } from "./registry.js";
 
 export type FolderServiceOptions = RowGround & {
@@ -31,9 +32,6 @@ export type FolderServiceOptions = RowGround & {
   freshId(protocol: ProtocolName | undefined): string;
   check(operations: readonly Operation[], options: TransactOptions | undefined): CheckedTransaction;
 };
-
-/** What folders add to a commit: their votes, and a way to commit the other part that also decides for them. */
-export type FolderPart = { txn: string; voters: readonly Voter[]; send: Send };
 
 /** The id of a transaction, if it has one already, or else its protocol. */
 export type About = { txn?: string | undefined; protocol?: ProtocolName | undefined };
@@ -144,8 +142,8 @@ export class FolderService implements Folders {
         draft.seen.set(path, after);
         draft.writes.set(path, before === null ? null : await stagings.takeFile(folder.layout, kept, before));
       }
-      const { txn, voters, send } = await this.partOf([draft]);
-      return (await commitTogether(txn, voters, () => send([]))).result;
+      const part = await this.partOf([draft]);
+      return await commitWithFolders(part, () => part.send([]));
     } finally {
       await this.release(stagings);
     }
@@ -159,7 +157,6 @@ export class FolderService implements Folders {
     const id = txn ?? this.#options.freshId(protocol);
     for (const draft of drafts) if (draft.undoes === undefined) await requireEmptied(draft);
     const voters = drafts.map((draft) => ({
-      store: draft.folder.name,
       label: `folder ${JSON.stringify(draft.folder.name)}`,
       branch: new FolderBranch(draft, id),
     }));
@@ -173,7 +170,7 @@ export class FolderService implements Folders {
   }
 
   /** A transaction that is sent again has the same id, so only the first time it is certain to be new. */
-  #sender(txn: string, drafts: readonly FolderDraft[]): Send {
+  #sender(txn: string, drafts: readonly FolderDraft[]): FolderPart["send"] {
     const terms = drafts.map((draft) => draft.folder.termsOf(draft));
     const rows = terms.flatMap(({ operation }) => operation ?? []);
     let isFresh = true;

@@ -5,8 +5,7 @@ import { diagramOf } from "../../../../cli/diagram/diagram.js";
 import { textOf } from "../../../../cli/diagram/text.js";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { AyesError, connect, open, type ThrowingCluster } from "../../../../runtime/client.js";
-import { withStores } from "../../../../runtime/engines/with-participants.js";
-import { restricted } from "../../../../runtime/server/access/restricted.js";
+import { addToken } from "../../../../runtime/server/access/token-desk.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { sample } from "../../../sample.js";
 import { Deadlock, PlainStore } from "../../participants/memory-participant.js";
@@ -278,9 +277,11 @@ t.test("a join that nobody awaits", async (t) => {
 t.test("a token for some keys cannot coordinate stores", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1 });
   t.teardown(() => cluster.close());
-  const grant = { role: "client", prefixes: ["orders/"] } as const;
-  const stores = { orders: new PlainStore() };
-  const joining = withStores(restricted(cluster, { grant, chaos: false }), { stores, isAlone: false, log: undefined });
+  const grant = { name: "orders", role: "client", prefixes: ["orders/"] } as const;
+  const { secret: token } = await addToken((await cluster.status()).data, grant);
+  const serving = await serve(cluster, { port: 0, chaos: false });
+  t.teardown(() => serving.close());
+  const joining = connect(serving.url, { token, stores: { orders: new PlainStore() } });
   await t.rejects(joining, { code: "forbidden" });
 });
 

@@ -5,7 +5,7 @@ import { until } from "../../../../cli/prove/torture/polling.js";
 import { doubtsText } from "../../../../cli/statements/families/doubt.js";
 import type { View } from "../../../../cli/terminal/view.js";
 import type { LogEntry } from "../../../../runtime/client.js";
-import { connectEtcd } from "../../../../runtime/engines/etcd/engine.js";
+import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";
 import { decisionOf } from "../../../../runtime/engines/etcd/key-layout.js";
 import { committedText } from "../../../../runtime/participants/database/decision-rows.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
@@ -15,7 +15,7 @@ const OLD = "01JDXK7C9P3Q0000000000000A";
 
 t.test("the wait for a removed database can be ended", { skip: NO_ETCD }, async (t) => {
   const server = await EtcdServer.start();
-  const shop = await connectEtcd(server.url(), {});
+  const shop = await openEtcdEngine(server.url(), {});
   const etcd = server.client();
   t.teardown(async () => {
     etcd.close();
@@ -36,7 +36,7 @@ t.test("the wait for a removed database can be ended", { skip: NO_ETCD }, async 
 t.test("a lease that cannot be renewed is logged", { skip: NO_ETCD }, async (t) => {
   const server = await EtcdServer.start();
   const entries: LogEntry[] = [];
-  const shop = await connectEtcd(server.url(), { log: (entry) => void entries.push(entry) });
+  const shop = await openEtcdEngine(server.url(), { log: (entry) => void entries.push(entry) });
   t.teardown(() => shop.close());
   await server.stop();
   await until("the outage is logged", () => entries.length > 0);

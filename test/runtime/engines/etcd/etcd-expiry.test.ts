@@ -4,12 +4,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { connect, type EtcdUrl } from "../../../../runtime/client.js";
-import { connectEtcd } from "../../../../runtime/engines/etcd/engine.js";
+import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";
+import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 
 t.test("what has expired", { skip: NO_ETCD }, async (t) => {
   const server = await EtcdServer.start();
-  const [shop, other] = [await connectEtcd(server.url(), {}), await connect(server.url() as EtcdUrl)];
+  const engine = await openEtcdEngine(server.url(), {});
+  const [shop, other] = [new EngineStore(engine), await connect(server.url() as EtcdUrl)];
   const raw = server.client();
   t.teardown(async () => {
     await Promise.all([shop.close(), other.close(), raw.close()]);
@@ -49,7 +51,7 @@ t.test("what has expired", { skip: NO_ETCD }, async (t) => {
     }
   }
   const copied = [];
-  for await (const { key } of shop.entries()) copied.push(key);
+  for await (const { key } of engine.capabilities.export.entries()) copied.push(key);
   t.same(copied, ["s/last"]);
   t.match(await shop.transact([put("x", {})], { checks: [{ key: "s/1", is: "absent" }] }), { outcome: "committed" });
   t.match(await other.transact([{ op: "add", key: "s/2", delta: 5 }]), { outcome: "committed" });

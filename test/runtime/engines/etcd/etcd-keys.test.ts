@@ -7,7 +7,8 @@ import { Importer, type Target } from "../../../../cli/commands/import/importer.
 import { objectsIn } from "../../../../cli/commands/import/objects.js";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { type Cluster, connect, type EtcdUrl, open, type Store, type Transaction } from "../../../../runtime/client.js";
-import { connectEtcd } from "../../../../runtime/engines/etcd/engine.js";
+import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";
+import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { runAyes } from "../../../cli/ayes.js";
 import { EtcdProxy, type EtcdRequest } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
@@ -92,7 +93,8 @@ t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {
 
   t.test("data moves there and back", async (t) => {
     await using cluster = await open({ temporary: true, replicas: 1 });
-    const target = await connectEtcd(server.url("moved"), {});
+    const engine = await openEtcdEngine(server.url("moved"), {});
+    const target = new EngineStore(engine);
     t.teardown(() => target.close());
     const operations = Array.from(
       { length: 150 },
@@ -110,7 +112,7 @@ t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {
       ...operations.map(({ key }) => ({ op: "del", key }) as const),
       { op: "del", key: "bytes" },
     ]);
-    t.match(await move(exportedFrom(target), cluster), { keys: 151 });
+    t.match(await move(exportedFrom(engine.capabilities.export), cluster), { keys: 151 });
     t.same(await lastIn(cluster), 149);
     t.same((await cluster.get("bytes")).value, new Uint8Array(Buffer.from("b")));
   });

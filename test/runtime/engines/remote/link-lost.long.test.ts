@@ -6,7 +6,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import t from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { open } from "../../../../runtime/client.js";
-import { connectLink } from "../../../../runtime/engines/remote/engine.js";
+import { connectLink } from "../../../../runtime/connect-link.js";
 import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame } from "../../../../runtime/engines/transport/frames.js";
 import { serve } from "../../../../runtime/server/http/server.js";

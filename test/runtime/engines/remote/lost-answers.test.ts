@@ -2,30 +2,35 @@
 
 import t from "tap";
 import type { Result } from "../../../../runtime/api/operations.js";
-import { open } from "../../../../runtime/client.js";
+import { facadeOf } from "../../../../runtime/async/handled-promises.js";
+import { openCluster } from "../../../../runtime/engines/cluster/open.js";
+import type { Engine } from "../../../../runtime/engines/engine.js";
 import { serve } from "../../../../runtime/server/http/server.js";
-import { type Ground, runFunction } from "../../../../runtime/transactions/retry-loop.js";
+import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
+import { runFunction } from "../../../../runtime/transactions/retry-loop.js";
 import { hasNoticed, linkedThroughProxy, passing } from "./link-session.js";
 
-const cluster = await open({ temporary: true, replicas: 2 });
+const embedded = await openCluster({ temporary: true, replicas: 2 });
+const cluster = new ClusterStore(embedded);
 t.teardown(() => cluster.close());
 
 /** A real cluster of which so many answers to a commit do not arrive. */
-function losing(count: number): { ground: Ground; ids: string[] } {
+function losing(count: number): { engine: Engine; ids: string[] } {
   const ids: string[] = [];
-  const commit: Ground["commit"] = async (operations, options): Promise<Result> => {
+  const transact: Engine["transact"] = async (operations, options): Promise<Result> => {
     // The cluster is heard, and not the caller.
     const result = { ...(await cluster.transact(operations, options)) };
     ids.push(result.txn);
     return ids.length > count ? result : { outcome: "unknown", txn: ids[0] ?? "", why: { code: "gateway-lost" } };
   };
-  const { traffic } = cluster;
-  return { ground: { traffic, snapshot: (query, options) => cluster.snapshot(query, options), commit }, ids };
+  const { name, capabilities, doubt } = embedded;
+  const { snapshot, changes, outcome, close } = facadeOf(embedded);
+  return { engine: { name, capabilities, doubt, snapshot, transact, changes, outcome, close }, ids };
 }
 
 t.test("a commit of which nothing was heard is asked for under its id", async (t) => {
-  const { ground, ids } = losing(3);
-  const result = await runFunction(ground, (t) => t.add("counter", 1));
+  const { engine, ids } = losing(3);
+  const result = await runFunction(engine, (t) => t.add("counter", 1));
   t.match(result, { outcome: "committed", attempts: 1 });
   t.equal(ids.length, 4, "the answer was lost three times");
   t.equal(new Set(ids).size, 1, "each time it was the same transaction");
@@ -36,9 +41,9 @@ t.test(
   "an abort of which nothing was heard is heard of in the end, and only then is there another attempt",
   async (t) => {
     await cluster.put("read", 1);
-    const { ground, ids } = losing(2);
+    const { engine, ids } = losing(2);
     let runs = 0;
-    const result = await runFunction(ground, async (t) => {
+    const result = await runFunction(engine, async (t) => {
       runs += 1;
       await t.get("read");
       if (runs === 1) await cluster.put("read", 2);

@@ -6,7 +6,8 @@ import t, { type Test } from "tap";
 import { type Cluster, connect, open, type Result } from "../../../../runtime/client.js";
 import { openCluster } from "../../../../runtime/engines/cluster/open.js";
 import { serve } from "../../../../runtime/server/http/server.js";
-import { withPlainWrites } from "../../../../runtime/transactions/contention/write-order.js";
+import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
+import { WriteOrder } from "../../../../runtime/transactions/contention/write-order.js";
 
 /** Long enough for all that wait for each other, also on a busy machine. */
 const PATIENT = { deadlineMs: 120_000 };
@@ -71,7 +72,7 @@ t.test("the first arrival wins where a program asks for one try, and for all but
   };
   t.ok(await lost((index) => cluster.put("a", index, { retry: false })));
   t.ok(await lost((index) => cluster.put("a", index, { id: `mine-${index}` })));
-  const engine = await openCluster({ temporary: true });
+  const engine = new ClusterStore(await openCluster({ temporary: true }));
   t.teardown(() => engine.close());
   t.ok(await lost((index) => engine.put("a", index)));
 });
@@ -96,7 +97,7 @@ t.test("a key that is never idle keeps no results", async (t) => {
     results.push(new WeakRef(result));
     return result;
   };
-  const program = withPlainWrites({ turns: {}, transact: commit as Cluster["transact"] });
+  const program = new WriteOrder({ capabilities: { turns: {} }, transact: commit } as never);
   const add = () => program.transact([{ op: "add", key: "sum", delta: 1 }]);
   let latest = add();
   for (let count = 0; count < 20; count += 1) {

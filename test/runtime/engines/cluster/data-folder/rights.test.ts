@@ -9,7 +9,7 @@ import { join, relative } from "node:path";
 import t from "tap";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { open } from "../../../../../runtime/client.js";
-import { connectLink } from "../../../../../runtime/engines/remote/engine.js";
+import { connectLink } from "../../../../../runtime/connect-link.js";
 import { MAIN } from "../../../../cli/ayes.js";
 
 const place = mkdtempSync(join(tmpdir(), "ayes-rights-"));

@@ -12,7 +12,7 @@ import { viewOf } from "../../../../../cli/terminal/view.js";
 import type { CrashPlan } from "../../../../../runtime/api/cluster/crash-points.js";
 import type { Doubt } from "../../../../../runtime/api/in-doubt.js";
 import { open } from "../../../../../runtime/client.js";
-import { connectLink } from "../../../../../runtime/engines/remote/engine.js";
+import { connectLink } from "../../../../../runtime/connect-link.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
 
 const MEANT = { "content-type": "application/json", "x-ayes": "doubt" };

@@ -3,8 +3,8 @@
 import t from "tap";
 import type { Result } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
+import { connectLink } from "../../../../../runtime/connect-link.js";
 import { spanOf, Tally } from "../../../../../runtime/diagnostics/transaction-counts.js";
-import { connectLink } from "../../../../../runtime/engines/remote/engine.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
 import { CHAOS } from "../../../server/http/http-session.js";
 

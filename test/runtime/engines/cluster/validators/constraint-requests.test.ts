@@ -2,7 +2,7 @@
 
 import t from "tap";
 import type { ConstraintRules } from "../../../../../runtime/api/cluster/constraints.js";
-import { connectLink } from "../../../../../runtime/engines/remote/engine.js";
+import { connectLink } from "../../../../../runtime/connect-link.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
 import { COMMITTED, opened, violated } from "./constrained.js";
 

@@ -1,0 +1,59 @@
+/** A cluster engine that passes each call on: over a connection, to a cluster that it restricts, or to a single replica. */
+
+import type { Cluster } from "../../api/cluster/cluster.js";
+import { AyesError } from "../../api/errors.js";
+import type { Doubts } from "../../api/in-doubt.js";
+import { handled } from "../../async/handled-promises.js";
+import type { ClusterAdmin, ClusterEngine, Engine } from "../engine.js";
+import { type Method, type Parts, partsFrom } from "./table.js";
+
+/** The calls that are not one request with one response. */
+type Streams = Pick<Cluster, "close" | "backup"> & Pick<Cluster["tracing"], "observe" | "record">;
+
+export class DelegatingEngine implements ClusterEngine {
+  readonly name: string = "a cluster";
+  readonly capabilities: ClusterEngine["capabilities"];
+  readonly doubt: Doubts;
+  readonly admin: ClusterAdmin;
+  readonly snapshot: Engine["snapshot"];
+  readonly transact: Engine["transact"];
+  readonly changes: Engine["changes"];
+  readonly outcome: Engine["outcome"];
+  readonly close: Engine["close"];
+
+  constructor(parts: Parts, { close, backup, observe, record }: Streams, commitDelayMs = 0) {
+    const { snapshot, transact, changes, outcome, count, keys: listKeys, ...others } = parts.cluster;
+    const { constraints, constrain, unconstrain, ...admin } = others;
+    const { traffic: files, turns, folders, decisions, nodes } = parts;
+    const constraining = { constraints, constrain, unconstrain };
+    const [tracing, keeping] = [
+      { ...parts.tracing, observe, record },
+      { ...parts.keeping, backup },
+    ];
+    this.capabilities = { files, turns, count, listKeys, commitDelayMs, constraints: constraining };
+    this.doubt = parts.doubt;
+    this.admin = { ...admin, folders, decisions, nodes, tracing, keeping, share };
+    this.snapshot = (query, options) => snapshot(query, options);
+    this.transact = transact;
+    this.changes = changes;
+    this.outcome = outcome;
+    this.close = close;
+  }
+}
+
+export type SomeCalls = Partial<Record<Method, (...args: never[]) => Promise<unknown>>>;
+
+/** An engine that answers only some calls, and passes all others to `refuse`. It reports nothing to observers. */
+export function partialEngine(
+  calls: SomeCalls,
+  refuse: () => Promise<never>,
+  streams: Pick<Streams, "close" | "backup">,
+): ClusterEngine {
+  const parts = partsFrom((method, args) => handled(Reflect.apply(calls[method] ?? refuse, undefined, args)));
+  const never = () => () => undefined;
+  return new DelegatingEngine(parts, { ...streams, observe: never, record: never });
+}
+
+function share(): never {
+  throw new AyesError("invalid", "share() works only on a cluster that this process has opened with open()");
+}

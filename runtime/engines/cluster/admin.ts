@@ -1,0 +1,77 @@
+/** The calls that inspect and operate an embedded cluster. Each goes to its part of the assembly. */
+
+import { setImmediate } from "node:timers/promises";
+import type { Status } from "../../api/cluster/status.js";
+import { jobMetrics } from "../../jobs/metrics.js";
+import { checkForce, checkNode } from "../../validation/requests.js";
+import type { ClusterAdmin } from "../engine.js";
+import { type Assembly, SERVING_WITHIN_MS } from "./assembly.js";
+import { pausesMs } from "./machines/options.js";
+import { distantParts } from "./multi-machine.js";
+import type { Parts } from "./supervision/parts.js";
+import { waitUntilServing } from "./supervision/serving-replicas.js";
+import { statusOf } from "./supervision/status.js";
+
+/** `opened` throws once the cluster is closed. `withChaos` also throws unless faults are allowed. */
+export type Guards = { opened(): Assembly; withChaos(): Assembly };
+
+export function adminOf(parts: Parts, assembly: Assembly, { opened, withChaos }: Guards): ClusterAdmin {
+  const { tracing, decisions, folders, backups: keeping, nodes, inspection, faults } = assembly;
+  const status = async () => describeCluster(parts, opened());
+  return {
+    tracing,
+    decisions,
+    ...(parts.distance ? distantParts(parts.distance, assembly) : { folders, keeping, nodes }),
+    status,
+    async metrics() {
+      const { metrics, sharing } = opened();
+      return (await metrics.text(await status())) + (await jobMetrics(sharing));
+    },
+    share: () => assembly.sharing.share(),
+    locks: () => inspection.locks(),
+    log: (...args) => inspection.log(...args),
+    crash: (...args) => faults.crash(...args),
+    pause: (node) => faults.pause(node),
+    resume: (node) => faults.resume(node),
+    cut: (...args) => faults.cut(...args),
+    delay: (...args) => faults.delay(...args),
+    validate: async (...args) => opened().validators.set(...args),
+    validator: async (node) => opened().validators.of(node),
+    ballots: (node) => later(() => opened().validators.ballots.list(node)),
+    castVote: async (...args) => opened().validators.ballots.cast(...args),
+    step: async (plan) => withChaos().stepping.step(plan),
+    held: () => later(() => withChaos().stepping.held()),
+    release: async (id) => withChaos().stepping.release(id),
+    verify: async () => opened().repairs.verify(),
+    async restart(node) {
+      const { supervisor } = opened();
+      await supervisor.restart(node);
+      if (parts.shape.membership === "up-set") await waitUntilServing(supervisor, SERVING_WITHIN_MS);
+    },
+    async repair(node, options) {
+      opened().nodes.requireIdle();
+      return assembly.repairs.repair(checkNode(node), checkForce(options));
+    },
+  };
+}
+
+async function describeCluster({ folder, shape, options, distance }: Parts, assembly: Assembly): Promise<Status> {
+  const { supervisor, faults, repairs, files, tally, tracing } = assembly;
+  const { hosts = "threads", chaos = false } = options;
+  const seen = await statusOf(supervisor.children(), shape, (host) => faults.isPaused(host));
+  const tasks = [...repairs.tasks, ...files.mender.tasks];
+  const { cluster, protocol, membership, register } = shape;
+  const delayMs = pausesMs("2pc", distance);
+  const special = { ...(register && { register }), ...(delayMs > 0 && { delayMs }) };
+  const named = { cluster, data: folder, hosts, protocol, membership, chaos, ...special };
+  const links = [...faults.links];
+  const busy = { ...(tasks.length > 0 && { tasks }), ...(links.length > 0 && { links }) };
+  const nodes = seen.nodes.map((node) => repairs.marked(node));
+  return { ...named, ...seen, nodes, ...busy, traffic: tally.traffic, lives: tracing.lately };
+}
+
+/** Answers in the next turn of the event loop, because an application that polls would otherwise block what it waits for. */
+async function later<Answer>(look: () => Answer): Promise<Awaited<Answer>> {
+  await setImmediate();
+  return await look();
+}

@@ -1,0 +1,101 @@
+/**
+ * What an engine must provide. An engine holds keys: the embedded cluster, an SQL database, etcd, or a cluster behind a connection.
+ * `transactions/store.ts` builds transaction functions, collections, watches and jobs on this interface.
+ * `test/contract/engine.test.ts` runs one suite over all engines.
+ */
+
+import type { Keeping } from "../api/cluster/backups.js";
+import type { Cluster } from "../api/cluster/cluster.js";
+import type { Constraining } from "../api/cluster/constraints.js";
+import type { Turns } from "../api/cluster/turns.js";
+import type { Key } from "../api/composite-keys.js";
+import { AyesError } from "../api/errors.js";
+import type { FileTraffic } from "../api/files.js";
+import type { Doubts } from "../api/in-doubt.js";
+import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../api/operations.js";
+import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
+import type { Store } from "../api/store.js";
+import type { ChangesPage, ChangesQuery } from "../api/watches.js";
+import type { Branches } from "../participants/branches.js";
+import type { Coordinator } from "../participants/coordinator.js";
+import type { CheckedTransaction } from "../validation/transactions.js";
+import { checkTransaction } from "../validation/transactions.js";
+import type { FolderService } from "./cluster/folders/folder-service.js";
+import type { CopiedEntry } from "./sql/export.js";
+
+/** Each method checks its arguments, and rejects with `closed` after `close()`. `Store` documents the guarantees. */
+export interface Engine {
+  /** What messages call the engine, as in "files are not available with etcd". */
+  readonly name: string;
+  readonly capabilities: Capabilities;
+  readonly doubt: Doubts;
+  /** `branches` belong to the transaction function that reads. An engine in a database reads through its open branch there. */
+  snapshot(query: SnapshotQuery, options?: ReadOptions, branches?: Branches): Promise<Snapshot>;
+  transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result>;
+  changes(query?: ChangesQuery): Promise<ChangesPage>;
+  outcome(txn: string): Promise<OutcomeAnswer>;
+  close(): Promise<void>;
+}
+
+/** What only some engines have. */
+export type Capabilities = {
+  /** The databases and custom participants that `t.join` can enlist. */
+  participants?: Coordinator | undefined;
+  files?: FileTraffic;
+  /** The attached folders that `t.folder` can enlist. */
+  folders?: FolderService | undefined;
+  constraints?: Constraining;
+  /** Queues for contended keys. */
+  turns?: Turns;
+  /** Counts keys without reading them. */
+  count?: Cluster["count"];
+  /** Lists the first keys with a prefix, without waiting for in-doubt transactions. */
+  listKeys?: (prefix?: Key, limit?: number) => Promise<Key[]>;
+  /** Reads all keys from one snapshot. `scope` is the id of the data. A cluster exports through its backups instead. */
+  export?: { scope(): Promise<string>; entries(): AsyncIterable<CopiedEntry> };
+  /** Whether the tables for keys exist, for an engine that creates them on the first write. */
+  hasTables?: () => Promise<boolean>;
+  /** For keys that are rows in a participant: commits them in that participant's own transaction. */
+  commitInBranch?: (branches: Branches, operations: readonly Operation[], checks: readonly Check[]) => Promise<Result>;
+  /** Throws for a transaction that exceeds the engine's limits, so that no participant prepares it. */
+  requireFit?: (operations: readonly Operation[], checks: readonly Check[]) => void;
+  /** A commit with more keys than this blocks all other commits. */
+  maxLockedKeys?: number;
+  /** How long the coordinator was told to wait between the phases, for demonstrations. */
+  commitDelayMs?: number;
+};
+
+type OfEveryCluster = "files" | "constraints" | "turns" | "count" | "listKeys";
+
+/** An engine that consists of nodes: embedded in this process, or behind a connection. */
+export interface ClusterEngine extends Engine {
+  readonly capabilities: Capabilities & Required<Pick<Capabilities, OfEveryCluster>>;
+  readonly admin: ClusterAdmin;
+}
+
+/** The calls that inspect and operate a cluster. It is a plain object, so it can be copied with a spread. */
+export type ClusterAdmin = Omit<Cluster, keyof Store | keyof Constraining | keyof Keeping | OfEveryCluster | "traffic">;
+
+/** Checks a transaction for an engine without nodes, which has no commit protocol to choose. */
+export function checkWithoutProtocol(
+  { name }: Engine,
+  operations: readonly Operation[],
+  options: TransactOptions | undefined,
+): CheckedTransaction {
+  const checked = checkTransaction(operations, options);
+  if (checked.protocol === undefined) return checked;
+  throw new AyesError("invalid", `the protocol option applies only to clusters, not to ${name}`);
+}
+
+export function fileTrafficOf(engine: Engine): FileTraffic {
+  return engine.capabilities.files ?? missingCapability("files", engine);
+}
+
+/** Stands in for a capability that the engine lacks. Only an application without types can call it, and each call says why it fails. */
+export function missingCapability<Part extends object>(what: string, { name }: Engine): Part {
+  const refuse = () => {
+    const detail = `${what} are not available with ${name}. They require a cluster, which \`open\` or \`ayes up\` creates`;
+    throw new AyesError("invalid", detail);
+  };
+  return new Proxy({} as Part, { get: (_, key) => (typeof key === "string" && key !== "then" ? refuse : undefined) });
+}

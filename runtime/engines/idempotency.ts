@@ -1,0 +1,79 @@
+/**
+ * The idempotency record: what an engine stores for a call with an `id`, so that a repeated call is answered and not run again. The
+ * record is written in the transaction that it describes. Keys, values and fingerprints are stored formats.
+ *
+ * - A transaction function stores its return value in a hidden key, in every engine.
+ * - `transact` stores a fingerprint of its request: SQL in a hidden key, and etcd in the entry of its decision. A cluster needs no
+ *   such record, because its ledger keeps outcomes by transaction id (`actors/ledger.ts`).
+ */
+
+import { createHash } from "node:crypto";
+import { fingerprint } from "../../actors/data/hash.js";
+import { AyesError, asAyesError } from "../api/errors.js";
+import type { Json, OutcomeAnswer, Value } from "../api/operations.js";
+import { hiddenKey } from "../encoding/hidden-keys.js";
+import { encodeValue } from "../encoding/values.js";
+import type { CheckedTransaction } from "../validation/transactions.js";
+import type { Engine } from "./engine.js";
+
+/** How long a record is kept at least. */
+export const RETENTION_MS = 24 * 60 * 60 * 1000;
+
+/** The record of a transaction function. */
+export const functionRecord = {
+  keyOf: (id: string): string => hiddenKey(["answer", id]),
+
+  /** Bytes are stored as they are, and JSON is wrapped, so that `undefined` can be stored too. */
+  encode(returned: unknown): Value {
+    if (returned === undefined) return {};
+    encodeValue(returned, "the return value of a transaction function with an id");
+    return returned instanceof Uint8Array ? returned : { value: returned as Json };
+  },
+
+  decode: (stored: unknown): unknown => (stored instanceof Uint8Array ? stored : (stored as { value?: unknown }).value),
+};
+
+/** The record of `transact` in an SQL database. */
+export const sqlRecord = {
+  keyOf: (id: string): string => hiddenKey(["id", id]),
+  encode: ({ operations, checks }: Pick<CheckedTransaction, "operations" | "checks">): string =>
+    JSON.stringify(fingerprint(operations, checks)),
+};
+
+/** The fingerprint in the record of `transact` in etcd. */
+export const etcdRecord = {
+  /** Bytes are hashed as base64, because as JSON a megabyte takes a third of a second. */
+  encode: (operations: CheckedTransaction["operations"]): string => digestOf(operations.map(withBase64)),
+
+  /** The first release hashed bytes as JSON. */
+  matches: (stored: string | undefined, operations: CheckedTransaction["operations"]): boolean =>
+    stored === etcdRecord.encode(operations) || stored === digestOf(operations),
+};
+
+/** The error for a request that differs from the one in the record of its id. */
+export function idReused(id: string): AyesError {
+  const detail = `the id ${JSON.stringify(id)} was already used for a different transaction, which committed`;
+  return new AyesError("id-reused", detail);
+}
+
+/** Completes what an engine knows of a transaction id: the id may also be the idempotency key of a function that has committed. */
+export async function withFunctionRecord(known: OutcomeAnswer, engine: Engine): Promise<OutcomeAnswer> {
+  const { outcome, txn } = known;
+  if (outcome === "committed" || outcome === "undecided") return known;
+  try {
+    const { entries } = await engine.snapshot({ keys: [functionRecord.keyOf(txn)] });
+    return entries[0]?.value === undefined ? known : { outcome: "committed", txn };
+  } catch (error) {
+    if (asAyesError(error).code === "blocked") return { outcome: "undecided", txn };
+    throw error;
+  }
+}
+
+function digestOf(operations: unknown): string {
+  return createHash("sha256").update(JSON.stringify(operations)).digest("base64url").slice(0, 16);
+}
+
+function withBase64(operation: CheckedTransaction["operations"][number]): unknown {
+  const { value } = operation as { value?: unknown };
+  return value instanceof Uint8Array ? { ...operation, value: Buffer.from(value).toString("base64") } : operation;
+}

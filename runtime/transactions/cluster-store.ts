@@ -1,0 +1,57 @@
+/** Implements `Cluster`: a store, plus the calls that only a cluster has. */
+
+import type { Cluster } from "../api/cluster/cluster.js";
+import type { Constraining } from "../api/cluster/constraints.js";
+import type { ClusterAdmin, ClusterEngine } from "../engines/engine.js";
+import { EngineStore, type StoreOptions } from "./store.js";
+
+export class ClusterStore extends EngineStore implements Cluster {
+  readonly #admin: ClusterAdmin;
+  readonly #constraints: Constraining;
+  declare readonly count: Cluster["count"];
+  override readonly folders: Cluster["folders"];
+  readonly tracing: Cluster["tracing"];
+  readonly decisions: Cluster["decisions"];
+  readonly turns: Cluster["turns"];
+  readonly keeping: Cluster["keeping"];
+  readonly nodes: Cluster["nodes"];
+
+  constructor(engine: ClusterEngine, options?: StoreOptions) {
+    super(engine, options);
+    const { admin, capabilities } = engine;
+    this.#admin = admin;
+    this.#constraints = capabilities.constraints;
+    this.folders = admin.folders;
+    this.tracing = admin.tracing;
+    this.decisions = admin.decisions;
+    this.turns = capabilities.turns;
+    this.keeping = admin.keeping;
+    this.nodes = admin.nodes;
+  }
+
+  readonly constraints: Cluster["constraints"] = () => this.#constraints.constraints();
+  readonly constrain: Cluster["constrain"] = (...args) => this.#constraints.constrain(...args);
+  readonly unconstrain: Cluster["unconstrain"] = (...args) => this.#constraints.unconstrain(...args);
+  readonly backup: Cluster["backup"] = () => this.keeping.backup();
+  readonly compact: Cluster["compact"] = (...args) => this.keeping.compact(...args);
+  readonly status: Cluster["status"] = () => this.#admin.status();
+  readonly metrics: Cluster["metrics"] = () => this.#admin.metrics();
+  readonly locks: Cluster["locks"] = () => this.#admin.locks();
+  readonly log: Cluster["log"] = (...args) => this.#admin.log(...args);
+  readonly share: Cluster["share"] = () => this.#admin.share();
+  readonly crash: Cluster["crash"] = (...args) => this.#admin.crash(...args);
+  readonly restart: Cluster["restart"] = (...args) => this.#admin.restart(...args);
+  readonly pause: Cluster["pause"] = (...args) => this.#admin.pause(...args);
+  readonly resume: Cluster["resume"] = (...args) => this.#admin.resume(...args);
+  readonly cut: Cluster["cut"] = (...args) => this.#admin.cut(...args);
+  readonly delay: Cluster["delay"] = (...args) => this.#admin.delay(...args);
+  readonly validate: Cluster["validate"] = (...args) => this.#admin.validate(...args);
+  readonly validator: Cluster["validator"] = (...args) => this.#admin.validator(...args);
+  readonly ballots: Cluster["ballots"] = (...args) => this.#admin.ballots(...args);
+  readonly castVote: Cluster["castVote"] = (...args) => this.#admin.castVote(...args);
+  readonly step: Cluster["step"] = (...args) => this.#admin.step(...args);
+  readonly held: Cluster["held"] = () => this.#admin.held();
+  readonly release: Cluster["release"] = (...args) => this.#admin.release(...args);
+  readonly repair: Cluster["repair"] = (...args) => this.#admin.repair(...args);
+  readonly verify: Cluster["verify"] = () => this.#admin.verify();
+}

@@ -1,0 +1,161 @@
+/** The contract of `Engine`, for all engines. `store.test.ts` tests what is built on it, through the package's entry. */
+
+import t, { type Test } from "tap";
+import { open } from "../../runtime/client.js";
+import { openCluster } from "../../runtime/engines/cluster/open.js";
+import type { Capabilities, Engine } from "../../runtime/engines/engine.js";
+import { openEtcdEngine } from "../../runtime/engines/etcd/engine.js";
+import { connectRemote } from "../../runtime/engines/remote/engine.js";
+import { openSqlEngine } from "../../runtime/engines/sql/engine.js";
+import { serve } from "../../runtime/server/http/server.js";
+import { EngineStore } from "../../runtime/transactions/store.js";
+import { DATABASES } from "../runtime/jobs/joined.js";
+import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
+
+type Kind = { open(t: Test): Promise<Engine>; has: (keyof Capabilities)[]; skip?: string | false };
+
+const OF_CLUSTERS: Kind["has"] = ["commitDelayMs", "constraints", "count", "files", "listKeys", "turns"];
+const OF_SQL: Kind["has"] = ["commitInBranch", "count", "export", "hasTables", "maxLockedKeys", "participants"];
+
+const KINDS: Record<string, Kind> = {
+  "an embedded cluster": {
+    has: [...OF_CLUSTERS, "folders"],
+    open: () => openCluster({ temporary: true, replicas: 2 }),
+  },
+  "a remote cluster": {
+    has: OF_CLUSTERS,
+    async open(t) {
+      const cluster = await open({ temporary: true, replicas: 2 });
+      const serving = await serve(cluster, { port: 0, chaos: false });
+      t.teardown(() => serving.close().then(cluster.close));
+      return connectRemote(serving.url);
+    },
+  },
+  etcd: {
+    has: ["export", "requireFit"],
+    skip: NO_ETCD,
+    async open(t) {
+      const server = await EtcdServer.start();
+      t.teardown(() => server.stop());
+      return openEtcdEngine(server.url(), {});
+    },
+  },
+};
+for (const [name, { start, skip }] of Object.entries(DATABASES)) {
+  KINDS[name] = {
+    has: OF_SQL,
+    skip,
+    async open(t) {
+      const { stores, end } = await start();
+      t.teardown(end);
+      return openSqlEngine(stores(), {});
+    },
+  };
+}
+
+const put = (key: string, value: number) => ({ op: "put", key, value }) as const;
+const valuesOf = async (engine: Engine, ...keys: string[]) =>
+  (await engine.snapshot({ keys })).entries.map(({ value }) => value);
+/** A refusal can be an exception or an aborted result. */
+const codeOf = (ending: Promise<object>) =>
+  ending.then(
+    (result) => (result as { why?: { code: string } }).why?.code,
+    (error) => error.code,
+  );
+
+const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
+  "transact commits all operations or none": async (t, engine) => {
+    const { outcome, txn } = await engine.transact([put("a/1", 1), put("a/2", 2)]);
+    t.equal(outcome, "committed");
+    t.match((await engine.snapshot({ keys: ["a/1", "a/2"] })).entries, [{ version: txn }, { version: txn }]);
+    const failed = await engine.transact([put("a/1", 3), put("a/3", 3)], { checks: [{ key: "a/2", is: "absent" }] });
+    t.match(failed, { outcome: "aborted", why: { code: "check-failed", key: "a/2" } });
+    t.strictSame(await valuesOf(engine, "a/1", "a/2", "a/3"), [1, 2, undefined]);
+  },
+
+  "snapshot reads keys and ranges together, and checks earlier reads": async (t, engine) => {
+    const { txn: version } = await engine.transact([put("b/1", 1), put("b/2", 2)]);
+    const query = { keys: ["b/2"], scans: [{ prefix: "b/" }], held: [{ key: "b/1", is: "version", version }] } as const;
+    t.match(await engine.snapshot(query), {
+      entries: [{ value: 2 }],
+      pages: [{ entries: [{ value: 1 }, { value: 2 }] }],
+    });
+    await engine.transact([put("b/1", 3)]);
+    await t.rejects(engine.snapshot(query), { code: "check-failed" });
+  },
+
+  "changes lists the commits after a position, in order": async (t, engine) => {
+    let { position } = await engine.changes({ prefix: "c/" });
+    const txns = [];
+    for (const key of ["c/1", "other", "c/2"]) txns.push((await engine.transact([put(key, 1)])).txn);
+    const seen: string[] = [];
+    while (seen.length < 2) {
+      const page = await engine.changes({ prefix: "c/", since: position, deadlineMs: 1000 });
+      seen.push(...page.events.map(({ txn }) => txn));
+      position = page.position;
+    }
+    t.strictSame(seen, [txns[0], txns[2]]);
+  },
+
+  "an idempotency key commits once, and outcome knows it": async (t, engine) => {
+    const add = (delta: number) => engine.transact([{ op: "add", key: "d", delta }], { id: "request 1" });
+    t.match([await add(1), await add(1)], [{ outcome: "committed" }, { outcome: "committed" }]);
+    t.equal(await codeOf(add(2)), "id-reused");
+    t.strictSame(await valuesOf(engine, "d"), [1]);
+    await new EngineStore(engine).transaction((t) => t.put("e", 1), { id: "function 1" });
+    for (const id of ["request 1", "function 1"]) t.match(await engine.outcome(id), { outcome: "committed", txn: id });
+    t.match((await engine.outcome("never sent")).outcome, /^(expired|not-found)$/);
+  },
+
+  "bad input rejects, and writes nothing": async (t, engine) => {
+    await t.rejects(engine.transact([put("f", 1), put("f", 2)]), { code: "invalid" });
+    await t.rejects(async () => engine.snapshot({ keys: [7 as never] }), { code: "invalid" });
+    await t.rejects(engine.changes({ since: "nowhere" }), { code: "invalid" });
+    t.strictSame(await valuesOf(engine, "f"), [undefined]);
+    t.strictSame(await engine.doubt.list(), []);
+  },
+
+  "each declared capability works": async (t, engine) => {
+    const { count, listKeys, constraints, export: exporting, hasTables, requireFit } = engine.capabilities;
+    await engine.transact([put("g/1", 1), put("g/2", 2)]);
+    if (count) t.equal(await count("g/"), 2);
+    if (listKeys) t.strictSame(await listKeys("g/", 1), ["g/1"]);
+    if (hasTables) t.equal(await hasTables(), true);
+    if (constraints) {
+      await constraints.constrain("g/", { min: 0 });
+      t.match(await engine.transact([put("g/1", -1)]), { outcome: "aborted" });
+    }
+    if (exporting) {
+      const keys = [];
+      for await (const { key } of exporting.entries()) if (String(key).startsWith("g/")) keys.push(key);
+      t.strictSame(keys, ["g/1", "g/2"]);
+    }
+    const many = Array.from({ length: 5000 }, (_, index) => put(`h/${index}`, 1));
+    if (requireFit) t.throws(() => requireFit(many, []), { code: "too-large" });
+  },
+
+  "files work where they are declared, and are refused elsewhere": async (t, engine) => {
+    const store = new EngineStore(engine);
+    const writing = store.files.write("large", new Uint8Array(1 << 20));
+    if (engine.capabilities.files) t.match(await writing, { outcome: "committed" });
+    else await t.rejects(writing, { code: "invalid", message: `files are not available with ${engine.name}` });
+  },
+
+  "after close, every call rejects with closed": async (t, engine) => {
+    await engine.close();
+    await engine.close();
+    await t.rejects(engine.transact([put("z", 1)]), { code: "closed" });
+    await t.rejects(async () => engine.snapshot({ keys: ["z"] }), { code: "closed" });
+    await t.rejects(engine.changes(), { code: "closed" });
+    await t.rejects(engine.outcome("request 1"), { code: "closed" });
+  },
+};
+
+for (const [name, { open, has, skip }] of Object.entries(KINDS)) {
+  t.test(name, { skip: skip ?? false }, async (t) => {
+    const engine = await open(t);
+    const declared = Object.entries(engine.capabilities).flatMap(([name, value]) => (value === undefined ? [] : name));
+    t.strictSame(declared.sort(), has.toSorted(), "it declares its capabilities");
+    for (const [rule, check] of Object.entries(RULES)) await t.test(rule, (t) => check(t, engine));
+  });
+}
