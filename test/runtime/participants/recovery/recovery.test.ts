@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
-import { join, type LogEntry, open } from "../../../runtime/client.js";
-import { DecidingStore, PlainStore } from "./memory-participant.js";
+import { until } from "../../../../cli/prove/torture/polling.js";
+import { join, type LogEntry, open } from "../../../../runtime/client.js";
+import { DecidingStore, PlainStore } from "../memory-participant.js";
 
 /** Long enough for some looks of recovery. */
 const LOOKS_MS = 2500;

@@ -2,10 +2,10 @@
 
 import { Pool } from "pg";
 import t from "tap";
-import { join, postgres } from "../../../runtime/client.js";
-import { openAsCluster } from "../../../runtime/open-url.js";
-import { committedText } from "../../../runtime/participants/database/decision-rows.js";
-import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import { join, postgres } from "../../../../runtime/client.js";
+import { openAsCluster } from "../../../../runtime/open-url.js";
+import { committedText } from "../../../../runtime/participants/database/decision-rows.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 
 /** The id of a transaction of the year 2024. */
 const OLD = "01JDXK7C9P3Q0000000000000A";
