@@ -8,8 +8,7 @@ import type { BranchOptions, DecidingBranch, Ending } from "../../api/participan
 import type { Row } from "../database/adapter.js";
 import { AdapterBranch } from "../database/branch.js";
 import { committedText, OLDEST_S } from "../database/decision-rows.js";
-import type { Connection } from "./connection.js";
-import { limit, ON_PRIMARY, unlimit } from "./connection.js";
+import { type Connection, limit, ON_PRIMARY, unlimit } from "./connection.js";
 import { explain, isRefusal, numberOf, SERVER_ERRORS } from "./errors.js";
 
 /** It goes with the transaction: by it a commit finds out whether that is still the same one. */

@@ -5,8 +5,7 @@ import type { DecidingBranch, Ending } from "../../api/participants.js";
 import type { Row } from "../database/adapter.js";
 import { AdapterBranch, type KeyStatements } from "../database/branch.js";
 import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
-import type { Answer, Session } from "./connection.js";
-import { examination, FLUSHED, rowsOf } from "./connection.js";
+import { type Answer, examination, FLUSHED, rowsOf, type Session } from "./connection.js";
 import { explain, isRefusal, messageOf, requireIntact, stateOf } from "./errors.js";
 import { refusedIn } from "./keys/write-function.js";
 

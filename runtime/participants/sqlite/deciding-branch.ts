@@ -4,9 +4,10 @@ import { AyesError } from "../../api/errors.js";
 import type { DecidingBranch, Ending } from "../../api/participants.js";
 import type { Row } from "../database/adapter.js";
 import { AdapterBranch } from "../database/branch.js";
-import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
+import { committedText } from "../database/decision-rows.js";
 import { type Held, rollBack, rowsOf } from "./connection.js";
 import { GuardedConnection } from "./drivers/guarded-connection.js";
+import { DECISIONS } from "./schema.js";
 
 /** It goes with the transaction: by it a commit finds out whether that is still the same one. */
 const MARK = "ayes_decides";
@@ -52,7 +53,7 @@ export class SqliteDecidingBranch<Handle> extends AdapterBranch<Handle> implemen
       if (this.#guarded.gate.loss) throw this.#guarded.gate.loss;
       requireMark(db);
       if (stores.length > 0) {
-        db.prepare(`insert into main.${DECISIONS_TABLE} values (?, ?)`).run(txn, committedText(stores));
+        db.prepare(`insert into ${DECISIONS} values (?, ?)`).run(txn, committedText(stores));
       }
       const rows = rowsOf(db, this.appended?.last ?? []);
       db.exec("commit");

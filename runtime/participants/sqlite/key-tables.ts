@@ -2,8 +2,7 @@
 
 import type { Dialect, KeyTables, Row } from "../database/adapter.js";
 import { KEYS_TABLE } from "../database/key-tables.js";
-import type { SqliteFile } from "./connection.js";
-import { rowsOf } from "./connection.js";
+import { rowsOf, type SqliteFile } from "./connection.js";
 import { DIALECT } from "./dialect.js";
 import type { SqliteDatabase } from "./drivers/opener.js";
 import { CREATE_KEY_TABLES, PLACE } from "./schema.js";

@@ -2,8 +2,7 @@
 
 import { Hash } from "../../../../actors/data/hash.js";
 import type { Locks } from "../../database/adapter.js";
-import type { Database } from "../connection.js";
-import { onPrimary } from "../connection.js";
+import { type Database, onPrimary } from "../connection.js";
 import { stateOf } from "../errors.js";
 
 /** The first number of our advisory locks: on keys, and on the order of commits. */
