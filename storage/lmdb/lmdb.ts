@@ -22,7 +22,7 @@ import {
   writeIdentity,
 } from "../guard.js";
 import { FolderJournal } from "../journal.js";
-import { recover } from "../recovery.js";
+import { recover } from "../journal-recovery.js";
 import type { Batch, Storage, StorageStats } from "../storage.js";
 import { ChangeTable, type Encoded, type Turnover } from "./change-table.js";
 import {

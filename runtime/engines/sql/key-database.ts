@@ -2,6 +2,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import { within } from "../../async/deadline.js";
+import { Lazy } from "../../async/lazy.js";
 import { ADAPTERS } from "../../participants/built-in-adapters.js";
 import type { Coordinator } from "../../participants/coordinator.js";
 import { type KeyTables, tablesOf } from "../../participants/database/adapter.js";
@@ -22,7 +23,7 @@ export class KeyHomes {
   #found: KeyHome | undefined;
   /** Why the last search has found nothing. */
   #failure: unknown;
-  #finding: Promise<KeyHome> | undefined;
+  readonly #finding = new Lazy(() => this.#find());
 
   constructor(coordinator: Coordinator, isLazy: boolean) {
     this.#coordinator = coordinator;
@@ -59,11 +60,7 @@ export class KeyHomes {
 
   /** Finds the store that has the tables, or makes them in the one that decides. */
   find(): Promise<KeyHome> {
-    this.#finding ??= this.#find().catch((error: unknown) => {
-      this.#finding = undefined;
-      throw error;
-    });
-    return this.#finding;
+    return this.#finding.get();
   }
 
   async #find(): Promise<KeyHome> {

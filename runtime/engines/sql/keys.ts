@@ -7,6 +7,7 @@ import type { Check, Operation, OutcomeAnswer, Result } from "../../api/operatio
 import type { ChangesPage } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
+import { Lazy } from "../../async/lazy.js";
 import type { KeysInBranch } from "../../participants/branches.js";
 import { Branches } from "../../participants/branches.js";
 import type { Coordinator } from "../../participants/coordinator.js";
@@ -45,7 +46,7 @@ export class SqlKeys {
   readonly #service: Coordinator;
   readonly #homes: KeyHomes;
   /** Found when keys are first used: a group of databases alone needs no tables for them. */
-  #home: Promise<Home> | undefined;
+  readonly #home = new Lazy(() => this.#find());
   /** The same once it is there: most commits need not wait for anything then. */
   #found: Home | undefined;
   /** Transactions under way, by the ids that programs know. */
@@ -184,12 +185,12 @@ export class SqlKeys {
 
   /** The id of the keys. */
   async scope(): Promise<string> {
-    return (await this.#open()).member.scope ?? "";
+    return (await this.#home.get()).member.scope ?? "";
   }
 
   /** All keys as they were at one moment. */
   async *entries(): AsyncGenerator<CopiedEntry> {
-    const { tables, member } = await this.#open();
+    const { tables, member } = await this.#home.get();
     const options = { deadlineMs: COPY_MS, isolation: "repeatable read" } as const;
     const branch = await member.asDecider.begin(this.#service.newTxn(), options);
     try {
@@ -200,7 +201,7 @@ export class SqlKeys {
   }
 
   async close(): Promise<void> {
-    const home = await this.#home?.catch(() => undefined);
+    const home = await this.#home.current?.catch(() => undefined);
     home?.changes.close();
     await home?.maintenance.close();
   }
@@ -228,14 +229,6 @@ export class SqlKeys {
     const result = await this.#commit(txn, expiring, () => until - performance.now());
     // The maintenance reports it, and backs off.
     if (result.outcome === "aborted") throw new AyesError(result.why.code, result.why.detail);
-  }
-
-  #open(): Promise<Home> {
-    this.#home ??= this.#find().catch((error: unknown) => {
-      this.#home = undefined;
-      throw error;
-    });
-    return this.#home;
   }
 
   async #find(): Promise<Home> {
@@ -266,7 +259,7 @@ export class SqlKeys {
   async #during<Answer>(work: (home: Home) => Promise<Answer>): Promise<Answer> {
     const { member } = await this.#homes.find();
     try {
-      return await work(await this.#open());
+      return await work(await this.#home.get());
     } catch (error) {
       const why = error instanceof AyesError ? undefined : this.#service.explain(member.name, error);
       if (!why) throw namedError(member.label, error);

@@ -9,7 +9,6 @@ import type { Order } from "../../../../../actors/message.js";
 import type { Node } from "../../../../../actors/node.js";
 import type { LogRecord } from "../../../../../actors/record.js";
 import type { Address, Key, NodeId, TxnId } from "../../../../../actors/transaction.js";
-import { REGISTER } from "../../../../../actors/two-phase/register.js";
 import type { Rule, Validator } from "../../../../../actors/validator.js";
 import { FolderContents } from "../../../../../storage/contents/contents.js";
 import type { Storage } from "../../../../../storage/storage.js";
@@ -26,10 +25,9 @@ import { Journal } from "../journal.js";
 import { JournalReporter } from "../journal-reporter.js";
 import { Loop } from "../loop.js";
 import { type ContentStatus, type LackPage, NodeContents } from "../node-contents.js";
-import { type FlushTimes, type Measured, NodeMeter } from "../node-meter.js";
-import { type NodeSpec, ROUTER } from "../node-spec.js";
-import { TimedNode } from "../phases.js";
-import { Signals, SignalWriter } from "../signals.js";
+import type { FlushTimes, Measured, NodeMeter } from "../node-meter.js";
+import type { NodeSpec } from "../node-spec.js";
+import type { SignalWriter } from "../signals.js";
 import { type HeldAtNode, Stepper } from "../stepper.js";
 import { SteppingGate } from "../stepping-gate.js";
 import type { TraceFilter } from "../trace-filter.js";
@@ -54,37 +52,10 @@ export type HostServices = {
   link(transport: Transport, peer: Address, port: MessagePort): void;
 };
 
-/** Runs a node: opens its store, replays its log and serves. A failure is reported to the supervisor, and the node ends. */
-export async function runNode(spec: NodeSpec, host: HostServices): Promise<void> {
-  try {
-    const meter = new NodeMeter(spec.self, host.flushSign, (entry) => host.notify({ notice: "log", entry }));
-    const storage = host.openStorage(spec);
-    const { self, coordinators, replicas, founders, settings, validator } = spec;
-    const nodes = [...new Set([...coordinators, ...replicas])];
-    const { epoch, reach } = storage;
-    const register = spec.register && REGISTER;
-    const options = { self, nodes, replicas, founders, epoch, reach, settings, validator, register, judge: ROUTER };
-    const core = new TimedNode(options, meter.phases);
-    const signals = spec.signals && new SignalWriter(new Signals(spec.signals));
-    for (const record of storage.replay()) {
-      core.replay(record);
-      signals?.note(record);
-    }
-    signals?.after(false, storage.frame, core);
-    const node = new HostedNode({ spec, host, storage, core, signals, meter });
-    if (spec.timed) node.time();
-    await node.open(nodes);
-    host.serve(node);
-    host.notify({ notice: "ready", epoch });
-  } catch (error) {
-    fail(error, host);
-  }
-}
-
 /** The source of orders: a person, through the program that has the cluster open. */
 const OPERATOR = "operator";
 
-function fail(error: unknown, host: HostServices): void {
+export function fail(error: unknown, host: HostServices): void {
   const { code, message } = asAyesError(error);
   host.notify({ notice: "failed", code, message });
   host.exit(1);
@@ -99,7 +70,7 @@ type NodeParts = {
   meter: NodeMeter;
 };
 
-class HostedNode implements NodeControl {
+export class HostedNode implements NodeControl {
   readonly #parts: NodeParts;
   readonly #core: Node;
   readonly #storage: Storage;

@@ -5,7 +5,7 @@ import { exposeControl } from "../control.js";
 import { type NodeSpec, othersOf } from "../node-spec.js";
 import { SocketTransport } from "../transport/socket.js";
 import type { Notice } from "./host.js";
-import { runNode } from "./hosted-node.js";
+import { runNode } from "./start-and-replay.js";
 
 /** Messages on the pipe between supervisor and node. */
 export type PipeMessage = { spec: NodeSpec } | { control: unknown } | Notice;

@@ -6,7 +6,7 @@ import { exposeControl } from "../control.js";
 import { type NodeSpec, othersOf } from "../node-spec.js";
 import { PortTransport } from "../transport/transport.js";
 import type { Notice } from "./host.js";
-import { runNode } from "./hosted-node.js";
+import { runNode } from "./start-and-replay.js";
 import { gated, WriteGate } from "./write-gate.js";
 
 export type ThreadData = {
