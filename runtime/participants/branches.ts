@@ -10,13 +10,13 @@ import * as errors from "./branch-errors.js";
 import type { Coordinator } from "./coordinator.js";
 import { type KeyBranch, keyBranchOf, tablesOf } from "./database/adapter.js";
 import { namedError, withTotalWait } from "./error-labels.js";
-import type { WriteKeysIn } from "./last-resource.js";
 import { LastResource } from "./last-resource.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./member.js";
 import type { AnyBranch } from "./method-names.js";
 import type { Voter } from "./two-phase-commit.js";
 import { endAll, TwoPhaseCommit } from "./two-phase-commit.js";
+import type { WriteKeysIn } from "./voter.js";
 import { VotingBranch } from "./voter.js";
 
 /** Has each statement see what was committed before it: keys are checked under their locks. */

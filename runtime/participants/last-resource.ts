@@ -5,15 +5,9 @@ import type { Result } from "../api/operations.js";
 import type { DecidingBranch } from "../api/participants.js";
 import { TIMED_OUT, within } from "../async/deadline.js";
 import * as errors from "./branch-errors.js";
-import { refusalOf } from "./branch-errors.js";
 import type { Coordinator } from "./coordinator.js";
-import type { KeyBranch } from "./database/adapter.js";
-import { keyBranchOf } from "./database/adapter.js";
 import type { Member } from "./member.js";
 import { END_WITHIN_MS } from "./voter.js";
-
-/** Checks the keys of a transaction and adds their writes to a branch. Throws why they cannot commit. Returns undefined if it has not had to read. */
-export type WriteKeysIn = (branch: KeyBranch) => Promise<void> | undefined;
 
 type Options = {
   coordinator: Coordinator;
@@ -46,27 +40,29 @@ export class LastResource {
         throw errors.noResponse(this.member.label, leftMs);
       return undefined;
     } catch (error) {
-      return this.#refusalOf(error);
+      return this.refusalOf(error);
     }
   }
 
+  /** Waits until `writing` has locked and checked the keys. Resolves with the reason if the deadline passes first. */
+  async waitForKeys(writing: Promise<void>): Promise<Why | undefined> {
+    const lockMs = this.#options.leftMs();
+    if ((await within(lockMs, writing)) !== TIMED_OUT) return undefined;
+    return this.#options.shortage() ?? errors.keysLocked(this.member.label, lockMs);
+  }
+
   /** Commits together with the decision, which names the prepared participants. If the response is lost, it asks the decision log. */
-  async commit(prepared: readonly string[], writeKeys?: WriteKeysIn): Promise<Result> {
-    const { coordinator, txn, leftMs, shortage } = this.#options;
+  async commit(prepared: readonly string[]): Promise<Result> {
+    const { coordinator, txn, leftMs } = this.#options;
     const { label, decider } = this.member;
     try {
-      const writing = writeKeys?.(keyBranchOf(this.branch));
-      const lockMs = writing ? leftMs() : 0;
-      if (writing && (await within(lockMs, writing)) === TIMED_OUT) {
-        return { outcome: "aborted", txn, why: shortage() ?? errors.keysLocked(label, lockMs) };
-      }
       const commitMs = leftMs();
       const outcome = await within(commitMs, this.branch.commit(prepared));
       if (outcome === "committed") return { outcome, txn };
       const why = errors.unconfirmed(label, outcome === TIMED_OUT ? commitMs : undefined);
       return await coordinator.judged({ outcome: "unknown", txn, why }, leftMs(), decider);
     } catch (error) {
-      return { outcome: "aborted", txn, why: this.#refusalOf(error) };
+      return { outcome: "aborted", txn, why: this.refusalOf(error) };
     }
   }
 
@@ -81,7 +77,7 @@ export class LastResource {
     if (ended === TIMED_OUT) await this.branch.end().catch(() => undefined);
   }
 
-  #refusalOf(error: unknown): Why {
-    return refusalOf(error, this.member.label, this.#options.coordinator.explain(this.member.name, error));
+  refusalOf(error: unknown): Why {
+    return errors.refusalOf(error, this.member.label, this.#options.coordinator.explain(this.member.name, error));
   }
 }

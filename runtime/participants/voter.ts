@@ -4,15 +4,18 @@ import type { StoreStep } from "../api/decisions.js";
 import { AyesError } from "../api/errors.js";
 import type { Ending } from "../api/participants.js";
 import { TIMED_OUT, within } from "../async/deadline.js";
+import type { KeyBranch } from "./database/adapter.js";
 import { keyBranchOf } from "./database/adapter.js";
 import { withinText } from "./error-labels.js";
-import type { WriteKeysIn } from "./last-resource.js";
 import { type AnyBranch, prepareBranch, type Vote } from "./method-names.js";
 
 /** A participant that does not end its branch within this time is left to recovery. */
 export const END_WITHIN_MS = 5000;
 const BUSY = "this process was busy or paused until the transaction's deadline had passed";
 const FOR_BUSY = "check for code that blocks the event loop, or raise deadlineMs";
+
+/** Checks the keys of a transaction and adds their writes to a branch. Throws why they cannot commit. Returns undefined if it need not read. */
+export type WriteKeysIn = (branch: KeyBranch) => Promise<void> | undefined;
 
 type Options = {
   label: string;

@@ -2,6 +2,7 @@
 
 import type { Result } from "../../api/operations.js";
 import type { Branches, KeysInBranch } from "../../participants/branches.js";
+import { keyBranchOf } from "../../participants/database/adapter.js";
 
 /** If it fails before the first vote, the caller's `branches.end()` rolls everything back. */
 export async function commitDecidedByDatabase(branches: Branches, keys?: KeysInBranch): Promise<Result> {
@@ -24,9 +25,18 @@ export async function commitDecidedByDatabase(branches: Branches, keys?: KeysInB
   const refusal = await commit.prepare();
   if (refusal) return commit.abort(refusal);
 
-  // 2. Commit the deciding database: its rows, its keys and the decision.
-  const decision = await database.commit(commit.prepared, writeKeys);
+  // 2. If the deciding database holds the keys, check them under their locks and add their writes to its transaction.
+  try {
+    const writing = writeKeys?.(keyBranchOf(database.branch));
+    const timeout = writing && (await database.waitForKeys(writing));
+    if (timeout) return commit.abort(timeout);
+  } catch (error) {
+    return commit.abort(database.refusalOf(error));
+  }
 
-  // 3. Commit or roll back the other databases.
+  // 3. Commit the deciding database: its rows, its keys and the decision.
+  const decision = await database.commit(commit.prepared);
+
+  // 4. Commit or roll back the other databases.
   return await commit.finish(decision);
 }
