@@ -65,3 +65,18 @@ t.test("pages of the manual that the source names exist", async (t) => {
     [],
   );
 });
+
+t.test("source files that the pages for contributors name exist", async (t) => {
+  const sources = ["actors", "storage", "runtime", "cli", "test"].flatMap((folder) =>
+    readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" }).map((name) => `/${folder}/${name}`),
+  );
+  const pages = allPages().filter((page) => /^docs\/architecture|^(actors|storage|runtime|cli|test)\//.test(page));
+  const named = pages.flatMap((page) =>
+    [...textOf(page).matchAll(/`([\w/.-]+\.ts)`/g)].map(([, file]) => ({ page, file })),
+  );
+  t.ok(named.length > 100, `${named.length} files`);
+  t.same(
+    named.filter(({ file }) => !sources.some((source) => source.endsWith(`/${file}`))),
+    [],
+  );
+});

@@ -42,7 +42,7 @@ type CallRow = Need & {
   part?: keyof Parts;
   /** Its name there, unless it is the same. */
   name?: string;
-  /** The kinds of its arguments: `crossing.ts` checks them. The cluster checks what is `any`. */
+  /** The kinds of its arguments: `remote/arguments.ts` checks them. The cluster checks what is `any`. */
   takes: readonly string[];
   /** How long a caller waits, in milliseconds, unless as long as for most; `asked` stands in its options. */
   deadlineMs?: number | "asked";

@@ -1,5 +1,5 @@
 /**
- * The contract of stores that take part in transactions, as tests for any runner. Its rules are in `contract-rules.ts`, which is
+ * The contract of stores that take part in transactions, as tests for any runner. Its rules are in `rules.ts`, which is
  * loaded only when a test runs.
  */
 
