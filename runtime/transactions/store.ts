@@ -106,7 +106,7 @@ export abstract class ReadMethods {
   }
 
   /** The first keys with a prefix. */
-  protected async listKeys(prefix: Key = "", limit?: number): Promise<Key[]> {
+  async listKeys(prefix: Key = "", limit?: number): Promise<Key[]> {
     return (await this.keys({ prefix, limit })).keys;
   }
 }
@@ -145,7 +145,7 @@ export class EngineStore extends ReadMethods implements Store {
     return readUnlessAborted(options, (how) => this.#engine.snapshot(query, how));
   }
 
-  protected override listKeys(prefix?: Key, limit?: number): Promise<Key[]> {
+  override listKeys(prefix?: Key, limit?: number): Promise<Key[]> {
     return this.#engine.capabilities.listKeys?.(prefix, limit) ?? super.listKeys(prefix, limit);
   }
 

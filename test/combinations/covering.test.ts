@@ -99,7 +99,7 @@ t.test("the combinations that have hidden defects before occur, and no refusal m
 t.test("every shard has a test file", async (t) => {
   for (const [database, count] of Object.entries(SHARDS)) {
     for (let shard = 1; shard <= count; shard += 1) {
-      const file = new URL(`${database.toLowerCase()}-${shard}.long.test.js`, import.meta.url);
+      const file = new URL(`runs/${database.toLowerCase()}-${shard}.long.test.js`, import.meta.url);
       t.match(readFileSync(file, "utf8"), `testShard(t, "${database}", ${shard})`);
     }
   }
