@@ -4,6 +4,7 @@
  * `test/contract/engine.test.ts` runs one suite over all engines.
  */
 
+import type { ProtocolName } from "../../actors/transaction.js";
 import type { Keeping } from "../api/cluster/backups.js";
 import type { Cluster } from "../api/cluster/cluster.js";
 import type { Constraining } from "../api/cluster/constraints.js";
@@ -12,16 +13,18 @@ import type { Key } from "../api/composite-keys.js";
 import { AyesError } from "../api/errors.js";
 import type { FileTraffic } from "../api/files.js";
 import type { Doubts } from "../api/in-doubt.js";
-import type { Check, Operation, OutcomeAnswer, Result, TransactOptions } from "../api/operations.js";
+import type { Check, Operation, OutcomeAnswer, Result, TransactOptions, Value } from "../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { Store } from "../api/store.js";
 import type { ChangesPage, ChangesQuery } from "../api/watches.js";
 import type { Branches } from "../participants/branches.js";
 import type { Coordinator } from "../participants/coordinator.js";
+import type { AttachedFolder } from "../participants/folder/attached-folder.js";
+import type { FolderDraft } from "../participants/folder/draft.js";
+import type { FolderStagings } from "../participants/folder/staging.js";
+import type { Voter } from "../participants/two-phase-commit.js";
 import type { CheckedTransaction } from "../validation/transactions.js";
 import { checkTransaction } from "../validation/transactions.js";
-import type { FolderService } from "./cluster/folders/folder-service.js";
-import type { CopiedEntry } from "./sql/export.js";
 
 /** Each method checks its arguments, and rejects with `closed` after `close()`. `Store` documents the guarantees. */
 export interface Engine {
@@ -43,7 +46,7 @@ export type Capabilities = {
   participants?: Coordinator | undefined;
   files?: FileTraffic;
   /** The attached folders that `t.folder` can enlist. */
-  folders?: FolderService | undefined;
+  folders?: AttachedFolders | undefined;
   constraints?: Constraining;
   /** Queues for contended keys. */
   turns?: Turns;
@@ -64,6 +67,24 @@ export type Capabilities = {
   /** How long the coordinator was told to wait between the phases, for demonstrations. */
   commitDelayMs?: number;
 };
+
+/** `expiresAt`: in milliseconds since 1970. */
+export type CopiedEntry = { key: Key; value: Value; expiresAt?: number };
+
+/** The votes of folders, and a `transact` that adds their rows to the cluster's transaction `txn`. */
+export type FolderPart = { txn: string; voters: readonly Voter[]; send: Engine["transact"] };
+
+/** The id of a transaction, if it has one already, or else its protocol. */
+export type About = { txn?: string | undefined; protocol?: ProtocolName | undefined };
+
+/** The folders that are attached to a cluster, as transaction functions use them. */
+export interface AttachedFolders {
+  /** Throws `not-found`. */
+  of(name: unknown): AttachedFolder;
+  partOf(drafts: readonly FolderDraft[], about: About): Promise<FolderPart>;
+  /** Deletes the staged files of a function that has ended, except those of prepared transactions. */
+  release(stagings: FolderStagings): Promise<unknown> | undefined;
+}
 
 type OfEveryCluster = "files" | "constraints" | "turns" | "count" | "listKeys";
 

@@ -1,5 +1,6 @@
 /** The list of the database adapters, for code that is not about one database. A new adapter adds itself here. */
 
+import { AyesError } from "../api/errors.js";
 import { POOL_CLOSED as MYSQL_POOL_CLOSED } from "./mysql/errors.js";
 import { POOL_CLOSED as POSTGRES_POOL_CLOSED } from "./postgres/errors.js";
 
@@ -11,3 +12,9 @@ export const ADAPTERS = {
   /** The messages of closed pools. A custom participant that uses one of these drivers throws them too. */
   poolClosed: [POSTGRES_POOL_CLOSED, MYSQL_POOL_CLOSED] as readonly RegExp[],
 };
+
+/** Refuses a database that speaks the protocol of a supported one, and would give wrong answers about keys. */
+export function unsupported(database: string, reason: string): AyesError {
+  const next = `Nothing was written. Keep keys and jobs in a cluster, in etcd, or in ${ADAPTERS.products}`;
+  return new AyesError("invalid", `${database} cannot hold keys or jobs, because ${reason}. ${next}`);
+}

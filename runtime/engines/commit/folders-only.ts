@@ -1,12 +1,9 @@
 /** The commit path of attached folders without other participants: the cluster decides. */
 
 import type { Result } from "../../api/operations.js";
-import type { Ended, Voter } from "../../participants/two-phase-commit.js";
+import type { Ended } from "../../participants/two-phase-commit.js";
 import { TwoPhaseCommit } from "../../participants/two-phase-commit.js";
-import type { Engine } from "../engine.js";
-
-/** The votes of folders, and a `transact` that adds their rows to the cluster's transaction `txn`. */
-export type FolderPart = { txn: string; voters: readonly Voter[]; send: Engine["transact"] };
+import type { FolderPart } from "../engine.js";
 
 export async function commitWithFolders<End extends Ended>(
   { txn, voters }: FolderPart,

@@ -3,7 +3,7 @@
 import { AyesError } from "../../api/errors.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { decodeValue } from "../../encoding/values.js";
-import type { CopiedEntry } from "../sql/export.js";
+import type { CopiedEntry } from "../engine.js";
 import type { Answer, EtcdClient } from "./client/client.js";
 import type { EtcdEntry, Found } from "./client/messages.js";
 import { after, DATA, LATEST } from "./key-layout.js";

@@ -1,17 +1,13 @@
 /** Reads all keys of a database as they were at one moment. */
 
 import type { Key } from "../../../actors/transaction.js";
-import type { Key as ShownKey } from "../../api/composite-keys.js";
-import type { Value } from "../../api/operations.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { decodeValue } from "../../encoding/values.js";
 import type { KeyBranch, KeyTables } from "../../participants/database/adapter.js";
 import { KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
+import type { CopiedEntry } from "../engine.js";
 
 const PAGE = 32;
-
-/** `expiresAt`: in milliseconds since 1970. */
-export type CopiedEntry = { key: ShownKey; value: Value; expiresAt?: number };
 
 /** `branch` sees one moment for as long as it lasts. */
 export async function* entriesIn(tables: KeyTables, branch: KeyBranch): AsyncGenerator<CopiedEntry> {

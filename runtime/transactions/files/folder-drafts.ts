@@ -2,20 +2,19 @@
 
 import { AyesError, type Why } from "../../api/errors.js";
 import type { TransactionFolder } from "../../api/folders.js";
-import type { About, FolderService } from "../../engines/cluster/folders/folder-service.js";
-import type { FolderPart } from "../../engines/commit/folders-only.js";
+import type { About, AttachedFolders, FolderPart } from "../../engines/engine.js";
 import { FolderDraft } from "../../participants/folder/draft.js";
 import { FolderStagings } from "../../participants/folder/staging.js";
 
 const ELSEWHERE = "t.folder() works only in the process that opened the cluster with open(), not over a connection";
 
 export class FolderDrafts {
-  readonly #service: FolderService | undefined;
+  readonly #service: AttachedFolders | undefined;
   readonly #stagings: FolderStagings;
   readonly #drafts = new Map<string, FolderDraft>();
 
   /** Without a service every folder is refused. */
-  constructor(service?: FolderService, stagings = new FolderStagings()) {
+  constructor(service?: AttachedFolders, stagings = new FolderStagings()) {
     this.#service = service;
     this.#stagings = stagings;
   }

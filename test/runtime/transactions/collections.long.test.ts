@@ -3,8 +3,8 @@
 import t, { type Test } from "tap";
 import { z } from "zod";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { ThrowingCluster } from "../../../runtime/api/cluster/throwing-cluster.js";
 import type { CollectionName, Schema } from "../../../runtime/api/collections.js";
-import type { ThrowingCluster } from "../../../runtime/api/throwing.js";
 import { connect, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 

@@ -21,8 +21,8 @@ import type { KnownPromises } from "../../../participants/recovery/in-doubt-list
 import { describe } from "../../../support/json-shape.js";
 import { checkName } from "../../../validation/names.js";
 import { type CheckedTransaction, checkOptions } from "../../../validation/transactions.js";
-import type { FolderPart } from "../../commit/folders-only.js";
 import { commitWithFolders } from "../../commit/folders-only.js";
+import type { About, AttachedFolders, FolderPart } from "../../engine.js";
 import { checkPlace, type Registered, readFolders, writeFolders } from "./registry.js";
 
 export type FolderServiceOptions = RowGround & {
@@ -33,10 +33,7 @@ export type FolderServiceOptions = RowGround & {
   check(operations: readonly Operation[], options: TransactOptions | undefined): CheckedTransaction;
 };
 
-/** The id of a transaction, if it has one already, or else its protocol. */
-export type About = { txn?: string | undefined; protocol?: ProtocolName | undefined };
-
-export class FolderService implements Folders {
+export class FolderService implements Folders, AttachedFolders {
   readonly #options: FolderServiceOptions;
   readonly #folders = new Map<string, AttachedFolder>();
   /** The last call that attaches or detaches: they run one after the other. */

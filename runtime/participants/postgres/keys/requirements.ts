@@ -1,7 +1,8 @@
 /** Finds what would make the key tables give wrong answers. */
 
 import { AyesError } from "../../../api/errors.js";
-import { CHANGES_TABLE, KEYS_TABLE, unsupported } from "../../database/key-tables.js";
+import { unsupported } from "../../built-in-adapters.js";
+import { CHANGES_TABLE, KEYS_TABLE } from "../../database/key-tables.js";
 import type { Database } from "../connection.js";
 import { literalOf } from "../dialect.js";
 
