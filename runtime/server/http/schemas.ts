@@ -14,9 +14,7 @@ export const Key = z.union([KeyText, KeyParts]).meta({
   description: "A string, or a composite key: an array that sorts element by element.",
   example: ["accounts", 5],
 });
-export const Bound = Key.meta({
-  description: "A range includes `start` and excludes `end`. Keys sort by their bytes.",
-});
+export const Bound = Key.describe("A range includes `start` and excludes `end`. Keys sort by their bytes.");
 export const Range = z.object({ start: Bound.optional(), end: Bound.optional() }).openapi("Range");
 export const KeyJson = z
   .string()
@@ -25,36 +23,31 @@ export const Id = z
   .string()
   .max(LIMITS.idCharacters)
   .meta({ description: "The id of a transaction.", example: "01J9ZC3W7W8QK6Y2V6W1T0A5XN" });
-export const Json = z.any().meta({ description: `Any JSON value of at most ${inUnits(LIMITS.valueBytes)}.` });
-export const Bytes = z.string().meta({ description: "Binary data in base64. An alternative to a JSON value." });
+export const Json = z.any().describe(`Any JSON value of at most ${inUnits(LIMITS.valueBytes)}.`);
+export const Bytes = z.string().describe("Binary data in base64. An alternative to a JSON value.");
 export const Protocol = z.enum(["2pc", "3pc"]);
 export const Deadline = z
   .int()
   .min(1)
   .max(LIMITS.deadlineMs)
-  .meta({ description: `The timeout in milliseconds. Default: ${DEFAULT_DEADLINE_MS}.` });
+  .describe(`The timeout in milliseconds. Default: ${DEFAULT_DEADLINE_MS}.`);
 export const Ttl = z
   .int()
   .min(1)
-  .meta({ description: "Time to live: the key is deleted after this many milliseconds, unless it is written again." });
+  .describe("Time to live: the key is deleted after this many milliseconds, unless it is written again.");
 
 export const Why = z
   .object({
     code: z.string().meta({ description: "A stable error code.", example: "conflict" }),
     node: z.string().optional(),
     key: Key.optional(),
-    file: z.string().optional().meta({ description: "The path of the file, if the error is about a file." }),
-    range: Range.optional().meta({
-      description: "The range in which a key was added, deleted or changed since it was read.",
-    }),
+    file: z.string().optional().describe("The path of the file, if the error is about a file."),
+    range: Range.optional().describe("The range in which a key was added, deleted or changed since it was read."),
     constraint: z
       .string()
       .optional()
       .meta({ description: "The constraint that would be violated.", example: "min 0 on accounts/" }),
-    winner: z
-      .string()
-      .optional()
-      .meta({ description: "In a conflict, the transaction that holds the lock on the key." }),
+    winner: z.string().optional().describe("In a conflict, the transaction that holds the lock on the key."),
     detail: z.string().optional(),
   })
   .openapi("Why");
@@ -72,13 +65,13 @@ export const Path = z.string().meta({
   description: `A relative path of at most ${grouped(LIMITS.pathBytes)} bytes, with slashes between its segments. No segment may be empty, \`.\` or \`..\`.`,
   example: "invoices/7.pdf",
 });
-export const Size = z.int().min(0).meta({ description: "The size in bytes." });
+export const Size = z.int().min(0).describe("The size in bytes.");
 export const Mode = z
   .int()
   .min(0)
   .max(0o777)
   .meta({ description: "The Unix permissions for a downloaded copy, for example 493 for 0o755.", example: 493 });
-export const Digest = z.string().meta({ description: "SHA-256 in hexadecimal." });
+export const Digest = z.string().describe("SHA-256 in hexadecimal.");
 export const Staged = z.object({ staged: z.string(), size: Size, digest: Digest }).openapi("Staged");
 
 export const Operation = z
@@ -93,25 +86,20 @@ export const Operation = z
         .int()
         .min(1)
         .optional()
-        .meta({ description: "When the key expires, in milliseconds since the Unix epoch. An alternative to ttlMs." }),
+        .describe("When the key expires, in milliseconds since the Unix epoch. An alternative to ttlMs."),
     }),
     z.object({ op: z.literal("del"), key: Key }),
     z.object({ op: z.literal("add"), key: Key, delta: z.int() }),
     z.object({
       op: z.literal("writeFile"),
       path: Path,
-      content: z
-        .union([z.string(), Staged])
-        .optional()
-        .meta({ description: "A string, or the response of POST /v1/contents." }),
+      content: z.union([z.string(), Staged]).optional().describe("A string, or the response of POST /v1/contents."),
       bytes: z
         .string()
         .optional()
-        .meta({
-          description: `At most ${inUnits(LIMITS.inlineBytes)} of binary data in base64. An alternative to content.`,
-        }),
-      type: z.string().optional().meta({ description: "The file's content type." }),
-      modifiedAt: z.int().optional().meta({ description: "Milliseconds since the Unix epoch. Default: now." }),
+        .describe(`At most ${inUnits(LIMITS.inlineBytes)} of binary data in base64. An alternative to content.`),
+      type: z.string().optional().describe("The file's content type."),
+      modifiedAt: z.int().optional().describe("Milliseconds since the Unix epoch. Default: now."),
       mode: Mode.optional(),
     }),
     z.object({ op: z.literal("copyFile"), path: Path, source: Path }),
@@ -128,7 +116,7 @@ export const Check = z
     z.object({
       is: z.literal("rangeUnchanged"),
       range: Range,
-      version: z.string().meta({ description: "The `version` of the page that a scan returned." }),
+      version: z.string().describe("The `version` of the page that a scan returned."),
     }),
   ])
   .openapi("Check");
@@ -138,7 +126,7 @@ export const Limit = z
   .int()
   .min(1)
   .max(LIMITS.pageEntries)
-  .meta({ description: `The maximum number of entries. Default: ${DEFAULT_ENTRIES}.` });
+  .describe(`The maximum number of entries. Default: ${DEFAULT_ENTRIES}.`);
 export const IdPath = z.object({ id: Id });
 export const NodePath = z.object({ id: z.string().meta({ description: "The name of a node.", example: "n1" }) });
 export const WriteQuery = z.object({ id: Id, protocol: Protocol, deadlineMs: Deadline }).partial();
@@ -148,9 +136,15 @@ export const ReadQuery = z.object({
   deadlineMs: Deadline,
 });
 
-export function json<Schema extends z.ZodType>(schema: Schema, description: string) {
-  return { description, content: { "application/json": { schema } } };
+export function media<Schema extends z.ZodType>(type: string, schema: Schema, description: string) {
+  return { description, content: { [type]: { schema } } };
 }
+
+export function json<Schema extends z.ZodType>(schema: Schema, description: string) {
+  return media("application/json", schema, description);
+}
+
+export const EMPTY = json(z.object({}), "An empty object.");
 
 export const BAD = {
   400: json(Problem, "The request is not valid."),

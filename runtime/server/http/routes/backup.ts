@@ -7,14 +7,14 @@ import { ok } from "../protocol/answers.js";
 import { type Request, readObject } from "../protocol/request.js";
 import { sendPieces } from "../protocol/send-file.js";
 import type { Route } from "../route.js";
-import { BAD, json, Problem } from "../schemas.js";
+import { BAD, EMPTY, json, media, NOT_JSON, Problem } from "../schemas.js";
 
 const Compacted = z
   .object({
     node: z.string().meta({ example: "n2" }),
-    before: z.int().meta({ description: "Size of the node's storage before compaction, in bytes." }),
+    before: z.int().describe("Size of the node's storage before compaction, in bytes."),
     after: z.int(),
-    awayMs: z.int().meta({ description: "How long the node was unavailable, in milliseconds." }),
+    awayMs: z.int().describe("How long the node was unavailable, in milliseconds."),
   })
   .openapi("Compacted");
 
@@ -26,13 +26,10 @@ export const backupRoutes: readonly Route[] = [
     summary: "Download a backup",
     description:
       "Streams a backup for `ayes restore`. If an error occurs after the response has begun, the server closes the connection. `ayes restore` refuses an incomplete backup.",
-    request: { body: json(z.object({}), "An empty object.") },
+    request: { body: EMPTY },
     responses: {
-      200: {
-        description: "The backup.",
-        content: { "application/octet-stream": { schema: z.any() } },
-      },
-      415: json(Problem, "The content type is not application/json."),
+      200: media("application/octet-stream", z.any(), "The backup."),
+      ...NOT_JSON,
       504: json(Problem, "The backup timed out waiting for an undecided transaction."),
       ...BAD,
     },
@@ -53,7 +50,7 @@ export const backupRoutes: readonly Route[] = [
     responses: {
       200: json(z.object({ compacted: z.array(Compacted) }), "The size of each node's storage before and after."),
       404: json(Problem, "The node does not exist."),
-      415: json(Problem, "The content type is not application/json."),
+      ...NOT_JSON,
       ...BAD,
     },
     call: "compact",

@@ -10,7 +10,7 @@ import type { Route } from "../route.js";
 import { BAD, Check, Id, json, NOT_JSON, Operation, Problem } from "../schemas.js";
 
 const NodeName = z.string().meta({ description: "A node whose validator is `person`.", example: "n2" });
-const Instant = z.int().meta({ description: "Milliseconds since the Unix epoch." });
+const Instant = z.int().describe("Milliseconds since the Unix epoch.");
 const Ballot = z
   .object({
     txn: Id,
@@ -19,7 +19,7 @@ const Ballot = z
     checks: z.array(Check),
     askedAt: Instant,
     deadlineAt: Instant,
-    leftMs: z.int().min(0).meta({ description: "Milliseconds left to vote. After that, the node votes no." }),
+    leftMs: z.int().min(0).describe("Milliseconds left to vote. After that, the node votes no."),
   })
   .openapi("Ballot");
 const Cast = z
@@ -31,7 +31,7 @@ const Cast = z
       .string()
       .max(LIMITS.reasonCharacters)
       .optional()
-      .meta({ description: "The reason for an abort. It is returned to the client that sent the transaction." }),
+      .describe("The reason for an abort. It is returned to the client that sent the transaction."),
   })
   .openapi("Cast");
 

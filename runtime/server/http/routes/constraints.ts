@@ -35,7 +35,7 @@ const Prefix = z
   .meta({ description: "A key prefix. The empty string matches every key.", example: "accounts/" });
 const Schema = z
   .record(z.string(), z.any())
-  .meta({ description: `A JSON Schema (2020-12) of at most ${inUnits(LIMITS.schemaBytes)}.` });
+  .describe(`A JSON Schema (2020-12) of at most ${inUnits(LIMITS.schemaBytes)}.`);
 const Constraint = z
   .object({ prefix: z.union([Prefix, KeySchema]) })
   .extend(

@@ -16,8 +16,8 @@ const Forced = z
     outcome: Outcome,
     reason: z.string(),
     by: z.string(),
-    at: z.number().meta({ description: "Milliseconds since the Unix epoch." }),
-    real: Outcome.optional().meta({ description: "The real outcome, if it differs from the heuristic decision." }),
+    at: z.number().describe("Milliseconds since the Unix epoch."),
+    real: Outcome.optional().describe("The real outcome, if it differs from the heuristic decision."),
   })
   .openapi("Forced");
 const Doubt = z
@@ -35,47 +35,42 @@ const Doubt = z
           store: z.string(),
           txn: Id,
           scope: z.string(),
-          since: z.number().meta({ description: "Milliseconds since the Unix epoch." }),
+          since: z.number().describe("Milliseconds since the Unix epoch."),
           isHeld: z
             .boolean()
             .optional()
-            .meta({ description: "Whether the process that prepared the transaction is still connected." }),
+            .describe("Whether the process that prepared the transaction is still connected."),
           owner: z.string().optional(),
           locks: z.array(z.string()).optional(),
-          problem: z
-            .string()
-            .optional()
-            .meta({ description: "Why recovery cannot resolve the transaction at the moment." }),
+          problem: z.string().optional().describe("Why recovery cannot resolve the transaction at the moment."),
         }),
       )
       .optional()
-      .meta({ description: "The databases and folders in which the transaction is still prepared." }),
-    readers: z
-      .record(z.string(), z.int())
-      .meta({ description: "The number of reads that the transaction blocks on each node." }),
+      .describe("The databases and folders in which the transaction is still prepared."),
+    readers: z.record(z.string(), z.int()).describe("The number of reads that the transaction blocks on each node."),
     logs: z.array(z.object({ node: NodeName, isUp: z.boolean(), proves: z.string() })),
     forced: z.array(Forced),
     objections: z
       .object({ commit: z.string(), abort: z.string() })
       .partial()
-      .meta({ description: "Why an outcome cannot be forced. An outcome that is not listed can be forced." }),
+      .describe("Why an outcome cannot be forced. An outcome that is not listed can be forced."),
   })
   .openapi("Doubt");
 const OrderBody = z
   .object({
-    order: z.enum(["commit", "abort", "forget"]).meta({
-      description: "`commit` and `abort` make a heuristic decision. `forget` acknowledges one that was wrong.",
-    }),
+    order: z
+      .enum(["commit", "abort", "forget"])
+      .describe("`commit` and `abort` make a heuristic decision. `forget` acknowledges one that was wrong."),
     reason: z
       .string()
       .max(LIMITS.reasonCharacters)
       .optional()
-      .meta({ description: "Required for `commit` and `abort`. It is recorded in the logs." }),
+      .describe("Required for `commit` and `abort`. It is recorded in the logs."),
     nodes: z
       .array(NodeName)
       .optional()
-      .meta({ description: "The nodes to force. Default: all running nodes that have prepared the transaction." }),
-    by: z.string().optional().meta({ description: "The operator's name. Default: the user that runs the server." }),
+      .describe("The nodes to force. Default: all running nodes that have prepared the transaction."),
+    by: z.string().optional().describe("The operator's name. Default: the user that runs the server."),
   })
   .openapi("Order");
 

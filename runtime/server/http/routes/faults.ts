@@ -6,7 +6,7 @@ import { checkDamage, checkPlan } from "../../../validation/requests.js";
 import { ok } from "../protocol/answers.js";
 import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
-import { BAD, DOWN, Id, json, NOT_JSON, NodePath, Problem } from "../schemas.js";
+import { BAD, DOWN, EMPTY, Id, json, NOT_JSON, NodePath, Problem } from "../schemas.js";
 
 const Plan = z
   .object({
@@ -40,7 +40,7 @@ function callOf(call: "pause" | "resume" | "restart", summary: string, done: obj
     method: "post",
     path: `/v1/nodes/{id}/${call}`,
     summary: `${summary} (requires --chaos)`,
-    request: { params: NodePath, body: json(z.object({}), "An empty object.") },
+    request: { params: NodePath, body: EMPTY },
     responses: { ...FAULT, ...responses },
     call,
     word: "chaos",

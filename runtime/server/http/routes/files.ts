@@ -54,7 +54,7 @@ import {
   WriteQuery,
 } from "../schemas.js";
 
-const Tag = z.string().meta({ description: "The file's ETag: its digest in quotes." });
+const Tag = z.string().describe("The file's ETag: its digest in quotes.");
 const Octets = z.string().meta({ format: "binary" });
 const BODY = { content: { "application/octet-stream": { schema: Octets } } };
 
@@ -64,41 +64,37 @@ const Stat = z
     size: Size,
     digest: Digest,
     version: Id,
-    modifiedAt: z.int().meta({ description: "Milliseconds since the Unix epoch." }),
-    type: z.string().optional().meta({ description: "The file's content type." }),
+    modifiedAt: z.int().describe("Milliseconds since the Unix epoch."),
+    type: z.string().optional().describe("The file's content type."),
     mode: Mode.optional(),
   })
   .openapi("File");
 const ListQuery = z
   .object({
-    prefix: z.string().meta({ description: "List only files whose path begins with this prefix." }),
-    after: z.string().meta({ description: "List only files whose path sorts after this one." }),
+    prefix: z.string().describe("List only files whose path begins with this prefix."),
+    after: z.string().describe("List only files whose path sorts after this one."),
     limit: Limit,
   })
   .partial();
 
 const Conditions = z
   .object({
-    "if-match": z.string().meta({ description: "The file must have one of these ETags. With *, the file must exist." }),
-    "if-none-match": z
-      .string()
-      .meta({ description: "The file must have none of these ETags. With *, the file must not exist." }),
-    "if-unmodified-since": z.string().meta({ description: "The file's `last-modified` must equal this date." }),
+    "if-match": z.string().describe("The file must have one of these ETags. With *, the file must exist."),
+    "if-none-match": z.string().describe("The file must have none of these ETags. With *, the file must not exist."),
+    "if-unmodified-since": z.string().describe("The file's `last-modified` must equal this date."),
   })
   .partial();
 const Declared = z
   .object({
-    "content-type": z.string().meta({ description: "Stored with the file." }),
-    "content-digest": z
-      .string()
-      .meta({ description: "`sha-256=:BASE64:`. The upload is refused if its digest differs." }),
+    "content-type": z.string().describe("Stored with the file."),
+    "content-digest": z.string().describe("`sha-256=:BASE64:`. The upload is refused if its digest differs."),
   })
   .partial();
 const Reading = z
   .object({
-    range: z.string().meta({ description: "One byte range. A request for several ranges returns the whole file." }),
+    range: z.string().describe("One byte range. A request for several ranges returns the whole file."),
     "if-range": z.string(),
-    "if-modified-since": z.string().meta({ description: "The `last-modified` of the client's cached copy." }),
+    "if-modified-since": z.string().describe("The `last-modified` of the client's cached copy."),
   })
   .partial()
   .extend(Conditions.shape);
@@ -106,7 +102,7 @@ const Reading = z
 const CONDITION = { 412: json(Problem, "A precondition failed, either before the write or at commit.") };
 const ABSENT = { 404: json(Problem, "The file does not exist.") };
 const SLOW = { 408: json(Problem, "The request body arrived too slowly.") };
-const FOUND = { content: { "application/octet-stream": { schema: Octets } } };
+
 const Wrote = Committed.extend({ path: Path, size: Size, digest: Digest, etag: Tag });
 
 export const fileRoutes: readonly Route[] = [
@@ -140,8 +136,8 @@ export const fileRoutes: readonly Route[] = [
     summary: "Read a file, or a byte range of it",
     request: { params: z.object({ path: Path }), query: ReadQuery.partial(), headers: Reading },
     responses: {
-      200: { description: "The content of the file.", ...FOUND },
-      206: { description: "The requested range.", ...FOUND },
+      200: { description: "The content of the file.", ...BODY },
+      206: { description: "The requested range.", ...BODY },
       304: { description: "The client's cached copy is up to date." },
       416: json(Problem, "The range starts beyond the end of the file."),
       ...ABSENT,

@@ -20,15 +20,12 @@ const Sent = z
   .object({
     data: Json,
     bytes: Bytes,
-    id: Id.meta({
-      description:
-        "An idempotency key. The same id creates no second job within a day, or while the first job is unfinished.",
-    }),
+    id: Id.describe(
+      "An idempotency key. The same id creates no second job within a day, or while the first job is unfinished.",
+    ),
     delayMs: z.int().min(0).max(LIMITS.ttlMs),
-    at: z
-      .int()
-      .meta({ description: "When the job is due, in milliseconds since the Unix epoch. An alternative to delayMs." }),
-    group: z.string().meta({ description: "Jobs in the same group run one at a time, in order." }),
+    at: z.int().describe("When the job is due, in milliseconds since the Unix epoch. An alternative to delayMs."),
+    group: z.string().describe("Jobs in the same group run one at a time, in order."),
   })
   .partial()
   .openapi("SentJob");
@@ -36,18 +33,16 @@ const Take = z
   .object({
     queue: Queue,
     limit: z.int().min(1).optional(),
-    deadlineMs: z.int().min(1).optional().meta({
-      description: "The lease on each job, in milliseconds. When it expires, another worker can claim the job.",
-    }),
-    waitMs: z
+    deadlineMs: z
       .int()
-      .min(0)
+      .min(1)
       .optional()
-      .meta({ description: "How long to wait for a job, in milliseconds. At most one minute." }),
+      .describe("The lease on each job, in milliseconds. When it expires, another worker can claim the job."),
+    waitMs: z.int().min(0).optional().describe("How long to wait for a job, in milliseconds. At most one minute."),
   })
   .openapi("TakeJobs");
 const Jobs = z.object({ jobs: z.array(Anything) });
-const Ticket = z.string().meta({ description: "The ticket that was returned when the job was claimed." });
+const Ticket = z.string().describe("The ticket that was returned when the job was claimed.");
 const TicketPath = z.object({ ticket: Ticket });
 const JobId = z.string().meta({ description: "The id of a job.", example: "order-7" });
 const GONE = { 404: json(Problem, "The job does not exist, or the ticket no longer holds its lease.") };

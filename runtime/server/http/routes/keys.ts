@@ -48,7 +48,7 @@ const Read = z
     version: Id,
     replica: z.string(),
     read: z.enum(["linearizable", "committed"]),
-    waited: z.boolean().meta({ description: "Whether the read had to wait for an undecided write." }),
+    waited: z.boolean().describe("Whether the read had to wait for an undecided write."),
   })
   .openapi("Read");
 const FOUND = {
@@ -62,7 +62,7 @@ const VALUE = {
   content: { "application/json": { schema: Json }, "application/octet-stream": { schema: z.any() } },
 };
 const PutQuery = WriteQuery.extend({ ttlMs: Ttl.optional() });
-const Existed = z.boolean().meta({ description: "If true, the response says whether the key existed." });
+const Existed = z.boolean().describe("If true, the response says whether the key existed.");
 const DeleteQuery = WriteQuery.extend({ existed: Existed.optional() });
 
 const read: Route["answer"] = async (request, { cluster }, subject) => {

@@ -4,6 +4,7 @@ import { z } from "@hono/zod-openapi";
 import { CONTENT_TYPE } from "../../../diagnostics/prometheus.js";
 import { queryOf } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import { media } from "../schemas.js";
 
 export const metricRoutes: readonly Route[] = [
   {
@@ -12,10 +13,7 @@ export const metricRoutes: readonly Route[] = [
     path: "/metrics",
     summary: "Get Prometheus metrics",
     responses: {
-      200: {
-        description: "The metrics in the Prometheus text format.",
-        content: { "text/plain": { schema: z.string() } },
-      },
+      200: media("text/plain", z.string(), "The metrics in the Prometheus text format."),
     },
     async answer(request, { cluster, traffic }) {
       queryOf(request, []);

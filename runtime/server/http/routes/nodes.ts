@@ -4,18 +4,18 @@ import { z } from "@hono/zod-openapi";
 import { ok } from "../protocol/answers.js";
 import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
-import { BAD, DOWN, json, NO_NODE, NOT_JSON, NodePath, Problem } from "../schemas.js";
+import { BAD, DOWN, EMPTY, json, NO_NODE, NOT_JSON, NodePath, Problem } from "../schemas.js";
 
 const Name = z.string().meta({ example: "n4" });
 const At = z.string().meta({ example: "10.0.0.4:8001" });
-const Waited = z.int().meta({ description: "How long transactions were paused, in milliseconds." });
-const Kept = z.string().optional().meta({ description: "The path to which the node's old folder was moved." });
+const Waited = z.int().describe("How long transactions were paused, in milliseconds.");
+const Kept = z.string().optional().describe("The path to which the node's old folder was moved.");
 const Added = z
   .object({
     node: Name,
-    source: z.string().meta({ description: "The replica that the data was copied from." }),
+    source: z.string().describe("The replica that the data was copied from."),
     keys: z.int(),
-    contents: z.int().meta({ description: "The number of file contents that were copied." }),
+    contents: z.int().describe("The number of file contents that were copied."),
     lost: z.array(z.string()).optional(),
     kept: Kept,
     waitedMs: Waited,
@@ -30,7 +30,7 @@ const REFUSED = {
   ...BAD,
   ...DOWN,
 };
-const request = { params: NodePath, body: json(z.object({}), "An empty object.") };
+const request = { params: NodePath, body: EMPTY };
 
 export const nodeRoutes: readonly Route[] = [
   {

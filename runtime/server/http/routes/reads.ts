@@ -55,25 +55,23 @@ const LINES = "application/x-ndjson";
 
 const BoundText = z
   .string()
-  .meta({ description: "A bound as a string. Bounds between two keys, such as those in `next`, have only this form." });
+  .describe("A bound as a string. Bounds between two keys, such as those in `next`, have only this form.");
 const RangeVersion = z
   .string()
   .meta({ description: "The version to pass to a `rangeUnchanged` check.", example: "2.1u7z2zxe48o" });
 const ScanText = z
   .object({
-    prefix: z.string().meta({ description: "A key prefix. An alternative to start and end." }),
+    prefix: z.string().describe("A key prefix. An alternative to start and end."),
     start: BoundText,
     end: BoundText,
     limit: Limit,
-    reverse: z.boolean().meta({ description: "If true, keys are returned in descending order." }),
-    values: z.boolean().meta({ description: "If false, only keys are returned." }),
+    reverse: z.boolean().describe("If true, keys are returned in descending order."),
+    values: z.boolean().describe("If false, only keys are returned."),
   })
   .partial();
 const BoundsJson = z.object({ prefixJson: KeyJson, startJson: KeyJson, endJson: KeyJson }).partial();
 const Scan = ScanText.extend({
-  prefix: Key.optional().meta({
-    description: "A string, or the first parts of a composite key. An alternative to start and end.",
-  }),
+  prefix: Key.optional().describe("A string, or the first parts of a composite key. An alternative to start and end."),
   start: Bound.optional(),
   end: Bound.optional(),
 }).openapi("Scan");
@@ -84,16 +82,16 @@ const READING = { replica: z.string(), read: z.enum(["linearizable", "committed"
 const Page = z
   .object({
     entries: z.array(EntryBody),
-    range: Range.meta({ description: "The range that this page covers completely." }),
+    range: Range.describe("The range that this page covers completely."),
     version: RangeVersion,
-    next: ScanText.optional().meta({ description: "The query for the next page." }),
+    next: ScanText.optional().describe("The query for the next page."),
     ...READING,
   })
   .openapi("Page");
 const Cleared = z
   .object({
     outcome: z.literal("committed"),
-    deleted: z.int().meta({ description: "The number of keys that were deleted." }),
+    deleted: z.int().describe("The number of keys that were deleted."),
   })
   .openapi("Cleared");
 const Question = z
@@ -103,7 +101,7 @@ const Question = z
     held: z
       .array(Check)
       .max(LIMITS.checks)
-      .meta({ description: "Checks on earlier reads, which must still hold in this snapshot." }),
+      .describe("Checks on earlier reads, which must still hold in this snapshot."),
   })
   .partial()
   .extend(ReadQuery.partial().shape)

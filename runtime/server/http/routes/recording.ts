@@ -7,7 +7,7 @@ import { lineOf, type RecordingEntry } from "../../../api/cluster/recording.js";
 import { noteStream } from "../http-traffic.js";
 import { type Request, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
-import { BAD, json, Problem } from "../schemas.js";
+import { BAD, media, NOT_JSON } from "../schemas.js";
 
 const PAUSE_MS = 20;
 /** After so much silence an empty line shows that the connection is alive. */
@@ -24,11 +24,8 @@ export const recordingRoutes: readonly Route[] = [
     description: "The recording begins with the current state of each node. Recording slows the cluster down.",
     request: { body: { content: { "application/json": { schema: z.object({}) } } } },
     responses: {
-      200: {
-        description: "JSON lines, until the client disconnects.",
-        content: { "application/x-ndjson": { schema: z.any() } },
-      },
-      415: json(Problem, "The content type is not application/json."),
+      200: media("application/x-ndjson", z.any(), "JSON lines, until the client disconnects."),
+      ...NOT_JSON,
       ...BAD,
     },
     call: "record",

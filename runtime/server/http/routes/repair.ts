@@ -5,7 +5,7 @@ import { checkForce } from "../../../validation/requests.js";
 import { ok } from "../protocol/answers.js";
 import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
-import { Anything, BAD, DOWN, json, NO_NODE, NOT_JSON, NodePath } from "../schemas.js";
+import { Anything, BAD, DOWN, EMPTY, json, NO_NODE, NOT_JSON, NodePath } from "../schemas.js";
 
 const Repaired = z
   .object({
@@ -55,7 +55,7 @@ export const repairRoutes: readonly Route[] = [
     path: "/v1/verify",
     summary: "Verify the data on all nodes",
     description: "Checks every row of every node, and compares the replicas.",
-    request: { body: json(z.object({}), "An empty object.") },
+    request: { body: EMPTY },
     responses: {
       200: json(Verification, "The findings. `whole` is true if no damage or difference was found."),
       ...NOT_JSON,

@@ -15,16 +15,13 @@ import { BAD, json, Key, Problem } from "../schemas.js";
 const Who = z
   .object({
     role: z.enum(ROLES),
-    chaos: z.boolean().meta({ description: "Whether admins may inject faults." }),
+    chaos: z.boolean().describe("Whether admins may inject faults."),
     prefixes: z
       .array(Key)
       .optional()
-      .meta({ description: "If present, the token can access only keys and files with these prefixes." }),
-    name: z.string().optional().meta({ description: "The name of the token. Absent if the server requires no token." }),
-    expiresAt: z
-      .int()
-      .optional()
-      .meta({ description: "When the token expires, in milliseconds since the Unix epoch." }),
+      .describe("If present, the token can access only keys and files with these prefixes."),
+    name: z.string().optional().describe("The name of the token. Absent if the server requires no token."),
+    expiresAt: z.int().optional().describe("When the token expires, in milliseconds since the Unix epoch."),
   })
   .openapi("Who");
 const STRANGER = {

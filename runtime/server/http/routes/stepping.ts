@@ -8,19 +8,19 @@ import { queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { BAD, Id, json, NOT_JSON, Problem } from "../schemas.js";
 
-const HeldId = z.int().min(1).meta({ description: "The number of a held step, counted since the cluster was opened." });
+const HeldId = z.int().min(1).describe("The number of a held step, counted since the cluster was opened.");
 const Held = z
   .object({
     id: HeldId,
-    node: z.string().meta({ description: "The node at which the step is held." }),
-    kind: z.enum(["message", "commit"]).meta({
-      description: "`message`: a message has arrived. `commit`: the node is about to flush log records.",
-    }),
+    node: z.string().describe("The node at which the step is held."),
+    kind: z
+      .enum(["message", "commit"])
+      .describe("`message`: a message has arrived. `commit`: the node is about to flush log records."),
     txn: Id.optional(),
     says: z.string().meta({ description: "A one-line description of the step.", example: "vote t1 yes" }),
-    at: z.int().meta({ description: "When the step was held, in milliseconds since the Unix epoch." }),
-    after: HeldId.optional().meta({ description: "The step that must be released before this one." }),
-    source: z.string().optional().meta({ description: "The sender, if the step is a message." }),
+    at: z.int().describe("When the step was held, in milliseconds since the Unix epoch."),
+    after: HeldId.optional().describe("The step that must be released before this one."),
+    source: z.string().optional().describe("The sender, if the step is a message."),
     body: z.object({ kind: z.string() }).catchall(z.any()).optional(),
     records: z.array(z.record(z.string(), z.any())).optional(),
     keys: z.array(z.any()).optional(),
@@ -28,14 +28,14 @@ const Held = z
   .openapi("Held");
 const HeldList = z
   .object({
-    stepping: z.object({ txn: Id }).partial().optional().meta({ description: "Absent if stepping is off." }),
+    stepping: z.object({ txn: Id }).partial().optional().describe("Absent if stepping is off."),
     held: z.array(Held),
-    more: z.int().min(0).meta({ description: "The number of held steps that are not listed." }),
+    more: z.int().min(0).describe("The number of held steps that are not listed."),
   })
   .openapi("HeldList");
 const Plan = z.object({
   on: z.boolean(),
-  txn: Id.optional().meta({ description: "Hold only the steps of this transaction." }),
+  txn: Id.optional().describe("Hold only the steps of this transaction."),
 });
 const Release = z.object({ release: z.union([HeldId, z.literal("next")]) });
 const REFUSED = {

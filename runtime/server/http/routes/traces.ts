@@ -9,7 +9,7 @@ import { noteStream } from "../http-traffic.js";
 import { ok } from "../protocol/answers.js";
 import { numberOf, queryOf, type Request } from "../protocol/request.js";
 import type { Route } from "../route.js";
-import { BAD, DOWN, IdPath, json, Key, Problem } from "../schemas.js";
+import { BAD, DOWN, IdPath, json, Key, media, Problem } from "../schemas.js";
 
 /** Events are sent in batches, so that a page is not woken for each. */
 const BATCH_MS = 100;
@@ -22,7 +22,7 @@ const Step = z.object({
   node: z.string(),
   epoch: z.int(),
   turn: z.int(),
-  at: z.number().meta({ description: "Milliseconds since the Unix epoch." }),
+  at: z.number().describe("Milliseconds since the Unix epoch."),
   inputs: z.array(z.unknown()),
   records: z.array(z.object({ record: z.unknown(), forced: z.boolean() })),
   messages: z.array(z.object({ target: z.string(), body: z.unknown() })),
@@ -40,14 +40,11 @@ const Trace = z
     txn: z.string(),
     source: z
       .enum(["journal", "logs"])
-      .meta({ description: "`logs` means that the transaction was not traced, so its messages are unknown." }),
+      .describe("`logs` means that the transaction was not traced, so its messages are unknown."),
     nodes: z.array(z.string()),
     steps: z.array(Step),
     lives: z.array(Life),
-    omitted: z
-      .int()
-      .optional()
-      .meta({ description: "The number of steps that were dropped from the middle of a long trace." }),
+    omitted: z.int().optional().describe("The number of steps that were dropped from the middle of a long trace."),
   })
   .openapi("Trace");
 const Summary = z
@@ -57,7 +54,7 @@ const Summary = z
     way: z
       .enum(["counted", "alone", "register", "store"])
       .optional()
-      .meta({ description: "In two-phase commit: how the outcome was decided, if not by the coordinator alone." }),
+      .describe("In two-phase commit: how the outcome was decided, if not by the coordinator alone."),
     coordinator: z.string().optional(),
     outcome: z.enum(["committed", "aborted", "undecided"]),
     why: z.unknown().optional(),
@@ -72,16 +69,12 @@ const Summary = z
   .openapi("TraceSummary");
 const Query = z
   .object({
-    limit: z
-      .int()
-      .min(0)
-      .max(LIMITS.traces)
-      .meta({ description: `The maximum number of traces. Default: ${DEFAULT_ENTRIES}.` }),
-    id: z.string().meta({ description: "A substring of the transaction id." }),
-    key: z.string().meta({ description: "A substring of a key or file path." }),
-    node: z.string().meta({ description: "A node that took part in the transaction." }),
+    limit: z.int().min(0).max(LIMITS.traces).describe(`The maximum number of traces. Default: ${DEFAULT_ENTRIES}.`),
+    id: z.string().describe("A substring of the transaction id."),
+    key: z.string().describe("A substring of a key or file path."),
+    node: z.string().describe("A node that took part in the transaction."),
     outcome: z.enum(["committed", "aborted", "undecided"]),
-    reason: z.string().meta({ description: "A substring of the reason for an abort." }),
+    reason: z.string().describe("A substring of the reason for an abort."),
     olderThanMs: z.int(),
   })
   .partial();
@@ -126,10 +119,7 @@ export const traceRoutes: readonly Route<{ cluster: Traced }>[] = [
     path: "/v1/live",
     summary: "Stream protocol steps and node state changes (server-sent events)",
     responses: {
-      200: {
-        description: "Events, until the client disconnects.",
-        content: { "text/event-stream": { schema: z.string() } },
-      },
+      200: media("text/event-stream", z.string(), "Events, until the client disconnects."),
       ...BAD,
     },
     async answer(request, { cluster }) {

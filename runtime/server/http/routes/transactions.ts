@@ -42,7 +42,7 @@ const Transaction = z
     operations: z
       .array(Operation)
       .max(LIMITS.fileOperations)
-      .meta({ description: `At most ${grouped(LIMITS.operations)} of the operations may be on keys.` }),
+      .describe(`At most ${grouped(LIMITS.operations)} of the operations may be on keys.`),
   })
   .openapi("Transaction");
 

@@ -9,7 +9,7 @@ import { errorForClient } from "../incidents.js";
 import { answerToError, eventBody } from "../protocol/answers.js";
 import { queryOf, type Request } from "../protocol/request.js";
 import type { Route } from "../route.js";
-import { BAD, DOWN, json, Problem } from "../schemas.js";
+import { BAD, DOWN, json, media, Problem } from "../schemas.js";
 
 /** After so much silence a comment shows that the connection is alive. */
 const HEARTBEAT_MS = 15_000;
@@ -23,26 +23,21 @@ export const watchRoutes: readonly Route[] = [
     request: {
       query: z
         .object({
-          prefix: z.string().meta({ description: "Watch only keys that begin with this prefix." }),
-          since: z.string().meta({
-            description: "Start after this position. `begin` starts at the oldest retained change. Default: now.",
-          }),
+          prefix: z.string().describe("Watch only keys that begin with this prefix."),
+          since: z
+            .string()
+            .describe("Start after this position. `begin` starts at the oldest retained change. Default: now."),
           replica: z.string(),
         })
         .partial(),
       headers: z
         .object({
-          "last-event-id": z
-            .string()
-            .meta({ description: "An alternative to `since`, which browsers send when they reconnect." }),
+          "last-event-id": z.string().describe("An alternative to `since`, which browsers send when they reconnect."),
         })
         .partial(),
     },
     responses: {
-      200: {
-        description: "Events, until the client disconnects.",
-        content: { "text/event-stream": { schema: z.string() } },
-      },
+      200: media("text/event-stream", z.string(), "Events, until the client disconnects."),
       410: json(
         Problem,
         "The changes after this position are no longer retained. Read the data again, then watch from the position of that read.",
