@@ -10,10 +10,10 @@ import { checkNode } from "../../validation/requests.js";
 import { requireCall } from "../access/rights.js";
 import type { Room } from "../room/room.js";
 import { type HttpTraffic, noteRoute } from "./http-traffic.js";
-import { type Answer, errorBody } from "./protocol/answers.js";
+import { type Answer, errorBody, ok } from "./protocol/answers.js";
 import type { Bodies } from "./protocol/body-stream.js";
 import { requireRoomToAnswer } from "./protocol/memory.js";
-import { type Request, subjectOf, typeOf } from "./protocol/request.js";
+import { queryOf, type Request, readObject, subjectOf, typeOf } from "./protocol/request.js";
 
 /** An application that answers requests of Node's HTTP server. */
 export type HttpApp = Hono<{ Bindings: HttpBindings }>;
@@ -39,6 +39,19 @@ export type Route<From = Served> = RouteConfig & {
   /** `subject`: what the path has in place of its parameter, decoded once. */
   answer(request: Request, from: From, subject: string): Promise<Answer | Response>;
 };
+
+/** Computes the body of a response from the fields of a request. */
+type Handler<Field, From> = (fields: Record<string, Field>, from: From, subject: string) => object | Promise<object>;
+
+/** Refuses query parameters other than `known`, and responds with 200 and the result of `handler`. */
+export function fromQuery<From>(known: readonly string[], handler: Handler<string, From>): Route<From>["answer"] {
+  return async (request, from, subject) => ok(await handler(queryOf(request, known), from, subject));
+}
+
+/** Like `fromQuery`, for the fields of a JSON body. */
+export function fromBody<From>(known: readonly string[], handler: Handler<unknown, From>): Route<From>["answer"] {
+  return async (request, from, subject) => ok(await handler(await readObject(request, known), from, subject));
+}
 
 const HEADERS = {
   "content-type": "application/json",

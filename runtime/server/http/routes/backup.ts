@@ -3,10 +3,10 @@
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
 import { z } from "@hono/zod-openapi";
 import { checkNode } from "../../../validation/requests.js";
-import { ok } from "../protocol/answers.js";
 import { type Request, readObject } from "../protocol/request.js";
 import { sendPieces } from "../protocol/send-file.js";
 import type { Route } from "../route.js";
+import { fromBody } from "../route.js";
 import { BAD, EMPTY, json, media, NOT_JSON, Problem } from "../schemas.js";
 
 const Compacted = z
@@ -55,10 +55,9 @@ export const backupRoutes: readonly Route[] = [
     },
     call: "compact",
     word: "compact",
-    async answer(request, { cluster }) {
-      const { node } = await readObject(request, ["node"]);
-      return ok({ compacted: await cluster.compact(node === undefined ? undefined : checkNode(node)) });
-    },
+    answer: fromBody(["node"], async ({ node }, { cluster }) => ({
+      compacted: await cluster.compact(node === undefined ? undefined : checkNode(node)),
+    })),
   },
 ];
 

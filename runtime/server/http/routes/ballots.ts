@@ -5,8 +5,9 @@ import { AyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
 import { describe } from "../../../support/json-shape.js";
 import { ballotBody, ok } from "../protocol/answers.js";
-import { queryOf, readObject } from "../protocol/request.js";
+import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import { fromQuery } from "../route.js";
 import { BAD, Check, Id, json, NOT_JSON, Operation, Problem } from "../schemas.js";
 
 const NodeName = z.string().meta({ description: "A node whose validator is `person`.", example: "n2" });
@@ -48,10 +49,9 @@ export const ballotRoutes: readonly Route[] = [
       404: json(Problem, "The node does not exist or does not vote."),
       ...BAD,
     },
-    async answer(request, { cluster }) {
-      const { node } = queryOf(request, ["node"]);
-      return ok({ ballots: (await cluster.ballots(node)).map(ballotBody) });
-    },
+    answer: fromQuery(["node"], async ({ node }, { cluster }) => ({
+      ballots: (await cluster.ballots(node)).map(ballotBody),
+    })),
   },
   {
     operationId: "castVote",

@@ -11,9 +11,10 @@ import {
   checkKinds,
   checkRequiredPrefix,
 } from "../../../validation/constraints.js";
-import { answerToResult, ok } from "../protocol/answers.js";
+import { answerToResult } from "../protocol/answers.js";
 import { jsonName, keysIn, numberOf, queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import { fromQuery } from "../route.js";
 import {
   BAD,
   Deadline,
@@ -65,10 +66,7 @@ export const constraintRoutes: readonly Route[] = [
     path: "/v1/constraints",
     summary: "List constraints",
     responses: { 200: json(Constraints, "All constraints, by prefix."), ...DOWN, ...LATE },
-    async answer(request, { cluster }) {
-      queryOf(request, []);
-      return ok({ constraints: await cluster.constraints() });
-    },
+    answer: fromQuery([], async (_, { cluster }) => ({ constraints: await cluster.constraints() })),
   },
   {
     operationId: "putConstraint",

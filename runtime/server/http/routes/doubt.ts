@@ -3,9 +3,8 @@
 import { z } from "@hono/zod-openapi";
 import type { Order, ResolveOptions } from "../../../api/in-doubt.js";
 import { LIMITS } from "../../../api/limits.js";
-import { ok } from "../protocol/answers.js";
-import { queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import { fromBody, fromQuery } from "../route.js";
 import { BAD, Id, IdPath, json, Key, NOT_JSON, Problem } from "../schemas.js";
 
 const NodeName = z.string().meta({ example: "n2" });
@@ -81,10 +80,7 @@ export const doubtRoutes: readonly Route[] = [
     path: "/v1/doubt",
     summary: "List in-doubt transactions and heuristic decisions",
     responses: { 200: json(z.object({ doubts: z.array(Doubt) }), "The transactions, oldest first."), ...BAD },
-    async answer(request, { cluster }) {
-      queryOf(request, []);
-      return ok({ doubts: await cluster.doubt.list() });
-    },
+    answer: fromQuery([], async (_, { cluster }) => ({ doubts: await cluster.doubt.list() })),
   },
   {
     operationId: "resolveDoubt",
@@ -109,10 +105,9 @@ export const doubtRoutes: readonly Route[] = [
     },
     call: "resolveDoubt",
     word: "doubt",
-    async answer(request, { cluster: { doubt } }, txn) {
-      const { order, ...options } = await readObject(request, ["order", "reason", "nodes", "by"]);
-      if (order === "forget") return ok(await doubt.forget(txn));
-      return ok(await doubt.resolve(txn, order as Order, options as ResolveOptions));
-    },
+    answer: fromBody(["order", "reason", "nodes", "by"], async ({ order, ...options }, { cluster: { doubt } }, txn) => {
+      if (order === "forget") return await doubt.forget(txn);
+      return await doubt.resolve(txn, order as Order, options as ResolveOptions);
+    }),
   },
 ];

@@ -6,6 +6,7 @@ import { checkDamage, checkPlan } from "../../../validation/requests.js";
 import { ok } from "../protocol/answers.js";
 import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import { fromBody } from "../route.js";
 import { BAD, DOWN, EMPTY, Id, json, NOT_JSON, NodePath, Problem } from "../schemas.js";
 
 const Plan = z
@@ -44,11 +45,10 @@ function callOf(call: "pause" | "resume" | "restart", summary: string, done: obj
     responses: { ...FAULT, ...responses },
     call,
     word: "chaos",
-    async answer(request, { cluster }, node) {
-      await readObject(request, []);
+    answer: fromBody([], async (_, { cluster }, node) => {
       await cluster[call](node);
-      return ok({ node, ...done });
-    },
+      return { node, ...done };
+    }),
   };
 }
 

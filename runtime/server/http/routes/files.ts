@@ -33,6 +33,7 @@ import {
 import { sendFile } from "../protocol/send-file.js";
 import { declaredIn } from "../protocol/upload-headers.js";
 import type { Route, Served } from "../route.js";
+import { fromQuery } from "../route.js";
 import {
   BAD,
   Committed,
@@ -215,11 +216,10 @@ export const fileRoutes: readonly Route[] = [
       200: json(z.object({ released: z.string() }), "The content was discarded, or did not exist."),
       ...BAD,
     },
-    async answer(request, { cluster }, id) {
-      queryOf(request, []);
+    answer: fromQuery([], async (_, { cluster }, id) => {
       await cluster.traffic.dropUpload(id);
-      return ok({ released: id });
-    },
+      return { released: id };
+    }),
   },
 ];
 

@@ -10,8 +10,9 @@ import { failTicket, finishTicket, takeTickets } from "../../../jobs/tickets.js"
 import { describe } from "../../../support/json-shape.js";
 import { answerToResult, ok, valueBody, withBytes } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";
-import { numberOf, queryOf, readObject } from "../protocol/request.js";
+import { numberOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import { fromBody, fromQuery } from "../route.js";
 import { Anything, BAD, Bytes, DOWN, Id, Json, json, LARGE, LATE, Limit, Problem, WRITTEN } from "../schemas.js";
 
 const Queue = z.string().meta({ description: "The name of a queue.", example: "mails" });
@@ -61,10 +62,7 @@ export const jobRoutes: readonly Route[] = [
       ...DOWN,
       ...LATE,
     },
-    async answer(request, { cluster }) {
-      queryOf(request, []);
-      return ok({ queues: await queuesOf(cluster) });
-    },
+    answer: fromQuery([], async (_, { cluster }) => ({ queues: await queuesOf(cluster) })),
   },
   {
     operationId: "readJobs",
@@ -79,12 +77,11 @@ export const jobRoutes: readonly Route[] = [
       ...DOWN,
       ...LATE,
     },
-    async answer(request, { cluster }, queue) {
-      const { limit = "100", id } = queryOf(request, ["limit", "id"]);
-      if (id === undefined) return ok({ jobs: await jobsOf(cluster, queue, numberOf(limit)) });
+    answer: fromQuery(["limit", "id"], async ({ limit = "100", id }, { cluster }, queue) => {
+      if (id === undefined) return { jobs: await jobsOf(cluster, queue, numberOf(limit)) };
       const { data, ...job } = await jobOf(cluster, queue, id);
-      return ok({ jobs: [{ ...job, ...dataBody(data) }] });
-    },
+      return { jobs: [{ ...job, ...dataBody(data) }] };
+    }),
   },
   {
     operationId: "sendJob",
@@ -112,11 +109,10 @@ export const jobRoutes: readonly Route[] = [
     summary: "Remove a job",
     request: { params: QueuePath, query: z.object({ id: JobId }) },
     responses: { 200: json(Anything, "The job was removed, whatever its state."), ...GONE, ...BAD, ...DOWN },
-    async answer(request, { cluster }, queue) {
-      const { id } = queryOf(request, ["id"]);
+    answer: fromQuery(["id"], async ({ id }, { cluster }, queue) => {
       await remove(cluster, queue, id);
-      return ok({ removed: id });
-    },
+      return { removed: id };
+    }),
   },
   {
     operationId: "retryJobs",
@@ -127,10 +123,9 @@ export const jobRoutes: readonly Route[] = [
       body: json(z.object({ queue: Queue, id: JobId.optional() }), "The queue. With `id`, only that job is retried."),
     },
     responses: { 200: json(Anything, "The number of jobs that will be retried."), ...GONE, ...BAD, ...DOWN },
-    async answer(request, { cluster }) {
-      const { queue, id } = await readObject(request, ["queue", "id"]);
-      return ok({ retried: await retry(cluster, queue, id) });
-    },
+    answer: fromBody(["queue", "id"], async ({ queue, id }, { cluster }) => ({
+      retried: await retry(cluster, queue, id),
+    })),
   },
   {
     operationId: "takeJobs",
@@ -158,11 +153,10 @@ export const jobRoutes: readonly Route[] = [
     summary: "Complete a claimed job",
     request: { params: TicketPath },
     responses: { 200: json(Anything, "The job is complete and was removed."), ...GONE, ...BAD, ...DOWN },
-    async answer(request, { cluster }, ticket) {
-      queryOf(request, []);
+    answer: fromQuery([], async (_, { cluster }, ticket) => {
       await finishTicket(cluster, ticket);
-      return ok({ done: ticket });
-    },
+      return { done: ticket };
+    }),
   },
   {
     operationId: "failJob",
@@ -176,12 +170,11 @@ export const jobRoutes: readonly Route[] = [
       ...BAD,
       ...DOWN,
     },
-    async answer(request, { cluster }, ticket) {
-      const { error } = await readObject(request, ["error"]);
+    answer: fromBody(["error"], async ({ error }, { cluster }, ticket) => {
       if (typeof error !== "string") throw new AyesError("invalid", `error must be a string, not ${describe(error)}`);
       const dueAt = await failTicket(cluster, ticket, error);
-      return ok(dueAt === undefined ? { failed: ticket } : { failed: ticket, dueAt });
-    },
+      return dueAt === undefined ? { failed: ticket } : { failed: ticket, dueAt };
+    }),
   },
 ];
 

@@ -1,9 +1,8 @@
 /** Routes for replicas that come and go: add, remove and replace one. */
 
 import { z } from "@hono/zod-openapi";
-import { ok } from "../protocol/answers.js";
-import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import { fromBody } from "../route.js";
 import { BAD, DOWN, EMPTY, json, NO_NODE, NOT_JSON, NodePath, Problem } from "../schemas.js";
 
 const Name = z.string().meta({ example: "n4" });
@@ -45,10 +44,7 @@ export const nodeRoutes: readonly Route[] = [
     responses: { 200: json(Added, "The replica was added and now votes."), ...REFUSED },
     call: "addNode",
     word: "nodes",
-    async answer(request, { cluster }) {
-      const { id } = await readObject(request, ["id"]);
-      return ok(await cluster.nodes.add(id as string | undefined));
-    },
+    answer: fromBody(["id"], ({ id }, { cluster }) => cluster.nodes.add(id as string | undefined)),
   },
   {
     operationId: "removeNode",
@@ -60,10 +56,7 @@ export const nodeRoutes: readonly Route[] = [
     responses: { 200: json(Removed, "The replica was removed."), ...REFUSED },
     call: "removeNode",
     word: "nodes",
-    async answer(request, { cluster }, node) {
-      await readObject(request, []);
-      return ok(await cluster.nodes.remove(node));
-    },
+    answer: fromBody([], (_, { cluster }, node) => cluster.nodes.remove(node)),
   },
   {
     operationId: "replaceNode",
@@ -78,9 +71,8 @@ export const nodeRoutes: readonly Route[] = [
     responses: { 200: json(Added, "The replica was replaced and now votes."), ...REFUSED },
     call: "replaceNode",
     word: "nodes",
-    async answer(request, { cluster }, node) {
-      const { at } = await readObject(request, ["at"]);
-      return ok(await cluster.nodes.replace(node, { at: at as string | undefined }));
-    },
+    answer: fromBody(["at"], ({ at }, { cluster }, node) =>
+      cluster.nodes.replace(node, { at: at as string | undefined }),
+    ),
   },
 ];

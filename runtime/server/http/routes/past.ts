@@ -6,7 +6,7 @@ import type { History, Past, PastValue } from "../../../engines/cluster/history/
 import { plainApp } from "../app.js";
 import { ok, valueBody } from "../protocol/answers.js";
 import { keysIn, numberOf, queryOf, type Request } from "../protocol/request.js";
-import { type HttpApp, mount, type Route } from "../route.js";
+import { fromQuery, type HttpApp, mount, type Route } from "../route.js";
 import { BAD, json, NO_NODE } from "../schemas.js";
 import { type Traced, traceRoutes } from "./traces.js";
 
@@ -32,10 +32,7 @@ const pastRoutes: readonly Route<PastServed>[] = [
     summary: "Get the final state of a stopped cluster or a recording",
     description: "Returns the nodes, the in-doubt transactions, the locks and the number of steps in the history.",
     responses: { 200: json(z.looseObject({ steps: z.int() }), "The final state."), ...BAD },
-    async answer(request, { history }) {
-      queryOf(request, []);
-      return ok(history.past);
-    },
+    answer: fromQuery([], (_, { history }) => history.past),
   },
   {
     operationId: "pastStep",

@@ -5,6 +5,7 @@ import { checkForce } from "../../../validation/requests.js";
 import { ok } from "../protocol/answers.js";
 import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import { fromBody } from "../route.js";
 import { Anything, BAD, DOWN, EMPTY, json, NO_NODE, NOT_JSON, NodePath } from "../schemas.js";
 
 const Repaired = z
@@ -63,9 +64,6 @@ export const repairRoutes: readonly Route[] = [
     },
     call: "verify",
     word: "verify",
-    async answer(request, { cluster }) {
-      await readObject(request, []);
-      return ok(await cluster.verify());
-    },
+    answer: fromBody([], (_, { cluster }) => cluster.verify()),
   },
 ];

@@ -2,8 +2,9 @@
 
 import { z } from "@hono/zod-openapi";
 import { ok } from "../protocol/answers.js";
-import { numberOf, queryOf } from "../protocol/request.js";
+import { numberOf } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import { fromQuery } from "../route.js";
 import { Anything, BAD, DOWN, json, Limit, NO_NODE, NodePath } from "../schemas.js";
 
 const Status = z
@@ -20,10 +21,7 @@ export const statusRoutes: readonly Route[] = [
     path: "/v1/locks",
     summary: "List locked keys",
     responses: { 200: json(Locks, "The locks of each transaction on each running node."), ...DOWN },
-    async answer(request, { cluster }) {
-      queryOf(request, []);
-      return ok({ locks: await cluster.locks() });
-    },
+    answer: fromQuery([], async (_, { cluster }) => ({ locks: await cluster.locks() })),
   },
   {
     operationId: "readLog",
@@ -35,11 +33,10 @@ export const statusRoutes: readonly Route[] = [
       query: z.object({ limit: Limit }).partial(),
     },
     responses: { 200: json(Log, "The records, oldest first."), ...NO_NODE, ...BAD, ...DOWN },
-    async answer(request, { cluster }, node) {
-      const { limit } = queryOf(request, ["limit"]);
+    answer: fromQuery(["limit"], async ({ limit }, { cluster }, node) => {
       const records = await cluster.log(node, limit === undefined ? undefined : (numberOf(limit) as number));
-      return ok({ node, records });
-    },
+      return { node, records };
+    }),
   },
   {
     operationId: "readStatus",

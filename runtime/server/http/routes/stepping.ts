@@ -3,9 +3,8 @@
 import { z } from "@hono/zod-openapi";
 import { checkFlag } from "../../../validation/requests.js";
 import { requireFields } from "../../../validation/transactions.js";
-import { ok } from "../protocol/answers.js";
-import { queryOf, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import { fromBody, fromQuery } from "../route.js";
 import { BAD, Id, json, NOT_JSON, Problem } from "../schemas.js";
 
 const HeldId = z.int().min(1).describe("The number of a held step, counted since the cluster was opened.");
@@ -52,10 +51,7 @@ export const steppingRoutes: readonly Route[] = [
     summary: "List held protocol steps (requires --chaos)",
     responses: { 200: json(HeldList, "The held steps."), ...REFUSED },
     call: "held",
-    async answer(request, { cluster }) {
-      queryOf(request, []);
-      return ok(await cluster.held());
-    },
+    answer: fromQuery([], (_, { cluster }) => cluster.held()),
   },
   {
     operationId: "step",
@@ -66,10 +62,9 @@ export const steppingRoutes: readonly Route[] = [
     responses: { 200: json(HeldList, "The held steps."), ...REFUSED },
     call: "step",
     word: "chaos",
-    async answer(request, { cluster }) {
-      const { on, ...plan } = await readObject(request, ["on", "txn"]);
-      return ok(await cluster.step(checkFlag(on, "on") ? plan : requireOff(plan)));
-    },
+    answer: fromBody(["on", "txn"], ({ on, ...plan }, { cluster }) =>
+      cluster.step(checkFlag(on, "on") ? plan : requireOff(plan)),
+    ),
   },
   {
     operationId: "release",
@@ -88,11 +83,10 @@ export const steppingRoutes: readonly Route[] = [
     },
     call: "release",
     word: "chaos",
-    async answer(request, { cluster }) {
-      const { release } = await readObject(request, ["release"]);
+    answer: fromBody(["release"], async ({ release }, { cluster }) => {
       const released = await cluster.release(release as number | "next");
-      return ok({ released: released ?? null, ...(await cluster.held()) });
-    },
+      return { released: released ?? null, ...(await cluster.held()) };
+    }),
   },
 ];
 

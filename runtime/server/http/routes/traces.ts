@@ -9,6 +9,7 @@ import { noteStream } from "../http-traffic.js";
 import { ok } from "../protocol/answers.js";
 import { numberOf, queryOf, type Request } from "../protocol/request.js";
 import type { Route } from "../route.js";
+import { fromQuery } from "../route.js";
 import { BAD, DOWN, IdPath, json, Key, media, Problem } from "../schemas.js";
 
 /** Events are sent in batches, so that a page is not woken for each. */
@@ -108,10 +109,7 @@ export const traceRoutes: readonly Route<{ cluster: Traced }>[] = [
       ...BAD,
       ...DOWN,
     },
-    async answer(request, { cluster }, id) {
-      queryOf(request, []);
-      return ok(await cluster.tracing.trace(checkId(id)));
-    },
+    answer: fromQuery([], (_, { cluster }, id) => cluster.tracing.trace(checkId(id))),
   },
   {
     operationId: "live",
