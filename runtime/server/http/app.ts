@@ -11,7 +11,7 @@ import type { Pages } from "./pages.js";
 import { type Answer, answerToError, errorBody } from "./protocol/answers.js";
 import { ANY_NAME, type Names, refusalOf, refusalOfPage } from "./protocol/guard.js";
 import { pathOf, type Request } from "./protocol/request.js";
-import { type HttpApp, mount, refusal, send } from "./route.js";
+import { type HttpApp, mount, send } from "./route.js";
 import { sessionRoutes } from "./routes/session.js";
 
 /** Answers mistakes, and nothing else yet. It checks neither origins nor tokens. */
@@ -30,7 +30,7 @@ export function guardedApp(names?: Names): HttpApp {
     const { incoming } = request.env;
     const isProbe = HEALTH_PATHS.includes(pathOf(request.env));
     const foreign = refusalOf(incoming, isProbe ? ANY_NAME : names) ?? refusalOfPage(incoming);
-    return foreign ? send(request, refusal(foreign.status, foreign.message, foreign.next)) : next();
+    return foreign ? send(request, foreign) : next();
   });
   return app;
 }

@@ -10,11 +10,11 @@ import { AyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
 import { networkOf } from "../access/network.js";
 import { HEALTHY } from "./health.js";
-import { type Answer, answerToError, HttpError } from "./protocol/answers.js";
+import { type Answer, answerToError, HttpError, refusal } from "./protocol/answers.js";
 import { checkLimits, type Limits, PATIENCE_MS, toldMost } from "./protocol/connection-limits.js";
+import { hasBody } from "./protocol/guard.js";
 import { countUnread } from "./protocol/memory.js";
 import { answerRaw } from "./protocol/raw-answer.js";
-import { refusal } from "./route.js";
 
 /** A connection beyond a limit gets an answer if it sends a request within this time. */
 const TOLD_WITHIN_MS = 2000;
@@ -164,7 +164,7 @@ export class Capacity {
 
   /** A request under way costs far more than a connection, so a source may leave fewer of them unfinished. */
   #refusalOfBody(incoming: IncomingMessage): Answer | undefined {
-    if (!hasBody(incoming)) return undefined;
+    if (!hasBody(incoming.headers)) return undefined;
     const most = Math.ceil(this.#limits.connectionsPerSource / 4);
     if (this.#unfinished.countOf(incoming.socket) >= most) {
       return answerToError(
@@ -227,10 +227,6 @@ function unreadable({ code }: NodeJS.ErrnoException): AyesError {
 
 function tooMuch(status: number, detail: string): AyesError {
   return new HttpError(status, { code: "too-large", detail });
-}
-
-function hasBody({ headers }: IncomingMessage): boolean {
-  return headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
 }
 
 function endsOf({ remoteAddress, remotePort, localPort }: Socket): string {

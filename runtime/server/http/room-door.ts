@@ -17,9 +17,8 @@ import { isPrivate } from "../access/network.js";
 import { digestOf } from "../access/secret.js";
 import { Tries } from "../access/tries.js";
 import { Capacity } from "./capacity.js";
-import { type Answer, answerToError, HttpError } from "./protocol/answers.js";
+import { type Answer, answerToError, HttpError, refusal } from "./protocol/answers.js";
 import { refusalOf } from "./protocol/guard.js";
-import { refusal } from "./route.js";
 
 /** The cluster whose room it is. */
 type Target = ConnectOptions & { url: string };
@@ -103,7 +102,7 @@ class Doorkeeper {
   #refusalOf(incoming: IncomingMessage): Answer | undefined {
     const { method = "", url = "", headers } = incoming;
     const foreign = refusalOf(incoming, { isOurs: (name) => name === this.#host, known: this.#host });
-    if (foreign) return refusal(foreign.status, foreign.message, foreign.next);
+    if (foreign) return foreign;
     if (method === "GET" && (url === "/" || PAGES.test(url))) return undefined;
     if (!(method === "POST" && ACTS.test(url)) && !(method === "GET" && EVENTS.test(url))) {
       return refusal(404, "this address serves only the room", "open the link again");

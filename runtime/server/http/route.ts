@@ -10,7 +10,7 @@ import { checkNode } from "../../validation/requests.js";
 import { requireCall } from "../access/rights.js";
 import type { Room } from "../room/room.js";
 import { type HttpTraffic, noteRoute } from "./http-traffic.js";
-import { type Answer, errorBody, ok } from "./protocol/answers.js";
+import { type Answer, ok, refusal } from "./protocol/answers.js";
 import type { Bodies } from "./protocol/body-stream.js";
 import { requireRoomToAnswer } from "./protocol/memory.js";
 import { queryOf, type Request, readObject, subjectOf, typeOf } from "./protocol/request.js";
@@ -118,11 +118,6 @@ async function withoutBody(answer: Response): Promise<Response> {
 /** Keys, files and ids may contain slashes; the name of a node may not. */
 function patternOf(path: string): string {
   return path.replace("/nodes/{id}/", "/nodes/:id/").replace(/\{(\w+)\}$/, ":$1{.*}");
-}
-
-/** A refusal for which HTTP has a status of its own. */
-export function refusal(status: number, detail: string, next: string): Answer {
-  return { status, body: errorBody({ code: "invalid", detail }, next) };
 }
 
 export function send(request: Request, { status, body, headers }: Answer): Response {

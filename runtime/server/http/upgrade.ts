@@ -11,10 +11,9 @@ import { refusalOfHead } from "./capacity.js";
 import type { HttpTraffic } from "./http-traffic.js";
 import { errorForClient } from "./incidents.js";
 import { type ServedLink, serveLink } from "./link-server.js";
-import { type Answer, answerToError } from "./protocol/answers.js";
+import { type Answer, answerToError, refusal } from "./protocol/answers.js";
 import { type Names, refusalOf } from "./protocol/guard.js";
 import { answerRaw } from "./protocol/raw-answer.js";
-import { refusal } from "./route.js";
 
 /** Takes a line from another machine, and the node that its certificate names, if there is one. */
 export type OnLine = (line: Line, bearer: NodeId | undefined) => void;
@@ -82,7 +81,7 @@ function acceptLine({ socket: source }: IncomingMessage, socket: Duplex, head: B
 
 function refusalOfUpgrade(incoming: IncomingMessage, names: Names | undefined): Answer | undefined {
   const foreign = refusalOf(incoming, names);
-  if (foreign) return refusal(foreign.status, foreign.message, foreign.next);
+  if (foreign) return foreign;
   if (incoming.url === LINK_PATH && incoming.headers.upgrade === LINK_NAME) return undefined;
   return refusal(
     400,

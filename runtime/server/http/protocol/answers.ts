@@ -120,3 +120,8 @@ export function eventBody({ changes, ...event }: WatchEvent): object {
   }));
   return { ...event, changes: shown };
 }
+
+/** A refusal for which HTTP has a status of its own. */
+export function refusal(status: number, detail: string, next: string): Answer {
+  return { status, body: errorBody({ code: "invalid", detail }, next) };
+}

@@ -1,11 +1,9 @@
 /** Refuses requests that a page of another site made a browser send. */
 
-import type { IncomingMessage } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
 import { isLoopback } from "../../../support/loopback.js";
-
-/** Why a request is turned away. */
-export type Refusal = { status: number; message: string; next: string };
+import { type Answer, refusal } from "./answers.js";
 
 /** The host names of a server; `known` lists them for people. */
 export type Names = { isOurs(name: string): boolean; known: string };
@@ -22,11 +20,11 @@ export const ANY_NAME: Names = { isOurs: () => true, known: "any name" };
  * A page of another site can make a browser send requests here, and a host name of its own that resolves to 127.0.0.1
  * even lets it read the answers (DNS rebinding). Browsers tell both by these headers; other clients rarely notice.
  */
-export function refusalOf(incoming: IncomingMessage, names: Names = LOOPBACK_NAMES): Refusal | undefined {
+export function refusalOf(incoming: IncomingMessage, names: Names = LOOPBACK_NAMES): Answer | undefined {
   const { host = "", origin } = incoming.headers;
   if (!names.isOurs(nameIn(host))) {
     const message = `this server does not accept requests for the host ${JSON.stringify(host.slice(0, 80))}`;
-    return { status: 403, message, next: `connect to ${names.known}` };
+    return refusal(403, message, `connect to ${names.known}`);
   }
   const site = incoming.headers["sec-fetch-site"];
   const scheme = incoming.socket instanceof TLSSocket ? "https" : "http";
@@ -46,13 +44,9 @@ function isVisit({ method, headers }: IncomingMessage): boolean {
   return method === "GET" && headers["sec-fetch-mode"] === "navigate" && headers["sec-fetch-dest"] === "document";
 }
 
-function foreign(source: string): Refusal {
+function foreign(source: string): Answer {
   const message = `cross-site requests are not allowed (from ${JSON.stringify(source.slice(0, 80))})`;
-  return {
-    status: 403,
-    message,
-    next: "send the request from outside a browser, or from a page that this server serves",
-  };
+  return refusal(403, message, "send the request from outside a browser, or from a page that this server serves");
 }
 
 /** Drops the port, and the brackets of an IPv6 address. */
@@ -71,25 +65,25 @@ const OF_KEYS = /^\/v1\/keys([/?]|$)/;
  * Refuses writes of a page that lack what no form, link or picture of another site can send. A page is recognised by two
  * headers that browsers add, or by our cookie; programs send none of them.
  */
-export function refusalOfPage({ method, url = "", headers }: IncomingMessage): Refusal | undefined {
+export function refusalOfPage({ method, url = "", headers }: IncomingMessage): Answer | undefined {
   if (method === "GET" || method === "HEAD") return undefined;
   if ((headers.origin ?? headers["sec-fetch-site"] ?? headers.cookie) === undefined) return undefined;
   if (!headers["x-ayes"]) {
     const message = "a write request from a browser must have the header x-ayes";
-    return { status: 403, message, next: "send the header x-ayes with any value" };
+    return refusal(403, message, "send the header x-ayes with any value");
   }
-  const hasBody = headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
+
   const [type = ""] = (headers["content-type"] ?? "").toLowerCase().split(";");
-  if (!hasBody || isMeant(type.trim(), url)) return undefined;
+  if (!hasBody(headers) || isMeant(type.trim(), url)) return undefined;
   const message = `a browser cannot send a body of type ${JSON.stringify(type.slice(0, 80))} to this route`;
-  return {
-    status: 415,
-    message,
-    next: "send content-type: application/json, or application/octet-stream for binary data",
-  };
+  return refusal(415, message, "send content-type: application/json, or application/octet-stream for binary data");
 }
 
 function isMeant(type: string, url: string): boolean {
   if (OF_FILES.test(url)) return type !== "" && !OF_FORMS.includes(type);
   return type === "application/json" || (type === BYTES && OF_KEYS.test(url));
+}
+
+export function hasBody(headers: IncomingHttpHeaders): boolean {
+  return headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
 }
