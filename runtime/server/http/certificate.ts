@@ -102,7 +102,7 @@ function read(files: TlsFiles): Pair {
   } catch (error) {
     throw new AyesError(
       "invalid",
-      `${files.cert} and ${files.key} must be a certificate and a private key in PEM format: ${says(error)}`,
+      `${files.cert} and ${files.key} must be a certificate and a private key in PEM format: ${messageOf(error)}`,
     );
   }
   if (!isPair)
@@ -114,12 +114,8 @@ function textOf(what: string, path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    throw new AyesError("invalid", `cannot read the TLS ${what} file: ${says(error)}`);
+    throw new AyesError("invalid", `cannot read the TLS ${what} file: ${messageOf(error)}`);
   }
-}
-
-function says(error: unknown): string {
-  return messageOf(error);
 }
 
 function stampOf({ cert, key, ca }: TlsFiles): string {

@@ -37,21 +37,11 @@ const SETTLE_MS = 10;
 /** The name of a cluster, and how long it waits between the phases of a transaction. */
 type Served = { name: string; delayMs?: number | undefined };
 
-/** A link that is being served. */
-export type ServedLink = {
-  /** Reads no more calls, answers those under way for at most this long, and ends. */
-  finish(withinMs: number): Promise<void>;
-};
-
 /**
  * Turns an upgraded connection into a link. `cluster` is as its caller may see it. A frame that is
  * no batch of calls ends the link and changes nothing.
  */
-export function serveLink(socket: Duplex, head: Buffer, cluster: Cluster, about: Served): ServedLink {
-  return new ServerLink(socket, head, cluster, about);
-}
-
-class ServerLink implements ServedLink {
+export class ServedLink {
   readonly #socket: Duplex;
   readonly #parts: Parts;
   readonly #reader = new FrameReader();
@@ -81,6 +71,7 @@ class ServerLink implements ServedLink {
     if (head.length > 0) this.#receive(head);
   }
 
+  /** Reads no more calls, answers those under way for at most this long, and ends. */
   async finish(withinMs: number): Promise<void> {
     this.#finishing = true;
     for (let waitedMs = 0; this.#running.size > 0 && waitedMs < withinMs; waitedMs += SETTLE_MS) {

@@ -10,13 +10,13 @@ import { randomInt, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";
 import { Agent, createServer, request as httpRequest, type IncomingMessage, type ServerResponse } from "node:http";
 import { request as httpsRequest, Agent as TlsAgent } from "node:https";
-import { type AddressInfo, isIPv6 } from "node:net";
 import { type ConnectOptions, tlsIn } from "../../api/connect-options.js";
 import { AyesError } from "../../api/errors.js";
 import { isPrivate } from "../access/network.js";
 import { digestOf } from "../access/secret.js";
 import { Tries } from "../access/tries.js";
 import { Capacity } from "./capacity.js";
+import { listen } from "./listening.js";
 import { type Answer, answerToError, HttpError, refusal } from "./protocol/answers.js";
 import { refusalOf } from "./protocol/guard.js";
 
@@ -53,12 +53,7 @@ export async function openDoor({ target, host, port }: DoorOptions): Promise<Doo
   const doorkeeper = new Doorkeeper(target, host, key);
   const server = createServer({ requestTimeout: 0, headersTimeout: 10_000 });
   new Capacity({ limits: LIMITS }).guard(server, (incoming, outgoing) => doorkeeper.admit(incoming, outgoing));
-  server.listen(port, host);
-  await once(server, "listening").catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "EADDRINUSE") throw new AyesError("port-taken", `port ${port} on ${host} is already in use`);
-    throw new AyesError("invalid", `cannot listen on port ${port} of ${host}: ${error.message}`);
-  });
-  const { port: taken } = server.address() as AddressInfo;
+  const { url } = await listen(server, { host, port, certificate: undefined });
   const close = async () => {
     const closed = once(server, "close");
     server.close();
@@ -66,7 +61,7 @@ export async function openDoor({ target, host, port }: DoorOptions): Promise<Doo
     doorkeeper.close();
     await closed;
   };
-  return { link: `http://${isIPv6(host) ? `[${host}]` : host}:${taken}/#${key}`, close };
+  return { link: `${url}/#${key}`, close };
 }
 
 class Doorkeeper {

@@ -10,7 +10,7 @@ import type { Availability, ServedCluster } from "./availability.js";
 import { refusalOfHead } from "./capacity.js";
 import type { HttpTraffic } from "./http-traffic.js";
 import { errorForClient } from "./incidents.js";
-import { type ServedLink, serveLink } from "./link-server.js";
+import { ServedLink } from "./link-server.js";
 import { type Answer, answerToError, refusal } from "./protocol/answers.js";
 import { type Names, refusalOf } from "./protocol/guard.js";
 import { answerRaw } from "./protocol/raw-answer.js";
@@ -37,7 +37,7 @@ export function acceptLinks(
     { name, delayMs, authenticator, views }: ServedCluster,
   ) => {
     const client = authenticator.authenticate(incoming);
-    const link = serveLink(socket, head, views.of(client.grant).cluster, { name, delayMs });
+    const link = new ServedLink(socket, head, views.of(client.grant).cluster, { name, delayMs });
     const forget = authenticator.endWithToken(client, () => socket.destroy());
     links.add(link);
     socket.once("close", () => {
