@@ -9,6 +9,7 @@ import { newId } from "../encoding/ids.js";
 import { decodeValue, encodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
+import { mustBe } from "../validation/expectations.js";
 import { checkName } from "../validation/names.js";
 import { checkInteger } from "../validation/numbers.js";
 import { checkId, requireFields, requireObject } from "../validation/transactions.js";
@@ -68,13 +69,10 @@ export type ScheduleRequest = { queue: string; pattern: string; timeZone: string
 export function checkSchedule(queue: unknown, pattern: unknown, options: unknown = {}): ScheduleRequest {
   const name = checkQueue(queue);
   const record = requireObject(options, "the options", ["timeZone", "data"]);
-  if (typeof pattern !== "string")
-    throw new AyesError("invalid", `the cron pattern must be a string, not ${describe(pattern)}`);
+  if (typeof pattern !== "string") throw mustBe("the cron pattern", "a string", pattern);
   // An unset environment variable often arrives as "" or null.
   const timeZone = record.timeZone || "UTC";
-  if (typeof timeZone !== "string") {
-    throw new AyesError("invalid", `timeZone must be a name such as "Europe/Berlin", not ${describe(timeZone)}`);
-  }
+  if (typeof timeZone !== "string") throw mustBe("timeZone", 'a name such as "Europe/Berlin"', timeZone);
   const data = decodeValue(encodeValue(record.data ?? null, "the schedule's data"));
   return { queue: name, pattern, timeZone, data };
 }

@@ -7,13 +7,14 @@ import {
   encodeLimit,
   kindText,
 } from "../../actors/data/constraints.js";
-import { type Kind, type Limits, VALUE_TYPES, type ValueType } from "../../actors/data/value-rules.js";
+import { type Kind, type Limits, VALUE_TYPES } from "../../actors/data/value-rules.js";
 import type { ClientOperation, ProtocolName } from "../../actors/transaction.js";
 import type { Constraint, ConstraintRules } from "../api/cluster/constraints.js";
 import { AyesError } from "../api/errors.js";
 import type { Key } from "../api/operations.js";
 import { shownKey } from "../encoding/user-keys.js";
 import { describe } from "../support/json-shape.js";
+import { checkChoice, mustBe } from "./expectations.js";
 import { checkSchema } from "./json-schema.js";
 import { checkPrefix } from "./keys.js";
 import { checkBytes, checkNumber } from "./numbers.js";
@@ -35,7 +36,7 @@ export function checkRules(rules: unknown, name = "the rules"): { [K in Kind]?: 
 
 /** Checks kinds of constraints, at least one. */
 export function checkKinds(kinds: unknown): Kind[] {
-  if (!Array.isArray(kinds)) throw new AyesError("invalid", `the kinds must be an array, not ${describe(kinds)}`);
+  if (!Array.isArray(kinds)) throw mustBe("the kinds", "an array", kinds);
   if (kinds.length === 0)
     throw new AyesError("invalid", "the list of kinds is empty. Omit it to remove all constraints on the prefix");
   return [...new Set(kinds.map((kind) => requireKind(kind, FIELDS, "a kind")))];
@@ -99,18 +100,12 @@ export function ruleTexts({ prefix: _, ...rules }: Constraint): string[] {
 const LIMITS: { [K in Kind]: (limit: unknown, name: string) => Limits[K] } = {
   min: checkNumber,
   max: checkNumber,
-  type: checkType,
+  type: (limit) => checkChoice(limit, VALUE_TYPES, "the type"),
   createOnly: checkTrue,
   mustExist: checkTrue,
   maxBytes: checkBytes,
   shape: checkSchema,
 };
-
-function checkType(limit: unknown): ValueType {
-  const type = VALUE_TYPES.find((known) => known === limit);
-  if (type) return type;
-  throw new AyesError("invalid", `the type must be one of ${VALUE_TYPES.join(", ")}, not ${describe(limit)}`);
-}
 
 function checkTrue(limit: unknown, name: string): true {
   if (limit === true) return limit;

@@ -3,6 +3,7 @@
 import type { LeftBranch, StoreReport, StoreStep } from "../api/decisions.js";
 import { AyesError } from "../api/errors.js";
 import { describe } from "../support/json-shape.js";
+import { checkChoice } from "./expectations.js";
 import { checkName } from "./names.js";
 import { checkId, requireList, requireObject } from "./transactions.js";
 
@@ -16,12 +17,7 @@ export function checkTxns(txns: unknown): string[] {
 export function checkSteps(steps: unknown): StoreStep[] {
   return requireList(steps, "steps").map((given) => {
     const step = requireObject(given, "a step", ["store", "at", "is"]);
-    const is = STEPS.find((known) => known === step.is);
-    if (!is)
-      throw new AyesError(
-        "invalid",
-        `the step of a participant must be one of ${STEPS.join(", ")}, not ${describe(step.is)}`,
-      );
+    const is = checkChoice(step.is, STEPS, "the step of a participant");
     return { store: checkName(step.store, "store"), at: checkNumber(step.at), is };
   });
 }

@@ -6,7 +6,7 @@ import { AyesError } from "../api/errors.js";
 import type { FileCheck, FileOperation } from "../api/files.js";
 import { LIMITS } from "../api/limits.js";
 import { type Content, describedBy, inlineContent } from "../encoding/file-contents.js";
-import { describe, isWellFormed } from "../support/json-shape.js";
+import { mustBe, requireWellFormed } from "./expectations.js";
 import { checkPath } from "./file-paths.js";
 
 /** Finds a staged content by its name. */
@@ -78,7 +78,7 @@ export function checkCheckedPath(path: unknown, name: string): Key {
 /** The content type of a file. */
 export function checkType(type: unknown, name = "type"): string {
   if (typeof type === "string" && TYPE.test(type)) return type;
-  throw new AyesError("invalid", `${name} must be a content type such as text/plain, not ${describe(type)}`);
+  throw mustBe(name, "a content type such as text/plain", type);
 }
 
 /** An operation of the core as programs write it, without staged bytes. */
@@ -105,9 +105,7 @@ export function shownFileCheck(check: CoreCheck): FileCheck | undefined {
 }
 
 function checkContent(content: unknown, name: string, contentOf: ContentOf): Content {
-  if (typeof content === "string" && !isWellFormed(content)) {
-    throw new AyesError("invalid", `${name} contains a lone surrogate, so it is not valid Unicode`);
-  }
+  if (typeof content === "string") requireWellFormed(content, name);
   const bytes = typeof content === "string" ? Buffer.from(content) : content;
   if (bytes instanceof Uint8Array) {
     if (bytes.length <= LIMITS.inlineBytes) return inlineContent(bytes);
@@ -119,19 +117,16 @@ function checkContent(content: unknown, name: string, contentOf: ContentOf): Con
   }
   const { staged } = Object(content) as { staged?: unknown };
   if (typeof staged === "string") return contentOf(staged);
-  throw new AyesError(
-    "invalid",
-    `${name} must be a Uint8Array, a string or the result of files.stage(), not ${describe(content)}`,
-  );
+  throw mustBe(name, "a Uint8Array, a string or the result of files.stage()", content);
 }
 
 /** Checks permissions. Bits such as setuid are refused. */
 function checkMode(mode: unknown, name: string): number {
   if (typeof mode === "number" && Number.isInteger(mode) && mode >= 0 && mode <= 0o777) return mode;
-  throw new AyesError("invalid", `${name} must be permissions from 0 to 0o777, not ${describe(mode)}`);
+  throw mustBe(name, "permissions from 0 to 0o777", mode);
 }
 
 function checkInstant(instant: unknown, name: string): number {
   if (typeof instant === "number" && Number.isSafeInteger(instant) && instant >= 0) return instant;
-  throw new AyesError("invalid", `${name} must be a time in milliseconds since 1970, not ${describe(instant)}`);
+  throw mustBe(name, "a time in milliseconds since 1970", instant);
 }

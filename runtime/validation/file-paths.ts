@@ -5,7 +5,8 @@ import { afterKey, prefixRange } from "../../actors/data/key-order.js";
 import type { KeyRange } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
-import { bytesBeyond, describe, isWellFormed } from "../support/json-shape.js";
+import { bytesBeyond } from "../support/json-shape.js";
+import { mustBe, requireWellFormed } from "./expectations.js";
 
 /** Checks a path: relative, in NFC, of 1 to 1,024 bytes in UTF-8. It can name nothing outside of a folder. */
 export function checkPath(path: unknown, name = "the path"): string {
@@ -31,9 +32,8 @@ export function rangeOfFiles(prefix: string, after?: string): KeyRange {
 }
 
 function checkText(text: unknown, name: string): string {
-  if (typeof text !== "string") throw new AyesError("invalid", `${name} must be a string, not ${describe(text)}`);
-  if (!isWellFormed(text))
-    throw new AyesError("invalid", `${name} contains a lone surrogate, so it is not valid Unicode`);
+  if (typeof text !== "string") throw mustBe(name, "a string", text);
+  requireWellFormed(text, name);
   if (text.includes("\0")) throw new AyesError("invalid", `${name} contains a NUL character`);
   const normal = text.length > LIMITS.pathBytes ? text : text.normalize("NFC");
   if (!bytesBeyond(normal, LIMITS.pathBytes)) return normal;

@@ -5,7 +5,8 @@ import type { Ajv2020, AnySchema, Logger, Options, ValidateFunction } from "ajv/
 import { AyesError } from "../api/errors.js";
 import { inUnits, LIMITS } from "../api/limits.js";
 import { edits } from "../encoding/text/nearest.js";
-import { describe, findFlaw } from "../support/json-shape.js";
+import { findFlaw } from "../support/json-shape.js";
+import { mustBe } from "./expectations.js";
 
 /** Compiled schemas kept, as many as there can be constraints. */
 const KEPT = 1000;
@@ -26,7 +27,7 @@ const compiled = new Map<string, ValidateFunction>();
 /** Checks a schema, and returns its text. Throws `invalid` or `too-large`, with the mistake. */
 export function checkSchema(schema: unknown, name: string): string {
   if (typeof schema !== "object" || schema === null || Array.isArray(schema)) {
-    throw new AyesError("invalid", `${name} must be a JSON Schema object, not ${describe(schema)}`);
+    throw mustBe(name, "a JSON Schema object", schema);
   }
   const flaw = findFlaw(schema, LIMITS.schemaBytes);
   const text = flaw ? "" : JSON.stringify(schema);

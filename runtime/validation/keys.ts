@@ -5,7 +5,8 @@ import { compareKeys, FIRST_KEY, isHiddenKey, isOwnKey } from "../../actors/data
 import { COMPOSITE_MARK, encodeComposite } from "../api/composite-keys.js";
 import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
-import { bytesBeyond, describe, isWellFormed } from "../support/json-shape.js";
+import { bytesBeyond } from "../support/json-shape.js";
+import { mustBe, requireWellFormed } from "./expectations.js";
 
 /** The longest key of a file's row. */
 const ROW_LIMIT_BYTES = LIMITS.keyBytes + 16;
@@ -13,8 +14,7 @@ const ROW_LIMIT_BYTES = LIMITS.keyBytes + 16;
 /** Checks a key: any well-formed text, or parts, of 1 to 1,024 bytes in UTF-8. */
 export function checkKey(key: unknown, name = "the key"): string {
   if (Array.isArray(key)) return requireShort(encodeComposite(key, name), `${name} in its encoded form`);
-  if (typeof key !== "string")
-    throw new AyesError("invalid", `${name} must be a string or an array, not ${describe(key)}`);
+  if (typeof key !== "string") throw mustBe(name, "a string or an array", key);
   if (key.length === 0) throw new AyesError("invalid", `${name} must not be empty`);
   return checkText(key, name);
 }
@@ -33,10 +33,9 @@ export function checkPrefix(prefix: unknown = ""): string {
 
 /** Checks a text that a key may be or begin with. */
 export function checkText(text: unknown, name: string): string {
-  if (typeof text !== "string") throw new AyesError("invalid", `${name} must be a string, not ${describe(text)}`);
+  if (typeof text !== "string") throw mustBe(name, "a string", text);
   requireShort(text, name);
-  if (!isWellFormed(text))
-    throw new AyesError("invalid", `${name} contains a lone surrogate, so it is not valid Unicode`);
+  requireWellFormed(text, name);
   if (isOwnKey(text) && !isHiddenKey(text)) {
     throw new AyesError("invalid", `${name} begins with U+0000, which is reserved for the internal keys of Ayes`);
   }
@@ -61,13 +60,11 @@ function requireShort(key: string, name: string, limit = LIMITS.keyBytes): strin
  */
 export function checkBound(bound: unknown, name: string): string {
   if (Array.isArray(bound)) return checkKey(bound, name);
-  if (typeof bound !== "string")
-    throw new AyesError("invalid", `${name} must be a string or an array, not ${describe(bound)}`);
+  if (typeof bound !== "string") throw mustBe(name, "a string or an array", bound);
   if (isReadableBound(bound)) return requireShort(bound, name, ROW_LIMIT_BYTES);
   if (bytesBeyond(bound, LIMITS.keyBytes + 1))
     throw new AyesError("too-large", `${name} is longer than the limit for keys, ${LIMITS.keyBytes} bytes`);
-  if (!isWellFormed(bound))
-    throw new AyesError("invalid", `${name} contains a lone surrogate, so it is not valid Unicode`);
+  requireWellFormed(bound, name);
   return compareKeys(bound, FIRST_KEY) < 0 ? FIRST_KEY : bound;
 }
 

@@ -2,8 +2,8 @@
 
 import type { MachineAddress } from "../api/cluster/shape.js";
 import { AyesError } from "../api/errors.js";
-import { describe } from "../support/json-shape.js";
 import { isLoopback } from "../support/loopback.js";
+import { mustBe } from "./expectations.js";
 
 const PORT_MOST = 65_535;
 
@@ -14,10 +14,7 @@ export function endpointOf(address: unknown): Endpoint {
   const [, bracketed, plain, digits] = /^(?:\[([\da-f:]+)\]|([^\s:/@]+)):(\d{1,5})$/i.exec(String(address)) ?? [];
   const [host, port] = [bracketed ?? plain, Number(digits)];
   if (typeof address === "string" && host !== undefined && port <= PORT_MOST) return { host, port };
-  throw new AyesError(
-    "invalid",
-    `the address of a machine must be HOST:PORT, such as 10.0.0.2:8001, not ${describe(address)}`,
-  );
+  throw mustBe("the address of a machine", "HOST:PORT, such as 10.0.0.2:8001", address);
 }
 
 /** Throws `invalid` for an address on another machine when there is no certificate to prove who is there. */

@@ -1,7 +1,6 @@
 /** Checks the names that users give to folders, stores and nodes, and knows the form of ids. */
 
-import { AyesError } from "../api/errors.js";
-import { describe } from "../support/json-shape.js";
+import { mustBe } from "./expectations.js";
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 /** Commands take a word with a dot for a place. */
@@ -14,12 +13,12 @@ export function checkName(name: unknown, of: "folder" | "store" | "queue"): stri
   if (typeof name === "string" && NAME.test(name)) return name;
   const form = '1 to 64 letters, digits, ".", "_" or "-", starting with a letter or digit';
   const noun = of === "store" ? "database or participant" : of;
-  throw new AyesError("invalid", `the name of a ${noun} must be ${form}, not ${describe(name)}`);
+  throw mustBe(`the name of a ${noun}`, form, name);
 }
 
 /** Checks the id of a node, which is also the name of a folder and stands in a certificate. */
 export function checkNodeId(id: unknown): string {
   if (typeof id === "string" && NODE.test(id)) return id;
   const form = '1 to 64 letters, digits, "_" or "-", starting with a letter or digit';
-  throw new AyesError("invalid", `the id of a node must be ${form}, not ${describe(id)}`);
+  throw mustBe("the id of a node", form, id);
 }

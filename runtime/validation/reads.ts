@@ -10,7 +10,7 @@ import { positionText } from "../encoding/positions.js";
 import type { ReadAnswer } from "../encoding/results.js";
 import { shownKey, shownRange } from "../encoding/user-keys.js";
 import { decodeValue } from "../encoding/values.js";
-import { describe } from "../support/json-shape.js";
+import { mustBe } from "./expectations.js";
 import { checkPrefix, checkReadableKey } from "./keys.js";
 import { checkInteger } from "./numbers.js";
 import { checkFlag } from "./requests.js";
@@ -114,7 +114,7 @@ export function nextAfter({ range, limit, reverse }: RangeQuery, key: string): S
 
 function listOf(list: unknown, limit: number, name: string): readonly unknown[] {
   if (list === undefined) return [];
-  if (!Array.isArray(list)) throw new AyesError("invalid", `${name} must be an array, not ${describe(list)}`);
+  if (!Array.isArray(list)) throw mustBe(name, "an array", list);
   if (list.length > limit)
     throw new AyesError("too-large", `the query has ${list.length} ${name}, but the limit is ${limit}`);
   return [...list];

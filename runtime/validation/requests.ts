@@ -15,9 +15,10 @@ import {
 import type { StepPlan } from "../api/cluster/stepping.js";
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
-import { describe, isWellFormed } from "../support/json-shape.js";
+import { isWellFormed } from "../support/json-shape.js";
+import { checkChoice, mustBe } from "./expectations.js";
 import { checkInteger } from "./numbers.js";
-import { checkDeadline, checkId, requireObject } from "./transactions.js";
+import { checkDeadline, checkId, requireList, requireObject } from "./transactions.js";
 
 const CONSISTENCIES = ["linearizable", "committed"] as const satisfies readonly Consistency[];
 const READ_FIELDS = ["read", "replica", "deadlineMs"];
@@ -42,7 +43,7 @@ export function checkReadOptions(options: unknown = {}): CheckedRead {
 export function checkNode(node: unknown, name = "the node"): string {
   if (typeof node === "string" && node.length > 0 && node.length <= LIMITS.idCharacters && isWellFormed(node))
     return node;
-  throw new AyesError("invalid", `${name} must be the name of a node, not ${describe(node)}`);
+  throw mustBe(name, "the name of a node", node);
 }
 
 /** Checks the limit on the entries of a page. */
@@ -74,9 +75,7 @@ export function checkPlan(plan: unknown = {}): CrashPlan {
 export function checkDamage(damage: unknown): { between: [string, string]; cut?: boolean; delayMs?: number } {
   const record = requireObject(damage, "the body", ["between", "cut", "delayMs"]);
   const { between, cut, delayMs } = record;
-  if (!Array.isArray(between) || between.length !== 2) {
-    throw new AyesError("invalid", `between must be the names of two nodes, not ${describe(between)}`);
-  }
+  if (!Array.isArray(between) || between.length !== 2) throw mustBe("between", "the names of two nodes", between);
   return {
     between: [checkNode(between[0], "between[0]"), checkNode(between[1], "between[1]")],
     ...(cut !== undefined && { cut: checkFlag(cut, "cut") }),
@@ -125,22 +124,14 @@ function requireSense({ at, targets, txn, hit, restart }: Record<string, unknown
 }
 
 function checkTargets(targets: unknown): string[] {
-  if (!Array.isArray(targets)) throw new AyesError("invalid", `targets must be an array, not ${describe(targets)}`);
-  if (targets.length > LIMITS.pageEntries)
-    throw new AyesError("too-large", `there are ${targets.length} targets; the limit is ${LIMITS.pageEntries}`);
-  return Array.from(targets, (target, index) => checkNode(target, `targets[${index}]`));
-}
-
-function checkChoice<Name extends string>(value: unknown, known: readonly Name[], name: string): Name {
-  const choice = known.find((candidate) => candidate === value);
-  if (choice !== undefined) return choice;
-  throw new AyesError("invalid", `${name} must be one of ${known.join(", ")}, not ${describe(value)}`);
+  const list = requireList(targets, "targets", LIMITS.pageEntries);
+  return Array.from(list, (target, index) => checkNode(target, `targets[${index}]`));
 }
 
 /** True or false. */
 export function checkFlag(flag: unknown, name: string): boolean {
   if (typeof flag === "boolean") return flag;
-  throw new AyesError("invalid", `${name} must be true or false, not ${describe(flag)}`);
+  throw mustBe(name, "true or false", flag);
 }
 
 /** Checks which transaction to hold. Undefined for `off`. */
@@ -152,15 +143,13 @@ export function checkStepPlan(plan: unknown): StepPlan | undefined {
 
 export function checkHeldId(id: unknown): number | "next" {
   if (id === "next" || (typeof id === "number" && Number.isSafeInteger(id) && id >= 1)) return id;
-  throw new AyesError("invalid", `the step to release must be a positive integer or "next", not ${describe(id)}`);
+  throw mustBe("the step to release", 'a positive integer or "next"', id);
 }
 
 /** Checks the reason that a person gives, of at most 1,000 characters. An empty one counts as none. */
 export function checkReason(reason: unknown): string | undefined {
   if (reason === undefined || reason === "") return undefined;
-  if (typeof reason !== "string" || !isWellFormed(reason)) {
-    throw new AyesError("invalid", `the reason must be a string, not ${describe(reason)}`);
-  }
+  if (typeof reason !== "string" || !isWellFormed(reason)) throw mustBe("the reason", "a string", reason);
   if (reason.length <= LIMITS.reasonCharacters) return reason;
   throw new AyesError(
     "too-large",

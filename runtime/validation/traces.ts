@@ -1,34 +1,27 @@
 /** Checks queries for traces, and finds the transactions that fit one. */
 
 import type { TraceQuery, TraceSummary } from "../api/cluster/tracing.js";
-import { AyesError, explain } from "../api/errors.js";
+import { explain } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
-import { describe } from "../support/json-shape.js";
+import { checkChoice, mustBe } from "./expectations.js";
+import { checkInteger } from "./numbers.js";
 import { requireObject } from "./transactions.js";
 
 type CheckedTraceQuery = TraceQuery & { limit: number };
 
 const TEXTS = ["id", "key", "node", "reason"] as const;
-const NUMBERS = ["limit", "olderThanMs"] as const;
-const OUTCOMES: readonly unknown[] = ["committed", "aborted", "undecided"];
 
 /** Checks a query, and fills in its limit. Throws `invalid`. */
 export function checkTraceQuery(query: unknown = {}): CheckedTraceQuery {
-  const asked = requireObject(query, "the query", [...TEXTS, ...NUMBERS, "outcome"]);
-  for (const name of TEXTS) require(asked[name], typeof asked[name] === "string", `${name} must be a string`);
-  for (const name of NUMBERS) {
-    const most = name === "limit" ? LIMITS.traces : Number.MAX_SAFE_INTEGER;
-    const value = asked[name];
-    require(value, Number.isInteger(value) &&
-      Number(value) >= 0 &&
-      Number(value) <= most, `${name} must be an integer from 0 to ${most}`);
+  const asked = requireObject(query, "the query", [...TEXTS, "limit", "olderThanMs", "outcome"]);
+  for (const name of TEXTS) {
+    if (asked[name] !== undefined && typeof asked[name] !== "string") throw mustBe(name, "a string", asked[name]);
   }
-  require(asked.outcome, OUTCOMES.includes(asked.outcome), `outcome must be one of ${OUTCOMES.join(", ")}`);
+  const { limit, olderThanMs, outcome } = asked;
+  if (limit !== undefined) checkInteger(limit, "limit", 0, LIMITS.traces);
+  if (olderThanMs !== undefined) checkInteger(olderThanMs, "olderThanMs", 0, Number.MAX_SAFE_INTEGER);
+  if (outcome !== undefined) checkChoice(outcome, ["committed", "aborted", "undecided"], "outcome");
   return { limit: DEFAULT_ENTRIES, ...asked } as CheckedTraceQuery;
-}
-
-function require(value: unknown, isFine: boolean, rule: string): void {
-  if (value !== undefined && !isFine) throw new AyesError("invalid", `${rule}, not ${describe(value)}`);
 }
 
 export function fitsTraceQuery(summary: TraceSummary, asked: TraceQuery, now: number): boolean {

@@ -18,6 +18,7 @@ import { shownSubject } from "../encoding/user-keys.js";
 import { encodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
+import { mustBe } from "./expectations.js";
 import {
   type ContentOf,
   checkCheckedPath,
@@ -81,7 +82,7 @@ export function checkTransaction(
 export function checkOptions(options: unknown = {}): CheckedOptions {
   const record = requireObject(options, "the options", OPTION_FIELDS);
   if (record.retry !== undefined && typeof record.retry !== "boolean") {
-    throw new AyesError("invalid", `retry must be true or false, not ${describe(record.retry)}`);
+    throw mustBe("retry", "true or false", record.retry);
   }
   return {
     id: record.id === undefined ? undefined : checkId(record.id),
@@ -194,10 +195,7 @@ export function checkRange(range: unknown, place = ""): KeyRange {
 
 function checkRangeVersion(version: unknown, name: string): string {
   if (typeof version === "string" && /^\d{1,6}\.[0-9a-z]{1,11}$/.test(version)) return version;
-  throw new AyesError(
-    "invalid",
-    `${name}.version must be the version of a page that scan() returned, not ${describe(version)}`,
-  );
+  throw mustBe(`${name}.version`, "the version of a page that scan() returned", version);
 }
 
 // Letters of every language, but nothing that cannot be seen: ids are read aloud, logged and put in URLs.
@@ -206,7 +204,7 @@ const UNPRINTABLE = /[\p{C}\p{Zl}\p{Zp}]/u;
 
 /** A transaction id is 1 to 128 printable characters. */
 export function checkId(id: unknown, name = "the id"): string {
-  if (typeof id !== "string") throw new AyesError("invalid", `${name} must be a string, not ${describe(id)}`);
+  if (typeof id !== "string") throw mustBe(name, "a string", id);
   if (id.length === 0) throw new AyesError("invalid", `${name} must not be empty`);
   if (id.length > LIMITS.idCharacters) {
     throw new AyesError("too-large", `${name} has ${id.length} characters; the limit is ${LIMITS.idCharacters}`);
@@ -243,24 +241,19 @@ export function checkProtocol(protocol: unknown): ProtocolName {
 function checkDelta(delta: unknown, name: string): number {
   // Adding 0 turns -0 into 0.
   if (typeof delta === "number" && Number.isSafeInteger(delta)) return delta + 0;
-  throw new AyesError(
-    "invalid",
-    `${name} must be a safe integer (at most 2^53 - 1 in magnitude), not ${describe(delta)}`,
-  );
+  throw mustBe(name, "a safe integer (at most 2^53 - 1 in magnitude)", delta);
 }
 
 /** Requires a list, within its limit. */
 export function requireList(list: unknown, name: string, limit = LIMITS.operations): readonly unknown[] {
-  if (!Array.isArray(list)) throw new AyesError("invalid", `${name} must be an array, not ${describe(list)}`);
+  if (!Array.isArray(list)) throw mustBe(name, "an array", list);
   if (list.length <= limit) return list;
   throw new AyesError("too-large", `there are ${list.length} ${name}; the limit is ${limit}`);
 }
 
 /** Requires an object, without other fields than the known ones if these are given. */
 export function requireObject(record: unknown, name: string, known?: readonly string[]): Record<string, unknown> {
-  if (typeof record !== "object" || record === null || Array.isArray(record)) {
-    throw new AyesError("invalid", `${name} must be an object, not ${describe(record)}`);
-  }
+  if (typeof record !== "object" || record === null || Array.isArray(record)) throw mustBe(name, "an object", record);
   if (known) requireFields(record as Record<string, unknown>, known, name);
   return record as Record<string, unknown>;
 }
@@ -272,7 +265,7 @@ export function requireKind<Kind extends string>(
   name: string,
 ): Kind {
   if (typeof kind === "string" && Object.hasOwn(known, kind)) return kind as Kind;
-  throw new AyesError("invalid", `${name} must be one of ${Object.keys(known).join(", ")}, not ${describe(kind)}`);
+  throw mustBe(name, `one of ${Object.keys(known).join(", ")}`, kind);
 }
 
 /** Refuses unknown fields: a misspelt precondition must not be ignored. */

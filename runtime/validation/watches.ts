@@ -1,9 +1,8 @@
 /** Checks options of watches and queries for changes. */
 
-import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { ChangesQuery, WatchOptions } from "../api/watches.js";
-import { describe } from "../support/json-shape.js";
+import { mustBe } from "./expectations.js";
 import { checkPrefix } from "./keys.js";
 import { checkInteger } from "./numbers.js";
 import { checkNode } from "./requests.js";
@@ -31,7 +30,7 @@ export function checkChanges(query: unknown = {}): CheckedChanges {
 export function checkWatcher(options: unknown = {}): Pick<WatchOptions, "onInterruption"> & { asked: WatchQuery } {
   const { onInterruption, ...asked } = requireObject(options, "the options") as WatchOptions;
   if (onInterruption !== undefined && typeof onInterruption !== "function") {
-    throw new AyesError("invalid", `onInterruption must be a function, not ${describe(onInterruption)}`);
+    throw mustBe("onInterruption", "a function", onInterruption);
   }
   checkWatch(asked);
   return { onInterruption, asked };
@@ -41,7 +40,7 @@ export function checkWatch(options: unknown = {}): CheckedWatch {
   const record = requireObject(options, "the options", WATCH_FIELDS);
   const { prefix, since, replica } = record;
   if (since !== undefined && (typeof since !== "string" || since.length > POSITION_LIMIT)) {
-    throw new AyesError("invalid", `since must be a position or "begin", not ${describe(since)}`);
+    throw mustBe("since", 'a position or "begin"', since);
   }
   return {
     ...(prefix !== undefined && { prefix: checkPrefix(prefix) }),

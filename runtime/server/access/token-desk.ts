@@ -6,6 +6,7 @@ import { AyesError } from "../../api/errors.js";
 import { ROLES, type Role } from "../../engines/calls/roles.js";
 import { compact } from "../../support/defined-properties.js";
 import { describe } from "../../support/json-shape.js";
+import { checkChoice } from "../../validation/expectations.js";
 import { Scope } from "./scope.js";
 import { digestOf, newSecret } from "./secret.js";
 import { changeTokens, type Token } from "./token-file.js";
@@ -69,9 +70,7 @@ function checkToken({ name, role, prefixes }: TokenRequest): void {
       `a token name must have 1 to 64 letters, digits, dots, underscores or hyphens, not ${describe(name)}`,
     );
   }
-  if (!ROLES.includes(role)) {
-    throw new AyesError("invalid", `the role must be one of ${ROLES.join(", ")}, not ${describe(role)}`);
-  }
+  checkChoice(role, ROLES, "the role");
   if (prefixes === undefined) return;
   if (role === "admin") {
     throw new AyesError("invalid", "an admin token cannot be limited to prefixes", {

@@ -1,8 +1,8 @@
 /** Checks where a server may listen. Where other computers reach it, it needs TLS and tokens. */
 
 import { AyesError } from "../../api/errors.js";
-import { describe } from "../../support/json-shape.js";
 import { isLoopback } from "../../support/loopback.js";
+import { mustBe } from "../../validation/expectations.js";
 import { checkInteger } from "../../validation/numbers.js";
 import { readTokens } from "../access/token-file.js";
 import { Certificate, type TlsFiles } from "./certificate.js";
@@ -20,9 +20,7 @@ export type CheckedPlace = { port: number; host: string; certificate: Certificat
 
 /** Throws `invalid` before anything is made. `folder`: where the cluster's data are, or will be. */
 export function checkPlace({ port, host = "127.0.0.1", tls }: Place, folder: string): CheckedPlace {
-  if (typeof host !== "string" || host === "") {
-    throw new AyesError("invalid", `host must be an address of this computer, not ${describe(host)}`);
-  }
+  if (typeof host !== "string" || host === "") throw mustBe("host", "an address of this computer", host);
   checkInteger(port, "port", 0, 65_535);
   const certificate = tls && new Certificate(tls);
   const provesClients = certificate?.isMutual === true || readTokens(folder).length > 0;

@@ -1,7 +1,8 @@
 /** Checks what people in the room type. Names and texts may be hostile: pages show them as text, never as markup. */
 
 import { AyesError } from "../../api/errors.js";
-import { describe, isWellFormed } from "../../support/json-shape.js";
+import { isWellFormed } from "../../support/json-shape.js";
+import { mustBe } from "../../validation/expectations.js";
 import { checkInteger } from "../../validation/numbers.js";
 import type { Choice, Part } from "./scene.js";
 
@@ -24,12 +25,12 @@ export function checkName(given: unknown): string {
 
 export function checkPart(part: unknown): Part {
   if (part === "participant" || part === "coordinator") return part;
-  throw new AyesError("invalid", `part must be "participant" or "coordinator", not ${describe(part)}`);
+  throw mustBe("part", '"participant" or "coordinator"', part);
 }
 
 export function checkChoice(vote: unknown): Choice {
   if (vote === "commit" || vote === "abort") return vote;
-  throw new AyesError("invalid", `vote must be "commit" or "abort", not ${describe(vote)}`);
+  throw mustBe("vote", '"commit" or "abort"', vote);
 }
 
 export function checkMessage(text: unknown): string {
@@ -48,7 +49,7 @@ export function checkSeconds(seconds: unknown = 30): number {
 }
 
 function checkText(text: unknown, what: string, most: number): string {
-  if (typeof text !== "string") throw new AyesError("invalid", `${what} must be a string, not ${describe(text)}`);
+  if (typeof text !== "string") throw mustBe(what, "a string", text);
   if (text.trim() === "") throw new AyesError("invalid", `${what} is empty`);
   if (text.length > most)
     throw new AyesError("too-large", `${what} has ${text.length} characters, but the limit is ${most}`);

@@ -15,8 +15,8 @@ import { timeOf } from "../../../encoding/ids.js";
 import { positionIn, positionText } from "../../../encoding/positions.js";
 import { type KnownPromises, withStoreDoubts } from "../../../participants/recovery/in-doubt-list.js";
 import type { StoreReports } from "../../../participants/recovery/reports.js";
-import { describe } from "../../../support/json-shape.js";
 import { checkReports, checkSteps, checkTxns } from "../../../validation/decisions.js";
+import { mustBe } from "../../../validation/expectations.js";
 import { type CheckedTransaction, checkId } from "../../../validation/transactions.js";
 import { type Ask, questionFor, rowPages } from "../reads/row-pages.js";
 import type { Awaited, StoreClaims } from "../routing/last-resource-decisions.js";
@@ -114,8 +114,7 @@ export class DecisionService implements Decisions {
   }
 
   async settle(txn: string, ending: Ending, position?: string): Promise<void> {
-    if (ending !== "committed" && ending !== "aborted")
-      throw new AyesError("invalid", `the outcome must be "committed" or "aborted", not ${describe(ending)}`);
+    if (ending !== "committed" && ending !== "aborted") throw mustBe("the outcome", '"committed" or "aborted"', ending);
     const at = position === undefined ? undefined : positionIn(this.#options.cluster, position);
     await this.#options.claims.settle(checkId(txn), ending, at);
   }

@@ -7,7 +7,7 @@ import type { ReadOptions, Snapshot, SnapshotQuery } from "../../../api/reads.js
 import { handled } from "../../../async/handled-promises.js";
 import { statOf } from "../../../encoding/file-contents.js";
 import { newId } from "../../../encoding/ids.js";
-import { describe } from "../../../support/json-shape.js";
+import { mustBe } from "../../../validation/expectations.js";
 import { checkPath, noFile } from "../../../validation/file-paths.js";
 import type { Keeper } from "./keeper.js";
 import { type OnDamage, VerifiedContent } from "./verified.js";
@@ -68,7 +68,7 @@ export class OpenFiles implements Pick<FileTraffic, "openFile" | "readFile" | "c
         next: "open the file again",
       });
     if (!Number.isSafeInteger(position) || position < 0) {
-      throw new AyesError("invalid", `the position must be a non-negative integer, not ${describe(position)}`);
+      throw mustBe("the position", "a non-negative integer", position);
     }
     reading.touchedAt = performance.now();
     return reading.file.read(position);

@@ -7,7 +7,7 @@ import { handled } from "../../../async/handled-promises.js";
 import type { Content } from "../../../encoding/file-contents.js";
 import { checkDigest } from "../../../encoding/file-contents.js";
 import { newId } from "../../../encoding/ids.js";
-import { describe } from "../../../support/json-shape.js";
+import { mustBe } from "../../../validation/expectations.js";
 import { requireObject } from "../../../validation/transactions.js";
 import { forEach, type Keeper, type Room } from "./keeper.js";
 import { spread } from "./spread.js";
@@ -63,8 +63,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
   }
 
   async upload(id: string, bytes: Uint8Array): Promise<void> {
-    if (!(bytes instanceof Uint8Array))
-      throw new AyesError("invalid", `each chunk of an upload must be a Uint8Array, not ${describe(bytes)}`);
+    if (!(bytes instanceof Uint8Array)) throw mustBe("each chunk of an upload", "a Uint8Array", bytes);
     if (bytes.length > PIECE_LIMIT_BYTES)
       throw new AyesError("too-large", "a chunk of an upload exceeds the limit of 8 MiB");
     await this.#inOrder(id, async (entry) => {
@@ -182,7 +181,7 @@ async function requireRoom(keepers: readonly Keeper[], size: number): Promise<vo
 
 function checkSize(size: unknown): number {
   if (typeof size !== "number" || !Number.isSafeInteger(size) || size < 0) {
-    throw new AyesError("invalid", `size must be a non-negative integer, not ${describe(size)}`);
+    throw mustBe("size", "a non-negative integer", size);
   }
   if (size <= LIMITS.fileBytes) return size;
   throw new AyesError(

@@ -5,7 +5,7 @@ import { join, resolve, sep } from "node:path";
 import { sealText, unsealText } from "../../../../storage/codec.js";
 import { readText } from "../../../../storage/guard.js";
 import { AyesError } from "../../../api/errors.js";
-import { describe } from "../../../support/json-shape.js";
+import { mustBe } from "../../../validation/expectations.js";
 import { writeBeside } from "../data-folder/cluster-file.js";
 
 /** A folder as it is remembered. Its id is a name that no other folder has, and that its row in the cluster has. */
@@ -55,9 +55,7 @@ export function checkPlace(dir: unknown, name: string, data: string, others: rea
 }
 
 function realFolder(dir: unknown): string {
-  if (typeof dir !== "string" || dir === "" || dir.includes("\0")) {
-    throw new AyesError("invalid", `the folder must be a path, not ${describe(dir)}`);
-  }
+  if (typeof dir !== "string" || dir === "" || dir.includes("\0")) throw mustBe("the folder", "a path", dir);
   const path = resolve(dir);
   try {
     const found = lstatSync(path);

@@ -6,7 +6,7 @@ import type { CrashPlan } from "../../../api/cluster/crash-points.js";
 import type { Disturbing, LinkStatus } from "../../../api/cluster/fault-injection.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
-import { describe } from "../../../support/json-shape.js";
+import { mustBe } from "../../../validation/expectations.js";
 import { checkNode, checkPlanFor } from "../../../validation/requests.js";
 import type { Host } from "../node/hosts/host.js";
 import type { LinkFaults } from "../node/transport/transport.js";
@@ -68,13 +68,13 @@ export class FaultInjector implements Disturbing {
   }
 
   async cut(one: string, other: string, on = true): Promise<void> {
-    if (typeof on !== "boolean") throw new AyesError("invalid", `on must be true or false, not ${describe(on)}`);
+    if (typeof on !== "boolean") throw mustBe("on", "true or false", on);
     await this.#change(one, other, { cut: on });
   }
 
   async delay(one: string, other: string, delayMs: number): Promise<void> {
     if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > LONGEST_DELAY_MS) {
-      throw new AyesError("invalid", `the delay must be from 0 to ${LONGEST_DELAY_MS} ms, not ${describe(delayMs)}`);
+      throw mustBe("the delay", `from 0 to ${LONGEST_DELAY_MS} ms`, delayMs);
     }
     await this.#change(one, other, { delayMs });
   }

@@ -1,9 +1,8 @@
 /** Routes for people who vote for a node: what waits for them, and their votes. */
 
 import { z } from "@hono/zod-openapi";
-import { AyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
-import { describe } from "../../../support/json-shape.js";
+import { mustBe } from "../../../validation/expectations.js";
 import { ballotBody, ok } from "../protocol/answers.js";
 import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
@@ -75,9 +74,7 @@ export const ballotRoutes: readonly Route[] = [
         string,
         string
       >;
-      if (vote !== "commit" && vote !== "abort") {
-        throw new AyesError("invalid", `vote must be "commit" or "abort", not ${describe(vote)}`);
-      }
+      if (vote !== "commit" && vote !== "abort") throw mustBe("vote", '"commit" or "abort"', vote);
       return ok(await cluster.castVote(txn as string, node as string, vote === "commit", reason));
     },
   },

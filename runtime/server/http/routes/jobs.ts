@@ -1,13 +1,12 @@
 /** Routes for jobs: for programs in any language that send and work them, and for people who look at them. */
 
 import { z } from "@hono/zod-openapi";
-import { AyesError } from "../../../api/errors.js";
 import type { SendOptions } from "../../../api/jobs.js";
 import { LIMITS } from "../../../api/limits.js";
 import type { Value } from "../../../api/operations.js";
 import { jobOf, jobsOf, queuesOf, remove, retry } from "../../../jobs/inspection.js";
 import { failTicket, finishTicket, takeTickets } from "../../../jobs/tickets.js";
-import { describe } from "../../../support/json-shape.js";
+import { mustBe } from "../../../validation/expectations.js";
 import { answerToResult, ok, valueBody, withBytes } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";
 import { numberOf, readObject } from "../protocol/request.js";
@@ -171,7 +170,7 @@ export const jobRoutes: readonly Route[] = [
       ...DOWN,
     },
     answer: fromBody(["error"], async ({ error }, { cluster }, ticket) => {
-      if (typeof error !== "string") throw new AyesError("invalid", `error must be a string, not ${describe(error)}`);
+      if (typeof error !== "string") throw mustBe("error", "a string", error);
       const dueAt = await failTicket(cluster, ticket, error);
       return dueAt === undefined ? { failed: ticket } : { failed: ticket, dueAt };
     }),
