@@ -6,8 +6,8 @@ import type { Ballot } from "../../api/cluster/ballots.js";
 import type { ReplaceOptions } from "../../api/cluster/nodes.js";
 import { AyesError } from "../../api/errors.js";
 import type { Check, Key, Operation, TransactOptions, Value } from "../../api/operations.js";
-import type { Entry, ReadResult, ScanPage, Snapshot, SnapshotQuery } from "../../api/reads.js";
-import type { ChangesPage, ChangesQuery, WatchEvent } from "../../api/watches.js";
+import type { Snapshot, SnapshotQuery } from "../../api/reads.js";
+import type { ChangesPage, ChangesQuery } from "../../api/watches.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
 import { compact } from "../../support/defined-properties.js";
@@ -72,14 +72,8 @@ const ARGUMENTS: Record<ArgumentKind, Crossing> = {
 
 /** Answers with values of keys; all others cross as they are. */
 const ANSWERS: { readonly [Name in Method]?: Crossing } = {
-  snapshot: {
-    write: (snapshot) => writeSnapshot(snapshot as Snapshot),
-    read: (crossed) => readSnapshot(crossed as WireSnapshot),
-  },
-  changes: {
-    write: (page) => writeChanges(page as ChangesPage),
-    read: (crossed) => readChanges(crossed as WireChanges),
-  },
+  snapshot: withValues(convertSnapshot),
+  changes: withValues(convertChanges),
   ballots: {
     write: (ballots) => writeBallots(ballots as Ballot[]),
     read: (crossed) => readBallots(crossed as Ballot[]),
@@ -167,55 +161,29 @@ function readEntry(entry: unknown): unknown {
   };
 }
 
-/** Answer to `snapshot` as it crosses a link: with core values. */
-type WireSnapshot = Omit<Snapshot, "entries" | "pages"> & {
-  entries: Wire<ReadResult>[];
-  pages: (Omit<ScanPage, "entries"> & { entries: Wire<Entry>[] })[];
-};
+/** Converts an entry's value, if it has one. */
+type Convert = <Entry extends { value: unknown }>(entry: Entry) => Entry;
 
-type Wire<T> = Omit<T, "value"> & { value: CoreValue | undefined };
-
-/** The answer to `snapshot`, ready to cross. */
-function writeSnapshot({ entries, pages, ...reading }: Snapshot): WireSnapshot {
-  const write = <T extends { value: Value | undefined }>(entry: T): Wire<T> => {
-    return { ...entry, value: entry.value === undefined ? undefined : encodeValue(entry.value) };
-  };
+/** An answer that crosses with its values as the core has them. `convertAll` applies a conversion to each of its entries. */
+function withValues<Answer>(convertAll: (answer: Answer, convert: Convert) => Answer): Crossing {
+  const encode: Convert = (entry) => ({
+    ...entry,
+    value: entry.value === undefined ? undefined : encodeValue(entry.value),
+  });
+  const decode: Convert = (entry) => ({ ...entry, value: readIfAny(entry.value as CoreValue | undefined) });
   return {
-    ...reading,
-    entries: entries.map(write),
-    pages: pages.map((page) => ({ ...page, entries: page.entries.map(write) })),
+    write: (given) => convertAll(given as Answer, encode),
+    read: (crossed) => convertAll(crossed as Answer, decode),
   };
 }
 
-/** The answer to `snapshot` that crossed. */
-function readSnapshot({ entries, pages, ...reading }: WireSnapshot): Snapshot {
-  return {
-    ...reading,
-    entries: entries.map((entry) => ({ ...entry, value: readIfAny(entry.value) })),
-    pages: pages.map((page) => ({
-      ...page,
-      entries: page.entries.map((entry) => ({ ...entry, value: decodeValue(entry.value as CoreValue) })),
-    })),
-  };
+function convertSnapshot({ entries, pages, ...reading }: Snapshot, convert: Convert): Snapshot {
+  const converted = pages.map((page) => ({ ...page, entries: page.entries.map(convert) }));
+  return { ...reading, entries: entries.map(convert), pages: converted };
 }
 
-/** The answer to `changes`, likewise. */
-type WireChanges = { events: WireEvent[]; position: string };
-type WireEvent = Omit<WatchEvent, "changes"> & { changes: { key: Key; value: CoreValue | undefined }[] };
-
-function writeChanges({ events, position }: ChangesPage): WireChanges {
-  const write = (value: Value | undefined) => (value === undefined ? undefined : encodeValue(value));
-  const cross = ({ changes, ...event }: WatchEvent) => {
-    return { ...event, changes: changes.map(({ key, value }) => ({ key, value: write(value) })) };
-  };
-  return { events: events.map(cross), position };
-}
-
-function readChanges({ events, position }: WireChanges): ChangesPage {
-  const cross = ({ changes, ...event }: WireEvent) => {
-    return { ...event, changes: changes.map(({ key, value }) => ({ key, value: readIfAny(value) })) };
-  };
-  return { events: events.map(cross), position };
+function convertChanges({ events, position }: ChangesPage, convert: Convert): ChangesPage {
+  return { events: events.map(({ changes, ...event }) => ({ ...event, changes: changes.map(convert) })), position };
 }
 
 /** The answer to `ballots`: what people are asked about has values, too. */
