@@ -6,6 +6,8 @@ import type { CrashPoint } from "../../../api/cluster/crash-points.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import type { ErrorCode } from "../../../api/error-codes.js";
 import type { NodeState } from "../../../api/operations.js";
+import { Waiters } from "../../../async/wake-up.js";
+import { compact } from "../../../support/defined-properties.js";
 import type { Call } from "../node/control.js";
 import type { Host } from "../node/hosts/host.js";
 import type { NodeSpec } from "../node/node-spec.js";
@@ -37,9 +39,9 @@ export type ChildRecord = Child & {
   traceFilter: TraceFilter | undefined;
   timer: NodeJS.Timeout | undefined;
   /** Callers that wait until it serves, or is known not to. */
-  settled: (() => void)[];
+  settled: Waiters;
   /** Callers that wait for its end. */
-  gone: (() => void)[];
+  gone: Waiters;
 };
 
 /** Whether others begin without it: a node on another machine, once it has a store. */
@@ -61,18 +63,13 @@ export function listenTo({ control }: Host, filter: TraceFilter | undefined): vo
   void control.call((node) => node.listen(filter)).catch(() => undefined);
 }
 
-/** Resolves when the node that runs at the moment has ended. */
-export function goneFrom(child: ChildRecord): Promise<void> {
-  return new Promise((resolve) => child.gone.push(resolve));
-}
-
 /** The end of a node is seen this long after it has ceased to answer. */
 const SEEN_WITHIN_MS = 1000;
 
 /** Whether a node that was told to crash and stay down has died, and only its end was not seen yet. */
 export async function isDying(child: ChildRecord): Promise<boolean> {
   if (child.hold === undefined || !child.host) return false;
-  const gone = goneFrom(child).then(() => true);
+  const gone = child.gone.wait().then(() => true);
   const answer = child.host.control.call((control) => control.doubts()).catch(() => sleep(SEEN_WITHIN_MS));
   return Promise.race([gone, answer.then(() => false)]);
 }
@@ -88,7 +85,8 @@ export async function disarm(child: ChildRecord): Promise<void> {
 export function newChild(spec: NodeSpec): [NodeId, ChildRecord] {
   const unknown = { host: undefined, epoch: undefined, reason: undefined, code: undefined };
   const idle = { hold: undefined, keeper: undefined, traceFilter: undefined, timer: undefined };
-  return [spec.self, { spec, state: "starting", restarts: 0, history: [], settled: [], gone: [], ...unknown, ...idle }];
+  const waiters = { settled: new Waiters(), gone: new Waiters() };
+  return [spec.self, { spec, state: "starting", restarts: 0, history: [], ...waiters, ...unknown, ...idle }];
 }
 
 /** Says how a node on another machine comes back if it has run on, and counts its restart if not. */
@@ -103,12 +101,5 @@ export function returnOf(child: ChildRecord, epoch: number): string | undefined 
 
 /** The state of a child as an event. */
 export function lifeOf({ spec, epoch, state, reason, code }: Child): Life {
-  return {
-    node: spec.self,
-    at: Date.now(),
-    state,
-    ...(epoch !== undefined && { epoch }),
-    ...(reason !== undefined && { reason }),
-    ...(code !== undefined && { code }),
-  };
+  return { node: spec.self, at: Date.now(), state, ...compact({ epoch, reason, code }) };
 }

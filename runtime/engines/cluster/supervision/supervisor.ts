@@ -20,7 +20,6 @@ import {
   type Child,
   type ChildRecord,
   disarm,
-  goneFrom,
   isDying,
   isOptional,
   isRunning,
@@ -143,7 +142,7 @@ export class Supervisor {
         if (child.host === host) throw error;
       });
     }
-    const gone = goneFrom(child);
+    const gone = child.gone.wait();
     if (host.kind === "process") host.kill();
     else await host.control.call((control) => control.crash()).catch(() => host.kill());
     await gone;
@@ -176,7 +175,7 @@ export class Supervisor {
     clearTimeout(child.timer);
     Object.assign(child, { keeper, hold: `it is ${keeper}` });
     if (host) {
-      const gone = goneFrom(child);
+      const gone = child.gone.wait();
       host.kill();
       await gone;
     }
@@ -242,7 +241,7 @@ export class Supervisor {
     const isNews = child.state !== "down";
     Object.assign(child, { state: "down", reason });
     if (isNews) this.#options.life?.(lifeOf(child));
-    if (isOptional(child)) this.#settle(child);
+    if (isOptional(child)) child.settled.wakeAll();
   }
 
   /** Links come before the report that a node is up, so that no message is lost. */
@@ -267,7 +266,7 @@ export class Supervisor {
       else this.#detector.report(host, other, false);
     }
     this.#options.peer(spec.self, true);
-    this.#settle(child);
+    child.settled.wakeAll();
   }
 
   #onExit(child: ChildRecord, { code, reason }: Exit): void {
@@ -280,10 +279,10 @@ export class Supervisor {
         if (other.state === "up" && other.host) this.#detector.report(other.host, child, false);
     }
     clearTimeout(child.timer);
-    for (const resolve of child.gone.splice(0)) resolve();
+    child.gone.wakeAll();
     if (!this.#stopping) this.#recover(child, wasUp);
     this.#options.life?.(lifeOf(child));
-    if (wasUp || child.state !== "down" || isOptional(child)) this.#settle(child);
+    if (wasUp || child.state !== "down" || isOptional(child)) child.settled.wakeAll();
   }
 
   #recover(child: ChildRecord, wasUp: boolean): void {
@@ -305,7 +304,7 @@ export class Supervisor {
       child.state = "stopped";
       return;
     }
-    const gone = goneFrom(child);
+    const gone = child.gone.wait();
     const force = setTimeout(() => host.kill(), STOP_MS);
     if (host.kind === "machine") host.kill();
     else void host.control.call((control) => control.stop()).catch(() => undefined);
@@ -315,13 +314,7 @@ export class Supervisor {
 
   /** Resolves when the node serves, or is known not to. */
   #settled(child: ChildRecord): Promise<void> {
-    return child.state === "starting" || child.state === "down"
-      ? new Promise((resolve) => child.settled.push(resolve))
-      : Promise.resolve();
-  }
-
-  #settle(child: ChildRecord): void {
-    for (const resolve of child.settled.splice(0)) resolve();
+    return child.state === "starting" || child.state === "down" ? child.settled.wait() : Promise.resolve();
   }
 
   #child(node: NodeId): ChildRecord {
