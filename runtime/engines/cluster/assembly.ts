@@ -243,14 +243,16 @@ export class Assembly {
   #supervisorOf(): Supervisor {
     const ports = this.#transport instanceof PortTransport ? this.#transport : undefined;
     return new Supervisor({
-      journal: (line) => this.tracing.hear(line),
       life: (life) => {
         this.tracing.live(life);
         this.#operatorLog?.life(life);
       },
-      phases: (phases, node) => this.#spans.add(phases, node),
-      log: this.#parts.options.log,
-      standpoint: (told) => this.tracing.told(told),
+      report: (report, node) => {
+        if (report.notice === "journal") this.tracing.hear(report.line);
+        else if (report.notice === "recorded") this.tracing.told(report.entry);
+        else if (report.notice === "phases") this.#spans.add(report.phases, node);
+        else if (report.notice === "log") this.#parts.options.log?.(report.entry);
+      },
       start: this.#startOf(ports !== undefined),
       router: ROUTER,
       peer: (node, up) => {

@@ -18,7 +18,6 @@ import { Epochs } from "../data-folder/epochs.js";
 import { exposeControl, type NodeControl, type RemoteControl } from "../node/control.js";
 import { lendExaminer } from "../node/examiner/distant.js";
 import { Examiners } from "../node/examiner/examiner.js";
-import type { Notice } from "../node/hosts/host.js";
 import type { Enrolment } from "../node/hosts/machine.js";
 import { startThread } from "../node/hosts/thread.js";
 import { type NodeSpec, ROUTER, targetOf } from "../node/node-spec.js";
@@ -89,7 +88,6 @@ export class Post {
       enrolment: () => this.#enrolment,
       node: () => this.#child,
     });
-    const tell = (notice: Notice) => this.#coordinator?.send(notice);
     this.supervisor = new Supervisor({
       start: (...asked) => (this.reads?.announcing(startThread) ?? startThread)(...asked),
       router: READER,
@@ -100,15 +98,10 @@ export class Post {
         else this.#onDown();
       },
       epoch: (node, epoch) => this.#epochs.remember(node, epoch),
-      journal: (line) => {
-        options.traces.take(line);
-        if (this.#asked) tell({ notice: "journal", line });
-      },
-      standpoint: (entry) => tell({ notice: "recorded", entry }),
-      phases: (phases) => tell({ notice: "phases", phases: [...phases] }),
-      log: (entry) => {
-        tell({ notice: "log", entry });
-        options.log?.(entry);
+      report: (report) => {
+        if (report.notice === "journal") options.traces.take(report.line);
+        if (report.notice !== "journal" || this.#asked) this.#coordinator?.send(report);
+        if (report.notice === "log") options.log?.(report.entry);
       },
       life: options.life,
     });

@@ -6,15 +6,11 @@
 import type { MessagePort } from "node:worker_threads";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { type CrashPlan, VOTE_NO } from "../../../api/cluster/crash-points.js";
-import type { JournalLine } from "../../../api/cluster/journal.js";
-import type { StandpointEntry } from "../../../api/cluster/recording.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import { AyesError } from "../../../api/errors.js";
-import type { Log } from "../../../api/log.js";
 import type { Call } from "../node/control.js";
-import type { Exit, Host, StartHost } from "../node/hosts/host.js";
+import type { Exit, Host, Report, StartHost } from "../node/hosts/host.js";
 import type { NodeSpec } from "../node/node-spec.js";
-import type { TimedPhase } from "../node/phases.js";
 import type { TraceFilter } from "../node/trace-filter.js";
 import {
   type Child,
@@ -40,12 +36,7 @@ export type SupervisorOptions = {
   router: string;
   /** Called with each new incarnation, to be remembered outside of the node's folder. */
   epoch?(node: NodeId, epoch: number): void;
-  journal?(line: JournalLine): void;
-  /** For a recording: the state from which the turns of a node go on. */
-  standpoint?(told: StandpointEntry): void;
-  /** Phases of transactions that have ended, if nodes were asked for them. */
-  phases?(phases: readonly TimedPhase[], node: NodeId): void;
-  log?: Log | undefined;
+  report?(report: Report, node: NodeId): void;
   /** Called when the state of a node changes. */
   life?(life: Life): void;
 };
@@ -227,10 +218,7 @@ export class Supervisor {
         ready: (epoch) => this.#onReady(child, epoch),
         exit: (exit) => this.#onExit(child, exit),
         away: (reason) => this.#onAway(child, reason),
-        journal: (line) => this.#options.journal?.(line),
-        recorded: (told) => this.#options.standpoint?.(told),
-        phases: (phases) => this.#options.phases?.(phases, child.spec.self),
-        log: (entry) => this.#options.log?.(entry),
+        report: (report) => this.#options.report?.(report, child.spec.self),
       },
     );
     if (child.host.kind !== "machine") child.timer = setTimeout(() => child.host?.kill(), START_MS);

@@ -13,27 +13,26 @@ import type { TimedPhase } from "../phases.js";
 
 export type Exit = { code: ErrorCode | undefined; reason: string };
 
-/** Reports that a node sends without being asked. */
-export type Notice =
-  | { notice: "ready"; epoch: number }
-  | { notice: "failed"; code: ErrorCode; message: string }
+/** What a node reports about its work. The host and the supervisor only pass it on. */
+export type Report =
   | { notice: "journal"; line: JournalLine }
+  /** For a recording: the state from which the turns go on. */
   | { notice: "recorded"; entry: StandpointEntry }
+  /** Phases of transactions that have ended, if they were asked for. */
   | { notice: "phases"; phases: TimedPhase[] }
+  /** An entry for the operator's log. */
   | { notice: "log"; entry: LogEntry };
+
+/** Everything that a node sends without being asked. */
+export type Notice =
+  Report | { notice: "ready"; epoch: number } | { notice: "failed"; code: ErrorCode; message: string };
 
 export type HostEvents = {
   ready(epoch: number): void;
   exit(exit: Exit): void;
   /** The machine of the node cannot be reached. It is tried again. */
   away?(reason: string): void;
-  journal(line: JournalLine): void;
-  /** For a recording: the state from which the turns go on. */
-  recorded(entry: StandpointEntry): void;
-  /** Phases of transactions that have ended, if they were asked for. */
-  phases?(phases: readonly TimedPhase[]): void;
-  /** Entries for the operator's log. */
-  log?(entry: LogEntry): void;
+  report(report: Report): void;
 };
 
 /** A node that runs or starts. */
@@ -70,11 +69,8 @@ export class NoticeBoard {
     if (notice.notice === "ready") {
       this.#ready = true;
       this.#events.ready(notice.epoch);
-    } else if (notice.notice === "journal") this.#events.journal(notice.line);
-    else if (notice.notice === "recorded") this.#events.recorded(notice.entry);
-    else if (notice.notice === "phases") this.#events.phases?.(notice.phases);
-    else if (notice.notice === "log") this.#events.log?.(notice.entry);
-    else this.fail(notice.code, notice.message);
+    } else if (notice.notice === "failed") this.fail(notice.code, notice.message);
+    else this.#events.report(notice);
   }
 
   get ready(): boolean {
