@@ -6,7 +6,6 @@ import type { Log } from "../../../api/log.js";
 import { Buckets, type Durations } from "../../../diagnostics/histogram.js";
 import { type Phase, Phases, type TimedPhase } from "./phases.js";
 import { DiskLag, Flushes, FlushSign } from "./slow-disks.js";
-import type { Transport } from "./transport/transport.js";
 
 /** Figures since the node started. */
 export type Measured = {
@@ -78,11 +77,6 @@ export class NodeMeter {
     this.#toldAt = at;
     const says = `${this.#self} took ${(tookMs / 1000).toFixed(1)} s to flush to disk, which delays commits`;
     this.#log({ level: "warn", event: "slow-flush", says, node: this.#self, tookMs: Math.round(tookMs) });
-  }
-
-  /** Wraps links so that this node reports a slow disk with what it sends. */
-  reporting(links: Transport): Transport {
-    return this.diskLag.reporting(links);
   }
 }
 

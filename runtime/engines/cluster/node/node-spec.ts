@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import type { Settings } from "../../../../actors/timeouts.js";
 import type { Address, NodeId } from "../../../../actors/transaction.js";
 import type { Validator } from "../../../../actors/validator.js";
+import type { LmdbOptions } from "../../../../storage/lmdb/lmdb.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import type { StepPlan } from "../../../api/cluster/stepping.js";
@@ -63,8 +64,11 @@ export function targetOf({ folder, cluster, self, sinceEpoch = 0 }: NodeSpec): T
   return { folder, identity: { cluster, node: self }, sinceEpoch };
 }
 
-/** The folders of the other nodes. */
-export function othersOf({ folder, self, coordinators, replicas }: NodeSpec): string[] {
-  const others = new Set([...coordinators, ...replicas].filter((node) => node !== self));
-  return [...others].map((node) => join(dirname(folder), node));
+/** How a node opens its storage. */
+export function storageOptionsOf(spec: NodeSpec): LmdbOptions {
+  const { cluster, self, folder, coordinators, replicas, create, sinceEpoch, scrubbed = false } = spec;
+  const { retainedChanges } = spec.settings;
+  const peers = new Set([...coordinators, ...replicas].filter((node) => node !== self));
+  const others = [...peers].map((node) => join(dirname(folder), node));
+  return { folder, identity: { cluster, node: self }, create, sinceEpoch, retainedChanges, scrubbed, others };
 }

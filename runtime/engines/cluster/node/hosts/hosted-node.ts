@@ -25,7 +25,7 @@ import { Journal } from "../journal.js";
 import { JournalReporter } from "../journal-reporter.js";
 import { Loop } from "../loop.js";
 import { type ContentStatus, type LackPage, NodeContents } from "../node-contents.js";
-import type { FlushTimes, Measured, NodeMeter } from "../node-meter.js";
+import type { Measured, NodeMeter } from "../node-meter.js";
 import type { NodeSpec } from "../node-spec.js";
 import type { SignalWriter } from "../signals.js";
 import { type HeldAtNode, Stepper } from "../stepper.js";
@@ -116,7 +116,7 @@ export class HostedNode implements NodeControl {
       signals,
       flushes: meter.flushes,
       diskLag: meter.diskLag,
-      transport: meter.reporting(this.#links),
+      transport: meter.diskLag.reporting(this.#links),
       clock: this.#clock,
       gate: this.#gate,
       faults: this.#faults,
@@ -145,10 +145,21 @@ export class HostedNode implements NodeControl {
 
   inspect(isBrief = false): NodeReport {
     this.#catchUp();
-    const report = reportOf(this.#core);
-    if (isBrief) return report;
-    const { cluster } = this.#parts.spec;
-    return { ...report, details: detailsOf(cluster, this.#core, this.#storage, this.#loop, this.#meter.flushTimes) };
+    const core = this.#core;
+    const report = {
+      validator: core.validator,
+      inDoubt: core.inDoubt(),
+      forced: core.forced(),
+      membership: core.membership(),
+    };
+    return isBrief ? report : { ...report, details: this.#details() };
+  }
+
+  #details(): NodeDetails {
+    const { counts = NOTHING_YET, mailboxSize: mailbox = 0, flushedAt } = this.#loop ?? {};
+    const position = positionText(this.#parts.spec.cluster, this.#core.positions.frontier);
+    const flushes = { ...this.#meter.flushTimes, ...(flushedAt !== undefined && { flushedAt }) };
+    return { mailbox, ...this.#core.sizes(), position, ...this.#storage.stats(), ...counts, ...flushes };
   }
 
   measured(): Measured {
@@ -290,24 +301,6 @@ export class HostedNode implements NodeControl {
 /** How often `keys` looks for locked keys, a millisecond apart. */
 const LISTING_TRIES = 20;
 const NOTHING_YET = { turns: 0, messages: 0, forcedWrites: 0, flushes: 0 };
-
-function reportOf(core: Node): NodeReport {
-  const known = { inDoubt: core.inDoubt(), forced: core.forced() };
-  return { validator: core.validator, ...known, membership: core.membership() };
-}
-
-function detailsOf(
-  cluster: string,
-  core: Node,
-  storage: Storage,
-  loop: Loop | undefined,
-  flushTimes: FlushTimes,
-): NodeDetails {
-  const { counts = NOTHING_YET, mailboxSize: mailbox = 0, flushedAt } = loop ?? {};
-  const position = positionText(cluster, core.positions.frontier);
-  const flushed = flushedAt === undefined ? {} : { flushedAt };
-  return { mailbox, ...core.sizes(), position, ...storage.stats(), ...counts, ...flushTimes, ...flushed };
-}
 
 export function newestOf(storage: Storage, limit: number): LogRecord[] {
   const newest: LogRecord[] = [];

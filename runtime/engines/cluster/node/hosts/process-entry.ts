@@ -2,7 +2,7 @@
 
 import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
 import { exposeControl } from "../control.js";
-import { type NodeSpec, othersOf } from "../node-spec.js";
+import { type NodeSpec, storageOptionsOf } from "../node-spec.js";
 import { SocketTransport } from "../transport/socket.js";
 import type { Notice } from "./host.js";
 import { runNode } from "./start-and-replay.js";
@@ -21,20 +21,10 @@ function send(message: PipeMessage): void {
 }
 
 async function main(spec: NodeSpec): Promise<void> {
-  const { cluster, self, folder, create, sinceEpoch, settings, scrubbed = false, sockets, detour } = spec;
-  const { retainedChanges } = settings;
+  const { cluster, self, sockets, detour } = spec;
   await runNode(spec, {
     flushSign: FLUSH_SIGN,
-    openStorage: () =>
-      openLmdb({
-        folder,
-        identity: { cluster, node: self },
-        create,
-        sinceEpoch,
-        retainedChanges,
-        scrubbed,
-        others: othersOf(spec),
-      }),
+    openStorage: () => openLmdb(storageOptionsOf(spec)),
     openTransport: async (deliver, epoch) => {
       const transport = new SocketTransport({ folder: sockets, cluster, self, epoch, detour }, deliver);
       await transport.listen();

@@ -3,7 +3,7 @@
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
 import { exposeControl } from "../control.js";
-import { type NodeSpec, othersOf } from "../node-spec.js";
+import { type NodeSpec, storageOptionsOf } from "../node-spec.js";
 import { PortTransport } from "../transport/transport.js";
 import type { Notice } from "./host.js";
 import { runNode } from "./start-and-replay.js";
@@ -22,17 +22,12 @@ const LINGER_MS = 10;
 async function main({ spec, control, gate, flushSign }: ThreadData): Promise<void> {
   const notify = (notice: Notice) => parentPort?.postMessage(notice);
   const exit = (code: number) => setTimeout(() => process.exit(code), LINGER_MS);
-  const { cluster, self, folder, create, sinceEpoch, settings, scrubbed = false } = spec;
-  const { retainedChanges } = settings;
-  const identity = { cluster, node: self };
-  const others = othersOf(spec);
   await runNode(spec, {
     flushSign,
     openStorage: () => {
       const writeGate = new WriteGate(gate);
       const aside = (check: () => void) => writeGate.leave(check);
-      const options = { folder, identity, create, sinceEpoch, retainedChanges, scrubbed, aside, others };
-      return gated(writeGate, () => openLmdb(options));
+      return gated(writeGate, () => openLmdb({ ...storageOptionsOf(spec), aside }));
     },
     openTransport: (deliver) => new PortTransport(deliver),
     serve: (node) => {
