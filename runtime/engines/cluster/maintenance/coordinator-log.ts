@@ -55,16 +55,11 @@ export async function renewLog(node: NodeId, force: boolean, parts: CoordinatorL
     const next = `start or repair ${away} first`;
     throw new AyesError("unavailable", detail, { next, node: away });
   }
-  const release = await supervisor.keepDown(node, "being repaired");
-  let made = false;
-  try {
+  const { logRecords, kept } = await supervisor.replaceStorage(node, "being repaired", async () => {
     await settle(node, force, parts);
-    const { logRecords, kept } = await inStandstill(supervisor, barrier, () => build(node, parts));
-    made = true;
-    return { node, keys: 0, logRecords, contents: 0, ...(kept !== undefined && { kept }) };
-  } finally {
-    await release(made, made);
-  }
+    return inStandstill(supervisor, barrier, () => build(node, parts));
+  });
+  return { node, keys: 0, logRecords, contents: 0, ...(kept !== undefined && { kept }) };
 }
 
 /** Rejects with `invalid` when the node has its log: a new one would forget what only this one knows. */

@@ -185,17 +185,11 @@ export class NodeService implements Nodes {
   /** The members stay the same. */
   async #exchange({ self: node, folder }: NodeSpec, newcomer: StoreCopy): Promise<Pick<Added, "kept">> {
     const { supervisor, files } = this.#options;
-    const release = await supervisor.keepDown(node, "being replaced");
-    let made = false;
-    let kept: string | undefined;
-    try {
+    const kept = await supervisor.replaceStorage(node, "being replaced", async () => {
       await requireAbsent(supervisor, node);
       await renew(newcomer);
-      kept = place(folder, "replaced");
-      made = true;
-    } finally {
-      await release(made, made);
-    }
+      return place(folder, "replaced");
+    });
     await files.uploads.spread();
     return { ...(kept !== undefined && { kept }) };
   }

@@ -170,10 +170,7 @@ export class RepairService {
 
   /** Undefined when the node is down: then its store does not change. */
   async #contentStatus(node: NodeId, digest: Digest): Promise<ContentStatus | undefined> {
-    return this.#options.supervisor
-      .host(node)
-      ?.control.call((control) => control.contentStatus(digest))
-      .catch(() => undefined);
+    return this.#options.supervisor.ask(node, (control) => control.contentStatus(digest));
   }
 
   /** Ignores keys of undecided transactions. */

@@ -88,7 +88,7 @@ export async function repair(node: NodeId, force: boolean, parts: RepairParts): 
   }
   // Before the node is taken down, since it may be the only complete one.
   await requireOthers(node, shape.replicas, supervisor);
-  const rebuilt = await rebuild(node, force, parts);
+  const rebuilt = await supervisor.replaceStorage(node, "being repaired", () => rebuild(node, force, parts), false);
   return { ...rebuilt, ...shownRestored(await parts.restorer.restored(node)) };
 }
 
@@ -130,27 +130,21 @@ export async function repairAway(
 }
 
 async function rebuild(node: NodeId, force: boolean, parts: RepairParts): Promise<Omit<Repaired, "contents">> {
-  const { shape, supervisor } = parts;
-  const release = await supervisor.keepDown(node, "being repaired");
-  let made = false;
-  let newcomer: StoreCopy | undefined;
+  const { shape, supervisor, task, examiner } = parts;
+  // In an up-set no transaction needs a node that is down, and the node catches up before it votes.
+  if (shape.membership === "all") await rest(node, parts);
+  const serving = await requireOthers(node, shape.replicas, supervisor);
+  // With `force` replicas may differ, and only some may be copied.
+  const sources = force ? await parts.soundOf(serving) : serving;
+  const { folder, identity, sinceEpoch } = targetOf(supervisor.child(node).spec);
+  const epoch = () => sinceEpoch;
+  const newcomer = new StoreCopy({ folder: draftOf(folder), identity, epoch, task, supervisor, examiner });
   try {
-    // In an up-set no transaction needs a node that is down, and the node catches up before it votes.
-    if (shape.membership === "all") await rest(node, parts);
-    const serving = await requireOthers(node, shape.replicas, supervisor);
-    // With `force` replicas may differ, and only some may be copied.
-    const sources = force ? await parts.soundOf(serving) : serving;
-    const { folder, identity, sinceEpoch } = targetOf(supervisor.child(node).spec);
-    const { task, examiner } = parts;
-    const epoch = () => sinceEpoch;
-    newcomer = new StoreCopy({ folder: draftOf(folder), identity, epoch, task, supervisor, examiner });
     const { source, keys, records } = await newcomer.copy(sources);
     const kept = place(folder, "damaged");
-    made = true;
     return { node, source, keys, logRecords: records, ...(kept !== undefined && { kept }) };
   } finally {
-    newcomer?.close();
-    await release(made);
+    newcomer.close();
   }
 }
 
@@ -171,15 +165,9 @@ async function findFlaws(node: NodeId, parts: RepairParts): Promise<FlawedConten
     examiner.close();
   }
   const lack = await lackOf(node, parts.supervisor);
-  if (lack !== undefined)
-    throw new AyesError("invalid", `${node} has no damaged rows, and ${lack}`, {
-      next: `to rebuild it anyway, run \`ayes repair ${node} force\``,
-      node,
-    });
-  throw new AyesError("invalid", `${node} is up and its data is intact`, {
-    next: `to rebuild it anyway, run \`ayes repair ${node} force\``,
-    node,
-  });
+  const detail =
+    lack === undefined ? `${node} is up and its data is intact` : `${node} has no damaged rows, and ${lack}`;
+  throw new AyesError("invalid", detail, { next: `to rebuild it anyway, run \`ayes repair ${node} force\``, node });
 }
 
 /** Undefined when its rows are damaged or cannot be read. */

@@ -71,6 +71,5 @@ export class Inspection {
 
 /** The records of a transaction in a node's log; none while the node is down. */
 export async function recordsOf(supervisor: Supervisor, node: NodeId, txn: TxnId): Promise<readonly LogRecord[]> {
-  const asked = supervisor.host(node)?.control.call((control) => control.records(txn));
-  return (await asked?.catch(() => [])) ?? [];
+  return (await supervisor.ask(node, (control) => control.records(txn))) ?? [];
 }

@@ -9,6 +9,7 @@ import { AyesError } from "../../../api/errors.js";
 import { checkHeldId, checkStepPlan } from "../../../validation/requests.js";
 import type { PausableClock } from "../node/clock.js";
 import type { HeldAtNode } from "../node/stepper.js";
+import { type Child, callIfUp } from "./child.js";
 import type { Supervisor } from "./supervisor.js";
 
 /** Held messages and commits that are listed of each node. */
@@ -53,7 +54,7 @@ export class StepControl {
   }
 
   async held(): Promise<HeldList> {
-    const lists = await Promise.all(this.#supervisor.children().map((child) => this.#heldAt(child.spec.self)));
+    const lists = await Promise.all(this.#supervisor.children().map((child) => this.#heldAt(child)));
     const all = lists.flatMap(({ held }) => held).sort((one, other) => one.at - other.at);
     const more = lists.reduce((sum, { count, held }) => sum + count - held.length, 0);
     const held = this.#numbered(all);
@@ -89,10 +90,9 @@ export class StepControl {
     }
   }
 
-  async #heldAt(node: NodeId): Promise<{ held: (HeldAtNode & Place)[]; count: number }> {
-    const { epoch = 0 } = this.#supervisor.children().find(({ spec }) => spec.self === node) ?? {};
-    const asked = this.#supervisor.host(node)?.control.call((control) => control.held(LISTED));
-    const { held, count } = (await asked?.catch(() => undefined)) ?? { held: [], count: 0 };
+  async #heldAt(child: Child): Promise<{ held: (HeldAtNode & Place)[]; count: number }> {
+    const [node, epoch] = [child.spec.self, child.epoch ?? 0];
+    const { held = [], count = 0 } = (await callIfUp(child, (control) => control.held(LISTED))) ?? {};
     return { held: held.map((item) => ({ ...item, node, epoch })), count };
   }
 

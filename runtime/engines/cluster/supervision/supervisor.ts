@@ -15,6 +15,7 @@ import type { TraceFilter } from "../node/trace-filter.js";
 import {
   type Child,
   type ChildRecord,
+  callIfUp,
   disarm,
   isDying,
   isOptional,
@@ -92,6 +93,11 @@ export class Supervisor {
   host(node: NodeId): Host | undefined {
     const child = this.#child(node);
     return child.state === "up" ? child.host : undefined;
+  }
+
+  /** Calls a node. Resolves with undefined if the node is not up, or the call fails. Throws `no-such-node`. */
+  ask<T>(node: NodeId, call: Call<T>): Promise<T | undefined> {
+    return callIfUp(this.#child(node), call);
   }
 
   /** Sets how much of their journals nodes send, also those that start later. */
@@ -178,6 +184,20 @@ export class Supervisor {
       if (start || (state !== "held" && state !== "gave-up")) await this.restart(node, scrubbed);
       else Object.assign(child, { state, reason, code });
     };
+  }
+
+  /**
+   * Keeps a node down while `work` gives it new storage, and then starts it. If `work` fails, the node stays as it was
+   * before. `scrubbed`: the new storage need not be checked.
+   */
+  async replaceStorage<T>(node: NodeId, keeper: string, work: () => Promise<T>, scrubbed = true): Promise<T> {
+    const release = await this.keepDown(node, keeper);
+    const result = await work().catch(async (error: unknown) => {
+      await release(false);
+      throw error;
+    });
+    await release(true, scrubbed);
+    return result;
   }
 
   /** Adds and starts a node whose store was just made. Resolves when it serves; rejects when it is known not to. */

@@ -77,8 +77,7 @@ export class Validators {
   /** The rule for a node's votes: what the node says if it answers, else what was set. */
   async of(node: unknown): Promise<Validator> {
     const name = checkVoter(node, this.#options.shape);
-    const asked = this.#options.supervisor.host(name)?.control.call((control) => control.inspect());
-    const report = await asked?.catch(() => undefined);
+    const report = await this.#options.supervisor.ask(name, (control) => control.inspect());
     return report?.validator ?? this.#ruling(name);
   }
 

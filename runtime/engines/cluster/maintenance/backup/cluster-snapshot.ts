@@ -89,8 +89,8 @@ async function committedOf(promised: readonly TxnId[], node: NodeId, supervisor:
   let open = [...promised];
   for (const end = performance.now() + DECIDED_WITHIN_MS; open.length > 0; await sleep(ASK_EVERY_MS)) {
     const asked = open.slice(0, ASKED_AT_ONCE);
-    const told = supervisor.host(node)?.control.call((control) => control.evidenceOf(asked));
-    const ends = new Map((await told?.catch(() => undefined))?.map((testimony) => [testimony.txn, endIn(testimony)]));
+    const told = await supervisor.ask(node, (control) => control.evidenceOf(asked));
+    const ends = new Map(told?.map((testimony) => [testimony.txn, endIn(testimony)]));
     committed.push(...asked.filter((txn) => ends.get(txn) === "committed"));
     open = open.filter((txn) => ends.get(txn) === undefined);
     if (performance.now() < end) continue;
