@@ -4,7 +4,7 @@ import type { Change, NodeId, TxnId } from "../../../../actors/transaction.js";
 import type { StoreHistory } from "../../../../storage/maintenance/history.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { asAyesError } from "../../../api/errors.js";
-import { readEpochs, readShape } from "../data-folder/cluster-file.js";
+import { readShape } from "../data-folder/cluster-file.js";
 import { requireFree } from "../data-folder/lock-file.js";
 import { requireCluster } from "../maintenance/folder-checks.js";
 import { Examiner } from "../node/examiner/examiner.js";
@@ -31,7 +31,7 @@ export async function readStores(folder: string, about?: TxnId): Promise<ReadFol
   requireCluster(folder);
   requireFree(folder);
   const shape = readShape(folder, {});
-  const specs = storedSpecsOf({ folder, shape, epochs: readEpochs(folder) });
+  const specs = storedSpecsOf(folder, shape);
   const desks = await Promise.all(specs.map(async (spec) => ({ node: spec.self, ...(await opened(targetOf(spec))) })));
   try {
     const [chief] = desks

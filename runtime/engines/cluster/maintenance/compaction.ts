@@ -12,14 +12,12 @@ import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { adopt } from "../../../../storage/maintenance/store-draft.js";
 import type { Compacted } from "../../../api/cluster/backups.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
-import { readEpochs, readShape } from "../data-folder/cluster-file.js";
-import { lockFolder } from "../data-folder/lock-file.js";
 import { Examiner } from "../node/examiner/examiner.js";
-import { targetOf } from "../node/node-spec.js";
+import { type NodeSpec, targetOf } from "../node/node-spec.js";
 import { requireRoom } from "../node/room-for-copy.js";
 import { storedSpecsOf } from "../node/specs.js";
 import type { Supervisor } from "../supervision/supervisor.js";
-import { requireCluster, requireOneMoment } from "./folder-checks.js";
+import { withLockedFolder } from "./folder-checks.js";
 
 /** The copy, in the folder of the node. One that a crash has left is replaced by the next. */
 const DRAFT = "compact";
@@ -37,8 +35,7 @@ export async function compactNode(node: string, { supervisor, examiner: start }:
   // On a full disk a store that is measured drops what it can do without.
   await known?.host?.control.call((control) => control.measured()).catch(() => undefined);
   if (known && !canCopy(known.spec.folder)) return { node, ...unchanged(known.spec.folder), awayMs: 0 };
-  const examiner = start();
-  try {
+  return start().closeAfter(async (examiner) => {
     await examiner.ready;
     if (known && !(await canShrink(targetOf(known.spec), examiner))) {
       return { node, ...unchanged(known.spec.folder), awayMs: 0 };
@@ -57,31 +54,18 @@ export async function compactNode(node: string, { supervisor, examiner: start }:
     // The node makes itself a new reserve.
     const after = known ? sizeOf(known.spec.folder) : 0;
     return { node, before: Math.max(sizes.before, after), after, awayMs: Date.now() - leftAt };
-  } finally {
-    examiner.close();
-  }
+  });
 }
 
 /** Compacts all stores of a data folder that is not in use. Rejects with `no-cluster` when there is none, `in-use` when it is open. */
-export async function compactFolder(folder: string): Promise<Compacted[]> {
-  requireCluster(folder);
-  const unlock = lockFolder(folder);
-  try {
-    await requireOneMoment(folder);
-    const specs = storedSpecsOf({ folder, shape: readShape(folder, {}), epochs: readEpochs(folder) });
-    return await oneByOne(specs, async (spec) => {
-      const node = spec.self;
-      if (!canCopy(spec.folder)) return { node, ...unchanged(spec.folder), awayMs: 0 };
-      const examiner = new Examiner();
-      try {
-        return { node, ...(await compact(targetOf(spec), examiner)), awayMs: 0 };
-      } finally {
-        examiner.close();
-      }
-    });
-  } finally {
-    unlock();
-  }
+export function compactFolder(folder: string): Promise<Compacted[]> {
+  return withLockedFolder(folder, () => oneByOne(storedSpecsOf(folder), compactStopped));
+}
+
+async function compactStopped(spec: NodeSpec): Promise<Compacted> {
+  const node = spec.self;
+  if (!canCopy(spec.folder)) return { node, ...unchanged(spec.folder), awayMs: 0 };
+  return { node, ...(await new Examiner().closeAfter((examiner) => compact(targetOf(spec), examiner))), awayMs: 0 };
 }
 
 /** Tries those that lack room once more in the end: the others may have freed some. */

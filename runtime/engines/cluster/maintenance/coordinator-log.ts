@@ -143,8 +143,7 @@ async function askAll({ shape, supervisor, examinerOf }: CoordinatorLogParts): P
   const known = { ends: [], horizon: { ordered: `${beginningAt(Date.now())}${LAST_OF_INSTANT}`, other: true } };
   let [epoch, clock] = [0, 0];
   for (const replica of shape.replicas) {
-    const examiner = examinerOf(replica);
-    try {
+    await examinerOf(replica).closeAfter(async (examiner) => {
       await examiner.open(targetOf(supervisor.child(replica).spec));
       const { records, damages, progress } = await examiner.past({ rows: false, changes: [] });
       const [damage] = damages;
@@ -152,9 +151,7 @@ async function askAll({ shape, supervisor, examinerOf }: CoordinatorLogParts): P
       for (const end of endsIn(records)) if (isNews(end, ends.get(end.txn))) ends.set(end.txn, end);
       epoch = records.reduce((most, record) => ("attempt" in record ? Math.max(most, record.attempt) : most), epoch);
       clock = Math.max(clock, progress.reach.clock);
-    } finally {
-      examiner.close();
-    }
+    });
   }
   return { ...known, ends: [...ends.values()], epoch, clock };
 }

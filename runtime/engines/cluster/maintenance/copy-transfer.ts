@@ -36,14 +36,11 @@ export function offerCopy(line: Line, target: Target, copy: Copy): { hear(): voi
 }
 
 async function* piecesOf(target: Target, copy: Copy): AsyncGenerator<Piece, undefined> {
-  const examiner = new Examiner();
-  try {
+  await new Examiner().closeAfter(async (examiner) => {
     await examiner.ready;
     await examiner.open(target);
     await examiner.copy(copy, () => undefined);
-  } finally {
-    examiner.close();
-  }
+  });
   for (const file of FILES) {
     const content = createReadStream(join(copy.folder, file), { highWaterMark: PIECE_BYTES });
     for await (const bytes of content) yield { file, bytes: bytes as Buffer };

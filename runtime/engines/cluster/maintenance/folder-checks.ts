@@ -10,8 +10,8 @@ import { COUNTED } from "../../../../actors/two-phase/vote-count.js";
 import { isFile } from "../../../../storage/guard.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
-import { PARTICIPANT_FILE, readEpochs, readShape, SHAPE_FILE } from "../data-folder/cluster-file.js";
-import { isDoubtfulCopy } from "../data-folder/lock-file.js";
+import { PARTICIPANT_FILE, readShape, SHAPE_FILE } from "../data-folder/cluster-file.js";
+import { isDoubtfulCopy, lockFolder } from "../data-folder/lock-file.js";
 import { Examiner } from "../node/examiner/examiner.js";
 import { targetOf } from "../node/node-spec.js";
 import { storedSpecsOf } from "../node/specs.js";
@@ -38,6 +38,18 @@ export function requireMounted(folder: string): void {
   }
 }
 
+/** Locks the folder of a cluster that is not running while `work` runs. Rejects with `no-cluster`, `in-use` or `live-copy`. */
+export async function withLockedFolder<T>(folder: string, work: () => Promise<T>): Promise<T> {
+  requireCluster(folder);
+  const unlock = lockFolder(folder);
+  try {
+    await requireOneMoment(folder);
+    return await work();
+  } finally {
+    unlock();
+  }
+}
+
 /** The transactions in the log of a node. Up to the horizon it may have forgotten some. */
 type Memory = { committed: TxnId[]; counted: Set<TxnId>; known: Set<TxnId>; horizon: TxnId };
 
@@ -51,7 +63,7 @@ const LAST = "\uffff";
 export async function requireOneMoment(folder: string): Promise<void> {
   if (!isDoubtfulCopy(folder) || !isFile(join(folder, SHAPE_FILE))) return;
   const shape = readShape(folder, {});
-  const specs = storedSpecsOf({ folder, shape, epochs: readEpochs(folder) });
+  const specs = storedSpecsOf(folder, shape);
   const examiner = new Examiner();
   try {
     const logs = new Map<NodeId, readonly LogRecord[]>();

@@ -17,7 +17,6 @@ import { examineAt } from "../node/examiner/distant.js";
 import type { Examiner, Examiners } from "../node/examiner/examiner.js";
 import type { Distance } from "../node/hosts/distance.js";
 import type { ContentStatus } from "../node/node-contents.js";
-import { targetOf } from "../node/node-spec.js";
 import type { Tasks } from "../node/tasks.js";
 import type { Barrier } from "../routing/barrier.js";
 import type { Router } from "../routing/router.js";
@@ -26,7 +25,7 @@ import type { Supervisor } from "../supervision/supervisor.js";
 import { renewLog } from "./coordinator-log.js";
 import { repair, repairAway } from "./repair.js";
 import { replaceAway } from "./replace-away.js";
-import { type VerifyParts, verify } from "./verify.js";
+import { storeOf, type VerifyParts, verify } from "./verify.js";
 
 export type RepairServiceOptions = {
   folder: string;
@@ -144,12 +143,7 @@ export class RepairService {
         node: away,
       });
     }
-    const stores = children.map(({ spec }) => ({
-      node: spec.self,
-      role: replicas.includes(spec.self) ? ("replica" as const) : ("coordinator" as const),
-      target: targetOf(spec),
-      isAway: spec.machine !== undefined,
-    }));
+    const stores = children.map(({ spec }) => storeOf(spec, replicas));
     const running = replicas.filter((replica) => supervisor.host(replica) !== undefined);
     const serving = membership === "up-set" ? await servingOf(running, supervisor) : running;
     // With membership `all` nothing is written while a replica is down, so no difference needs to be confirmed.

@@ -8,12 +8,11 @@ import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import type { NodeVerdict, Task, Verification } from "../../../api/cluster/repair.js";
 import { asAyesError } from "../../../api/errors.js";
 import { shownEntry, shownText } from "../../../encoding/user-keys.js";
-import { readEpochs, readShape } from "../data-folder/cluster-file.js";
-import { lockFolder } from "../data-folder/lock-file.js";
+import { readShape } from "../data-folder/cluster-file.js";
 import type { ContentExamination, FlawedContent } from "../node/content-examination.js";
 import { Examiner } from "../node/examiner/examiner.js";
 import type { ContentStatus } from "../node/node-contents.js";
-import { targetOf } from "../node/node-spec.js";
+import { type NodeSpec, targetOf } from "../node/node-spec.js";
 import { storedSpecsOf } from "../node/specs.js";
 import {
   ADVICE_FOR_RIGHTS,
@@ -25,7 +24,7 @@ import {
 } from "../supervision/advice.js";
 import { readRules } from "../validators/validators.js";
 import { behindIn, type UpSet } from "./completeness.js";
-import { requireCluster, requireOneMoment } from "./folder-checks.js";
+import { withLockedFolder } from "./folder-checks.js";
 
 /** A store to look at. `isAway`: it is on another machine. */
 export type Store = { node: NodeId; role: NodeVerdict["role"]; target: Target; isAway?: boolean };
@@ -244,24 +243,20 @@ function majorityOf(prints: readonly (number | undefined)[]): { print: number | 
 }
 
 /** Changes nothing. Rejects with `no-cluster` when there is none, `in-use` when it is open, `live-copy`. */
-export async function verifyFolder(folder: string, task: Task): Promise<Verification> {
-  requireCluster(folder);
-  const unlock = lockFolder(folder);
-  try {
-    await requireOneMoment(folder);
+export function verifyFolder(folder: string, task: Task): Promise<Verification> {
+  return withLockedFolder(folder, () => {
     const shape = readShape(folder, {});
-    const validators = readRules(folder);
-    const specs = storedSpecsOf({ folder, shape, epochs: readEpochs(folder), validators });
-    const stores = specs.map((spec) => ({
-      node: spec.self,
-      role: shape.replicas.includes(spec.self) ? ("replica" as const) : ("coordinator" as const),
-      target: targetOf(spec),
-    }));
+    // Throws if the file of validators is damaged.
+    readRules(folder);
+    const stores = storedSpecsOf(folder, shape).map((spec) => storeOf(spec, shape.replicas));
     const upSet = shape.membership === "up-set" ? { founders: shape.replicas, running: [], serving: [] } : undefined;
-    return await verify(stores, { task, upSet, examiner: () => new Examiner() });
-  } finally {
-    unlock();
-  }
+    return verify(stores, { task, upSet, examiner: () => new Examiner() });
+  });
+}
+
+export function storeOf(spec: NodeSpec, replicas: readonly NodeId[]): Store {
+  const role = replicas.includes(spec.self) ? "replica" : "coordinator";
+  return { node: spec.self, role, target: targetOf(spec), isAway: spec.machine !== undefined };
 }
 
 /** Asks the node about a content; undefined when it does not run, and nothing changes. */

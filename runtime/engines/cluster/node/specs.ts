@@ -5,6 +5,7 @@ import { SETTINGS, type Settings } from "../../../../actors/timeouts.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Validator } from "../../../../actors/validator.js";
 import type { Shape } from "../../../api/cluster/shape.js";
+import { readEpochs, readShape } from "../data-folder/cluster-file.js";
 import type { NodeSpec, RegisterPlace } from "./node-spec.js";
 import { isTraced } from "./spans.js";
 
@@ -22,8 +23,10 @@ export type SpecParts = {
 };
 
 /** The nodes whose stores are in a folder that is not in use: not those on other machines. */
-export function storedSpecsOf(parts: Omit<SpecParts, "sockets">): NodeSpec[] {
-  return specsOf({ ...parts, sockets: "" }).filter(({ machine }) => machine === undefined);
+export function storedSpecsOf(folder: string, shape: Shape = readShape(folder, {})): NodeSpec[] {
+  return specsOf({ folder, shape, epochs: readEpochs(folder), sockets: "" }).filter(
+    ({ machine }) => machine === undefined,
+  );
 }
 
 export function specsOf(parts: SpecParts): NodeSpec[] {

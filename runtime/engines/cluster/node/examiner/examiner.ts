@@ -9,7 +9,6 @@ import type { Target } from "../../../../../storage/maintenance/snapshot.js";
 import { AyesError, asAyesError } from "../../../../api/errors.js";
 import { deferred } from "../../../../async/deferred.js";
 import { isDamageSignal, nodeEnvironment, programOf } from "../../../../support/entry-files.js";
-import { readEpochs, readShape } from "../../data-folder/cluster-file.js";
 import { type NodeSpec, targetOf } from "../node-spec.js";
 import { storedSpecsOf } from "../specs.js";
 import type { Answers, ExaminerMessage, Order } from "./examiner-entry.js";
@@ -146,6 +145,11 @@ export class Examiner {
     return this.#ask({ contents: { promised } }, onBytes) as Promise<Answers["contents"]>;
   }
 
+  /** Runs `work`, and then ends the process. */
+  closeAfter<T>(work: (examiner: Examiner) => Promise<T>): Promise<T> {
+    return work(this).finally(() => this.close());
+  }
+
   /** Ends the process. The call that is under way rejects with `closed`. */
   close(): void {
     const idle = this.#waiting === undefined;
@@ -212,8 +216,7 @@ export type Opened = { node: NodeId; problem: AyesError | undefined };
  * of the cluster is damaged or of another version.
  */
 export function storesThatOpen(folder: string): Promise<Opened[]> {
-  const specs = storedSpecsOf({ folder, shape: readShape(folder, {}), epochs: readEpochs(folder) });
-  return Promise.all(specs.map(attempt));
+  return Promise.all(storedSpecsOf(folder).map(attempt));
 }
 
 async function attempt(spec: NodeSpec): Promise<Opened> {
