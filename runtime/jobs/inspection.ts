@@ -5,7 +5,7 @@ import type { Cluster } from "../api/cluster/cluster.js";
 import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
-import type { Entry, ScanQuery, Snapshot } from "../api/reads.js";
+import type { ScanQuery, Snapshot } from "../api/reads.js";
 import type { Store, StoreFunction } from "../api/store.js";
 import { eachOf } from "../async/each-of.js";
 import { hiddenKey, hiddenParts } from "../encoding/hidden-keys.js";
@@ -16,6 +16,7 @@ import {
   allOf,
   dataKey,
   failedKey,
+  idIn,
   type JobRow,
   laterOf,
   type Placed,
@@ -214,8 +215,4 @@ async function decided<T>(store: Pick<Store, "transaction">, work: StoreFunction
   const ended = await store.transaction(work);
   if (ended.outcome === "committed") return ended.value;
   throw new AyesError(ended.why.code, ended.why.detail);
-}
-
-function idIn(key: Entry["key"]): string {
-  return String(hiddenParts(String(key)).at(-1));
 }

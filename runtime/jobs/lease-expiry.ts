@@ -4,9 +4,8 @@
  */
 
 import type { Store } from "../api/store.js";
-import { hiddenParts } from "../encoding/hidden-keys.js";
 import { type Program, SIGN_MS } from "./heartbeat.js";
-import { allOf, type RunningRow, signKey } from "./rows.js";
+import { allOf, idIn, type RunningRow, signKey } from "./rows.js";
 import type { Taken } from "./transitions.js";
 
 /** How long a program may be silent. */
@@ -54,7 +53,7 @@ export class Rescue {
     for await (const { key, value, version } of this.#store.scanAll<RunningRow>({
       prefix: allOf("running", this.#queue),
     })) {
-      const id = String(hiddenParts(String(key)).at(-1));
+      const id = idIn(key);
       if (!this.#program.has(version + id)) found.push({ queue: this.#queue, id, version, row: value });
     }
     return found;

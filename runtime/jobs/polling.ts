@@ -5,9 +5,8 @@
 
 import type { Entry } from "../api/reads.js";
 import type { Store } from "../api/store.js";
-import { hiddenParts } from "../encoding/hidden-keys.js";
 import { ClockCheck } from "./clock-check.js";
-import { type JobRow, laterOf, readyOf, SCHEDULE } from "./rows.js";
+import { idIn, type JobRow, laterOf, readyOf, SCHEDULE } from "./rows.js";
 import type { Waiting } from "./transitions.js";
 
 /** Between two looks from the front, for jobs whose news were lost. */
@@ -62,5 +61,5 @@ function sinceOf({ row: { dueAt, sentAt } }: Waiting): number {
 }
 
 function jobIn({ key, value, version }: Entry): Waiting {
-  return { key: String(key), version, id: String(hiddenParts(String(key)).at(-1)), row: value as JobRow };
+  return { key: String(key), version, id: idIn(key), row: value as JobRow };
 }

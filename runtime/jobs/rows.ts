@@ -5,9 +5,9 @@
  */
 
 import { prefixRange } from "../../actors/data/key-order.js";
-import type { KeyPart } from "../api/composite-keys.js";
+import type { Key, KeyPart } from "../api/composite-keys.js";
 import type { Value } from "../api/operations.js";
-import { hiddenKey } from "../encoding/hidden-keys.js";
+import { hiddenKey, hiddenParts } from "../encoding/hidden-keys.js";
 
 export type JobRow = {
   /** How often it was begun. */
@@ -95,4 +95,9 @@ export function lineBehind(queue: string, group: string, place: number): { start
 
 function boundsOf(parts: readonly KeyPart[]): { start: string; end: string } {
   return prefixRange(hiddenKey(parts)) as { start: string; end: string };
+}
+
+/** The id of the job whose row has this key. */
+export function idIn(key: Key): string {
+  return String(hiddenParts(String(key)).at(-1));
 }

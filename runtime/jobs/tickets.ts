@@ -6,14 +6,14 @@
 import { AyesError } from "../api/errors.js";
 import type { Value } from "../api/operations.js";
 import type { Store } from "../api/store.js";
-import { hiddenKey, hiddenParts } from "../encoding/hidden-keys.js";
+import { hiddenKey } from "../encoding/hidden-keys.js";
 import { checkInteger } from "../validation/numbers.js";
 import { requireObject } from "../validation/transactions.js";
 import { TOGETHER } from "./batched-removal.js";
 import { fail, finish } from "./completion.js";
 import { SIGN_MS } from "./heartbeat.js";
 import { Queue } from "./polling.js";
-import { allOf, type RunningRow, runningKey, signKey } from "./rows.js";
+import { allOf, idIn, type RunningRow, runningKey, signKey } from "./rows.js";
 import { dataOf, type Taken, take } from "./transitions.js";
 import { checkQueue, USUAL } from "./validation.js";
 
@@ -105,7 +105,7 @@ async function endOverdue(store: Jobs, queue: string): Promise<number> {
     const overAt = row.since + (row.limitMs ?? FIRST_SIGN_MS);
     if (overAt > Date.now()) nextAt = Math.min(nextAt, overAt);
     else if (row.program === undefined || (await store.get(signKey(row.program))).value === undefined) {
-      const job = { queue, id: String(hiddenParts(String(key)).at(-1)), version, row };
+      const job = { queue, id: idIn(key), version, row };
       const why =
         row.program === undefined
           ? "the job did not finish before its lease expired"

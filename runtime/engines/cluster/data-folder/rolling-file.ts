@@ -48,11 +48,6 @@ export class RollingFile {
 }
 
 function linesIn(path: string): string[] {
-  try {
-    return readFileSync(path, "utf8")
-      .split("\n")
-      .filter((line) => line !== "");
-  } catch {
-    return [];
-  }
+  const text = tryOr("", () => readFileSync(path, "utf8"));
+  return text.split("\n").filter((line) => line !== "");
 }

@@ -2,6 +2,7 @@
 
 import type { NodeId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
+import { Lazy } from "../../../async/lazy.js";
 import type { Content } from "../../../encoding/file-contents.js";
 import { dialPatiently } from "../../transport/connection.js";
 import type { Flaw } from "../node/content-examination.js";
@@ -24,7 +25,7 @@ export class DistantKeeper implements Keeper {
   readonly node: NodeId;
   readonly #options: DistantKeeperOptions;
   readonly #closing = new AbortController();
-  #line: Promise<ContentLine> | undefined;
+  readonly #line = new Lazy(() => this.#dial());
 
   constructor(options: DistantKeeperOptions) {
     this.node = options.node;
@@ -81,18 +82,11 @@ export class DistantKeeper implements Keeper {
 
   close(): void {
     this.#closing.abort();
-    void this.#line?.then((line) => line.close()).catch(() => undefined);
+    void this.#line.current?.then((line) => line.close()).catch(() => undefined);
   }
 
   async #calls(): Promise<ContentCalls> {
-    if (!this.#line) {
-      const dialled = this.#dial();
-      this.#line = dialled;
-      dialled.catch(() => {
-        if (this.#line === dialled) this.#line = undefined;
-      });
-    }
-    return (await this.#line).calls;
+    return (await this.#line.get()).calls;
   }
 
   async #dial(): Promise<ContentLine> {
@@ -111,7 +105,7 @@ export class DistantKeeper implements Keeper {
       };
       const line = await dialPatiently(dialled, { signal, failed });
       return new ContentLine(line, (reason) => {
-        this.#line = undefined;
+        this.#line.reset();
         if (!this.#closing.signal.aborted) onLoss();
         return lost(reason);
       });
