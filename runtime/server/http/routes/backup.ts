@@ -5,8 +5,7 @@ import { z } from "@hono/zod-openapi";
 import { checkNode } from "../../../validation/requests.js";
 import { type Request, readObject } from "../protocol/request.js";
 import { sendPieces } from "../protocol/send-file.js";
-import type { Route } from "../route.js";
-import { fromBody } from "../route.js";
+import { fromBody, type Route } from "../route.js";
 import { BAD, EMPTY, json, media, NOT_JSON, Problem } from "../schemas.js";
 
 const Compacted = z

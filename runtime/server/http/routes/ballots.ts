@@ -3,10 +3,8 @@
 import { z } from "@hono/zod-openapi";
 import { LIMITS } from "../../../api/limits.js";
 import { mustBe } from "../../../validation/expectations.js";
-import { ballotBody, ok } from "../protocol/answers.js";
-import { readObject } from "../protocol/request.js";
-import type { Route } from "../route.js";
-import { fromQuery } from "../route.js";
+import { ballotBody } from "../protocol/answers.js";
+import { fromBody, fromQuery, type Route } from "../route.js";
 import { BAD, Check, Id, json, NOT_JSON, Operation, Problem } from "../schemas.js";
 
 const NodeName = z.string().meta({ description: "A node whose validator is `person`.", example: "n2" });
@@ -69,13 +67,10 @@ export const ballotRoutes: readonly Route[] = [
       ...BAD,
     },
     word: "vote",
-    async answer(request, { cluster }) {
-      const { node, txn, vote, reason } = (await readObject(request, ["node", "txn", "vote", "reason"])) as Record<
-        string,
-        string
-      >;
+    answer: fromBody(["node", "txn", "vote", "reason"], (fields, { cluster }) => {
+      const { node, txn, vote, reason } = fields as Record<string, string>;
       if (vote !== "commit" && vote !== "abort") throw mustBe("vote", '"commit" or "abort"', vote);
-      return ok(await cluster.castVote(txn as string, node as string, vote === "commit", reason));
-    },
+      return cluster.castVote(txn as string, node as string, vote === "commit", reason);
+    }),
   },
 ];

@@ -13,8 +13,7 @@ import {
 } from "../../../validation/constraints.js";
 import { answerToResult } from "../protocol/answers.js";
 import { jsonName, keysIn, numberOf, queryOf, readObject } from "../protocol/request.js";
-import type { Route } from "../route.js";
-import { fromQuery } from "../route.js";
+import { fromQuery, type Route } from "../route.js";
 import {
   BAD,
   Deadline,

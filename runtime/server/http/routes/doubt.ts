@@ -3,8 +3,7 @@
 import { z } from "@hono/zod-openapi";
 import type { Order, ResolveOptions } from "../../../api/in-doubt.js";
 import { LIMITS } from "../../../api/limits.js";
-import type { Route } from "../route.js";
-import { fromBody, fromQuery } from "../route.js";
+import { fromBody, fromQuery, type Route } from "../route.js";
 import { BAD, Id, IdPath, json, Key, NOT_JSON, Problem } from "../schemas.js";
 
 const NodeName = z.string().meta({ example: "n2" });
@@ -105,9 +104,9 @@ export const doubtRoutes: readonly Route[] = [
     },
     call: "resolveDoubt",
     word: "doubt",
-    answer: fromBody(["order", "reason", "nodes", "by"], async ({ order, ...options }, { cluster: { doubt } }, txn) => {
-      if (order === "forget") return await doubt.forget(txn);
-      return await doubt.resolve(txn, order as Order, options as ResolveOptions);
+    answer: fromBody(["order", "reason", "nodes", "by"], ({ order, ...options }, { cluster: { doubt } }, txn) => {
+      if (order === "forget") return doubt.forget(txn);
+      return doubt.resolve(txn, order as Order, options as ResolveOptions);
     }),
   },
 ];

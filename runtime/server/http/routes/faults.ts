@@ -5,8 +5,7 @@ import { POINTS, type Point } from "../../../api/cluster/crash-points.js";
 import { checkDamage, checkPlan } from "../../../validation/requests.js";
 import { ok } from "../protocol/answers.js";
 import { readObject } from "../protocol/request.js";
-import type { Route } from "../route.js";
-import { fromBody } from "../route.js";
+import { fromBody, type Route } from "../route.js";
 import { BAD, DOWN, EMPTY, Id, json, NOT_JSON, NodePath, Problem } from "../schemas.js";
 
 const Plan = z

@@ -32,8 +32,7 @@ import {
 } from "../protocol/request.js";
 import { sendFile } from "../protocol/send-file.js";
 import { declaredIn } from "../protocol/upload-headers.js";
-import type { Route, Served } from "../route.js";
-import { fromQuery } from "../route.js";
+import { fromQuery, type Route, type Served } from "../route.js";
 import {
   BAD,
   Committed,

@@ -10,8 +10,7 @@ import { mustBe } from "../../../validation/expectations.js";
 import { answerToResult, ok, valueBody, withBytes } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";
 import { numberOf, readObject } from "../protocol/request.js";
-import type { Route } from "../route.js";
-import { fromBody, fromQuery } from "../route.js";
+import { fromBody, fromQuery, type Route } from "../route.js";
 import { Anything, BAD, Bytes, DOWN, Id, Json, json, LARGE, LATE, Limit, Problem, WRITTEN } from "../schemas.js";
 
 const Queue = z.string().meta({ description: "The name of a queue.", example: "mails" });

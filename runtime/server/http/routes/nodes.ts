@@ -1,8 +1,7 @@
 /** Routes for replicas that come and go: add, remove and replace one. */
 
 import { z } from "@hono/zod-openapi";
-import type { Route } from "../route.js";
-import { fromBody } from "../route.js";
+import { fromBody, type Route } from "../route.js";
 import { BAD, DOWN, EMPTY, json, NO_NODE, NOT_JSON, NodePath, Problem } from "../schemas.js";
 
 const Name = z.string().meta({ example: "n4" });

@@ -4,8 +4,7 @@ import { z } from "@hono/zod-openapi";
 import { checkForce } from "../../../validation/requests.js";
 import { ok } from "../protocol/answers.js";
 import { readObject } from "../protocol/request.js";
-import type { Route } from "../route.js";
-import { fromBody } from "../route.js";
+import { fromBody, type Route } from "../route.js";
 import { Anything, BAD, DOWN, EMPTY, json, NO_NODE, NOT_JSON, NodePath } from "../schemas.js";
 
 const Repaired = z

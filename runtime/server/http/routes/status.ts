@@ -3,8 +3,7 @@
 import { z } from "@hono/zod-openapi";
 import { ok } from "../protocol/answers.js";
 import { numberOf } from "../protocol/request.js";
-import type { Route } from "../route.js";
-import { fromQuery } from "../route.js";
+import { fromQuery, type Route } from "../route.js";
 import { Anything, BAD, DOWN, json, Limit, NO_NODE, NodePath } from "../schemas.js";
 
 const Status = z

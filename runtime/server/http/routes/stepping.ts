@@ -3,8 +3,7 @@
 import { z } from "@hono/zod-openapi";
 import { checkFlag } from "../../../validation/requests.js";
 import { requireFields } from "../../../validation/transactions.js";
-import type { Route } from "../route.js";
-import { fromBody, fromQuery } from "../route.js";
+import { fromBody, fromQuery, type Route } from "../route.js";
 import { BAD, Id, json, NOT_JSON, Problem } from "../schemas.js";
 
 const HeldId = z.int().min(1).describe("The number of a held step, counted since the cluster was opened.");

@@ -8,8 +8,7 @@ import { checkId } from "../../../validation/transactions.js";
 import { noteStream } from "../http-traffic.js";
 import { ok } from "../protocol/answers.js";
 import { numberOf, queryOf, type Request } from "../protocol/request.js";
-import type { Route } from "../route.js";
-import { fromQuery } from "../route.js";
+import { fromQuery, type Route } from "../route.js";
 import { BAD, DOWN, IdPath, json, Key, media, Problem } from "../schemas.js";
 
 /** Events are sent in batches, so that a page is not woken for each. */
