@@ -23,7 +23,7 @@ import { FolderService } from "./folders/folder-service.js";
 import { TurnService } from "./key-queues/turn-service.js";
 import { patientSettings } from "./machines/options.js";
 import { registerPlace } from "./machines/register-setup.js";
-import { LaterLook } from "./maintenance/background-scrub.js";
+import { scheduleScrub } from "./maintenance/background-scrub.js";
 import { BackupService } from "./maintenance/backup/backup-service.js";
 import { nodesOf } from "./maintenance/members.js";
 import { NodeService } from "./maintenance/membership-changes.js";
@@ -89,7 +89,7 @@ export class Assembly {
   readonly #epochs: Epochs;
   readonly expirer: Expirer;
   readonly #examiners = new Examiners();
-  readonly #laterLook = new LaterLook();
+  #scrubTimer: NodeJS.Timeout | undefined;
   readonly #barrier = new Barrier();
   readonly #claims: StoreClaims;
   readonly #stores: StoreReports;
@@ -326,13 +326,13 @@ export class Assembly {
     if (isNews) writeNews(folder, { ...shape, version: VERSION, complete: true });
     await this.folders.begin();
     this.#operatorLog?.begin();
-    this.#laterLook.begin(this.supervisor, this.#examiners);
+    this.#scrubTimer = scheduleScrub(this.supervisor, this.#examiners);
     await this.expirer.begin();
   }
 
   /** Lets transactions end, answers all clients, and stops the nodes. */
   async close(): Promise<void> {
-    this.#laterLook.close();
+    clearTimeout(this.#scrubTimer);
     const done = handled(
       Promise.all([this.#examiners.close(), this.expirer.close(), this.files.close(), this.folders.close()]),
     );

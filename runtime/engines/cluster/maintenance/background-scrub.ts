@@ -17,21 +17,9 @@ const AFTER_MS = 60_000;
 const MOST_MS = 30_000;
 const FOUND: readonly ErrorCode[] = ["corrupt-data", "corrupt-log", "damaged-store"];
 
-export class LaterLook {
-  readonly #afterMs: number;
-  #timer: NodeJS.Timeout | undefined;
-
-  constructor(afterMs = AFTER_MS) {
-    this.#afterMs = afterMs;
-  }
-
-  begin(supervisor: Supervisor, examiners: Examiners): void {
-    this.#timer = setTimeout(() => void lookAtAll(supervisor, examiners), this.#afterMs).unref();
-  }
-
-  close(): void {
-    clearTimeout(this.#timer);
-  }
+/** Returns the timer, so that a cluster that closes earlier can clear it. */
+export function scheduleScrub(supervisor: Supervisor, examiners: Examiners, afterMs = AFTER_MS): NodeJS.Timeout {
+  return setTimeout(() => void lookAtAll(supervisor, examiners), afterMs).unref();
 }
 
 async function lookAtAll(supervisor: Supervisor, examiners: Examiners): Promise<void> {

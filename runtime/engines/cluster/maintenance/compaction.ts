@@ -12,7 +12,7 @@ import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { adopt } from "../../../../storage/maintenance/store-draft.js";
 import type { Compacted } from "../../../api/cluster/backups.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
-import { Examiner } from "../node/examiner/examiner.js";
+import { Examiner, type Examiners } from "../node/examiner/examiner.js";
 import { type NodeSpec, targetOf } from "../node/node-spec.js";
 import { requireRoom } from "../node/room-for-copy.js";
 import { storedSpecsOf } from "../node/specs.js";
@@ -27,15 +27,15 @@ const RESERVE_BYTES = 128 * 1024;
 const LITTLE_BYTES = 1024 * 1024;
 const LITTLE_PART = 4;
 
-export type CompactionParts = { supervisor: Supervisor; examiner(): Examiner };
+export type CompactionParts = { supervisor: Supervisor; examiners: Examiners };
 
 /** The others serve meanwhile, as after a crash. A node whose store would not shrink goes on. */
-export async function compactNode(node: string, { supervisor, examiner: start }: CompactionParts): Promise<Compacted> {
+export async function compactNode(node: string, { supervisor, examiners }: CompactionParts): Promise<Compacted> {
   const known = supervisor.children().find(({ spec }) => spec.self === node);
   // On a full disk a store that is measured drops what it can do without.
   await known?.host?.control.call((control) => control.measured()).catch(() => undefined);
   if (known && !canCopy(known.spec.folder)) return { node, ...unchanged(known.spec.folder), awayMs: 0 };
-  return start().closeAfter(async (examiner) => {
+  return examiners.start().closeAfter(async (examiner) => {
     await examiner.ready;
     if (known && !(await canShrink(targetOf(known.spec), examiner))) {
       return { node, ...unchanged(known.spec.folder), awayMs: 0 };

@@ -120,9 +120,8 @@ export class NodeService implements Nodes {
       const sources = await this.#sourcesFor(node);
       for (const source of sources) requireRoom(supervisor.child(source).spec.folder, dirname(folder));
       const identity = { cluster, node };
-      const examiner = () => examiners.start();
       const epoch = () => epochs.of(node);
-      const newcomer = new StoreCopy({ folder: draftOf(folder), identity, epoch, task, examiner, supervisor });
+      const newcomer = new StoreCopy({ folder: draftOf(folder), identity, epoch, task, examiners, supervisor });
       try {
         const { source } = await newcomer.copy(sources);
         const done = await work(newcomer);

@@ -69,28 +69,16 @@ export class RepairService {
   }
 
   #repair(node: NodeId, force: boolean): Promise<Repaired> {
-    const { shape, supervisor, router, files, examiners, tasks, barrier, doubt } = this.#options;
-    if (supervisor.child(node).spec.machine !== undefined) {
-      return tasks.run(`repair ${node}`, () => repairAway(node, { shape, supervisor, ...files }));
-    }
-    if (isIrreplaceable(node, shape)) {
-      const parts = { shape, supervisor, barrier, doubt, examinerOf: (other: NodeId) => this.#examinerOf(other) };
-      return tasks.run(`repair ${node}`, () => renewLog(node, force, parts));
-    }
-    const contentStatus = (digest: Digest) => this.#contentStatus(node, digest);
+    const { shape, supervisor, files, tasks } = this.#options;
+    const parts = { ...this.#options, mender: files.mender, restorer: files.restorer };
+    const isAway = supervisor.child(node).spec.machine !== undefined;
     return tasks.run(`repair ${node}`, (task) => {
+      if (isAway) return repairAway(node, parts);
+      const examinerOf = (other: NodeId) => this.#examinerOf(other);
+      if (isIrreplaceable(node, shape)) return renewLog(node, force, { ...parts, examinerOf });
+      const contentStatus = (digest: Digest) => this.#contentStatus(node, digest);
       const soundOf = (sources: readonly NodeId[]) => this.#soundOf(sources, task);
-      const parts = {
-        shape,
-        supervisor,
-        router,
-        ...files,
-        contentStatus,
-        task,
-        soundOf,
-        examiner: () => examiners.start(),
-      };
-      return repair(node, force, parts);
+      return repair(node, force, { ...parts, contentStatus, task, soundOf });
     });
   }
 

@@ -30,7 +30,7 @@ import { AyesError } from "../../../api/errors.js";
 import type { Mender } from "../files/mender.js";
 import type { Restored, Restorer } from "../files/restorer.js";
 import type { FlawedContent } from "../node/content-examination.js";
-import type { Examiner } from "../node/examiner/examiner.js";
+import type { Examiner, Examiners } from "../node/examiner/examiner.js";
 import { targetOf } from "../node/node-spec.js";
 import type { Router } from "../routing/router.js";
 import type { Child } from "../supervision/child.js";
@@ -43,8 +43,7 @@ import { checkContents, type FindContentStatus } from "./verify.js";
 export type RepairParts = {
   shape: Shape;
   supervisor: Supervisor;
-  /** An examiner that ends when the cluster is closed. */
-  examiner(): Examiner;
+  examiners: Examiners;
   task: Task;
   /** Chooses the replicas that hold the last commits. */
   soundOf(sources: readonly NodeId[]): Promise<readonly NodeId[]>;
@@ -130,7 +129,7 @@ export async function repairAway(
 }
 
 async function rebuild(node: NodeId, force: boolean, parts: RepairParts): Promise<Omit<Repaired, "contents">> {
-  const { shape, supervisor, task, examiner } = parts;
+  const { shape, supervisor, task, examiners } = parts;
   // In an up-set no transaction needs a node that is down, and the node catches up before it votes.
   if (shape.membership === "all") await rest(node, parts);
   const serving = await requireOthers(node, shape.replicas, supervisor);
@@ -138,7 +137,7 @@ async function rebuild(node: NodeId, force: boolean, parts: RepairParts): Promis
   const sources = force ? await parts.soundOf(serving) : serving;
   const { folder, identity, sinceEpoch } = targetOf(supervisor.child(node).spec);
   const epoch = () => sinceEpoch;
-  const newcomer = new StoreCopy({ folder: draftOf(folder), identity, epoch, task, supervisor, examiner });
+  const newcomer = new StoreCopy({ folder: draftOf(folder), identity, epoch, task, supervisor, examiners });
   try {
     const { source, keys, records } = await newcomer.copy(sources);
     const kept = place(folder, "damaged");
@@ -154,7 +153,7 @@ async function rebuild(node: NodeId, force: boolean, parts: RepairParts): Promis
  */
 async function findFlaws(node: NodeId, parts: RepairParts): Promise<FlawedContent[] | undefined> {
   const { task, contentStatus } = parts;
-  const examiner = parts.examiner();
+  const examiner = parts.examiners.start();
   try {
     const found = await examine(examiner, targetOf(parts.supervisor.child(node).spec));
     if (!found) return undefined;

@@ -5,7 +5,7 @@ import type { Identity } from "../../../../storage/guard.js";
 import type { Copied, Copy } from "../../../../storage/maintenance/copy.js";
 import type { Task } from "../../../api/cluster/repair.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
-import type { Examiner } from "../node/examiner/examiner.js";
+import type { Examiner, Examiners } from "../node/examiner/examiner.js";
 import { openServing } from "../supervision/serving-replicas.js";
 import type { Supervisor } from "../supervision/supervisor.js";
 
@@ -17,8 +17,7 @@ export type StoreCopyOptions = {
   epoch(): number;
   task: Task;
   supervisor: Supervisor;
-  /** An examiner that ends when the cluster is closed. */
-  examiner(): Examiner;
+  examiners: Examiners;
 };
 
 /** Later writes are copied in rounds until a round takes no longer than this. */
@@ -54,7 +53,7 @@ export class StoreCopy {
   /** Copies later writes. False when the source has forgotten some of them. */
   async renew(): Promise<boolean> {
     if (!this.#source || !this.#examiner) return false;
-    await this.#open(this.#source, this.#examiner);
+    await openServing(this.#source, this.#examiner, this.#options.supervisor);
     return (await this.#examiner.renew(this.#made, () => undefined)) !== undefined;
   }
 
@@ -68,19 +67,14 @@ export class StoreCopy {
     return { folder, identity, epoch: epoch() };
   }
 
-  /** Rejects unless the source has all data. */
-  #open(source: NodeId, examiner: Examiner): Promise<{ size: number }> {
-    return openServing(source, examiner, this.#options.supervisor);
-  }
-
   async #copy(source: NodeId): Promise<Copied> {
-    const { task, examiner } = this.#options;
-    this.#examiner = examiner();
+    const { task, examiners, supervisor } = this.#options;
+    this.#examiner = examiners.start();
     let copied: Copied | undefined;
     for (let round = 0; round < ROUNDS; round += 1) {
       const begunAt = performance.now();
       if (!copied) {
-        const { size } = await this.#open(source, this.#examiner);
+        const { size } = await openServing(source, this.#examiner, supervisor);
         Object.assign(task, { done: 0, of: size, unit: undefined });
         copied = await this.#examiner.copy(this.#made, (rows) => {
           task.done = rows;

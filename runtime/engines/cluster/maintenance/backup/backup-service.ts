@@ -36,12 +36,12 @@ export class BackupService implements Keeping {
   }
 
   async *backup(): AsyncGenerator<Uint8Array> {
-    const { tasks, examiners, checkOpen } = this.#options;
+    const { tasks, checkOpen } = this.#options;
     checkOpen();
     const task = tasks.begin("backup");
     const writer = new BackupWriter();
     try {
-      const parts = { ...this.#options, task, contents: this.#contents, examiner: () => examiners.start() };
+      const parts = { ...this.#options, task, contents: this.#contents };
       for await (const entry of backupOf(parts)) yield writer.encode(entry);
       yield writer.end();
     } finally {
@@ -62,13 +62,12 @@ export class BackupService implements Keeping {
     return oneByOne(nodes, (node) => {
       // The cluster may have been closed while others were compacted.
       checkOpen();
-      const work = async () => {
-        const compacted = await compactNode(node, { supervisor, examiner: () => examiners.start() });
+      return tasks.run(`compact ${node}`, async () => {
+        const compacted = await compactNode(node, { supervisor, examiners });
         // In an up-set the next node may be the only complete one until this one has caught up.
         if (shape.membership === "up-set") await waitUntilServing(supervisor, SERVING_WITHIN_MS);
         return compacted;
-      };
-      return tasks.run(`compact ${node}`, work);
+      });
     });
   }
 }

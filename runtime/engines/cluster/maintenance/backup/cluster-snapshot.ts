@@ -15,11 +15,11 @@ import type { LogEvidence } from "../../../../../actors/doubt.js";
 import type { NodeId, Outcome, Position, TxnId } from "../../../../../actors/transaction.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../../api/errors.js";
-import type { Examiner } from "../../node/examiner/examiner.js";
+import type { Examiner, Examiners } from "../../node/examiner/examiner.js";
 import { openServing, requireServing } from "../../supervision/serving-replicas.js";
 import type { Supervisor } from "../../supervision/supervisor.js";
 
-export type MomentParts = { shape: Shape; supervisor: Supervisor; contents: KeptContents; examiner(): Examiner };
+export type MomentParts = { shape: Shape; supervisor: Supervisor; contents: KeptContents; examiners: Examiners };
 
 export type Moment = {
   /** The replica whose store it is. */
@@ -63,7 +63,7 @@ export async function takeMoment(parts: MomentParts): Promise<Moment> {
 
 async function momentOf(source: NodeId, parts: MomentParts): Promise<Moment> {
   const { supervisor, contents } = parts;
-  const examiner = parts.examiner();
+  const examiner = parts.examiners.start();
   // Before the snapshot, so that the files in it are still there when they are copied.
   const kept = contents.keep(source);
   const close = async () => {

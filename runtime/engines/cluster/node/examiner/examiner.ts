@@ -83,11 +83,6 @@ export class Examiner {
     });
   }
 
-  /** Whether the process has ended. */
-  get over(): boolean {
-    return this.#over !== undefined;
-  }
-
   /** Opens a snapshot in place of the last one. Rejects with what is wrong with the store as a whole. */
   open(target: Target): Promise<Answers["open"]> {
     return this.#ask({ open: target }) as Promise<Answers["open"]>;

@@ -6,7 +6,7 @@ import t from "tap";
 import { until } from "../../../../../cli/prove/torture/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { readShape } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
-import { LaterLook } from "../../../../../runtime/engines/cluster/maintenance/background-scrub.js";
+import { scheduleScrub } from "../../../../../runtime/engines/cluster/maintenance/background-scrub.js";
 import { Examiners } from "../../../../../runtime/engines/cluster/node/examiner/examiner.js";
 import { startThread } from "../../../../../runtime/engines/cluster/node/hosts/thread.js";
 import { specsOf } from "../../../../../runtime/engines/cluster/node/specs.js";
@@ -33,13 +33,9 @@ t.test("the node is given up, and the others serve on", async (t) => {
   });
   const examiners = new Examiners();
   await supervisor.start(specs);
-  const look = new LaterLook(1);
-  t.teardown(async () => {
-    look.close();
-    await Promise.all([examiners.close(), supervisor.stop()]);
-  });
+  t.teardown(() => Promise.all([examiners.close(), supervisor.stop()]));
   t.equal(supervisor.child("n1").state, "up", "it was opened without a look");
-  look.begin(supervisor, examiners);
+  scheduleScrub(supervisor, examiners, 1);
   await until("the node is given up", () => supervisor.child("n1").state === "gave-up");
   t.match(supervisor.child("n1"), { code: "corrupt-data", reason: /the value of a key is damaged/ });
   t.equal(supervisor.child("c1").state, "up");
