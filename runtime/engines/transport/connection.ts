@@ -158,7 +158,7 @@ export type Dialled = {
 /** Dials until there is an answer, or `signal` ends it. A function is asked each time: the other end may move. */
 export async function dialPatiently(
   asked: Dialled | (() => Dialled),
-  { signal, failed }: { signal: AbortSignal; failed(reason: string): void },
+  { signal, failed }: { signal: AbortSignal; failed?(reason: string): void },
 ): Promise<Line> {
   for (let failures = 1; ; failures += 1) {
     const dialled = typeof asked === "function" ? asked() : asked;
@@ -166,10 +166,17 @@ export async function dialPatiently(
       return await dialLine(dialled, signal);
     } catch (error) {
       signal.throwIfAborted();
-      failed(`${dialled.greeting.target} cannot be reached at ${dialled.at}: ${reasonOf(error)}`);
+      failed?.(`${dialled.greeting.target} cannot be reached at ${dialled.at}: ${reasonOf(error)}`);
       await sleep(backoffMs(BACKOFF, failures), undefined, { signal });
     }
   }
+}
+
+/** Like `dialPatiently`. The message of the rejection is the last failure, or `fallback` if no attempt has failed. */
+export function dialOrExplain(dialled: Dialled, signal: AbortSignal, fallback: string): Promise<Line> {
+  let reason = fallback;
+  const dialling = dialPatiently(dialled, { signal, failed: (latest) => (reason = latest) });
+  return dialling.catch(() => Promise.reject(new Error(reason)));
 }
 
 function dialLine({ at, greeting, certificates }: Dialled, signal: AbortSignal): Promise<Line> {

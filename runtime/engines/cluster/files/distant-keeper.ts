@@ -4,7 +4,7 @@ import type { NodeId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
 import { Lazy } from "../../../async/lazy.js";
 import type { Content } from "../../../encoding/file-contents.js";
-import { dialPatiently } from "../../transport/connection.js";
+import { dialOrExplain } from "../../transport/connection.js";
 import type { Flaw } from "../node/content-examination.js";
 import type { Distance } from "../node/hosts/distance.js";
 import { type ContentCalls, ContentLine } from "./content-line.js";
@@ -96,21 +96,16 @@ export class DistantKeeper implements Keeper {
     const signal = AbortSignal.any([this.#closing.signal, AbortSignal.timeout(DIAL_WITHIN_MS)]);
     const lost = (reason: string) =>
       new AyesError("unavailable", `the files on node ${node} are unavailable: ${reason}`, { node });
-    let said = `node ${node} is not running`;
-    try {
-      if (!isUp()) throw lost(said);
-      const dialled = { at: machines[node] ?? "", greeting, certificates };
-      const failed = (reason: string) => {
-        said = reason;
-      };
-      const line = await dialPatiently(dialled, { signal, failed });
-      return new ContentLine(line, (reason) => {
-        this.#line.reset();
-        if (!this.#closing.signal.aborted) onLoss();
-        return lost(reason);
-      });
-    } catch {
-      throw lost(said);
-    }
+    const notRunning = `node ${node} is not running`;
+    if (!isUp()) throw lost(notRunning);
+    const dialled = { at: machines[node] ?? "", greeting, certificates };
+    const line = await dialOrExplain(dialled, signal, notRunning).catch((error: Error) =>
+      Promise.reject(lost(error.message)),
+    );
+    return new ContentLine(line, (reason) => {
+      this.#line.reset();
+      if (!this.#closing.signal.aborted) onLoss();
+      return lost(reason);
+    });
   }
 }

@@ -92,7 +92,7 @@ export class Neighbours {
       return { at: machines[target] ?? "", greeting, certificates };
     };
     for (let refusals = 0; !signal.aborted; await sleep(PAUSE_MS, undefined, { signal })) {
-      const line = await dialPatiently(dialled, { signal, failed: () => undefined });
+      const line = await dialPatiently(dialled, { signal });
       const refused = await this.#untilLost(line, target);
       refusals = refused === undefined ? 0 : refusals + 1;
       if (refusals === REFUSALS_TOLD) this.#tellRefusal(target, `${refused}`);

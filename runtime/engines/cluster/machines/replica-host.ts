@@ -221,7 +221,7 @@ export class Post {
     const { certificates, folder } = this.#options;
     const greeting = { cluster, source, target, copyAfter, at: machines[source] };
     const dialled = { at: machines[target] ?? "", greeting, certificates };
-    const line = await dialPatiently(dialled, { signal: this.#ending.signal, failed: () => undefined });
+    const line = await dialPatiently(dialled, { signal: this.#ending.signal });
     await this.#options.fetchCopy(line, join(folder, "nodes", source));
   }
 

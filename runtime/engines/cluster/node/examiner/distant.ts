@@ -3,7 +3,7 @@
 import type { Target } from "../../../../../storage/maintenance/snapshot.js";
 import { isErrorCode } from "../../../../api/error-codes.js";
 import { AyesError } from "../../../../api/errors.js";
-import { type Dialled, dialPatiently, type Line } from "../../../transport/connection.js";
+import { type Dialled, dialOrExplain, type Line } from "../../../transport/connection.js";
 import { examineHere, type StartExaminer } from "./examiner.js";
 import type { ExaminerMessage, Order } from "./examiner-entry.js";
 
@@ -22,16 +22,14 @@ export function examineAt(dialled: Dialled): StartExaminer {
       exit(new AyesError(code, `cannot check the storage of ${node}: ${reason}`, { node }));
     };
     let line: Line | undefined;
-    let said = "its machine did not respond";
-    const failed = (reason: string) => {
-      said = reason;
-    };
     const begin = (found: Line) => {
       line = found;
       found.open({ hear: (message) => hear(message as ExaminerMessage), end: lost });
       if (closing.signal.aborted) found.end("the check was cancelled");
     };
-    void dialPatiently(dialled, { signal, failed }).then(begin, () => lost(said));
+    void dialOrExplain(dialled, signal, "its machine did not respond").then(begin, (error: Error) =>
+      lost(error.message),
+    );
     return {
       send: (order) => line?.send(order),
       close: () => {
