@@ -4,6 +4,7 @@ import { isUint8Array } from "node:util/types";
 import { AyesError } from "../api/errors.js";
 import type { FileSource, FileTraffic, StagedContent, UploadOptions, WriteFileOptions } from "../api/files.js";
 import { LIMITS } from "../api/limits.js";
+import { compact } from "../support/defined-properties.js";
 import { describe, isWellFormed } from "../support/json-shape.js";
 import { CHUNK_BYTES, checkDigest, sha256 } from "./file-contents.js";
 
@@ -39,10 +40,7 @@ async function stageAll(
   pieces: AsyncIterable<Uint8Array>,
   { size, digest, inline, onProgress }: StageOptions,
 ): Promise<StagedContent> {
-  const id = await traffic.beginUpload({
-    ...(size !== undefined && { size }),
-    ...(inline !== undefined && { inline }),
-  });
+  const id = await traffic.beginUpload(compact({ size, inline }));
   try {
     let sent = 0;
     for await (const piece of pieces) {

@@ -20,6 +20,7 @@ import type { Result } from "../../api/operations.js";
 import type { PreparedBranch } from "../../api/participants.js";
 import { Rounds } from "../../async/background-loop.js";
 import { type Deferred, deferred } from "../../async/deferred.js";
+import { Lazy } from "../../async/lazy.js";
 import { SingleFlight } from "../../async/single-flight.js";
 import { timeOf } from "../../encoding/ids.js";
 import type { FolderDraft } from "./draft.js";
@@ -48,7 +49,7 @@ export class AttachedFolder {
   #holder: { txn: string; ended: Deferred } | undefined;
   /** The promise whose end is not known or not carried out yet. */
   #promised: Intent | undefined;
-  #loading: Promise<void> | undefined;
+  readonly #loaded = new Lazy(() => this.#read());
   readonly #settling = new SingleFlight();
   #reason: string | undefined;
   /** Tries again while it is in doubt. */
@@ -178,11 +179,7 @@ export class AttachedFolder {
   async #load(): Promise<void> {
     if (this.#isClosed) throw new AyesError("closed");
     await this.#requireMark();
-    this.#loading ??= this.#read();
-    await this.#loading.catch((error: NodeJS.ErrnoException) => {
-      this.#loading = undefined;
-      onDisk(error);
-    });
+    await this.#loaded.get().catch(onDisk);
   }
 
   async #read(): Promise<void> {

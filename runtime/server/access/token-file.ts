@@ -8,6 +8,7 @@ import { AyesError } from "../../api/errors.js";
 import { type Grant, ROLES, type Role } from "../../engines/calls/roles.js";
 import { makeFolder, writeBeside } from "../../engines/cluster/data-folder/cluster-file.js";
 import { lockFolder } from "../../engines/cluster/data-folder/lock-file.js";
+import { tryOr } from "../../support/thrown-values.js";
 
 /** A token as it is stored: without its secret. */
 export type Token = Grant & {
@@ -35,12 +36,9 @@ export function readTokens(folder: string): Token[] {
   const path = tokensPath(folder);
   const text = readPrivately(path);
   if (text === undefined) return [];
-  try {
-    const { format, tokens } = JSON.parse(text) as { format: unknown; tokens: unknown };
-    if (format === FORMAT && Array.isArray(tokens) && tokens.every(isToken)) return tokens;
-  } catch {
-    // Invalid JSON is reported below, like JSON of another shape.
-  }
+  // Invalid JSON is reported below, like JSON of another shape.
+  const { format, tokens } = tryOr(null, () => JSON.parse(text) as { format: unknown; tokens: unknown } | null) ?? {};
+  if (format === FORMAT && Array.isArray(tokens) && tokens.every(isToken)) return tokens;
   throw new AyesError(
     "invalid",
     `the token file ${path} is damaged. Delete it and create new tokens with \`ayes token add\``,

@@ -7,7 +7,7 @@ import type { NodeId, ProtocolName } from "../../../../actors/transaction.js";
 import { isFile, readText, writeDurably } from "../../../../storage/guard.js";
 import type { MachineAddress, Membership, Role, Shape } from "../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
-import { messageOf } from "../../../support/thrown-values.js";
+import { messageOf, tryOr } from "../../../support/thrown-values.js";
 import { VERSION } from "../../../support/version.js";
 
 export type ShapeOptions = {
@@ -160,12 +160,8 @@ export function makeFolder(folder: string): void {
 
 function parse(path: string): Shape {
   const text = readText(path) ?? "";
-  let found: Partial<Shape> | null = null;
-  try {
-    found = JSON.parse(text) as Partial<Shape> | null;
-  } catch {
-    // Invalid JSON is reported below, like JSON of another shape.
-  }
+  // Invalid JSON is reported below, like JSON of another shape.
+  const found = tryOr(null, () => JSON.parse(text) as Partial<Shape> | null);
   const whole = !isReadable(found) || (Array.isArray(found?.coordinators) && Array.isArray(found?.replicas));
   if (typeof found?.format === "number" && whole) return found as Shape;
   throw new AyesError("damaged-store", `${path} is damaged`, { next: "restore the file from a copy" });

@@ -220,19 +220,13 @@ function holderAt(path: string): Holder {
 }
 
 function noteAt(path: string): Note | undefined {
-  try {
-    return parsed(readFileSync(path, "utf8"));
-  } catch {
-    return undefined; // It was just removed, or the system lets no other process read it.
-  }
+  // It may just have been removed, or the system lets no other process read it.
+  return tryOr(undefined, () => parsed(readFileSync(path, "utf8")));
 }
 
 function parsed(text: string): Note | undefined {
-  try {
-    return JSON.parse(text) as Note;
-  } catch {
-    return undefined; // A crash has left half of a note.
-  }
+  // A crash may have left half of a note.
+  return tryOr(undefined, () => JSON.parse(text) as Note);
 }
 
 function inodeOf(file: number): string {

@@ -17,6 +17,7 @@ import type { Doubt, DoubtEvidence, Doubts, ForcedOutcome, Order, ResolveOptions
 import type { Log } from "../../../api/log.js";
 import { shownLocks } from "../../../encoding/user-keys.js";
 import { laneOf } from "../../../participants/recovery/reports.js";
+import { compact } from "../../../support/defined-properties.js";
 import { checkOrder } from "../../../validation/heuristic-decisions.js";
 import { checkId } from "../../../validation/transactions.js";
 import type { Call, NodeDoubts } from "../node/control.js";
@@ -213,10 +214,7 @@ function doubtOf(txn: TxnId, accounts: readonly Account[]): Doubt {
     readers: Object.fromEntries(readers),
     logs: accounts.map((account) => evidenceOf(account, promiseIn(accounts))),
     forced,
-    objections: {
-      ...(committed !== undefined && { commit: committed }),
-      ...(aborted !== undefined && { abort: aborted }),
-    },
+    objections: compact({ commit: committed, abort: aborted }),
   };
 }
 

@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import type { Digest } from "../../../../actors/data/file.js";
 import { AyesError } from "../../../api/errors.js";
 import { inUnits, LIMITS } from "../../../api/limits.js";
+import { handled } from "../../../async/handled-promises.js";
 import { CHUNK_BYTES, type Content, inlineContent, sha256 } from "../../../encoding/file-contents.js";
 import { forEach, type Keeper, type Staging } from "./keeper.js";
 
@@ -119,8 +120,7 @@ export class Upload {
       this.#free.push(buffer);
     });
     // The next call that waits for it rejects with a failure.
-    written.catch(() => undefined);
-    this.#writing.push(written);
+    this.#writing.push(handled(written));
   }
 
   async #buffer(): Promise<Buffer> {

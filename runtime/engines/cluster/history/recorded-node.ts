@@ -8,6 +8,7 @@ import type { Rows, Standpoint } from "../../../api/cluster/recording.js";
 import type { Role } from "../../../api/cluster/shape.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import { shownKey } from "../../../encoding/user-keys.js";
+import { compact } from "../../../support/defined-properties.js";
 import type { PastLock, PastNode } from "./types.js";
 
 export class RecordedNode {
@@ -76,10 +77,7 @@ export class RecordedNode {
       0,
     );
     const keys = [...this.data.keys()].filter((key) => !isOwnKey(key)).length;
-    const counts = {
-      ...(this.#epoch !== undefined && { epoch: this.#epoch }),
-      ...(this.#turn !== undefined && { turn: this.#turn }),
-    };
+    const counts = compact({ epoch: this.#epoch, turn: this.#turn });
     return { id: this.id, role: this.#role, state: this.#state, problems: [], locks, keys, ...counts };
   }
 

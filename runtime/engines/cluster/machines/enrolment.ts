@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { isFile, readText } from "../../../../storage/guard.js";
 import { AyesError } from "../../../api/errors.js";
+import { tryOr } from "../../../support/thrown-values.js";
 import { PARTICIPANT_FILE, SHAPE_FILE, writeBeside } from "../data-folder/cluster-file.js";
 import type { Enrolment } from "../node/hosts/machine.js";
 
@@ -54,11 +55,8 @@ export function requireFit({ spec }: Enrolment, source: NodeId, { id, folder, kn
 
 function parse(path: string): Enrolment {
   const text = readText(path) ?? "";
-  try {
-    const found = JSON.parse(text) as Partial<Enrolment> | null;
-    if (typeof found?.spec?.self === "string" && found.machines) return found as Enrolment;
-  } catch {
-    // Reported below, like JSON of another shape.
-  }
+  // Invalid JSON is reported below, like JSON of another shape.
+  const found = tryOr(null, () => JSON.parse(text) as Partial<Enrolment> | null);
+  if (typeof found?.spec?.self === "string" && found.machines) return found as Enrolment;
   throw new AyesError("damaged-store", `${path} is damaged. Restore the file from a copy`);
 }

@@ -27,6 +27,7 @@ import type { Repaired, Task } from "../../../api/cluster/repair.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import type { ErrorCode } from "../../../api/error-codes.js";
 import { AyesError } from "../../../api/errors.js";
+import { compact } from "../../../support/defined-properties.js";
 import type { Mender } from "../files/mender.js";
 import type { Restored, Restorer } from "../files/restorer.js";
 import type { FlawedContent } from "../node/content-examination.js";
@@ -119,13 +120,7 @@ export async function repairAway(
   }
   const report = await supervisor.host(node)?.control.call((control) => control.inspect());
   const { keys = 0, logRecords = 0 } = report?.details ?? {};
-  return {
-    node,
-    ...(source !== undefined && { source }),
-    keys,
-    logRecords,
-    ...shownRestored(await restorer.restored(node)),
-  };
+  return { node, ...compact({ source }), keys, logRecords, ...shownRestored(await restorer.restored(node)) };
 }
 
 async function rebuild(node: NodeId, force: boolean, parts: RepairParts): Promise<Omit<Repaired, "contents">> {

@@ -3,8 +3,9 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import { tryOr } from "../../../support/thrown-values.js";
 import { checkInteger } from "../../../validation/numbers.js";
-import { requireFields, requireObject } from "../../../validation/transactions.js";
+import { requireObject } from "../../../validation/transactions.js";
 
 export type Limits = {
   /** Connections: 20,000, but no more than three quarters of the files that this process may have open, and 100 less. */
@@ -30,9 +31,8 @@ const FILES_OF_NODES = 100;
 
 /** Every limit, those that were not given by default. Throws `invalid`. */
 export function checkLimits(limits: unknown = {}): Required<Limits> {
-  const record = requireObject(limits, "limits");
   const names = Object.keys(DEFAULTS) as (keyof Limits)[];
-  requireFields(record, names, "limits");
+  const record = requireObject(limits, "limits", names);
   const checked = { ...DEFAULTS };
   for (const name of names) {
     checked[name] = checkInteger(record[name] ?? DEFAULTS[name], `limits.${name}`, 1, MOST);
@@ -52,10 +52,7 @@ export function toldMost(files = filesMost()): number {
 
 /** How many files and connections this process may have open, on systems that tell. */
 function filesMost(): number {
-  try {
-    const [, most] = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];
-    return most === undefined ? Number.POSITIVE_INFINITY : Number(most);
-  } catch {
-    return Number.POSITIVE_INFINITY;
-  }
+  const limits = tryOr("", () => readFileSync("/proc/self/limits", "utf8"));
+  const [, most] = /^Max open files\s+(\d+)/m.exec(limits) ?? [];
+  return most === undefined ? Number.POSITIVE_INFINITY : Number(most);
 }

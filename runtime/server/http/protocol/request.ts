@@ -89,8 +89,8 @@ export function writeOptionsFrom({ id, protocol, deadlineMs }: Record<string, st
 }
 
 /** A whole number, or the text as it is for the message that refuses it. */
-export function numberOf(text: string): number | string {
-  return /^\d{1,15}$/.test(text) ? Number(text) : text;
+export function numberOf(text: string | undefined): number | string | undefined {
+  return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : text;
 }
 
 /** The object in the body, which has no fields but these, if they are named. */

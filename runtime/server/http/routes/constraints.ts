@@ -100,5 +100,5 @@ export const constraintRoutes: readonly Route[] = [
 ];
 
 function changeOptionsOf({ protocol, deadlineMs }: Record<string, string>): ChangeOptions {
-  return checkChangeOptions({ protocol, ...(deadlineMs !== undefined && { deadlineMs: numberOf(deadlineMs) }) });
+  return checkChangeOptions({ protocol, deadlineMs: numberOf(deadlineMs) });
 }

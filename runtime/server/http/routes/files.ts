@@ -125,7 +125,7 @@ export const fileRoutes: readonly Route[] = [
     async answer(request, { cluster }) {
       const query = queryOf(request, ["prefix", "after", "limit", ...READ_FIELDS]);
       const { prefix, after, limit } = query;
-      const asked = { prefix, after, limit: limit === undefined ? undefined : numberOf(limit) } as ListFilesQuery;
+      const asked = { prefix, after, limit: numberOf(limit) } as ListFilesQuery;
       return ok(await cluster.files.list(asked, readOptionsOf(query)));
     },
   },

@@ -195,17 +195,13 @@ function lookWith(cluster: Cluster, options: ReadOptions, values: boolean) {
 async function snapshotIn(request: Request): Promise<{ query: SnapshotQuery; options: ReadOptions }> {
   const body = await readObject(request, ["keys", "scans", "held", ...READ_FIELDS], BODY_BYTES.transaction);
   const { keys, scans, held, ...options } = body;
-  const query = {
-    ...(keys !== undefined && { keys }),
-    ...(scans !== undefined && { scans }),
-    ...(held !== undefined && { held: withBytes(held, "held") }),
-  };
+  const query = compact({ keys, scans, held: withBytes(held, "held") });
   return { query: query as SnapshotQuery, options: options as ReadOptions };
 }
 
 /** Values look as everywhere over HTTP. */
 function pageBody({ entries, ...page }: ScanPage): PageBody {
-  return { entries: entries.map(entryBody), ...page };
+  return { entries: entries.map(keyBody), ...page };
 }
 
 function wantsLines(request: Request): boolean {
@@ -232,10 +228,6 @@ function linesFrom(request: Request, first: PageBody, look: ReturnType<typeof lo
   });
 }
 
-function keyBody({ key, value, version }: ReadResult): object {
+function keyBody({ key, value, version }: Entry | ReadResult): object {
   return value === undefined ? { key } : { key, ...valueBody(value), version };
-}
-
-function entryBody({ key, value, version }: Entry): object {
-  return { key, ...valueBody(value), version };
 }

@@ -33,8 +33,7 @@ export const statusRoutes: readonly Route[] = [
     },
     responses: { 200: json(Log, "The records, oldest first."), ...NO_NODE, ...BAD, ...DOWN },
     answer: fromQuery(["limit"], async ({ limit }, { cluster }, node) => {
-      const records = await cluster.log(node, limit === undefined ? undefined : (numberOf(limit) as number));
-      return { node, records };
+      return { node, records: await cluster.log(node, numberOf(limit) as number | undefined) };
     }),
   },
   {

@@ -4,6 +4,7 @@ import { z } from "@hono/zod-openapi";
 import { streamSSE } from "hono/streaming";
 import type { TraceEvent, TraceQuery, Tracing } from "../../../api/cluster/tracing.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../../../api/limits.js";
+import { compact } from "../../../support/defined-properties.js";
 import { checkId } from "../../../validation/transactions.js";
 import { noteStream } from "../http-traffic.js";
 import { ok } from "../protocol/answers.js";
@@ -129,12 +130,7 @@ export const traceRoutes: readonly Route<{ cluster: Traced }>[] = [
 /** The cluster checks the query. */
 function traceQueryOf(request: Request): TraceQuery {
   const { limit, olderThanMs, ...texts } = queryOf(request, FIELDS);
-  const query = {
-    ...texts,
-    ...(limit !== undefined && { limit: numberOf(limit) }),
-    ...(olderThanMs !== undefined && { olderThanMs: numberOf(olderThanMs) }),
-  };
-  return query as TraceQuery;
+  return { ...texts, ...compact({ limit: numberOf(limit), olderThanMs: numberOf(olderThanMs) }) } as TraceQuery;
 }
 
 /** Streams events until the reader leaves. `missed` tells how many were dropped because it was too slow. */
