@@ -19,13 +19,13 @@ const REMEDIES: Readonly<Record<Ending["is"], string>> = {
 };
 
 export class Endings {
-  readonly #all: () => readonly Ending[];
+  readonly all: () => readonly Ending[];
   readonly #log: Log | undefined;
   /** What was told of each, and of which end. */
   readonly #told = new Map<string, string>();
 
   constructor(all: () => readonly Ending[], log?: Log) {
-    this.#all = all;
+    this.all = all;
     this.#log = log;
   }
 
@@ -37,7 +37,7 @@ export class Endings {
   }
 
   look(now = Date.now()): void {
-    for (const { is, name, since, until } of this.#all()) {
+    for (const { is, name, since, until } of this.all()) {
       const stage =
         now >= until ? "expired" : until - now < Math.min(SOON_MS, (until - since) / 3) ? "expires" : "good";
       const told = `${stage} ${until}`;
@@ -49,10 +49,6 @@ export class Endings {
       const level = stage === "expired" ? "error" : "warn";
       this.#log?.({ level, event: `${is}-${stage}`, says, name, expiresAt: until });
     }
-  }
-
-  get all(): readonly Ending[] {
-    return this.#all();
   }
 }
 

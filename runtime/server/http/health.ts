@@ -1,7 +1,7 @@
 /** Health checks for supervisors and load balancers: whether the process answers, and whether its cluster serves. They need no token. */
 
 import type { Cluster } from "../../api/cluster/cluster.js";
-import type { NodeStatus, Status } from "../../api/operations.js";
+import type { Status } from "../../api/operations.js";
 import type { Answer } from "./protocol/answers.js";
 import { errorBody } from "./protocol/answers.js";
 import { type HttpApp, send } from "./route.js";
@@ -41,12 +41,8 @@ export function readinessOf(cluster: Pick<Cluster, "status">): Readiness {
 }
 
 function obstacleIn({ nodes }: Pick<Status, "nodes">): string | undefined {
-  const replaying = nodes.filter(({ state }) => state === "starting");
-  if (replaying.length > 0) return `nodes are still replaying their logs: ${namesOf(replaying)}`;
+  const replaying = nodes.filter(({ state }) => state === "starting").map(({ id }) => id);
+  if (replaying.length > 0) return `nodes are still replaying their logs: ${replaying.join(", ")}`;
   if (nodes.some(({ role, state }) => role !== "coordinator" && state === "up")) return undefined;
   return "no replica is up";
-}
-
-function namesOf(nodes: readonly NodeStatus[]): string {
-  return nodes.map(({ id }) => id).join(", ");
 }

@@ -87,7 +87,7 @@ export class HttpTraffic {
     });
     const open = [...this.#open].filter(({ req }) => streams.has(req)).length;
     const seen = { requests: [...this.#counted.values()], connections, links: this.#links(), streams: open };
-    const endings = await textOf(ENDINGS_TABLE, this.#endings?.all ?? []);
+    const endings = await textOf(ENDINGS_TABLE, this.#endings?.all() ?? []);
     return `${await textOf(HTTP_TABLE, seen)}\n${endings}\n${await processText()}`;
   }
 

@@ -6,11 +6,8 @@ import type { Cluster } from "../../api/cluster/cluster.js";
 import { asAyesError, explain, type Why } from "../../api/errors.js";
 import type { Check, Operation, Proposal } from "../../api/operations.js";
 import { Learned } from "./learned.js";
-import { Round, type Voter } from "./round.js";
+import { type Question, Round, type Voter } from "./round.js";
 import type { Person, RoundScene } from "./scene.js";
-
-/** `leader` is the node that coordinates the transaction. */
-export type Question = { txn: string; by: string; text: string; lastsMs: number; leader: NodeId };
 
 type DecisionOptions = {
   cluster: Cluster;
@@ -85,7 +82,8 @@ export class Decision {
   }
 
   sceneFor({ name, node, part }: Person, nameOf: (node: NodeId) => string): RoundScene {
-    const { txn, by, text, leftMs, lastsMs, isOpen, votes } = this.round;
+    const { txn, by, text, lastsMs } = this.round.question;
+    const { leftMs, isOpen, votes } = this.round;
     const own = this.round.voteOf(name);
     const learned = this.#wasLeft ? this.round.learnedBy(name) : this.#learned.sentences(own?.node ?? node, nameOf);
     return {
@@ -111,7 +109,7 @@ export class Decision {
 
   /** Other transactions go on while people think. */
   #consider({ txn, node }: Proposal): true | Promise<true | string> {
-    return txn === this.round.txn ? this.round.verdictOf(node) : true;
+    return txn === this.round.question.txn ? this.round.verdictOf(node) : true;
   }
 
   /** Looks at what the nodes have learned: they may know the outcome while their coordinator is down. */
@@ -132,7 +130,7 @@ export class Decision {
 
   async #awaitOutcome(): Promise<void> {
     while (!this.#end && !this.#isClosed) {
-      const answer = await this.#options.cluster.outcome(this.round.txn).catch(() => undefined);
+      const answer = await this.#options.cluster.outcome(this.round.question.txn).catch(() => undefined);
       if (answer?.outcome === "committed") this.#finish("committed");
       else if (answer?.outcome === "aborted") this.#finish("aborted", answer.why);
       else if (answer?.outcome === "not-found") this.#finish("aborted");

@@ -21,6 +21,7 @@ export class Learned {
   readonly #promised = new Set<NodeId>();
   readonly #ended = new Map<NodeId, Outcome>();
   #wasLost = false;
+  /** Whether the coordinator's node is up. */
   #isBack = true;
 
   constructor(txn: TxnId, coordinator: NodeId, peopled: readonly NodeId[]) {
@@ -32,11 +33,6 @@ export class Learned {
   /** Whether the coordinator's node has been down since the transaction began. */
   get wasLost(): boolean {
     return this.#wasLost;
-  }
-
-  /** Whether it is up. */
-  get isBack(): boolean {
-    return this.#isBack;
   }
 
   /** The outcome, as soon as one participant knows it. */

@@ -111,7 +111,7 @@ export class Room {
     const person = this.#people.at(seat);
     const choice = checkChoice(vote);
     const round = this.#decision?.round;
-    const isMeant = round !== undefined && (txn === undefined || txn === round.txn);
+    const isMeant = round !== undefined && (txn === undefined || txn === round.question.txn);
     if (!isMeant || !round.cast(person.name, choice)) {
       throw new AyesError("not-waiting", "your vote was not counted: the vote has ended, or you have already voted");
     }
@@ -127,7 +127,7 @@ export class Room {
     const round = this.#decision?.round;
     if (!round || this.#decision?.isOver) throw new AyesError("not-waiting", "no vote is in progress");
     const targets = round.votes.slice(0, 1).map(({ node }) => node);
-    const plan = moment === "now" ? {} : { at: moment satisfies CrashPoint, txn: round.txn };
+    const plan = moment === "now" ? {} : { at: moment satisfies CrashPoint, txn: round.question.txn };
     this.#struck = this.#decision;
     await this.#cluster.crash(person.node, {
       ...plan,

@@ -4,6 +4,9 @@ import type { NodeId, TxnId } from "../../../actors/transaction.js";
 import { listed } from "../../support/text.js";
 import type { CastVote, Choice } from "./scene.js";
 
+/** `leader` is the node that coordinates the transaction. */
+export type Question = { txn: TxnId; by: string; text: string; lastsMs: number; leader: NodeId };
+
 export type Voter = { name: string; node: NodeId };
 
 /** Why no more votes count. */
@@ -13,33 +16,23 @@ type End = { kind: "refused"; name: string } | { kind: "late" } | { kind: "lost"
 type Verdict = true | string;
 
 export class Round {
-  readonly txn: TxnId;
-  readonly by: string;
-  readonly text: string;
-  readonly lastsMs: number;
-  readonly endsAt: number;
+  readonly question: Question;
+  readonly #endsAt: number;
   readonly #votes: Map<string, CastVote>;
   readonly #waiting: { node: NodeId; answer(verdict: Verdict): void }[] = [];
   readonly #timer: NodeJS.Timeout;
   #end: End | undefined;
 
   /** `onLate` is called when the time is up and a vote is missing. */
-  constructor(
-    about: { txn: TxnId; by: string; text: string; lastsMs: number },
-    voters: readonly Voter[],
-    onLate: () => void,
-  ) {
-    this.txn = about.txn;
-    this.by = about.by;
-    this.text = about.text;
-    this.lastsMs = about.lastsMs;
-    this.endsAt = performance.now() + about.lastsMs;
+  constructor(question: Question, voters: readonly Voter[], onLate: () => void) {
+    this.question = question;
+    this.#endsAt = performance.now() + question.lastsMs;
     this.#votes = new Map(voters.map(({ name, node }) => [name, { name, node }]));
-    this.#timer = setTimeout(() => this.#stop({ kind: "late" }) && onLate(), about.lastsMs);
+    this.#timer = setTimeout(() => this.#stop({ kind: "late" }) && onLate(), question.lastsMs);
   }
 
   get leftMs(): number {
-    return Math.max(0, Math.round(this.endsAt - performance.now()));
+    return Math.max(0, Math.round(this.#endsAt - performance.now()));
   }
 
   get votes(): readonly CastVote[] {
@@ -118,7 +111,7 @@ export class Round {
     const has = voted.length === 1 ? "has" : "have";
     const unvoted = this.votes.filter(({ choice }) => choice === undefined);
     return [
-      `The coordinator, ${this.by}, left during the vote.`,
+      `The coordinator, ${this.question.by}, left during the vote.`,
       ...(own?.choice ? [`You had voted ${own.choice} and cannot decide alone.`] : []),
       ...(voted.length > 0 ? [`${listed(voted)} ${has} voted, which does not reveal the outcome.`] : []),
       ...unvoted.map((vote) => `${vote === own ? "You" : vote.name} had not voted, so ${vote.node} votes no.`),

@@ -1,11 +1,8 @@
 /** Reads at the one replica of this machine, for clients of its participant: also while the coordinator is gone. */
 
-import type { MessagePort } from "node:worker_threads";
-import type { NodeId } from "../../../../actors/transaction.js";
 import type { Cluster } from "../../../api/cluster/cluster.js";
 import { HotKeys } from "../../hot-keys.js";
 import { PausableClock, SystemClock } from "../node/clock.js";
-import type { StartHost } from "../node/hosts/host.js";
 import type { NodeSpec } from "../node/node-spec.js";
 import { PortTransport } from "../node/transport/transport.js";
 import { Feed } from "../reads/change-feed.js";
@@ -16,43 +13,30 @@ import { Router } from "../routing/router.js";
 export const READER = "reader";
 
 export class OwnReads {
-  readonly #ports = new PortTransport((envelope) => this.#router.receive(envelope));
-  readonly #router: Router;
-  readonly #sharing: Sharing;
+  readonly ports = new PortTransport((envelope) => this.router.receive(envelope));
+  readonly router: Router;
+  readonly sharing: Sharing;
   readonly #feed: Feed;
   readonly calls: Pick<Cluster, "snapshot" | "count" | "changes">;
 
   constructor({ cluster, self }: Pick<NodeSpec, "cluster" | "self">) {
     const shape = { cluster, coordinators: [], replicas: [self], membership: "all" } as const;
     const clock = new PausableClock(new SystemClock());
-    const links = { address: READER, epoch: Date.now(), transport: this.#ports };
-    this.#router = new Router({ ...shape, ...links, clock, hotKeys: new HotKeys() });
-    this.#sharing = new Sharing(cluster, (question) => this.#router.read(question));
-    this.#feed = new Feed(shape, this.#router);
+    const links = { address: READER, epoch: Date.now(), transport: this.ports };
+    this.router = new Router({ ...shape, ...links, clock, hotKeys: new HotKeys() });
+    this.sharing = new Sharing(cluster, (question) => this.router.read(question));
+    this.#feed = new Feed(shape, this.router);
     this.calls = {
-      snapshot: async (query, options) => this.#sharing.snapshot(query, options),
-      count: (prefix, options) => this.#sharing.count(prefix, options),
+      snapshot: async (query, options) => this.sharing.snapshot(query, options),
+      count: (prefix, options) => this.sharing.count(prefix, options),
       changes: (query) => this.#feed.page(query),
     };
   }
 
-  /** Starts a node so that this thread can read its data. */
-  announcing(start: StartHost): StartHost {
-    return this.#sharing.announcing(start);
-  }
-
-  newLink(node: NodeId): MessagePort {
-    return this.#ports.newLink(node);
-  }
-
-  peer(node: NodeId, up: boolean): void {
-    this.#router.peer(node, up);
-  }
-
   close(): void {
     this.#feed.close();
-    this.#router.close();
-    this.#sharing.close();
-    this.#ports.close();
+    this.router.close();
+    this.sharing.close();
+    this.ports.close();
   }
 }

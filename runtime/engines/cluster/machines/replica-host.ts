@@ -89,11 +89,11 @@ export class Post {
       node: () => this.#child,
     });
     this.supervisor = new Supervisor({
-      start: (...asked) => (this.reads?.announcing(startThread) ?? startThread)(...asked),
+      start: (...asked) => (this.reads?.sharing.announcing(startThread) ?? startThread)(...asked),
       router: READER,
-      linkRouter: (node) => (this.reads as OwnReads).newLink(node),
+      linkRouter: (node) => (this.reads as OwnReads).ports.newLink(node),
       peer: (node, up) => {
-        this.reads?.peer(node, up);
+        this.reads?.router.peer(node, up);
         if (up) this.#onUp();
         else this.#onDown();
       },
@@ -286,8 +286,7 @@ export class Post {
     if (line !== this.#coordinator) return;
     if (state !== "up" || epoch === undefined) return line.refuse({ code, message: reason });
     this.#listen(traceFilter);
-    const tell = (node: RemoteControl) => node.call((control) => control.validate(validator));
-    await this.#own((node) => tell(node)).catch(() => undefined);
+    await this.#own((node) => node.call((control) => control.validate(validator))).catch(() => undefined);
     line.send({ notice: "ready", epoch });
     this.#tellMissed(line);
   }

@@ -172,12 +172,7 @@ export class Router {
 
   /** PA10. Has its coordinator abort a transaction on which only the votes were asked for. */
   withdraw(txn: TxnId): void {
-    this.tellHome(txn, { kind: "ask", request: 0, txn, protocol: "2pc", settle: true });
-  }
-
-  /** Sends a message to the coordinator of a transaction. */
-  tellHome(txn: TxnId, body: Message): void {
-    this.tell(this.#coordinators.homeOf(txn), body);
+    this.tell(this.#coordinators.homeOf(txn), { kind: "ask", request: 0, txn, protocol: "2pc", settle: true });
   }
 
   /** Asks the coordinator of a transaction how it ended, and a participant if that one knows nothing. */
