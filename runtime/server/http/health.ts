@@ -2,8 +2,7 @@
 
 import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Status } from "../../api/operations.js";
-import type { Answer } from "./protocol/answers.js";
-import { errorBody } from "./protocol/answers.js";
+import { type Answer, errorBody } from "./protocol/answers.js";
 import { type HttpApp, send } from "./route.js";
 
 /** Why it does not serve now; undefined when it does. */

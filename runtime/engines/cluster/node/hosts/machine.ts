@@ -13,7 +13,7 @@ import { dialPatiently, type Line } from "../../../transport/connection.js";
 import { type ControlPort, RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
 import { isEnvelope } from "../transport/message-shape.js";
-import { hearFrom, sendOver } from "../transport/port.js";
+import { PortTransport } from "../transport/transport.js";
 import type { Distance } from "./distance.js";
 import { type Host, type HostEvents, type Notice, NoticeBoard, type StartHost } from "./host.js";
 
@@ -48,7 +48,7 @@ class DistantHost implements Host {
   readonly #board: NoticeBoard;
   readonly #ending = new AbortController();
   /** Ports to the nodes of this machine, and to its router. */
-  readonly #ports = new Map<Address, MessagePort>();
+  readonly #ports = new PortTransport((envelope) => this.#send(envelope));
   /** Votes that are kept back. */
   readonly #late = new Set<Envelope>();
   #line: Line | undefined;
@@ -64,7 +64,7 @@ class DistantHost implements Host {
         this.#hearControl = listener;
       },
     };
-    this.control = new LineControl(port, this.#board.exited, (peer, link) => this.#link(peer, link));
+    this.control = new LineControl(port, this.#board.exited, (peer, link) => this.#ports.link(peer, link));
     void this.#dial(events);
   }
 
@@ -121,15 +121,7 @@ class DistantHost implements Host {
 
   #deliver(envelope: Envelope): void {
     this.#late.delete(envelope);
-    const port = this.#ports.get(envelope.target);
-    if (port) sendOver(port, envelope);
-  }
-
-  /** Takes the port to a node of this machine, in place of the one to its last incarnation. */
-  #link(peer: Address, port: MessagePort): void {
-    this.#ports.get(peer)?.close();
-    this.#ports.set(peer, port);
-    hearFrom(port, (envelope) => this.#send(envelope));
+    this.#ports.send(envelope);
   }
 
   #send(envelope: Envelope): void {
@@ -143,8 +135,7 @@ class DistantHost implements Host {
   /** A vote that has come counts, also when its node has ended since. */
   #exit(reason: string): void {
     for (const kept of this.#late) this.#deliver(kept);
-    for (const port of this.#ports.values()) port.close();
-    this.#ports.clear();
+    this.#ports.close();
     this.#board.exit(reason, new AyesError("unavailable", `${this.#spec.self} is unavailable: ${reason}`));
   }
 }
