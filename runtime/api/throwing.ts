@@ -1,3 +1,5 @@
+/** With `aborts: "throw"`, a transaction that did not commit is an exception. These types describe the calls that change. */
+
 import type { Collection, CollectionId, CollectionQuery } from "./collections.js";
 import type { Result } from "./operations.js";
 import type { ClearOptions, FunctionOptions } from "./transactions.js";

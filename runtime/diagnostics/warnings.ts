@@ -4,7 +4,8 @@ import type { Log, LogEntry } from "../api/log.js";
 import { unicodeEscape } from "../support/text.js";
 import { reportOf } from "../support/thrown-values.js";
 
-export type WarningCode = "AYES_JOB" | "AYES_AFTER_COMMIT" | "AYES_OVERLOOKED" | "AYES_OPTION" | "AYES_LOG";
+export type WarningCode =
+  "AYES_JOB" | "AYES_AFTER_COMMIT" | "AYES_OVERLOOKED" | "AYES_OPTION" | "AYES_LOG" | "AYES_PARTICIPANT";
 
 /** Control characters other than tab and line feed, and the marks that change the direction of text. */
 const TERMINAL_CONTROLS = /(?![\t\n])[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;

@@ -19,7 +19,7 @@ import { endAll, TwoPhaseCommit } from "./two-phase-commit.js";
 import type { WriteKeysIn } from "./voter.js";
 import { VotingBranch } from "./voter.js";
 
-/** Has each statement see what was committed before it: keys are checked under their locks. */
+/** Keys are checked under their locks, so each statement must see everything that was committed before it. */
 const LATEST = "read committed";
 const ISOLATIONS: readonly unknown[] = ["read uncommitted", "read committed", "repeatable read", "serializable"];
 
@@ -38,16 +38,16 @@ export class Branches {
   /** The branches that vote, which are all but that of the deciding database. */
   readonly #voting = new Map<string, AnyBranch<unknown>>();
   readonly #begun = new Map<string, Begun>();
-  /** Stores that have been asked to begin and have not yet. */
+  /** The participants whose `begin` has not returned yet. */
   readonly #beginning = new Set<string>();
   readonly #steps: StoreStep[] = [];
-  /** The store that decides, as far as the function has shown. The next attempt begins with it. */
+  /** The database that will decide, whether or not it has begun. The next attempt starts with the same one. */
   #decider: Member | undefined;
   #deciding: LastResource | undefined;
   /** The scope that a branch has in its name. */
   #scope: string | undefined;
   #failure: Why | undefined;
-  /** The store whose pool the program has closed. */
+  /** The participant whose pool the application has closed. */
   #closedStore: string | undefined;
   /** For each participant that has failed to begin in every attempt so far: when the first of these attempts asked for it. */
   readonly #failingSince: Map<string, number>;
@@ -57,7 +57,7 @@ export class Branches {
   /** `txn` is a new id, `leftMs` tells how long the transaction may still take, and `last` is the attempt before. */
   constructor(coordinator: Coordinator, txn: string, leftMs: () => number, last?: Branches) {
     this.coordinator = coordinator;
-    this.#decider = last ? last.#decider : coordinator.home;
+    this.#decider = last ? last.#decider : coordinator.defaultDecider;
     this.#failingSince = last ? last.#failingSince : new Map();
     this.#leftMs = leftMs;
     this.txn = txn;
@@ -99,7 +99,7 @@ export class Branches {
     return branch && keyBranchOf(branch);
   }
 
-  /** Begins the branch in this store, once, and resolves with its handle. */
+  /** Begins the branch in this participant, once, and resolves with its handle. */
   async join(name: string, { isolation }: JoinOptions = {}): Promise<unknown> {
     this.#requireOpen();
     if (isolation !== undefined && !ISOLATIONS.includes(isolation)) {
@@ -114,7 +114,7 @@ export class Branches {
     return handle;
   }
 
-  /** Why the function may have waited in vain: it holds a connection, and has asked its pool for another one. */
+  /** Explains a timeout of a function that holds a connection while the same pool has none free. */
   get shortage(): Why | undefined {
     const name = [...this.#begun.keys()].find((name) => this.coordinator.isExhausted(name));
     if (name === undefined) return undefined;
@@ -123,8 +123,8 @@ export class Branches {
   }
 
   /**
-   * Explains an error of the function that is due to others, so that it can run again. The store says so whose statement has
-   * failed: others would take it for their own.
+   * Classifies an error of the function, such as a deadlock, so that the function can be retried. If a participant's own statement has
+   * failed with the error, only that participant is asked, because another one could mistake the error for its own.
    */
   explain(error: unknown): Why | undefined {
     const [own] = [...this.#begun].find(([, branch]) => branch.hasFailedWith?.(error)) ?? [];
@@ -205,7 +205,7 @@ export class Branches {
 
   #begin(name: string, isolation: Isolation | undefined): Joined {
     const leftMs = this.#leftMs();
-    // A little less than there is, so that the function still hears why a store does not answer.
+    // The branch times out a little before the function does, so that the error can name the participant.
     const spareMs = Math.min(200, leftMs / 4);
     const deadlineMs = Math.max(1, Math.floor(leftMs - spareMs));
     const options = { deadlineMs, ...(isolation !== undefined && { isolation }) };
@@ -266,7 +266,7 @@ export class Branches {
     }
   }
 
-  /** Whether this store decides. Throws when the transaction has another one that cannot promise. */
+  /** Whether this participant decides. Throws if the transaction has another one that cannot prepare. */
   #decidesHere(member: Member): boolean {
     const decider = this.#decider;
     if (member === decider) return true;
@@ -281,7 +281,7 @@ export class Branches {
     throw new AyesError("conflict", detail);
   }
 
-  /** Names a branch, as late as its store lets it be named. */
+  /** The scope is read as late as possible, because it changes when the function joins a deciding database. */
   #idIn(store: string): BranchId {
     const scope = () => {
       this.#scope = this.coordinator.scopeFor(this.#decider);
@@ -306,7 +306,7 @@ export class Branches {
   }
 }
 
-/** Undoes a branch that began when nobody waited for it any more. */
+/** Rolls back a branch that began after its caller had stopped waiting. */
 function undo(begun: Begun): Promise<void> {
   return begun.end("aborted");
 }

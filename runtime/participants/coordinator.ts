@@ -12,6 +12,7 @@ import type { Log } from "../api/log.js";
 import type { Operation, Result, TransactOptions } from "../api/operations.js";
 import type { Decision, Judge, Stores } from "../api/participants.js";
 import { TIMED_OUT, within } from "../async/deadline.js";
+import { warn } from "../diagnostics/warnings.js";
 import { ageOf, newId, newUnusedId } from "../encoding/ids.js";
 import { describe } from "../support/json-shape.js";
 import { ADAPTERS } from "./built-in-adapters.js";
@@ -19,6 +20,7 @@ import { clusterAt, OLDEST_S } from "./database/decision-rows.js";
 import { named, unavailable, withinText } from "./error-labels.js";
 import { Member } from "./member.js";
 import { Admission } from "./pool-admission.js";
+import { messageOf } from "./postgres/errors.js";
 import { Forgetting } from "./recovery/decision-cleanup.js";
 import { endLost } from "./recovery/lost-decider.js";
 import { StoreLog } from "./recovery/outage-log.js";
@@ -26,25 +28,25 @@ import { Recovery } from "./recovery/recovery.js";
 
 export type CoordinatorOptions = {
   stores: Stores;
-  /** The cluster that decides, unless a store does. Without one, a store decides in each transaction. */
+  /** The id and the decision log of the cluster or of etcd. Without them, a database decides every transaction. */
   scope?: string;
   judge?: Judge;
-  /** Whether the cluster can promise, so that a store may decide in its place. Others take part in rows alone. */
+  /** Whether the cluster can prepare, so that a database can decide in its place. */
   canPrepare?: boolean;
-  /** Whether no other program can have promised anything under this scope. */
+  /** Whether no other process can have prepared a transaction under this scope. */
   isAlone: boolean;
   log: Log | undefined;
   /** Whether nothing is created in a database before the first write, as commands that only read need it. */
   isLazy?: boolean;
   /** The SQL for the other tables that a database will need, for a role that may not create them. */
   migration?: (member: Member) => Promise<string | undefined>;
-  /** Makes ids of transactions, if the judge has its own way. */
+  /** Makes transaction ids, for a decision log that needs its own format. */
   newTxn?: () => string;
-  /** The cluster that is told what stores do, if there is one. */
+  /** The cluster, which receives reports and traces of the participants. */
   audience?: Pick<Decisions, "report" | "tell" | "foresee" | "withdraw" | "promised" | "settle">;
 };
 
-/** How long opening waits for a store that does not answer. */
+/** How long opening waits for a participant that does not respond. */
 const OPEN_WITHIN_MS = 5000;
 const AGAIN_MS = 50;
 
@@ -58,14 +60,14 @@ export class Coordinator {
   readonly admission = new Admission();
   /** The database that holds the keys, which the SQL engine sets once its tables are ready. */
   keyHolder: Member | undefined;
-  /** Transactions under way. */
+  /** The transactions in progress. */
   readonly #live = new Set<string>();
-  /** Commits in a store, with their positions in the cluster, which has to know of them before they are forgotten there. */
+  /** The cluster's position for each commit that a database has decided. The cluster must learn the decision before it is deleted. */
   readonly #shared = new Map<string, string>();
-  /** Whether the cluster wanted to hear of steps when it was last asked. An embedded one is told in any case. */
+  /** Whether the cluster was tracing at the last report. An embedded cluster receives the steps in any case. */
   #traces = false;
   #foresees = true;
-  /** An older cluster has none, and promises nothing. */
+  /** A cluster of an older release reports no claims, and cannot prepare. */
   #hasClaims = false;
   #isClosed = false;
   #home: Member | undefined;
@@ -88,10 +90,10 @@ export class Coordinator {
     });
   }
 
-  /** Checks all stores, and ends what was left behind, as far as stores answer. Rejects when one cannot take part. */
+  /** Checks all participants and runs recovery once, with `alongside` in parallel. Rejects if a participant cannot take part. */
   async open(alongside?: () => Promise<void>): Promise<void> {
     try {
-      // A token that does not allow to coordinate is refused before anything is promised.
+      // The report fails for a token that may not coordinate, before anything is prepared.
       await this.#report([]);
       await Promise.all(this.members.map((member) => this.#examine(member)));
       if (!this.#options.judge) this.#home = await homeAmong(this.members, this.#options.isLazy);
@@ -103,7 +105,7 @@ export class Coordinator {
     this.#recovery.wake();
   }
 
-  /** Forgets what is over and stops looking. Promises that others have to end stay. */
+  /** Deletes the decisions that are no longer needed, and stops recovery. Prepared transactions of other processes stay. */
   async close(): Promise<void> {
     for (const store of await this.#recovery.close()) {
       const says = `${this.labelOf(store)} still has prepared transactions of this cluster, which hold their locks. Ayes resolves them when the cluster is next opened with the same \`stores\``;
@@ -114,23 +116,23 @@ export class Coordinator {
     await this.#closeStores();
   }
 
-  /** Looks at all stores now, and reports what they hold. */
+  /** Runs recovery now, and reports the prepared transactions that remain. */
   look(): Promise<readonly StoreReport[]> {
     return this.#recovery.look();
   }
 
-  /** The same, with what was promised to others. */
+  /** Like `look`, but also reports transactions that were prepared for another decision log. */
   lookForAll(): Promise<readonly StoreReport[]> {
     this.#recovery.lookForAll();
     return this.#recovery.look();
   }
 
-  /** The commits that are kept, by whoever has decided. */
+  /** The commits in all decision logs. */
   decisions(): Promise<Decision[]> {
     return this.#recovery.decisions();
   }
 
-  /** Ends by hand what was promised to another decider. Undefined when nothing was. */
+  /** Forces the outcome of a transaction whose decision log is lost. Resolves with undefined if there is no such transaction. */
   async resolveLost(...order: Parameters<Doubts["resolve"]>): Promise<Doubt | undefined> {
     const { log } = this.#options;
     const resolved = await endLost({ members: this.members, scopes: this.#recovery.scopes, log }, ...order);
@@ -142,7 +144,7 @@ export class Coordinator {
    * The database that decides unless the function joins another one that cannot prepare. It is the one with the keys, unless that
    * one can prepare and another one was configured to decide. With a cluster there is none.
    */
-  get home(): Member | undefined {
+  get defaultDecider(): Member | undefined {
     const withKeys = this.keyHolder;
     return withKeys && (withKeys.decides || this.#home?.participant) ? withKeys : this.#home;
   }
@@ -152,31 +154,31 @@ export class Coordinator {
     return this.members.some(({ decider, decides }) => decider !== undefined && decides !== false);
   }
 
-  /** Whether the cluster can promise to a store that decides. */
+  /** Whether the cluster can prepare a transaction that a database decides. */
   get canPrepare(): boolean {
     return this.#hasClaims && (this.#options.canPrepare ?? false);
   }
 
-  /** By which stores name their promises: the cluster's, if that can promise as well, else that of the store which decides. */
+  /** The scope in the names of prepared branches: the cluster's if the cluster can prepare, and otherwise the deciding database's. */
   scopeFor(decider: Member | undefined): string {
     const { scope = "" } = this.#options;
     return this.canPrepare ? scope : (decider?.scope ?? scope);
   }
 
-  /** Notes that the cluster takes part in a commit that a store keeps. Returns its name there. */
+  /** Notes that the cluster has prepared a transaction that a database decides. Returns the cluster's name in that decision. */
   share(txn: string, position: string): string {
     this.#shared.set(txn, position);
     return clusterAt(position);
   }
 
-  /** Who keeps a commit for these stores. */
+  /** The decision logs that hold a commit with these prepared participants. */
   judgesOf(promised: readonly string[], decider: Member | undefined): readonly Judge[] {
     const { judge } = this.#options;
     const isKept = promised.length > 0 && (this.canPrepare || !decider);
     return [decider?.decider, isKept ? judge : undefined].filter((one) => one !== undefined);
   }
 
-  /** A store that has said whether it decides. */
+  /** The participant, if it has already reported whether it can prepare. */
   known(name: string): Member | undefined {
     const member = this.#members.get(name);
     return member?.decides === undefined ? undefined : member;
@@ -199,13 +201,13 @@ export class Coordinator {
     return member;
   }
 
-  /** Tells the cluster what stores did in a transaction, if it traces any. */
+  /** Sends the participants' steps to the cluster, if the cluster is tracing. */
   tell(txn: string, steps: readonly StoreStep[]): void {
     const { audience, isAlone } = this.#options;
     if (steps.length > 0 && (isAlone || this.#traces)) void audience?.tell(txn, steps).catch(() => undefined);
   }
 
-  /** Has the replicas of the cluster vote while stores promise. An older cluster does not know how. */
+  /** Has the replicas vote while the participants prepare. A cluster of an older release refuses that. */
   foresee(operations: readonly Operation[], options: TransactOptions): void {
     if (!this.#foresees) return;
     this.#options.audience?.foresee(operations, options).catch((error: unknown) => {
@@ -217,20 +219,26 @@ export class Coordinator {
     void this.#options.audience?.withdraw(txn).catch(() => undefined);
   }
 
-  /** The position of a transaction that a store decides, if the replicas have promised it. */
+  /** Resolves with the position at which the replicas have prepared a transaction, or with undefined if they never will. */
   async promised(txn: string): Promise<string | undefined> {
     return this.#options.audience?.promised?.(txn).catch(() => undefined);
   }
 
-  /** Tells the replicas how a store has decided. What they do not hear they ask for. */
+  /** Sends the deciding database's outcome to the replicas. If it is lost, they ask for it. */
   settle(txn: string, ending: Outcome): void {
     const told = this.#options.audience?.settle?.(txn, ending, this.#shared.get(txn));
     told?.then(() => this.#shared.delete(txn)).catch(() => undefined);
   }
 
   explain(name: string, error: unknown): Why | undefined {
-    const why = this.#members.get(name)?.store.explain?.(error);
-    return why && { ...why, ...ofStore(this.labelOf(name), why) };
+    try {
+      const why = this.#members.get(name)?.store.explain?.(error);
+      return why && { ...why, ...ofStore(this.labelOf(name), why) };
+    } catch (defect) {
+      // The commit must go on to end its branches, so the error counts as unexplained.
+      warn("AYES_PARTICIPANT", `explain() of ${this.labelOf(name)} threw: ${messageOf(defect)}`);
+      return undefined;
+    }
   }
 
   /** Logs the failure of a background task. `error` is undefined after a success. */
@@ -238,27 +246,27 @@ export class Coordinator {
     if (!this.#isClosed) this.#log.noteTask(name, task, error);
   }
 
-  /** Whether somebody waits for a connection to this store, while none is free. */
+  /** Whether a request is waiting for a connection because this participant's pool has none free. */
   isExhausted(name: string): boolean {
     return this.#members.get(name)?.store.isExhausted?.() ?? false;
   }
 
-  /** A new id for an attempt of a function. */
+  /** A new id for an attempt of a transaction function. */
   newTxn(): string {
     const { newTxn, isAlone, audience } = this.#options;
     return (newTxn ?? (isAlone && audience ? newUnusedId : newId))();
   }
 
-  /** To be called before the first branch of a transaction begins. */
+  /** Must be called before the first branch of a transaction begins. */
   begun(txn: string): void {
     this.#live.add(txn);
   }
 
-  /** To be called when a transaction is over here. What is `unknown` is left to recovery. `judges` keep its commit. */
+  /** Must be called when a transaction has ended in this process. An `unknown` one is left to recovery. `judges` hold its decision. */
   ended(txn: string, outcome: Outcome | "unknown", judges: readonly Judge[] = []): void {
     this.admission.leave(txn);
     if (outcome === "unknown") this.#recovery.noteLeft();
-    // A look that began earlier may have found its promises.
+    // A recovery scan that began earlier may have seen its prepared branches.
     this.#recovery.whenIdle(() => {
       this.#live.delete(txn);
       if (outcome === "unknown") this.#recovery.wake();
@@ -267,7 +275,7 @@ export class Coordinator {
     else this.#shared.delete(txn);
   }
 
-  /** Takes commits to forget along with the next decision of the cluster. Give them back if that does not commit. */
+  /** Takes decisions to delete along with the cluster's next commit. `giveBack` returns them if that commit fails. */
   takeOver(): string[] {
     const { judge } = this.#options;
     return judge ? this.#forgetting.take(judge) : [];
@@ -278,7 +286,7 @@ export class Coordinator {
     for (const txn of txns) if (judge) this.#forgetting.add(judge, txn);
   }
 
-  /** Asks how a transaction ended whose answer was lost. `unknown` only if nobody can say in time, or any more. */
+  /** Asks the decision log for the outcome after a lost response. It stays `unknown` if the log cannot tell in time. */
   async judged(
     result: Result & { outcome: "unknown" },
     withinMs: number,
@@ -289,7 +297,7 @@ export class Coordinator {
     for (; performance.now() < until; await sleep(AGAIN_MS)) {
       const verdict = await judge?.verdict(txn).catch(() => undefined);
       if (verdict === "committed") return { outcome: verdict, txn };
-      // This program has slept, and others may have forgotten a commit.
+      // This process was paused for so long that another one may have deleted the decision.
       if (ageOf(txn) > OLDEST_S * 1000) return result;
       if (verdict === "aborted") return { outcome: verdict, txn, why: { code: "abandoned", detail: causeOf(why) } };
     }
@@ -333,9 +341,9 @@ export class Coordinator {
   }
 }
 
-/** Picks the store that decides when no other one has to. */
+/** Picks the database that decides when no other one has to. */
 async function homeAmong(members: readonly Member[], isLazy = false): Promise<Member> {
-  // One that was made to decide does so when it is away, too: then nothing opens.
+  // A database that was configured to decide is chosen even if it is unavailable. Opening then fails.
   const home =
     members.find(({ decides, participant }) => decides ?? !participant) ?? members.find(({ decider }) => decider);
   if (!home) {
@@ -349,7 +357,7 @@ async function homeAmong(members: readonly Member[], isLazy = false): Promise<Me
   return home;
 }
 
-/** Names the store, where no node is meant. */
+/** Names the participant. `unavailable` becomes `store-away`, because the former code refers to a node. */
 function ofStore(label: string, { code, detail }: Why): Pick<Why, "code" | "detail"> {
   if (code !== "unavailable") return { code, detail: detail === undefined ? label : named(label, detail) };
   return { code: "store-away", detail: detail === undefined ? `${label} is unavailable` : unavailable(label, detail) };

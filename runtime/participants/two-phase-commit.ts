@@ -1,6 +1,8 @@
 /**
  * The two phases of a commit over participants. The caller writes the decision between them (`engines/commit/`). A crash at any
  * moment leaves only prepared transactions whose outcome the decision log knows.
+ *
+ * Exactly one of `finish`, `abort` and `fail` must follow `prepare`, because nothing else releases the branches.
  */
 
 import type { Why } from "../api/errors.js";
@@ -46,7 +48,7 @@ export class TwoPhaseCommit {
     return this.#prepared.flatMap(({ name }) => name ?? []);
   }
 
-  /** Phase one. Resolves with the reason of the first no vote. A participant that votes no has rolled itself back. */
+  /** Phase one. Resolves with the reason of the first no vote. If it rejects, it has already called `fail`. */
   async prepare(): Promise<Why | undefined> {
     // Most transactions use only the deciding database, so nobody votes.
     const votes = this.#voters.length > 0 ? await Promise.all(this.#voters.map(voteOf)) : [];

@@ -138,7 +138,7 @@ export class Attempt implements Transaction {
 
   collection<T, Input = T>(about: CollectionName | AnyCollection<T, Input>, schema?: Schema<Input, T>) {
     this.#requireOpen();
-    return facadeOf(DraftCollection.of(this, this.#during, about, schema), {}, handled);
+    return DraftCollection.of(this, this.#during, about, schema);
   }
 
   folder(name: string): TransactionFolder {

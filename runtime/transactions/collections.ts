@@ -23,6 +23,7 @@ import type { DelOptions, Key, PutOptions, Value } from "../api/operations.js";
 import type { ReadOptions, ReadResult, ScanPage, ScanQuery } from "../api/reads.js";
 import type { ClearOptions, FunctionOptions, Transaction } from "../api/transactions.js";
 import type { WatchEvent, WatchOptions } from "../api/watches.js";
+import { facadeOf, handled } from "../async/handled-promises.js";
 import { describe } from "../support/json-shape.js";
 import { checkKey } from "../validation/keys.js";
 import { warnOfOptions } from "../validation/options.js";
@@ -266,7 +267,11 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
     return this.#layout.key(id);
   }
 
-  async get(id: CollectionId): Promise<ReadResult<T>> {
+  get(id: CollectionId): Promise<ReadResult<T>> {
+    return handled(this.#get(id));
+  }
+
+  async #get(id: CollectionId): Promise<ReadResult<T>> {
     return this.#layout.read(await this.#t.get(this.key(id)));
   }
 
@@ -276,7 +281,7 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
   }
 
   update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>): Promise<T> {
-    return this.#during("update", this.#update(id, change));
+    return handled(this.#during("update", this.#update(id, change)));
   }
 
   async #update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>): Promise<T> {
@@ -292,14 +297,14 @@ export class DraftCollection<T, Input = T> implements TransactionCollection<T, I
   }
 
   clear(query: CollectionQuery = {}): Promise<number> {
-    return this.#during("clear", clearIn(this.#t, this.#layout.range(query), this.#layout.has));
+    return handled(this.#during("clear", clearIn(this.#t, this.#layout.range(query), this.#layout.has)));
   }
 
-  async scan(query: CollectionQuery = {}): Promise<CollectionPage<T>> {
-    return this.#layout.page(query, (range) => this.#t.scan(range));
+  scan(query: CollectionQuery = {}): Promise<CollectionPage<T>> {
+    return handled(this.#layout.page(query, (range) => this.#t.scan(range)));
   }
 
   scanAll(query?: CollectionQuery): AsyncIterable<CollectionEntry<T>> {
-    return entriesOf(query, (rest) => this.scan(rest));
+    return facadeOf(entriesOf(query, (rest) => this.scan(rest)));
   }
 }

@@ -3,7 +3,7 @@
 import type { Operation, Result } from "../api/operations.js";
 import { commitDecidedForCluster } from "../engines/commit/database-decides-for-cluster.js";
 import { commitDecidedByEngine } from "../engines/commit/engine-decides.js";
-import type { Keys } from "../engines/commit/engine-part.js";
+import type { AttemptKeys } from "../engines/commit/engine-part.js";
 import { commitWithFolders } from "../engines/commit/folders-only.js";
 import type { Engine, FolderPart } from "../engines/engine.js";
 import { persist } from "../engines/retries.js";
@@ -17,7 +17,7 @@ export class AttemptCommit {
   readonly #attempt: Attempt;
   readonly #shared: Shared;
   readonly operations: readonly Operation[];
-  readonly options: Keys["options"];
+  readonly options: AttemptKeys["options"];
 
   /** The function must have returned. */
   constructor(attempt: Attempt, shared: Shared) {
@@ -40,7 +40,7 @@ export class AttemptCommit {
     const { commitInBranch } = engine.capabilities;
     if (commitInBranch) return await commitInBranch(branches, operations, options.checks);
 
-    const keys: Keys = {
+    const keys: AttemptKeys = {
       operations,
       options,
       folders: folders?.voters ?? [],

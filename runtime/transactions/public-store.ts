@@ -113,7 +113,7 @@ class Commits {
     this.#aborts = aborts;
   }
 
-  /** Wraps these methods of a part, so that they report failed commits as the program wants it. */
+  /** Wraps these methods of a part, so that they report failed commits as the option `aborts` says. */
   of<Part, Name extends keyof Part & string>(part: Part, names: Record<Name, true>, prefix = ""): Methods {
     const methods = Object.keys(names).map((name): [string, Method] => {
       const method = part[name as Name] as Method;

@@ -6,10 +6,14 @@
 import type { Result } from "../../api/operations.js";
 import type { Branches } from "../../participants/branches.js";
 import type { LastResource } from "../../participants/last-resource.js";
-import { EnginePart, type Keys } from "./engine-part.js";
+import { type AttemptKeys, EnginePart } from "./engine-part.js";
 
 /** If it fails before the first vote, the caller's `branches.end()` rolls everything back. */
-export async function commitDecidedForCluster(branches: Branches, database: LastResource, keys: Keys): Promise<Result> {
+export async function commitDecidedForCluster(
+  branches: Branches,
+  database: LastResource,
+  keys: AttemptKeys,
+): Promise<Result> {
   const { txn, coordinator, voters } = branches;
   await branches.seal();
   const notStarted = await database.start();

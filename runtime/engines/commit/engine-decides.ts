@@ -2,16 +2,16 @@
 
 import type { Branches } from "../../participants/branches.js";
 import type { Ended } from "../../participants/two-phase-commit.js";
-import { EnginePart, type Keys } from "./engine-part.js";
+import { type AttemptKeys, EnginePart } from "./engine-part.js";
 
-export async function commitDecidedByEngine(branches: Branches, keys: Keys): Promise<Ended> {
+export async function commitDecidedByEngine(branches: Branches, keys: AttemptKeys): Promise<Ended> {
   await branches.seal();
   const part = new EnginePart(branches, keys);
-  const commit = branches.beginCommit({ folders: keys.folders });
   // The replicas vote while the participants prepare, which saves a flush. Folders add operations only after their vote.
   if (branches.hasWritten && keys.folders.length === 0) part.prepareEarly(branches.voters);
   try {
     // 1. Prepare the participants.
+    const commit = branches.beginCommit({ folders: keys.folders });
     const refusal = await commit.prepare();
     if (refusal) return await commit.abort(refusal);
 

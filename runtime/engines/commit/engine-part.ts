@@ -13,7 +13,7 @@ import { compact } from "../../support/defined-properties.js";
 import type { Engine } from "../engine.js";
 
 /** The keys and folders of a transaction function that has returned. */
-export type Keys = {
+export type AttemptKeys = {
   operations: readonly Operation[];
   options: { checks: readonly Check[] } & Pick<TransactOptions, "protocol">;
   /** The attached folders. They vote with the participants. */
@@ -40,11 +40,11 @@ const NOT_PREPARED: Why = {
 export class EnginePart {
   readonly #coordinator: Coordinator;
   readonly #txn: string;
-  readonly #keys: Keys;
+  readonly #keys: AttemptKeys;
   /** The request that the replicas vote on early. The commit must repeat it exactly. */
   #early: Request | undefined;
 
-  constructor({ coordinator, txn }: Branches, keys: Keys) {
+  constructor({ coordinator, txn }: Branches, keys: AttemptKeys) {
     this.#coordinator = coordinator;
     this.#txn = txn;
     this.#keys = keys;

@@ -1,4 +1,4 @@
-/** Keys and transactions in etcd, for any number of programs: with stores, each program finishes what a dead one has promised. */
+/** The etcd engine. Any number of processes share it, and each resolves the transactions that a dead one has prepared. */
 
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { AyesError } from "../../api/errors.js";

@@ -1,4 +1,4 @@
-/** A cluster behind a connection. Ids of transactions are chosen here, so that even a lost answer can be asked for. */
+/** The engine of a cluster behind a connection. It chooses transaction ids itself, so that it can ask for the outcome after a lost response. */
 
 import type { Cluster } from "../../api/cluster/cluster.js";
 import type { ConnectOptions } from "../../api/connect-options.js";

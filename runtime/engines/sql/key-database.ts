@@ -1,4 +1,4 @@
-/** Finds the database that keeps the keys of a group. */
+/** Finds the database that holds the keys, among those that were passed to `join()`. */
 
 import { AyesError } from "../../api/errors.js";
 import { within } from "../../async/deadline.js";
@@ -30,13 +30,13 @@ export class KeyHomes {
     this.#isLazy = isLazy;
   }
 
-  /** The store that keeps the keys, once they are ready. */
+  /** The database that holds the keys, once its tables are ready. */
   get found(): KeyHome | undefined {
     return this.#found;
   }
 
-  /** The same for a function that has connections already, which the search may need: it has to run again. */
-  get ready(): KeyHome {
+  /** The same for a function that holds connections, which the search may need. It throws instead of waiting, and the function is retried. */
+  requireReady(): KeyHome {
     if (this.#found) return this.#found;
     const failure = this.#failure;
     this.#failure = undefined;
@@ -47,7 +47,7 @@ export class KeyHomes {
     throw new AyesError("conflict", "the tables for keys and jobs were not ready yet");
   }
 
-  /** Gets the keys ready if there are any. A group that uses none needs no tables. */
+  /** Prepares the tables if they exist. An application that uses no keys needs none. */
   async look(): Promise<void> {
     // The first use of a key reports a failure.
     await this.findExisting().catch(() => undefined);
@@ -58,13 +58,13 @@ export class KeyHomes {
     return (await this.#having()) && this.find();
   }
 
-  /** Finds the store that has the tables, or makes them in the one that decides. */
+  /** Finds the database that has the tables, or creates them in the one that decides. */
   find(): Promise<KeyHome> {
     return this.#finding.get();
   }
 
   async #find(): Promise<KeyHome> {
-    const decider = this.#coordinator.home;
+    const decider = this.#coordinator.defaultDecider;
     const able = this.#able;
     const keeping = (await this.#having()) ?? able.find(({ member }) => member === decider) ?? able[0];
     if (!keeping) {
@@ -85,7 +85,7 @@ export class KeyHomes {
     return this.#found;
   }
 
-  /** The SQL for the key tables in this database, unless some database of the group has them. */
+  /** The SQL for the key tables in this database, unless some database already has them. */
   async migrationFor(member: Member): Promise<string | undefined> {
     return (await this.#having()) ? undefined : tablesOf(member.decider)?.migration?.();
   }
@@ -97,7 +97,7 @@ export class KeyHomes {
     });
   }
 
-  /** The store that has the tables. All are asked: the order of names must not hide any key. */
+  /** The database that has the tables. All are asked, so that the order of their names cannot hide any key. */
   async #having(): Promise<Able | undefined> {
     const able = this.#able;
     const are = await Promise.all(able.map((one) => isThere(one, able.length > 1)));

@@ -44,25 +44,25 @@ type KeyCommit = KeysInBranch & { committed(): string | undefined };
 type Seen = Found & { moment: Moment; scope: string; store: string };
 
 export class SqlKeys {
-  readonly #service: Coordinator;
+  readonly #coordinator: Coordinator;
   readonly #homes: KeyHomes;
-  /** Found when keys are first used: a group of databases alone needs no tables for them. */
+  /** Set up on the first use of a key, so that an application without keys needs no tables for them. */
   readonly #home = new Lazy(() => this.#find());
-  /** The same once it is there: most commits need not wait for anything then. */
+  /** The same once it is ready, so that most commits need not await it. */
   #found: Home | undefined;
-  /** Transactions under way, by the ids that programs know. */
+  /** The transactions in progress, by the ids that their callers know. */
   readonly #running = new Set<string>();
-  /** Attempts of this program whose end nobody could tell yet, by the same ids. */
+  /** The attempts whose outcome is unknown, by the same ids. */
   readonly #unknown = new Map<string, string[]>();
 
-  constructor(service: Coordinator, homes: KeyHomes) {
-    this.#service = service;
+  constructor(coordinator: Coordinator, homes: KeyHomes) {
+    this.#coordinator = coordinator;
     this.#homes = homes;
   }
 
   /** Outside of a transaction, a read is retried while the database is unavailable. */
   async read(question: Question, withinMs: number, branches?: Branches): Promise<Seen> {
-    const branch = branches?.isOpen ? branches.keyBranchIn(this.#homes.ready.member.name) : undefined;
+    const branch = branches?.isOpen ? branches.keyBranchIn(this.#homes.requireReady().member.name) : undefined;
     const read = async ({ reader, member }: Home) => {
       const ask = branch && ((texts: readonly string[]) => branch.ask(texts));
       return { ...(await reader.read(question, ask)), scope: member.scope ?? "", store: member.name };
@@ -97,14 +97,14 @@ export class SqlKeys {
   #timedOut(withinMs: number): AyesError {
     const name = this.#found?.member.name;
     const database = name === undefined ? "the database that holds the keys" : `database ${JSON.stringify(name)}`;
-    const isBusy = name !== undefined && this.#service.isExhausted(name);
+    const isBusy = name !== undefined && this.#coordinator.isExhausted(name);
     const reason = isBusy ? "had no free connection in its pool" : "did not respond";
     return new AyesError("store-away", `${database} ${reason} within ${Math.round(withinMs)} ms`);
   }
 
-  /** Commits keys alone. What others have kept from committing is tried again. */
+  /** Commits keys without rows of the application. It retries after a conflict. */
   async transact(checked: CheckedTransaction): Promise<Result> {
-    const named = { txn: checked.id ?? this.#service.newTxn() };
+    const named = { txn: checked.id ?? this.#coordinator.newTxn() };
     return commitUnlessAborted(
       checked,
       () => named.txn,
@@ -117,7 +117,7 @@ export class SqlKeys {
     if (id !== undefined && (await this.#hasCommittedUnnamed(id))) return { outcome: "committed", txn: id };
     const once = id === undefined ? undefined : onceOf(id, checked);
     for (;;) {
-      const own = this.#service.newTxn();
+      const own = this.#coordinator.newTxn();
       const txn = id ?? own;
       named.txn = txn;
       const keys = await this.#keysOf({ txn, ...checked, ...once });
@@ -142,7 +142,7 @@ export class SqlKeys {
     if (operations.length + checks.length === 0) return await commitDecidedByDatabase(branches);
     try {
       // The branches hold connections that a search for the tables may need, so the function is retried instead of waiting here.
-      void this.#homes.ready;
+      this.#homes.requireReady();
     } catch (error) {
       const { kind, why } = asAyesError(error);
       if (kind === "request") throw error;
@@ -162,7 +162,7 @@ export class SqlKeys {
     return this.#during((home) => home.changes.next(query));
   }
 
-  /** How a transaction has ended, as long as its change is kept. One whose answer was lost is ruled out, unless it has committed. */
+  /** The outcome is known as long as the change is kept. Asking for an attempt with an unknown outcome aborts it, unless it has committed. */
   outcome(txn: string): Promise<OutcomeAnswer> {
     if (this.#running.has(txn)) return Promise.resolve({ outcome: "undecided", txn });
     return this.#during((home) => this.#outcome(txn, home));
@@ -177,8 +177,8 @@ export class SqlKeys {
     if (isThere) return { outcome: "committed", txn };
     const attempts = this.#unknown.get(txn);
     if (!attempts) return { outcome: "expired", txn };
-    // Another store than that of the keys may have decided.
-    const { asDecider } = this.#service.home ?? member;
+    // The deciding database may differ from the one that holds the keys.
+    const { asDecider } = this.#coordinator.defaultDecider ?? member;
     const endings = await Promise.all(attempts.map((attempt) => asDecider.verdict(attempt)));
     if (endings.includes("committed")) return { outcome: "committed", txn };
     return { outcome: "aborted", txn, why: { code: "abandoned" } };
@@ -193,7 +193,7 @@ export class SqlKeys {
   async *entries(): AsyncGenerator<CopiedEntry> {
     const { tables, member } = await this.#home.get();
     const options = { deadlineMs: COPY_MS, isolation: "repeatable read" } as const;
-    const branch = await member.asDecider.begin(this.#service.newTxn(), options);
+    const branch = await member.asDecider.begin(this.#coordinator.newTxn(), options);
     try {
       yield* entriesIn(tables, keyBranchOf(branch));
     } finally {
@@ -207,9 +207,9 @@ export class SqlKeys {
     await home?.maintenance.close();
   }
 
-  /** `id`: by which the program knows it. */
+  /** `id` is the id that the caller knows, which can be an idempotency key. */
   async #commit(txn: string, keys: KeyCommit, leftMs: () => number, id = txn): Promise<Result> {
-    const branches = new Branches(this.#service, txn, leftMs);
+    const branches = new Branches(this.#coordinator, txn, leftMs);
     this.#running.add(id);
     try {
       const result = withPosition(await commitDecidedByDatabase(branches, keys), keys);
@@ -222,7 +222,7 @@ export class SqlKeys {
   }
 
   async #expire(home: Omit<Home, "maintenance">, keys: readonly Key[]): Promise<void> {
-    const txn = this.#service.newTxn();
+    const txn = this.#coordinator.newTxn();
     const until = performance.now() + EXPIRE_MS;
     const write: WriteKeysIn = (branch) => home.writer.expire(branch, txn, keys);
     const committed = () => void home.changes.news.note();
@@ -236,10 +236,10 @@ export class SqlKeys {
     const found = await this.#homes.find();
     const { tables, member, order } = found;
     const { name } = member;
-    const reportOf = (task: string) => (error: unknown) => this.#service.noteTask(name, task, error);
+    const reportOf = (task: string) => (error: unknown) => this.#coordinator.noteTask(name, task, error);
     const place = await tables.make();
     const reader = new KeyReader(tables, order, (statements) =>
-      this.#service.admission.second(name, tables.ask(statements), () => this.#service.isExhausted(name)),
+      this.#coordinator.admission.second(name, tables.ask(statements), () => this.#coordinator.isExhausted(name)),
     );
     const scope = () => member.scope ?? "";
     const changes = new KeyChanges({ tables, reader, order, scope, report: reportOf("notifying watches") });
@@ -256,13 +256,13 @@ export class SqlKeys {
     return this.#found;
   }
 
-  /** Runs work of our own in the database. Rejects with what is due to others as an error of ours. */
+  /** Runs work in the database that holds the keys, and turns the driver's errors into those of Ayes. */
   async #during<Answer>(work: (home: Home) => Promise<Answer>): Promise<Answer> {
     const { member } = await this.#homes.find();
     try {
       return await work(await this.#home.get());
     } catch (error) {
-      const why = error instanceof AyesError ? undefined : this.#service.explain(member.name, error);
+      const why = error instanceof AyesError ? undefined : this.#coordinator.explain(member.name, error);
       if (!why) throw namedError(member.label, error);
       const { code, detail, ...about } = why;
       throw new AyesError(code, detail, about);

@@ -1,6 +1,6 @@
 /**
- * Plain writes of a program: all without checks. Those of one key go one after the other, in the order of their calls, so the last
- * one wins; only additions go together. A key that others hold is waited for in line, as transaction functions do.
+ * Orders the writes of one process that have no checks. Writes to one key commit in the order of their calls, so the last one wins.
+ * Only additions run concurrently. A write whose key another client has locked waits in that key's queue.
  */
 
 import { DEFAULT_DEADLINE_MS } from "../../api/limits.js";

@@ -1,5 +1,6 @@
 /** Databases that commit together without a cluster. */
 
+import { once } from "node:events";
 import t, { type Test } from "tap";
 import { until } from "../../../../cli/prove/torture/polling.js";
 import { AyesError, type BranchId, join, open } from "../../../../runtime/client.js";
@@ -48,6 +49,23 @@ t.test("an answer that is lost is asked for", async (t) => {
   await sell("2");
   t.same([orders.committed.get("2"), stock.committed.get("2")], ["tea", -1]);
   t.same([...runs.values()], [1, 2], "one had committed, the other one was ruled out and run again");
+});
+
+t.test("an explain() that throws leaves no branch open", async (t) => {
+  process.removeAllListeners("warning");
+  const warned = once(process, "warning");
+  const stores = { orders: new DecidingStore(), stock: new PlainStore(), cart: new PlainStore() };
+  stores.stock.explain = () => {
+    throw new TypeError("a defect");
+  };
+  stores.stock.trouble.set("promise", () => Promise.reject(new Error("no room")));
+  await using all = await join(stores);
+  const result = await all.transaction(async (t) => {
+    for (const name of ["orders", "stock", "cart"] as const) (await t.join(name)).set("1", 1);
+  });
+  t.match(result, { outcome: "aborted", why: { code: "store-refused", detail: /no room/ } });
+  t.same([stores.cart.ends, stores.cart.promises.size, stores.orders.committed.size], [["aborted"], 0, 0]);
+  t.match(await warned, [{ code: "AYES_PARTICIPANT", message: /"stock" threw: a defect/ }]);
 });
 
 t.test("without one that can decide there is no group", async (t) => {
