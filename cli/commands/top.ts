@@ -10,6 +10,7 @@ import { bytesText } from "../terminal/amounts.js";
 import type { Command } from "../terminal/command.js";
 import { connect } from "../terminal/engine.js";
 import { EXIT } from "../terminal/exit.js";
+import { total } from "../terminal/measurements.js";
 import { count, positive, type RemoteFlags, remote } from "../terminal/options.js";
 import { placeOf } from "../terminal/place.js";
 import { Stopper } from "../terminal/signals.js";
@@ -156,7 +157,7 @@ export function topLine(status: Status, second: Second): string {
   const oldest = Math.max(0, ...status.inDoubt.map(({ ageMs }) => ageMs));
   return [
     new Date(second.at).toISOString(),
-    ...[committed, abortedIn(second), unknown].map((rate) => rate.toFixed(1)),
+    ...[committed, total(second.aborted), unknown].map((rate) => rate.toFixed(1)),
     ...[p50, p95, p99, flushesEach, messagesEach].map((amount) => amountText(amount)),
     `${up}/${status.nodes.length}`,
     String(inDoubt),
@@ -167,7 +168,7 @@ export function topLine(status: Status, second: Second): string {
 
 function loadLines(view: View, second: Second): string[] {
   const { committed, unknown, p50, p95, p99, flushesEach, messagesEach } = second;
-  const aborted = abortedIn(second);
+  const aborted = total(second.aborted);
   const rates = [
     `${paint(view, "green", committed.toFixed(0))} committed/s`,
     `${paint(view, aborted > 0 ? "red" : "dim", aborted.toFixed(0))} aborted/s`,
@@ -188,10 +189,6 @@ function nodeRow(view: View, { id, role, state, epoch, restarts, details }: Node
   const counts = [mailbox, locks, readers, keys, logRecords].map(shown);
   const size = bytes === undefined ? "-" : bytesText(bytes);
   return [id, role, stateText(view, state), shown(epoch), String(restarts), ...counts, size, shown(details?.flushMs)];
-}
-
-function abortedIn({ aborted }: Second): number {
-  return Object.values(aborted).reduce((sum, rate) => sum + rate, 0);
 }
 
 /** Names the reasons of aborts, the most frequent first. */

@@ -4,6 +4,7 @@ import { explain } from "../../runtime/api/errors.js";
 import type { Key, Value } from "../../runtime/api/operations.js";
 import { plural } from "../../runtime/support/text.js";
 import type { Failure } from "../terminal/exit.js";
+import { countsText, total } from "../terminal/measurements.js";
 import { harmless, paint, type View } from "../terminal/view.js";
 import type { Answer } from "./client.js";
 import { failureFacts } from "./failure.js";
@@ -124,8 +125,5 @@ export function summaryText(view: View, summary: Summary): string {
 }
 
 function byCode(counts: Record<string, number>): string {
-  const parts = Object.entries(counts).map(([code, times]) => `${times} ${code}`);
-  if (parts.length === 0) return "0";
-  const total = Object.values(counts).reduce((sum, times) => sum + times, 0);
-  return `${total} (${parts.join(", ")})`;
+  return total(counts) === 0 ? "0" : `${total(counts)} (${countsText(counts)})`;
 }

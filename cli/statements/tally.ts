@@ -1,6 +1,7 @@
 /** Counts the answers to several clients, and measures how long commits took. */
 
 import { createHistogram } from "node:perf_hooks";
+import { count, percentileMs, recordMs, round } from "../terminal/measurements.js";
 import type { Answer } from "./client.js";
 import type { Ending } from "./families/transaction.js";
 import { exitCode, type Reply } from "./reply.js";
@@ -37,30 +38,29 @@ export class Tally {
   count({ reply, tookMs, text }: Answer): void {
     if (text !== undefined) this.statements += 1;
     this.worst = Math.max(this.worst, exitCode(reply));
-    if (reply.kind === "failed") add(this.#counts.errors, "code" in reply.error ? reply.error.code : "invalid");
+    if (reply.kind === "failed") count(this.#counts.errors, "code" in reply.error ? reply.error.code : "invalid");
     if (reply.kind === "result") this.#countResult(reply.result, tookMs);
     for (const isFound of readIn(reply)) this.#counts[isFound ? "reads" : "notFound"] += 1;
   }
 
   #countResult(result: Ending, tookMs: number): void {
-    if (result.outcome !== "committed") return add(this.#counts[result.outcome], result.why.code);
+    if (result.outcome !== "committed") return count(this.#counts[result.outcome], result.why.code);
     // A transaction that only read had nothing to commit: it would flatter the latency.
     if (result.txn === undefined) return;
     this.#counts.committed += 1;
-    this.#latency.record(Math.max(1, Math.round(tookMs * 1000)));
+    recordMs(this.#latency, tookMs);
   }
 
   summary(clients: number, files: number, of: number, tookMs: number): Summary {
     const { committed } = this.#counts;
     const seconds = Math.max(tookMs / 1000, 0.001);
-    const latency = (percent: number) => (committed === 0 ? 0 : round(this.#latency.percentile(percent) / 1000, 2));
     return {
       ...{ clients, files, statements: this.statements, of },
       ...this.#counts,
       seconds: round(seconds, 2),
       committedPerSecond: round(committed / seconds, 1),
-      p50Ms: latency(50),
-      p99Ms: latency(99),
+      p50Ms: percentileMs(this.#latency, 50, 2),
+      p99Ms: percentileMs(this.#latency, 99, 2),
     };
   }
 }
@@ -70,12 +70,4 @@ function readIn(reply: Reply): boolean[] {
   if (reply.kind === "scan" || reply.kind === "file") return [true];
   const reads = reply.kind === "read" ? [reply.read] : reply.kind === "reads" ? reply.reads : [];
   return reads.map(({ value }) => value !== undefined);
-}
-
-function add(counts: Record<string, number>, code: string): void {
-  counts[code] = (counts[code] ?? 0) + 1;
-}
-
-export function round(value: number, digits: number): number {
-  return Number(value.toFixed(digits));
 }

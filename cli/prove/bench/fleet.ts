@@ -5,7 +5,8 @@ import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { programOf } from "../../../runtime/support/entry-files.js";
-import { type Board, count, drive, type Load, newTally, type Tally } from "./load.js";
+import { count } from "../../terminal/measurements.js";
+import { type Board, drive, type Load, newTally, type Tally } from "./load.js";
 import { mergeHistories, type TapeFile, Tapes } from "./tape.js";
 import type { WorkerTask } from "./worker.js";
 

@@ -6,6 +6,7 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
 import type { Operation, Result, TransactOptions, Value } from "../../../runtime/api/operations.js";
 import type { FunctionEnd } from "../../../runtime/api/transactions.js";
+import { count, recordMs } from "../../terminal/measurements.js";
 import type { Micro, Request } from "../history/history.js";
 import { BLANK, type Tape } from "./tape.js";
 
@@ -126,7 +127,7 @@ class Client {
       const { value } = await this.#cluster.get(key);
       tape.ok(value);
       this.#tally.reads += 1;
-      this.#tally.readLatency.record(sinceMicros(start));
+      recordMs(this.#tally.readLatency, performance.now() - start);
       Atomics.add(this.#board, READS, 1);
     } catch (error) {
       tape.fail();
@@ -179,7 +180,7 @@ class Client {
   #note(result: End, start: number): void {
     if (result.outcome === "committed") {
       this.#tally.committed += 1;
-      this.#tally.transactionLatency.record(sinceMicros(start));
+      recordMs(this.#tally.transactionLatency, performance.now() - start);
     } else count(result.outcome === "aborted" ? this.#tally.aborted : this.#tally.unknown, result.why.code);
   }
 
@@ -211,13 +212,4 @@ export async function preload(cluster: Cluster, load: Load, board: Board): Promi
 /** A JSON text of the wanted size: two of its bytes are quotes. */
 function sampleValue({ valueBytes }: Load): string {
   return "v".repeat(Math.max(0, valueBytes - 2));
-}
-
-function sinceMicros(start: number): number {
-  return Math.max(1, Math.round((performance.now() - start) * 1000));
-}
-
-/** Adds to a count by name. */
-export function count(counts: Record<string, number>, name: string, by = 1): void {
-  counts[name] = (counts[name] ?? 0) + by;
 }

@@ -1,8 +1,7 @@
 /** Reports a benchmark: rates, latencies, aborts, and the cost of each transaction. */
 
-import type { RecordableHistogram } from "node:perf_hooks";
 import type { Status } from "../../../runtime/api/operations.js";
-import { round } from "../../statements/tally.js";
+import { countsText, percentileMs, round, total } from "../../terminal/measurements.js";
 import { table } from "../../terminal/table.js";
 import { paint, type View } from "../../terminal/view.js";
 import type { Load, Tally } from "./load.js";
@@ -44,8 +43,8 @@ export function reportOf(load: Load, tally: Tally, before: Status, after: Status
   const spent = difference(countsOf(before), countsOf(after));
   return {
     transactionsPerSecond: round(committed / seconds, 1),
-    p50Ms: percentile(tally.transactionLatency, 50),
-    p99Ms: percentile(tally.transactionLatency, 99),
+    p50Ms: percentileMs(tally.transactionLatency, 50, 3),
+    p99Ms: percentileMs(tally.transactionLatency, 99, 3),
     committed,
     aborted,
     messagesPerTransaction: each(spent.messages, ended),
@@ -53,8 +52,8 @@ export function reportOf(load: Load, tally: Tally, before: Status, after: Status
     flushesPerTransaction: each(spent.flushes, ended),
     unknown,
     readsPerSecond: round(tally.reads / seconds, 1),
-    readP50Ms: percentile(tally.readLatency, 50),
-    readP99Ms: percentile(tally.readLatency, 99),
+    readP50Ms: percentileMs(tally.readLatency, 50, 3),
+    readP99Ms: percentileMs(tally.readLatency, 99, 3),
     failedReads,
     seconds: round(seconds, 2),
     clients: load.clients,
@@ -86,8 +85,8 @@ function transactionRows(report: BenchReport): string[][] {
     ["p50", `${report.p50Ms} ms`],
     ["p99", `${report.p99Ms} ms`],
     ["committed", String(report.committed)],
-    ["aborted", byCode(report.aborted)],
-    ...(total(report.unknown) > 0 ? [["unknown", byCode(report.unknown)]] : []),
+    ["aborted", countsText(report.aborted, "0")],
+    ...(total(report.unknown) > 0 ? [["unknown", countsText(report.unknown, "0")]] : []),
     ["messages/transaction", String(report.messagesPerTransaction)],
     ["forced writes/transaction", String(report.forcedWritesPerTransaction)],
     ["flushes/transaction", String(report.flushesPerTransaction)],
@@ -99,13 +98,8 @@ function readRows(report: BenchReport): string[][] {
     ["reads/s", String(Math.round(report.readsPerSecond))],
     ["read p50", `${report.readP50Ms} ms`],
     ["read p99", `${report.readP99Ms} ms`],
-    ...(total(report.failedReads) > 0 ? [["failed reads", byCode(report.failedReads)]] : []),
+    ...(total(report.failedReads) > 0 ? [["failed reads", countsText(report.failedReads, "0")]] : []),
   ];
-}
-
-function byCode(counts: Record<string, number>): string {
-  const parts = Object.entries(counts).map(([code, times]) => `${times} ${code}`);
-  return parts.length > 0 ? parts.join(", ") : "0";
 }
 
 function countsOf({ nodes }: Status): Map<string, Counts> {
@@ -127,12 +121,4 @@ function difference(before: Map<string, Counts>, after: Map<string, Counts>): Co
 
 function each(spent: number, transactions: number): number {
   return transactions === 0 ? 0 : round(spent / transactions, 3);
-}
-
-function percentile(histogram: RecordableHistogram, percent: number): number {
-  return histogram.count === 0 ? 0 : round(histogram.percentile(percent) / 1000, 3);
-}
-
-function total(counts: Record<string, number>): number {
-  return Object.values(counts).reduce((sum, times) => sum + times, 0);
 }

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { type Formula, formulaOf, type Rounds } from "../../diagram/account.js";
 import { diagramOf } from "../../diagram/diagram.js";
+import { percentileMs, recordMs } from "../../terminal/measurements.js";
 
 export type Protocol = "2pc" | "3pc";
 
@@ -47,11 +48,10 @@ export async function measureLatency(
   for (let number = 0; number < transactions; number += 1) {
     const start = performance.now();
     await cluster.put(`key-${number}`, number, { protocol });
-    histogram.record(Math.max(1, Math.round((performance.now() - start) * 1000)));
+    recordMs(histogram, performance.now() - start);
     onDone();
   }
-  const ms = (percent: number) => Number((histogram.percentile(percent) / 1000).toFixed(2));
-  return { p50Ms: ms(50), p99Ms: ms(99) };
+  return { p50Ms: percentileMs(histogram, 50, 2), p99Ms: percentileMs(histogram, 99, 2) };
 }
 
 async function spent(cluster: Cluster): Promise<{ messages: number; forcedWrites: number }> {

@@ -5,6 +5,7 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError, type Why } from "../../../runtime/api/errors.js";
 import type { Check, Operation, Result } from "../../../runtime/api/operations.js";
 import type { TransactionFunction } from "../../../runtime/api/transactions.js";
+import { count } from "../../terminal/measurements.js";
 
 export type Question = { operations: readonly Operation[]; checks?: readonly Check[] };
 type Asked = Question & { protocol: ProtocolName };
@@ -138,9 +139,4 @@ function refused(error: unknown): { outcome: "aborted"; txn: string; why: Why; a
 /** A client that is refused at once must not spin. */
 export function pause(ms = AFTER_ERROR_MS): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
-}
-
-/** Adds to a count by name. */
-export function count(counts: Record<string, number>, name: string): void {
-  counts[name] = (counts[name] ?? 0) + 1;
 }

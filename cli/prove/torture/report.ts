@@ -1,9 +1,9 @@
 /** Reports a run: one object for scripts, some lines for people. */
 
+import { countsText } from "../../terminal/measurements.js";
 import { paint, type View } from "../../terminal/view.js";
 import type { Mix } from "../simulation/plan.js";
 import type { Board } from "./board.js";
-import { counts } from "./screen.js";
 import type { Verdict } from "./torture.js";
 
 /** Scripts rely on these names. */
@@ -68,12 +68,12 @@ export function reportText(view: View, report: TortureReport): string {
   return [
     `${paint(view, "bold", verdict)} in ${seconds} s and ${rounds} rounds of ${protocol}, seed ${seed}`,
     ...report.violations.map((violation) => `  ${violation}`),
-    `faults     ${counts(report.faults)}; slowest recovery ${report.slowestRecoveryMs} ms`,
+    `faults     ${countsText(report.faults)}; slowest recovery ${report.slowestRecoveryMs} ms`,
     ...report.skipped.map((reason) => `skipped    ${reason}`),
     `traffic    ${report.committed} committed, ${report.reads} reads`,
     `functions  ${functions.committed} transaction functions committed in ${functions.attempts} attempts`,
-    `aborted    ${counts(report.aborted)}`,
-    `unknown    ${counts(report.unknown)}, all resolved later`,
+    `aborted    ${countsText(report.aborted)}`,
+    `unknown    ${countsText(report.unknown)}, all resolved later`,
     `watched    ${report.watched} transactions`,
     `history    ${historyText(report.history)}`,
     ...(kept === null ? [] : [`kept       ${kept}`]),

@@ -1,6 +1,7 @@
 /** Shows a run on a terminal: a few lines that stay in place. */
 
 import type { WriteStream } from "node:tty";
+import { countsText } from "../../terminal/measurements.js";
 import type { Board } from "./board.js";
 
 const EVERY_MS = 250;
@@ -32,16 +33,10 @@ function linesOf(board: Board, seed: number, rate: { transactions: number; reads
   return [
     `torture   seed ${seed}, ${clock(left)} left`,
     `now       ${board.phase}`,
-    `faults    ${counts(faults)}, slowest recovery ${(board.slowestRecoveryMs / 1000).toFixed(1)} s`,
+    `faults    ${countsText(faults)}, slowest recovery ${(board.slowestRecoveryMs / 1000).toFixed(1)} s`,
     `traffic   ${rate.transactions} transactions/s, ${rate.reads} reads/s, ${board.inDoubt} in doubt`,
-    `ended     ${tally.committed} committed; aborted: ${counts(tally.aborted)}; unknown: ${counts(tally.unknown)}`,
+    `ended     ${tally.committed} committed; aborted: ${countsText(tally.aborted)}; unknown: ${countsText(tally.unknown)}`,
   ];
-}
-
-/** Numbers by name, in a few words. */
-export function counts(numbers: Readonly<Record<string, number | undefined>>): string {
-  const parts = Object.entries(numbers).map(([name, number]) => `${number} ${name}`);
-  return parts.length > 0 ? parts.join(", ") : "none";
 }
 
 function clock(seconds: number): string {
