@@ -1,6 +1,5 @@
 /** Rates of a cluster for each second, from the differences between two counts. */
 
-import type { Traffic } from "../../runtime/api/cluster/status.js";
 import type { NodeDetails, NodeStatus, Status } from "../../runtime/api/operations.js";
 import { spanOf } from "../../runtime/diagnostics/transaction-counts.js";
 
@@ -40,8 +39,9 @@ export function between(earlier: Counted, later: Counted): Second {
   const seconds = Math.max((later.at - earlier.at) / 1000, 0.001);
   const [before, after] = [earlier.status.traffic, later.status.traffic];
   const committed = grown(before.committed, after.committed);
+  const abortedBefore: Readonly<Record<string, number>> = before.aborted;
   const aborted = Object.fromEntries(
-    Object.entries(after.aborted).map(([code, count]) => [code, grown(countOf(before.aborted, code), count) / seconds]),
+    Object.entries(after.aborted).map(([code, count]) => [code, grown(abortedBefore[code] ?? 0, count) / seconds]),
   );
   const spans = after.spans.map((count, index) => grown(before.spans[index] ?? 0, count));
   const ended = spans.reduce((sum, count) => sum + count, 0);
@@ -64,12 +64,8 @@ export function between(earlier: Counted, later: Counted): Second {
 }
 
 /** The difference. A restarted program counts from 0. */
-function grown(before: number, after: number): number {
+export function grown(before: number, after: number): number {
   return after >= before ? after - before : after;
-}
-
-function countOf(counts: Traffic["aborted"], code: string): number {
-  return (counts as Record<string, number>)[code] ?? 0;
 }
 
 /** Sums the difference over all nodes that were up both times. */

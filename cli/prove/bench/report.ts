@@ -1,6 +1,7 @@
 /** Reports a benchmark: rates, latencies, aborts, and the cost of each transaction. */
 
 import type { Status } from "../../../runtime/api/operations.js";
+import { grown } from "../../statements/rates.js";
 import { countsText, percentileMs, round, total } from "../../terminal/measurements.js";
 import { table } from "../../terminal/table.js";
 import { paint, type View } from "../../terminal/view.js";
@@ -33,23 +34,23 @@ export type BenchReport = {
   protocol: string;
 };
 
-type Counts = { messages: number; forcedWrites: number; flushes: number };
+type Cost = "messages" | "forcedWrites" | "flushes";
 
 /** Makes the report, from the tally of the clients and the counts of the nodes. */
 export function reportOf(load: Load, tally: Tally, before: Status, after: Status): BenchReport {
   const seconds = Math.max(tally.tookMs / 1000, 0.001);
   const { committed, aborted, unknown, failedReads } = tally;
   const ended = committed + total(aborted) + total(unknown);
-  const spent = difference(countsOf(before), countsOf(after));
+  const each = (name: Cost) => (ended === 0 ? 0 : round(spent(name, before, after) / ended, 3));
   return {
     transactionsPerSecond: round(committed / seconds, 1),
     p50Ms: percentileMs(tally.transactionLatency, 50, 3),
     p99Ms: percentileMs(tally.transactionLatency, 99, 3),
     committed,
     aborted,
-    messagesPerTransaction: each(spent.messages, ended),
-    forcedWritesPerTransaction: each(spent.forcedWrites, ended),
-    flushesPerTransaction: each(spent.flushes, ended),
+    messagesPerTransaction: each("messages"),
+    forcedWritesPerTransaction: each("forcedWrites"),
+    flushesPerTransaction: each("flushes"),
     unknown,
     readsPerSecond: round(tally.reads / seconds, 1),
     readP50Ms: percentileMs(tally.readLatency, 50, 3),
@@ -102,23 +103,8 @@ function readRows(report: BenchReport): string[][] {
   ];
 }
 
-function countsOf({ nodes }: Status): Map<string, Counts> {
-  return new Map(nodes.flatMap(({ id, details }) => (details ? [[id, details] as const] : [])));
-}
-
-/** A node that restarted meanwhile counts from zero again: then all it counted is new. */
-function difference(before: Map<string, Counts>, after: Map<string, Counts>): Counts {
-  const spent: Counts = { messages: 0, forcedWrites: 0, flushes: 0 };
-  for (const [id, now] of after) {
-    const earlier = before.get(id);
-    for (const name of ["messages", "forcedWrites", "flushes"] as const) {
-      const base = earlier?.[name] ?? 0;
-      spent[name] += now[name] >= base ? now[name] - base : now[name];
-    }
-  }
-  return spent;
-}
-
-function each(spent: number, transactions: number): number {
-  return transactions === 0 ? 0 : round(spent / transactions, 3);
+/** Sums what the nodes counted between two moments. A node that restarted counts from zero again: then all it counted is new. */
+export function spent(name: Cost, before: Status, after: Status): number {
+  const countBefore = (id: string) => before.nodes.find((node) => node.id === id)?.details?.[name] ?? 0;
+  return after.nodes.reduce((sum, { id, details }) => sum + grown(countBefore(id), details?.[name] ?? 0), 0);
 }

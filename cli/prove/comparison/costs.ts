@@ -6,6 +6,7 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { type Formula, formulaOf, type Rounds } from "../../diagram/account.js";
 import { diagramOf } from "../../diagram/diagram.js";
 import { percentileMs, recordMs } from "../../terminal/measurements.js";
+import { spent } from "../bench/report.js";
 
 export type Protocol = "2pc" | "3pc";
 
@@ -26,13 +27,13 @@ const QUIET_MS = 200;
 export async function measureCosts(cluster: Cluster, protocol: Protocol): Promise<Costs> {
   await cluster.put("first", 0);
   await sleep(QUIET_MS);
-  const before = await spent(cluster);
+  const before = await cluster.status();
   const { txn } = await cluster.put("counted", 1, { protocol });
   await sleep(QUIET_MS);
-  const { messages, forcedWrites } = await spent(cluster);
+  const after = await cluster.status();
   return {
-    messages: messages - before.messages,
-    forcedWrites: forcedWrites - before.forcedWrites,
+    messages: spent("messages", before, after),
+    forcedWrites: spent("forcedWrites", before, after),
     rounds: diagramOf(await cluster.tracing.trace(txn)).costs.rounds,
   };
 }
@@ -52,11 +53,4 @@ export async function measureLatency(
     onDone();
   }
   return { p50Ms: percentileMs(histogram, 50, 2), p99Ms: percentileMs(histogram, 99, 2) };
-}
-
-async function spent(cluster: Cluster): Promise<{ messages: number; forcedWrites: number }> {
-  const { nodes } = await cluster.status();
-  const sum = (of: "messages" | "forcedWrites") =>
-    nodes.reduce((total, { details }) => total + (details?.[of] ?? 0), 0);
-  return { messages: sum("messages"), forcedWrites: sum("forcedWrites") };
 }
