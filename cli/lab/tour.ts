@@ -4,6 +4,7 @@ import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Trace } from "../../runtime/api/cluster/tracing.js";
 import type { Operation, Result } from "../../runtime/api/operations.js";
+import { poll } from "../prove/torture/polling.js";
 import type { Claim, Lab, LabStep, Stage } from "./lab.js";
 
 /** A step that was taken. */
@@ -22,7 +23,6 @@ export type TourOptions = {
 };
 
 const PATIENCE_MS = 30_000;
-const PAUSE_MS = 20;
 /** A reader may take this long for a step that holds a transaction. */
 const DEADLINE_MS = 300_000;
 
@@ -76,14 +76,11 @@ export class Tour {
     await cluster?.close();
   }
 
-  async #becomesTrue({ holds }: Claim): Promise<boolean> {
-    const endAt = performance.now() + (this.#options.patienceMs ?? PATIENCE_MS);
-    for (;;) {
-      // Claims that cannot be checked yet count as not true yet.
-      if (await Promise.resolve(holds(this.#stage)).catch(() => false)) return true;
-      if (performance.now() > endAt || (this.lab.cluster && !this.#cluster)) return false;
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
-    }
+  #becomesTrue({ holds }: Claim): Promise<boolean> {
+    // Claims that cannot be checked yet count as not true yet.
+    const check = () => Promise.resolve(holds(this.#stage)).catch(() => false);
+    const isClosed = () => this.lab.cluster !== undefined && !this.#cluster;
+    return poll(check, (isTrue) => isTrue || isClosed(), this.#options.patienceMs ?? PATIENCE_MS);
   }
 
   async #pictureOf({ picture }: LabStep): Promise<{ trace?: Trace }> {

@@ -4,14 +4,14 @@ import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Option } from "commander";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { programOf } from "../../../runtime/support/entry-files.js";
-import { diagramOf } from "../../diagram/diagram.js";
+import { type Diagram, diagramOf } from "../../diagram/diagram.js";
 import { textOf } from "../../diagram/text.js";
+import { poll } from "../../prove/torture/polling.js";
 import type { Command } from "../../terminal/command.js";
 import { count, type OutputFlags, output } from "../../terminal/options.js";
 import { paint, type View, viewOf } from "../../terminal/view.js";
@@ -24,8 +24,7 @@ type DemoFlags = OutputFlags & { folder?: string; order?: number; die?: Moment }
 const MAIN = fileURLToPath(programOf(new URL("../../main.js", import.meta.url)));
 const COLUMNS = 110;
 const EACH = 2;
-const LOOK_MS = 50;
-const LOOKS_MOST = 100;
+const TRACE_WITHIN_MS = 5000;
 
 export function addDemo(program: Command): void {
   output(program.command("demo"))
@@ -128,10 +127,6 @@ async function play(
 
 /** Draws the transaction once nodes have told of all their steps, which may come after the answer. */
 async function pictureOf({ tracing }: Pick<Cluster, "tracing">, txn: string, columns = COLUMNS): Promise<string> {
-  for (let tries = 0; ; tries += 1) {
-    const diagram = diagramOf(await tracing.trace(txn));
-    const isWhole = diagram.arrows.every(({ takenAt }) => takenAt !== undefined);
-    if (isWhole || tries === LOOKS_MOST) return textOf(diagram, columns);
-    await sleep(LOOK_MS);
-  }
+  const isWhole = ({ arrows }: Diagram) => arrows.every(({ takenAt }) => takenAt !== undefined);
+  return textOf(await poll(async () => diagramOf(await tracing.trace(txn)), isWhole, TRACE_WITHIN_MS), columns);
 }

@@ -4,7 +4,7 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
 import type { NodeStatus } from "../../../runtime/api/operations.js";
-import { PATIENCE_MS, until } from "./polling.js";
+import { PATIENCE_MS, poll } from "./polling.js";
 
 const IN_DOUBT_MS = 3000;
 const CANARY_MS = 1000;
@@ -15,12 +15,8 @@ const CANARY = "canary";
  * Nodes that only an operator may restart are restarted: all others must come back by themselves.
  */
 export async function healthy(cluster: Cluster, withinMs: number): Promise<string | undefined> {
-  let wrong: string | undefined = "no answer";
-  const look = async () => {
-    wrong = await illness(cluster).catch((error: unknown) => asAyesError(error).message);
-    return wrong === undefined;
-  };
-  await until("healthy", look, withinMs).catch(() => undefined);
+  const check = () => illness(cluster).catch((error: unknown) => asAyesError(error).message);
+  const wrong = await poll(check, (found) => found === undefined, withinMs);
   return wrong && `not healthy after ${withinMs / 1000} s: ${wrong}`;
 }
 
@@ -49,22 +45,15 @@ async function revive(cluster: Cluster, { id, state }: NodeStatus): Promise<void
 /** Undefined once every node serves and no transaction or lock is left; otherwise what is. */
 export async function settle(cluster: Cluster, withinMs = PATIENCE_MS): Promise<string | undefined> {
   let left = "";
-  try {
-    await until(
-      "settled",
-      async () => {
-        const { nodes, inDoubt } = await cluster.status();
-        const locks = await cluster.locks();
-        const away = nodes
-          .filter(({ state, details }) => state !== "up" || !details)
-          .map(({ id, state }) => `${id} ${state}`);
-        left = JSON.stringify({ away, inDoubt: inDoubt.slice(0, 3), locks: locks.slice(0, 3) });
-        return away.length + inDoubt.length + locks.length === 0;
-      },
-      withinMs,
-    );
-    return undefined;
-  } catch {
-    return `not settled within ${withinMs} ms: ${left}`;
-  }
+  const isSettled = async () => {
+    const { nodes, inDoubt } = await cluster.status();
+    const locks = await cluster.locks();
+    const away = nodes
+      .filter(({ state, details }) => state !== "up" || !details)
+      .map(({ id, state }) => `${id} ${state}`);
+    left = JSON.stringify({ away, inDoubt: inDoubt.slice(0, 3), locks: locks.slice(0, 3) });
+    return away.length + inDoubt.length + locks.length === 0;
+  };
+  if (await poll(isSettled, Boolean, withinMs).catch(() => false)) return undefined;
+  return `not settled within ${withinMs} ms: ${left}`;
 }

@@ -12,7 +12,7 @@ import type { Board } from "./board.js";
 import { type End, pause } from "./clerk.js";
 import { describeFault, type FaultDeck } from "./faults.js";
 import { healthy, settle } from "./health.js";
-import { until } from "./polling.js";
+import { poll, until } from "./polling.js";
 import { readStores } from "./stores.js";
 import { strike, type World } from "./strike.js";
 import { Bank } from "./traffic/bank.js";
@@ -148,18 +148,14 @@ async function quieten(arena: Arena, traffic: Traffic, workloads: Workloads): Pr
 
 /** A crash point that was armed and never reached may be reached by the very look at the cluster's health. */
 async function calm({ world }: Arena): Promise<string[]> {
-  let left: string | undefined;
-  const look = async () => {
-    left = (await healthy(world.cluster, RECOVERY_MS)) ?? (await settle(world.cluster, CALM_MS));
-    return left === undefined;
-  };
-  await until("calm", look, QUIET_MS).catch(() => undefined);
+  const check = async () => (await healthy(world.cluster, RECOVERY_MS)) ?? settle(world.cluster, CALM_MS);
+  const left = await poll(check, (found) => found === undefined, QUIET_MS);
   return left === undefined ? [] : [left];
 }
 
 async function stop({ data, world }: Arena): Promise<string[]> {
   const disorder = await world.server.stop();
-  await until("no process is left", () => strayProcesses(data).length === 0).catch(() => undefined);
+  await poll(() => strayProcesses(data).length === 0, Boolean);
   const processes = strayProcesses(data).map((pid) => `process ${pid} still has the data folder open`);
   const files = strayFiles(data).map((name) => `${name} is left in the data folder`);
   return [...(disorder === undefined ? [] : [disorder]), ...processes, ...files];

@@ -6,7 +6,7 @@ import type { SmallDisk } from "./disk.js";
 import { type Fault, GATEWAY } from "./faults.js";
 import { changeMembers } from "./members.js";
 import { signal } from "./nodes.js";
-import { until } from "./polling.js";
+import { poll } from "./polling.js";
 import type { Detour } from "./proxy.js";
 import type { Server } from "./server.js";
 
@@ -87,15 +87,8 @@ async function pause(world: World, nodes: readonly string[], forMs: number): Pro
 async function storm(world: World, node: string, times: number): Promise<boolean> {
   let killed = 0;
   for (let round = 0; round < times; round += 1) {
-    let pid: number | undefined;
-    await until(
-      `${node} runs`,
-      async () => {
-        [pid] = await pidsOf(world, [node]);
-        return pid !== undefined;
-      },
-      BACK_MS,
-    ).catch(() => undefined);
+    const find = () => pidsOf(world, [node]);
+    const [pid] = await poll(find, (pids) => pids.length > 0, BACK_MS).catch(() => []);
     if (pid !== undefined && signal(pid, "SIGKILL")) killed += 1;
   }
   return killed > 0;

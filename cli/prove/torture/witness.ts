@@ -6,7 +6,7 @@ import { asAyesError } from "../../../runtime/api/errors.js";
 import type { Watch, WatchEvent } from "../../../runtime/api/watches.js";
 import { encodeValue } from "../../../runtime/encoding/values.js";
 import type { End } from "./clerk.js";
-import { until } from "./polling.js";
+import { poll } from "./polling.js";
 import { list, rowText, type StoreContents } from "./stores.js";
 
 const SEEN_WITHIN_MS = 30_000;
@@ -94,8 +94,8 @@ export class Witness {
     const { txn, outcome } = await this.#cluster.put(MARK, this.testimony.events, { deadlineMs: SEEN_WITHIN_MS });
     if (outcome !== "committed") return [`a transaction on a healthy cluster ended as ${outcome}`];
     const isThere = () => this.testimony.hasSeen(txn) || this.testimony.isBroken;
-    const late = () => [`the watch had not reported ${txn} after ${SEEN_WITHIN_MS} ms`];
-    return until("the watch reports the transaction", isThere, SEEN_WITHIN_MS).then(() => [], late);
+    if (await poll(isThere, Boolean, SEEN_WITHIN_MS)) return [];
+    return [`the watch had not reported ${txn} after ${SEEN_WITHIN_MS} ms`];
   }
 
   async close(): Promise<void> {

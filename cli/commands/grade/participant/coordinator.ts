@@ -7,10 +7,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf, tryOr } from "../../../../runtime/support/thrown-values.js";
 import { signal } from "../../../prove/torture/nodes.js";
-import { until } from "../../../prove/torture/polling.js";
+import { poll, until } from "../../../prove/torture/polling.js";
 import { type Case, environmentOf, WrongLine } from "../grading.js";
 import type { Outcome, Script, Step } from "./script.js";
 
@@ -22,7 +21,6 @@ export type ParticipantOptions = {
 };
 
 const LAST_WORDS = 300;
-const AGAIN_MS = 50;
 
 export function caseOf({ name, steps }: Script, options: ParticipantOptions): Case {
   const play = async (folder: string) => {
@@ -132,11 +130,8 @@ class Coordinator {
         () => true,
         () => false,
       );
-    const within = performance.now() + startMs;
-    while (problem === undefined && performance.now() < within) {
-      if (await listens()) return undefined;
-      await sleep(AGAIN_MS);
-    }
+    const isListening = async () => problem === undefined && (await listens());
+    if (await poll(isListening, (isUp) => isUp || problem !== undefined, startMs)) return undefined;
     return problem ?? `the participant did not respond on port ${this.#port} within ${startMs / 1000} s`;
   }
 
@@ -162,20 +157,14 @@ class Coordinator {
       (error: Error) => error.message,
     );
     if (why === undefined) return undefined;
-    return value === undefined
-      ? why
-      : value === null
-        ? "the participant returned no value"
-        : `the participant returned ${JSON.stringify(value)}`;
+    if (value === undefined) return why;
+    return `the participant returned ${value === null ? "no value" : JSON.stringify(value)}`;
   }
 
   async #untilAsked(txn: string): Promise<string | undefined> {
     const { patienceMs } = this.#options;
-    const isAsked = until("it asks", () => this.#asked.has(txn), patienceMs);
-    return isAsked.then(
-      () => undefined,
-      () => `the participant did not ask for the outcome within ${patienceMs / 1000} s`,
-    );
+    if (await poll(() => this.#asked.has(txn), Boolean, patienceMs)) return undefined;
+    return `the participant did not ask for the outcome within ${patienceMs / 1000} s`;
   }
 
   #send(path: string, body: object): Promise<Record<string, unknown>> {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Framing } from "../../../compat/lines.js";
 import { signal } from "../../../prove/torture/nodes.js";
-import { until } from "../../../prove/torture/polling.js";
+import { poll } from "../../../prove/torture/polling.js";
 import { WrongLine } from "../grading.js";
 import { converse, type Line } from "./answers.js";
 import type { Step } from "./script.js";
@@ -129,7 +129,7 @@ export class Master {
 
   async #until(isSo: () => boolean, step: number, why: string): Promise<void> {
     const { patienceMs } = this.#options;
-    await until(why, isSo, patienceMs).catch(() => this.#fail(step, `${why} within ${patienceMs / 1000} s`));
+    if (!(await poll(isSo, Boolean, patienceMs))) this.#fail(step, `${why} within ${patienceMs / 1000} s`);
   }
 
   #fail(step: number, why: string): never {
