@@ -3,9 +3,8 @@
 import { asAyesError, explain, sentences } from "../../runtime/api/errors.js";
 import type { Status } from "../../runtime/api/operations.js";
 import { plural } from "../../runtime/support/text.js";
-import { Connection } from "../statements/link.js";
+import type { Link } from "../statements/link.js";
 import type { Command } from "../terminal/command.js";
-import { connect } from "../terminal/engine.js";
 import { remote } from "../terminal/options.js";
 import { placeOf } from "../terminal/place.js";
 import type { ScriptFlags } from "./scripts.js";
@@ -25,21 +24,16 @@ export function addRepl(program: Command): void {
 async function repl(url: string | undefined, flags: ScriptFlags): Promise<number> {
   const { isInteractive, prompt, runScript } = await import("./prompt.js");
   const place = placeOf(url ?? flags.url);
-  const link = new Connection(() => connect(place));
-  try {
-    if (!isInteractive()) {
-      await link.cluster(); // Nothing to run on is an error, also when there is nothing to run.
-      return await runScript(link, flags);
-    }
-    const greeting = await greet(link, place);
-    return await prompt(link, flags, [greeting]);
-  } finally {
-    await link.close();
-  }
+  const { withLink } = await import("./scripts.js");
+  return withLink(place, async (link) => {
+    if (isInteractive()) return prompt(link, flags, [await greet(link, place)]);
+    await link.cluster(); // Nothing to run on is an error, also when there is nothing to run.
+    return runScript(link, flags);
+  });
 }
 
 /** A cluster that is not there yet is no reason to leave: the prompt says so and connects when it comes. */
-async function greet(link: Connection, place: string): Promise<string> {
+async function greet(link: Link, place: string): Promise<string> {
   try {
     const status = await (await link.cluster()).status();
     return `connected to ${place}: ${nodesIn(status)}`;

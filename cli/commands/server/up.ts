@@ -79,7 +79,7 @@ export function addUp(program: Command): void {
  * it is known that it can be served.
  */
 export async function up(flags: UpFlags): Promise<number> {
-  const { retain, record, quiet, showRequests, options } = partsOf(flags);
+  const { retain, record, quiet, showRequests, ...options } = flags;
   const folder = resolve(options.data ?? "ayes-data");
   const stopping = stopSignal(endsWithTerminal() ? undefined : ["SIGINT", "SIGTERM"]);
   const { requireFree } = await import("../../../runtime/engines/cluster/data-folder/lock-file.js");
@@ -137,27 +137,6 @@ async function serveUntil(
   await stopping;
   log({ level: "info", event: "draining", says: "shutting down: finishing the requests in progress" });
   await entrance.close();
-}
-
-/** Separates the options of the cluster from those of the command. */
-function partsOf({
-  port,
-  host,
-  tlsCert,
-  tlsKey,
-  logLevel,
-  logFormat,
-  maxConnections,
-  maxConnectionsPerSource,
-  maxStreams,
-  retain,
-  record,
-  showRequests,
-  json,
-  quiet,
-  ...options
-}: UpFlags) {
-  return { retain, record, quiet, showRequests, options };
 }
 
 /** What people have typed must not control the terminal. */
