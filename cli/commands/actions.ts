@@ -1,11 +1,11 @@
 /** Commands that do one of several things with a cluster, by their first word: `ayes jobs retry QUEUE`. */
 
 import { didYouMean } from "../../runtime/encoding/text/nearest.js";
-import { Printer } from "../statements/printer.js";
+import { shellPrinter } from "../statements/printer.js";
 import { exitCode, type Reply } from "../statements/reply.js";
 import type { RemoteFlags } from "../terminal/options.js";
 import { Problem } from "../terminal/problem.js";
-import { type View, viewOf } from "../terminal/view.js";
+import type { View } from "../terminal/view.js";
 
 export type Actions<On> = Readonly<
   Record<
@@ -33,7 +33,7 @@ export async function act<On>(
     throw new Problem(`wrong number of arguments (usage: ayes ${[command, name, ...action.words].join(" ")})`);
   }
   return open(async (on) => {
-    const printer = new Printer(viewOf(process.stdout, flags, "ayes "));
+    const printer = shellPrinter(flags);
     const reply = await action.run(on, words, printer.view);
     printer.show(reply);
     return exitCode(reply);

@@ -6,20 +6,19 @@ import { answerFacts, answerText, summaryText } from "../statements/answers.js";
 import { type Answer, deal, type Mistake, openStream, runClient, type Stream } from "../statements/client.js";
 import { jsonLine } from "../statements/json.js";
 import { Connection } from "../statements/link.js";
-import { Printer } from "../statements/printer.js";
+import { type Printer, shellPrinter } from "../statements/printer.js";
 import { Tally } from "../statements/tally.js";
 import { connect } from "../terminal/engine.js";
 import { EXIT } from "../terminal/exit.js";
 import type { RemoteFlags } from "../terminal/options.js";
 import { showTask } from "../terminal/progress.js";
 import { Stopper } from "../terminal/signals.js";
-import { viewOf } from "../terminal/view.js";
 
 type ClientFlags = RemoteFlags & { clients: number; summary?: boolean };
 
 /** Nothing runs unless all files are understood and the cluster answers. Returns the worst exit code of all answers. */
 export async function runClients(place: string, files: readonly string[], flags: ClientFlags): Promise<number> {
-  const printer = new Printer(viewOf(process.stdout, flags, "ayes "));
+  const printer = shellPrinter(flags);
   const mistakes: Mistake[] = [];
   const streams: Stream[] = [];
   for (const file of files) streams.push(await openStream(file, mistakes));

@@ -3,7 +3,7 @@
 import type { CopyOptions } from "../statements/families/files/copy.js";
 import { type Copied, Transfer } from "../statements/families/files/transfer.js";
 import { jsonLine } from "../statements/json.js";
-import { Printer } from "../statements/printer.js";
+import { shellPrinter } from "../statements/printer.js";
 import { exitCode } from "../statements/reply.js";
 import { bytesText, counted } from "../terminal/amounts.js";
 import type { Command } from "../terminal/command.js";
@@ -13,7 +13,7 @@ import { EXIT_CODES, type RemoteFlags, remote } from "../terminal/options.js";
 import { placeOf } from "../terminal/place.js";
 import { leftText, showBar } from "../terminal/progress.js";
 import { Stopper } from "../terminal/signals.js";
-import { harmless, viewOf } from "../terminal/view.js";
+import { harmless } from "../terminal/view.js";
 
 const ABOUT = [
   "Copies one file, or the contents of a folder with -r. Files that are already identical are not transferred.",
@@ -76,7 +76,7 @@ async function cp(source: string, target: string, flags: RemoteFlags & CopyOptio
 }
 
 function show(copied: Copied, tookMs: number, flags: RemoteFlags & CopyOptions): number {
-  const printer = new Printer(viewOf(process.stdout, flags, "ayes "));
+  const printer = shellPrinter(flags);
   const { ending, skipped } = copied;
   if (printer.view.json) {
     process.stdout.write(`${jsonLine(copiedFacts(copied, tookMs))}\n`);

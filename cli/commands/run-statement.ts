@@ -3,7 +3,7 @@
 import { type CommandName, describe, STEP_OPTIONS } from "../statements/parsing/grammar.js";
 import { parseWords } from "../statements/parsing/parse.js";
 import { takesOperations } from "../statements/parsing/tokens.js";
-import { Printer } from "../statements/printer.js";
+import { type Printer, shellPrinter } from "../statements/printer.js";
 import { Runner } from "../statements/runner.js";
 import { Session } from "../statements/session.js";
 import type { Statement } from "../statements/statement.js";
@@ -15,7 +15,6 @@ import { Problem } from "../terminal/problem.js";
 import { onStopSignal } from "../terminal/signals.js";
 import { misplacedOption, typosOf } from "../terminal/suggestions.js";
 import { fileReader } from "../terminal/values.js";
-import { viewOf } from "../terminal/view.js";
 import { withLink } from "./scripts.js";
 
 const SHELL_OPTIONS = ["--json", "--quiet", "--url", "--token-file", "--ca", "--cert", "--help"];
@@ -27,7 +26,7 @@ export function withSession(
 ): Promise<number> {
   return withLink(flags.url, (link) => {
     const session = new Session(link, fileReader(process.stdin), new Bodies(process.stdin), confirm);
-    return use(session, new Printer(viewOf(process.stdout, flags, "ayes ")));
+    return use(session, shellPrinter(flags));
   });
 }
 

@@ -3,7 +3,7 @@
 import { createReadStream } from "node:fs";
 import { inUtf8 } from "../../runtime/encoding/text/decoding.js";
 import { Connection, type Link } from "../statements/link.js";
-import { Printer } from "../statements/printer.js";
+import { shellPrinter } from "../statements/printer.js";
 import { Runner } from "../statements/runner.js";
 import { runLines } from "../statements/script.js";
 import { Session } from "../statements/session.js";
@@ -13,7 +13,6 @@ import { EXIT } from "../terminal/exit.js";
 import type { RemoteFlags } from "../terminal/options.js";
 import { isUrl, placeOf } from "../terminal/place.js";
 import { cannotRead, fileReader } from "../terminal/values.js";
-import { viewOf } from "../terminal/view.js";
 
 export type ScriptFlags = RemoteFlags & { execute?: string[]; file?: string[]; continue?: boolean };
 
@@ -22,7 +21,7 @@ export type Sources = { texts: readonly string[]; files: readonly string[] };
 
 /** The first failure ends it, unless `--continue` is given. Returns the exit code. */
 export async function runSources(link: Link, { texts, files }: Sources, flags: ScriptFlags): Promise<number> {
-  const printer = new Printer(viewOf(process.stdout, flags, "ayes "));
+  const printer = shellPrinter(flags);
   const stdinTaken = texts.includes("-") || files.includes("-");
   const stdin = stdinTaken ? undefined : process.stdin;
   const session = new Session(link, fileReader(stdin), new Bodies(stdin));

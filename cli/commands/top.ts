@@ -4,7 +4,7 @@ import type { NodeStatus, Status } from "../../runtime/api/operations.js";
 import { doubtText, headline, reasons, shown, stateText } from "../statements/families/status.js";
 import { jsonLine } from "../statements/json.js";
 import { Connection } from "../statements/link.js";
-import { Printer } from "../statements/printer.js";
+import { type Printer, shellPrinter } from "../statements/printer.js";
 import { between, type Sample, type Second } from "../statements/rates.js";
 import { bytesText } from "../terminal/amounts.js";
 import type { Command } from "../terminal/command.js";
@@ -16,7 +16,7 @@ import { placeOf } from "../terminal/place.js";
 import { Stopper } from "../terminal/signals.js";
 import { table } from "../terminal/table.js";
 import { fileReader } from "../terminal/values.js";
-import { paint, type View, viewOf } from "../terminal/view.js";
+import { paint, type View } from "../terminal/view.js";
 
 type TopFlags = RemoteFlags & { interval: number; count?: number };
 
@@ -69,7 +69,7 @@ class Screen {
   #last: Sample | undefined;
 
   constructor(flags: TopFlags) {
-    this.printer = new Printer(viewOf(process.stdout, flags, "ayes "));
+    this.printer = shellPrinter(flags);
   }
 
   /** Whether nothing was seen of the cluster yet. */

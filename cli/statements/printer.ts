@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { Writable } from "node:stream";
 import type { FileReading } from "../../runtime/api/files.js";
 import type { Failure } from "../terminal/exit.js";
-import { colouredOnly, paint, type View } from "../terminal/view.js";
+import { colouredOnly, paint, type View, viewOf } from "../terminal/view.js";
 import { wrapped } from "../terminal/width.js";
 import { failureFacts, failureText, type Typed } from "./failure.js";
 import { textIn } from "./families/files.js";
@@ -102,6 +102,11 @@ export class Printer {
     if (this.#unended !== undefined) this.#results.write("\n");
     this.#unended = undefined;
   }
+}
+
+/** The printer of a command in a shell. */
+export function shellPrinter(flags: Parameters<typeof viewOf>[1]): Printer {
+  return new Printer(viewOf(process.stdout, flags, "ayes "));
 }
 
 /** The replica that answered a read. */

@@ -5,7 +5,7 @@ import type { NodeVerdict, Task, Verification } from "../../../runtime/api/clust
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError, withoutAdvice } from "../../../runtime/api/errors.js";
 import { shown } from "../../statements/families/status.js";
-import { Printer } from "../../statements/printer.js";
+import { shellPrinter } from "../../statements/printer.js";
 import type { Command } from "../../terminal/command.js";
 import { verifyFolder, withCluster } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
@@ -14,7 +14,7 @@ import { isUrl, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { showTask } from "../../terminal/progress.js";
 import { table } from "../../terminal/table.js";
-import { harmless, paint, type View, viewOf } from "../../terminal/view.js";
+import { harmless, paint, type View } from "../../terminal/view.js";
 
 export function addVerify(program: Command): void {
   remote(program.command("verify"))
@@ -34,7 +34,7 @@ export function addVerify(program: Command): void {
 
 /** 0 when nothing is wrong, also while a replica is behind; 1 otherwise. */
 async function verify(place: string | undefined, flags: RemoteFlags): Promise<number> {
-  const printer = new Printer(viewOf(process.stdout, flags, "ayes "));
+  const printer = shellPrinter(flags);
   const local = place !== undefined && !isUrl(place);
   try {
     const found = local ? await inFolder(place) : await withCluster(placeOf(place ?? flags.url), inCluster);

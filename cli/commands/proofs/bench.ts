@@ -3,13 +3,12 @@
 import { LIMITS } from "../../../runtime/api/limits.js";
 import { reportText } from "../../prove/bench/report.js";
 import type { BenchOptions } from "../../prove/bench/run.js";
-import { Printer } from "../../statements/printer.js";
+import { shellPrinter } from "../../statements/printer.js";
 import type { Command } from "../../terminal/command.js";
 import { count, fraction, notNegative, positive, protocol, type RemoteFlags, remote } from "../../terminal/options.js";
 import { placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { Stopper } from "../../terminal/signals.js";
-import { viewOf } from "../../terminal/view.js";
 
 type BenchFlags = RemoteFlags & Omit<BenchOptions, "functions"> & { functions?: boolean };
 
@@ -43,7 +42,7 @@ async function bench(url: string | undefined, flags: BenchFlags): Promise<number
   const named = url ?? flags.url;
   const place = named === undefined ? undefined : placeOf(named);
   requireSense(flags, place);
-  const printer = new Printer(viewOf(process.stdout, flags, "ayes "));
+  const printer = shellPrinter(flags);
   const { runBenchmark } = await import("../../prove/bench/run.js");
   const stop = new Stopper();
   const { functions = false } = flags;

@@ -4,12 +4,11 @@ import { randomInt } from "node:crypto";
 import type { Mix } from "../../prove/simulation/plan.js";
 import { reportOf, reportText } from "../../prove/torture/report.js";
 import { showScreen } from "../../prove/torture/screen.js";
-import { Printer } from "../../statements/printer.js";
+import { shellPrinter } from "../../statements/printer.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT } from "../../terminal/exit.js";
 import { count, minutes, type OutputFlags, output, protocolMix } from "../../terminal/options.js";
 import { Stopper } from "../../terminal/signals.js";
-import { viewOf } from "../../terminal/view.js";
 
 type TortureFlags = OutputFlags & {
   minutes: number;
@@ -45,7 +44,7 @@ export function addTorture(program: Command): void {
 async function torture(flags: TortureFlags): Promise<number> {
   const { minutes, seed = randomInt(SEEDS), replicas, coordinators, protocol } = flags;
   const protocols = protocol === "mixed" ? (["2pc", "3pc"] as const) : [protocol];
-  const printer = new Printer(viewOf(process.stdout, flags, "ayes "));
+  const printer = shellPrinter(flags);
   const watched = process.stderr.isTTY && !flags.quiet;
   const [{ Board }, { torture: run }] = await Promise.all([
     import("../../prove/torture/board.js"),

@@ -16,7 +16,7 @@ import type {
 } from "../../../runtime/engines/cluster/history/types.js";
 import { shown } from "../../statements/families/status.js";
 import { jsonLine } from "../../statements/json.js";
-import { Printer } from "../../statements/printer.js";
+import { shellPrinter } from "../../statements/printer.js";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
 import { urlOf } from "../../terminal/engine.js";
@@ -25,7 +25,7 @@ import { count, none, type OutputFlags, output, port } from "../../terminal/opti
 import { Problem } from "../../terminal/problem.js";
 import { stopSignal } from "../../terminal/signals.js";
 import { table } from "../../terminal/table.js";
-import { colouredOnly, harmless, paint, type View, viewOf } from "../../terminal/view.js";
+import { colouredOnly, harmless, paint, type View } from "../../terminal/view.js";
 import { servePast } from "../serving.js";
 import { entriesOf } from "./recording-file.js";
 
@@ -107,7 +107,7 @@ function isRecording(place: string): boolean {
 
 async function showTrace(place: string, txn: string, flags: DebugFlags): Promise<number> {
   const { trace, nodes } = await traceIn(place, txn).catch((error: unknown) => withUrl(error, place));
-  new Printer(viewOf(process.stdout, flags, "ayes ")).show({ kind: "trace", trace });
+  shellPrinter(flags).show({ kind: "trace", trace });
   return codeOf(nodes);
 }
 
@@ -116,8 +116,8 @@ function codeOf(nodes: readonly PastNode[]): number {
 }
 
 function show(history: History, flags: DebugFlags): void {
-  const view = viewOf(process.stdout, flags, "ayes ");
-  const printer = new Printer(view);
+  const printer = shellPrinter(flags);
+  const { view } = printer;
   const { transactions, outcome, limit, at, step, key } = flags;
   if (transactions || outcome !== undefined) {
     const traces = history.transactions({ limit, ...(outcome !== undefined && { outcome }) });
