@@ -2,19 +2,14 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { messageOf } from "../../runtime/support/thrown-values.js";
 import { type Saved, savedPage } from "../diagram/saved.js";
-import { Problem } from "../terminal/problem.js";
+import { orProblem } from "../terminal/problem.js";
 
 /** The page without data, as the build leaves it beside the compiled commands. */
 const PAGE = fileURLToPath(new URL("../dashboard-page/assets/saved.html", import.meta.url));
 
 export function savePage(file: string, saved: Saved): void {
   const page = savedPage(readFileSync(PAGE, "utf8"), saved);
-  try {
-    writeFileSync(file, page);
-  } catch (error) {
-    throw new Problem(`cannot write ${file}: ${messageOf(error)}`);
-  }
+  orProblem(`cannot write ${file}`, () => writeFileSync(file, page));
   if (process.stderr.isTTY) process.stderr.write(`saved ${file}. Open it in a browser\n`);
 }

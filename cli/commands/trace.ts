@@ -1,6 +1,6 @@
 /** `ayes trace`: runs the statement `trace`, with filters for the list; or draws a picture in a file. */
 
-import { writeFile } from "node:fs/promises";
+import { writeFileSync } from "node:fs";
 import type { TraceQuery } from "../../runtime/api/cluster/tracing.js";
 import { compact } from "../../runtime/support/defined-properties.js";
 import { diagramOf } from "../diagram/diagram.js";
@@ -10,7 +10,7 @@ import type { Session } from "../statements/session.js";
 import type { Command } from "../terminal/command.js";
 import { failureOf } from "../terminal/exit.js";
 import { count, notNegative, type RemoteFlags, remote } from "../terminal/options.js";
-import { Problem } from "../terminal/problem.js";
+import { orProblem, Problem } from "../terminal/problem.js";
 import { savePage } from "./saved-page.js";
 
 export type TraceFlags = RemoteFlags &
@@ -71,16 +71,11 @@ async function replyTo(txn: string | undefined, flags: TraceFlags, session: Sess
   const reply = await session.run({ kind: "trace", txn, query });
   if (reply.kind !== "trace") return reply;
   if (html !== undefined) savePage(html, { title: `Transaction ${txn}`, traces: [reply.trace] });
-  if (svg !== undefined) await write(svg, svgOf(diagramOf(reply.trace)));
+  if (svg !== undefined) {
+    const picture = svgOf(diagramOf(reply.trace));
+    orProblem(`cannot write ${svg}`, () => writeFileSync(svg, picture));
+  }
   if ((svg ?? html) === undefined) return reply;
   const files = compact({ svg, html });
   return { kind: "done", text: `saved to ${Object.values(files).join(" and ")}`, facts: { txn, ...files } };
-}
-
-async function write(file: string, text: string): Promise<void> {
-  try {
-    await writeFile(file, text);
-  } catch (error) {
-    throw new Problem(`cannot write ${file}: ${(error as Error).message}`);
-  }
 }

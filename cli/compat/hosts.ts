@@ -2,8 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
-import { messageOf } from "../../runtime/support/thrown-values.js";
-import { Problem } from "../terminal/problem.js";
+import { orProblem, Problem } from "../terminal/problem.js";
 import type { Credentials } from "./mutual-tls.js";
 import { isOfThisMachine } from "./tcp.js";
 
@@ -60,9 +59,5 @@ export function checkProofs(
 }
 
 function read(option: string, path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (error) {
-    throw new Problem(`${option}: ${messageOf(error)}`);
-  }
+  return orProblem(option, () => readFileSync(path, "utf8"));
 }

@@ -5,7 +5,7 @@ import { dirname, resolve } from "node:path";
 import type { ConnectOptions } from "../../runtime/api/connect-options.js";
 import { readCertificates } from "../../runtime/engines/transport/certificates.js";
 import type { Command } from "./command.js";
-import { Problem } from "./problem.js";
+import { orProblem, Problem } from "./problem.js";
 import { clientSetting, linesFor, readSettings, type Setting } from "./settings-file.js";
 import { readTextFile } from "./text-file.js";
 import { reason } from "./values.js";
@@ -87,11 +87,8 @@ function tokenIn(text: string, place: string): string {
 
 /** Reads a certificate as PEM, whose comments may be in any encoding. */
 export function certificateIn(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (error) {
-    throw new Problem(`cannot read the certificate file ${JSON.stringify(path)}: ${reason(error)}`);
-  }
+  const what = `cannot read the certificate file ${JSON.stringify(path)}`;
+  return orProblem(what, () => readFileSync(path, "utf8"), reason);
 }
 
 function certificatesIn(folder: string): ConnectOptions {

@@ -26,6 +26,11 @@ export function localProblem(path: string, error: unknown): unknown {
   return new Problem(`${JSON.stringify(path)}: ${SAYS[code] ?? message ?? code}`);
 }
 
+/** Resolves like `work`, but rejects with a problem that names the path if the disk fails. */
+export function onDisk<T>(path: string, work: Promise<T>): Promise<T> {
+  return work.catch((error: unknown) => Promise.reject(localProblem(path, error)));
+}
+
 /** Adds to an error how many files have changed before it. */
 export function partly(error: unknown, done: number, of: number): unknown {
   if (done === 0 || !(error instanceof Error)) return error;

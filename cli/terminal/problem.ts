@@ -1,5 +1,6 @@
 /** Mistakes in what a person typed, and where they are. */
 
+import { messageOf } from "../../runtime/support/thrown-values.js";
 import { widthOf } from "./width.js";
 
 /** A mistake in what a person typed. `position` counts characters of the text. */
@@ -13,6 +14,15 @@ export class Problem extends Error {
     super(message);
     this.position = position;
     this.unfinished = unfinished;
+  }
+}
+
+/** Returns the result of `work`. If `work` throws, throws a `Problem` that says `what` failed, and why. */
+export function orProblem<T>(what: string, work: () => T, why: (error: unknown) => string = messageOf): T {
+  try {
+    return work();
+  } catch (error) {
+    throw new Problem(`${what}: ${why(error)}`);
   }
 }
 

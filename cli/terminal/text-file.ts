@@ -3,17 +3,12 @@
 import { readFileSync } from "node:fs";
 import { decode } from "../../runtime/encoding/text/decoding.js";
 import { causeIn, Unreadable } from "../../runtime/encoding/text/unreadable.js";
-import { Problem } from "./problem.js";
+import { orProblem, Problem } from "./problem.js";
 import { reason } from "./values.js";
 
 /** `what` stands before the name of the file in an error: "the token file". */
 export function readTextFile(what: string, path: string): string {
-  let bytes: Uint8Array;
-  try {
-    bytes = readFileSync(path);
-  } catch (error) {
-    throw new Problem(`cannot read ${what} ${JSON.stringify(path)}: ${reason(error)}`);
-  }
+  const bytes = orProblem(`cannot read ${what} ${JSON.stringify(path)}`, () => readFileSync(path), reason);
   return textOf(bytes, path);
 }
 

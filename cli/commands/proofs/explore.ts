@@ -1,12 +1,11 @@
 /** `ayes explore`: visits every state that a small cluster, or a published specification, can reach. */
 
 import { writeFileSync } from "node:fs";
-import { messageOf } from "../../../runtime/support/thrown-values.js";
 import type { ClusterReport, ExplorationReport, Progress, SpecificationName } from "../../prove/exploration/report.js";
 import { TooManyStates } from "../../prove/exploration/transition-system.js";
 import type { Command } from "../../terminal/command.js";
 import { count, none, output } from "../../terminal/options.js";
-import { Problem } from "../../terminal/problem.js";
+import { orProblem, Problem } from "../../terminal/problem.js";
 import { table } from "../../terminal/table.js";
 import { paint, type View, viewOf } from "../../terminal/view.js";
 import { savePage } from "../saved-page.js";
@@ -251,11 +250,7 @@ function violationLines(view: View, { violation }: ExplorationReport): string[] 
 
 function keep(file: string | undefined, conversation: readonly string[] | null): void {
   if (file === undefined || !conversation) return;
-  try {
-    writeFileSync(file, `${conversation.join("\n")}\n`);
-  } catch (error) {
-    throw new Problem(`cannot write ${file}: ${messageOf(error)}`);
-  }
+  orProblem(`cannot write ${file}`, () => writeFileSync(file, `${conversation.join("\n")}\n`));
 }
 
 function play(file: string | undefined, { violation, traces }: ExplorationReport): void {

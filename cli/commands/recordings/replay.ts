@@ -1,13 +1,13 @@
 /** `ayes replay`: runs a recording again, node by node and turn by turn, and compares the results. */
 
+import type { RecordingEntry } from "../../../runtime/api/cluster/recording.js";
 import type { Difference, NodeReport, Rerun } from "../../../runtime/engines/cluster/history/rerun.js";
-import { messageOf } from "../../../runtime/support/thrown-values.js";
 import { jsonLine } from "../../statements/json.js";
 import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT } from "../../terminal/exit.js";
 import { type OutputFlags, output } from "../../terminal/options.js";
-import { Problem } from "../../terminal/problem.js";
+import { orProblem } from "../../terminal/problem.js";
 import { table } from "../../terminal/table.js";
 import { harmless, type View, viewOf } from "../../terminal/view.js";
 import { entriesOf } from "./recording-file.js";
@@ -44,24 +44,16 @@ async function replay(path: string, flags: OutputFlags): Promise<number> {
 
 async function rerun(path: string): Promise<Difference | NodeReport[]> {
   const { Rerun } = await import("../../../runtime/engines/cluster/history/rerun.js");
+  const begin = (first?: RecordingEntry) => orProblem(`${path} is not a recording`, () => new Rerun(first));
   let run: Rerun | undefined;
   for await (const entry of entriesOf(path)) {
-    if (!run) run = begun(() => new Rerun(entry), path);
+    if (!run) run = begin(entry);
     else {
       const difference = run.take(entry);
       if (difference) return difference;
     }
   }
-  run ??= begun(() => new Rerun(undefined), path);
-  return run.finish();
-}
-
-function begun(make: () => Rerun, path: string): Rerun {
-  try {
-    return make();
-  } catch (error) {
-    throw new Problem(`${path} is not a recording: ${messageOf(error)}`);
-  }
+  return (run ?? begin()).finish();
 }
 
 function differenceText({ node, epoch, turn, what }: Difference): string {

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { connect, open } from "../../terminal/engine.js";
-import { Problem } from "../../terminal/problem.js";
+import { orProblem } from "../../terminal/problem.js";
 import { showBar } from "../../terminal/progress.js";
 import { reason } from "../../terminal/values.js";
 import { type Fleet, localFleet, workerFleet } from "./fleet.js";
@@ -46,11 +46,7 @@ export async function runBenchmark(
 
 /** Finds out before the load whether the history can be written. */
 function requireWritable(file: string): void {
-  try {
-    writeFileSync(file, "");
-  } catch (error) {
-    throw new Problem(`cannot write the file ${JSON.stringify(file)}: ${reason(error)}`);
-  }
+  orProblem(`cannot write the file ${JSON.stringify(file)}`, () => writeFileSync(file, ""), reason);
 }
 
 /** Names new keys for a history: it must show all that was ever written to them. */

@@ -2,8 +2,7 @@
 
 import { createReadStream } from "node:fs";
 import { lines } from "../../../runtime/encoding/text/decoding.js";
-import { Problem } from "../../terminal/problem.js";
-import { reason } from "../../terminal/values.js";
+import { cannotRead } from "../../terminal/values.js";
 import type { HistoryEvent } from "./history.js";
 import { mistake, parseLine } from "./lines.js";
 
@@ -17,8 +16,7 @@ export async function readHistory(file: string): Promise<HistoryEvent[]> {
       events.push(parseLine(text, number));
     }
   } catch (error) {
-    if (!(error instanceof Error && "syscall" in error)) throw error;
-    throw new Problem(`cannot read the file ${JSON.stringify(file)}: ${reason(error)}`);
+    cannotRead(file, error);
   }
   return events;
 }

@@ -3,7 +3,7 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { isOwnName } from "../../../../runtime/participants/folder/layout.js";
-import { localProblem } from "../../../terminal/local-problem.js";
+import { onDisk } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";
 import { type LocalEntry, lookAt, requireForeign } from "./ordinary.js";
 
@@ -54,16 +54,12 @@ type DirectoryEntry = { name: { text: string; isText: boolean }; isFolder: boole
 
 /** Reads names as bytes: they need not be UTF-8. */
 async function entriesOf(place: string): Promise<DirectoryEntry[]> {
-  try {
-    const entries = await readdir(place, { withFileTypes: true, encoding: "buffer" });
-    const found = entries.map((entry) => {
-      const text = entry.name.toString();
-      return { name: { text, isText: Buffer.from(text).equals(entry.name) }, isFolder: entry.isDirectory() };
-    });
-    return found.filter(({ name }) => !isOwnName(name.text));
-  } catch (error) {
-    throw localProblem(place, error);
-  }
+  const entries = await onDisk(place, readdir(place, { withFileTypes: true, encoding: "buffer" }));
+  const found = entries.map((entry) => {
+    const text = entry.name.toString();
+    return { name: { text, isText: Buffer.from(text).equals(entry.name) }, isFolder: entry.isDirectory() };
+  });
+  return found.filter(({ name }) => !isOwnName(name.text));
 }
 
 /** Takes a link to a folder only with a slash behind it, as other programs do. */

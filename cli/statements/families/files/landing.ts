@@ -9,7 +9,7 @@ import type { FileReading } from "../../../../runtime/api/files.js";
 import { takeOver } from "../../../../runtime/participants/folder/attributes.js";
 import { parentsOf } from "../../../../runtime/participants/folder/plain-file.js";
 import { Spellings } from "../../../../runtime/participants/folder/spellings.js";
-import { localProblem, partly } from "../../../terminal/local-problem.js";
+import { localProblem, onDisk, partly } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";
 import { PARTIAL } from "./folder.js";
 import { lookAt, requireForeign } from "./ordinary.js";
@@ -70,15 +70,11 @@ export class Landing {
     this.#count += 1;
     const place = join(this.#folder, String(this.#count));
     const hash = createHash("sha256");
-    const handle = await open(place, "wx", reading.mode).catch((error: unknown) => {
-      throw localProblem(place, error);
-    });
+    const handle = await onDisk(place, open(place, "wx", reading.mode));
     try {
       for await (const piece of reading) {
         hash.update(piece);
-        await handle.writeFile(piece).catch((error: unknown) => {
-          throw localProblem(this.#root, error);
-        });
+        await onDisk(this.#root, handle.writeFile(piece));
         received(piece.length);
       }
       // Not every disk has room for every time. Node cuts off what is below a microsecond, also when that is an error of rounding.
@@ -154,20 +150,14 @@ export class Landing {
 
   async #put({ waiting, path }: Arrival): Promise<void> {
     const target = await this.placeOf(path);
-    try {
-      await mkdir(dirname(target), { recursive: true });
-      await rename(waiting, target);
-    } catch (error) {
-      throw localProblem(target, error);
-    }
+    await onDisk(target, mkdir(dirname(target), { recursive: true }));
+    await onDisk(target, rename(waiting, target));
   }
 
   /** Removes a file, and the folders that it leaves empty. */
   async #remove(path: string): Promise<void> {
     const target = join(this.#root, path);
-    await rm(target, { force: true }).catch((error: unknown) => {
-      throw localProblem(target, error);
-    });
+    await onDisk(target, rm(target, { force: true }));
     for (let folder = dirname(path); folder !== "."; folder = dirname(folder)) {
       const isGone = await rmdir(join(this.#root, folder)).then(
         () => true,

@@ -5,7 +5,7 @@ import { constants, type Stats } from "node:fs";
 import { type FileHandle, lstat, open } from "node:fs/promises";
 import { join, resolve, sep } from "node:path";
 import { isOwnName, MARK_FILE } from "../../../../runtime/participants/folder/layout.js";
-import { localProblem } from "../../../terminal/local-problem.js";
+import { localProblem, onDisk } from "../../../terminal/local-problem.js";
 import { Problem } from "../../../terminal/problem.js";
 
 const { O_RDONLY, O_NOFOLLOW = 0, O_NONBLOCK = 0 } = constants;
@@ -123,9 +123,7 @@ function notOrdinary(path: string, kind: EntryKind): Problem {
 async function* bytesOf(handle: FileHandle, size: number, path: string): AsyncGenerator<Uint8Array> {
   for (let position = 0; position < size; ) {
     const buffer = Buffer.allocUnsafeSlow(Math.min(PIECE_BYTES, size - position));
-    const { bytesRead } = await handle.read(buffer, 0, buffer.length, position).catch((error: unknown) => {
-      throw localProblem(path, error);
-    });
+    const { bytesRead } = await onDisk(path, handle.read(buffer, 0, buffer.length, position));
     if (bytesRead === 0) throw new Shorter();
     yield buffer.subarray(0, bytesRead);
     position += bytesRead;
