@@ -1,5 +1,6 @@
 /** `ayes compare-protocols`: measures what each protocol costs, and what it does when its coordinator dies. */
 
+import { isDeepStrictEqual } from "node:util";
 import {
   type Costs,
   type Latency,
@@ -24,7 +25,7 @@ type CompareFlags = {
   quiet?: boolean;
 };
 
-type Comparison = Costs & Latency & { protocol: Protocol; replicas: number; death: Death };
+type Comparison = Costs & Latency & { protocol: Protocol; replicas: number; death: Death; theory: Costs };
 
 const PROTOCOLS: readonly Protocol[] = ["2pc", "3pc"];
 
@@ -51,46 +52,33 @@ export async function compareProtocols(flags: CompareFlags): Promise<number> {
   const hide = showTask(async () => task, "transactions");
   const found: Comparison[] = [];
   try {
-    for (const protocol of PROTOCOLS) {
-      found.push(
-        await measure(protocol, flags, () => {
-          task.done += 1;
-        }),
-      );
-    }
+    for (const protocol of PROTOCOLS) found.push(await measure(protocol, flags, task));
   } finally {
     hide();
   }
-  if (flags.json) for (const one of found) process.stdout.write(`${JSON.stringify(withTheory(one))}\n`);
+  if (flags.json) for (const one of found) process.stdout.write(`${JSON.stringify(one)}\n`);
   else process.stdout.write(`${text(found, flags, view)}\n`);
   return found.every(isTheory) ? 0 : 1;
 }
 
 /** Counts costs on a cluster that is traced, and takes times on one that is not: tracing costs time. */
-async function measure(protocol: Protocol, flags: CompareFlags, onDone: () => void): Promise<Comparison> {
+async function measure(protocol: Protocol, flags: CompareFlags, task: { done: number }): Promise<Comparison> {
   const { replicas, transactions, hosts } = flags;
   const options = { temporary: true, replicas, protocol } as const;
   const counted = await open({ ...options, trace: true });
   const costs = await measureCosts(counted, protocol).finally(() => counted.close());
   const timed = await open({ ...options, hosts, chaos: true });
   try {
-    const latency = await measureLatency(timed, protocol, transactions, onDone);
-    return { protocol, replicas, ...costs, ...latency, death: await coordinatorDies(timed, protocol) };
+    const latency = await measureLatency(timed, protocol, transactions, task);
+    const { says: _, ...theory } = theoryOf(protocol, replicas);
+    return { protocol, replicas, ...costs, ...latency, death: await coordinatorDies(timed, protocol), theory };
   } finally {
     await timed.close();
   }
 }
 
-function isTheory(comparison: Comparison): boolean {
-  const { messages, forcedWrites, rounds } = theoryOf(comparison.protocol, comparison.replicas);
-  const { toAnswer, inAll } = comparison.rounds;
-  const isSame = comparison.messages === messages && comparison.forcedWrites === forcedWrites;
-  return isSame && toAnswer === rounds.toAnswer && inAll === rounds.inAll;
-}
-
-function withTheory(comparison: Comparison): object {
-  const { messages, forcedWrites, rounds } = theoryOf(comparison.protocol, comparison.replicas);
-  return { ...comparison, theory: { messages, forcedWrites, rounds } };
+function isTheory({ messages, forcedWrites, rounds, theory }: Comparison): boolean {
+  return isDeepStrictEqual({ messages, forcedWrites, rounds }, theory);
 }
 
 function text(found: readonly Comparison[], { replicas, transactions, hosts }: CompareFlags, view: View): string {
@@ -102,8 +90,8 @@ function text(found: readonly Comparison[], { replicas, transactions, hosts }: C
 const ROWS: readonly [string, (one: Comparison) => string][] = [
   ["messages", (one) => beside(one.messages, formula(one, "messages"))],
   ["forced writes", (one) => beside(one.forcedWrites, formula(one, "forcedWrites"))],
-  ["rounds to the answer", (one) => beside(one.rounds.toAnswer, theoryOf(one.protocol, one.replicas).rounds.toAnswer)],
-  ["rounds in all", (one) => beside(one.rounds.inAll, theoryOf(one.protocol, one.replicas).rounds.inAll)],
+  ["rounds to the answer", (one) => beside(one.rounds.toAnswer, one.theory.rounds.toAnswer)],
+  ["rounds in all", (one) => beside(one.rounds.inAll, one.theory.rounds.inAll)],
   ["p50", ({ p50Ms }) => `${p50Ms} ms`],
   ["p99", ({ p99Ms }) => `${p99Ms} ms`],
   ["all have voted, and the coordinator dies", ({ death }) => fate(death)],

@@ -3,6 +3,7 @@
 import { writeFileSync } from "node:fs";
 import type { ClusterReport, ExplorationReport, Progress, SpecificationName } from "../../prove/exploration/report.js";
 import { TooManyStates } from "../../prove/exploration/transition-system.js";
+import { counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
 import { count, none, output } from "../../terminal/options.js";
 import { orProblem, Problem } from "../../terminal/problem.js";
@@ -82,8 +83,8 @@ async function exploreThreePhase(flags: ExploreFlags, view: View): Promise<numbe
   keep(flags.keep, report.violation?.conversation ?? null);
   play(flags.html, report);
   if (view.json) return printJson({ protocol: "3pc", processes, crashes, rounds, partition }, report);
-  const title = `3pc, ${some(processes, "process", "processes")}, ${some(crashes, "crash", "crashes")}`;
-  const more = report.beyond > 0 ? [[`beyond ${some(rounds, "round")}`, String(report.beyond)]] : [];
+  const title = `3pc, ${counted(processes, "process", "es")}, ${counted(crashes, "crash", "es")}`;
+  const more = report.beyond > 0 ? [[`beyond ${counted(rounds, "round")}`, String(report.beyond)]] : [];
   const lines = [summary(view, title, report, more)];
   if (!view.quiet && !report.violation) lines.push(THREE_PHASE);
   return print([...lines, ...violationLines(view, report)], report.violation);
@@ -103,9 +104,9 @@ async function exploreCore(flags: ExploreFlags, view: View): Promise<number> {
   play(flags.html, report);
   if (view.json) return printJson({ protocol: "2pc", ...options }, report);
   const bounds = [
-    some(participants, "participant"),
-    some(crashes, "crash", "crashes"),
-    some(transactions, "transaction"),
+    counted(participants, "participant"),
+    counted(crashes, "crash", "es"),
+    counted(transactions, "transaction"),
     ...(register ? ["an external decision log (register)"] : []),
   ];
   const lines = [summary(view, `2pc, ${bounds.join(", ")}`, report, [["blocking states", String(blocking.states)]])];
@@ -118,38 +119,16 @@ async function explorePublished(spec: SpecificationName, flags: ExploreFlags, vi
   const { participants = REPLICAS } = flags;
   const report = showing(flags, (progress) => exploreSpecification(spec, participants, progress));
   if (view.json) return printJson({ spec, participants }, report);
-  const title = `${spec}, ${some(participants, "resource manager")}`;
+  const title = `${spec}, ${counted(participants, "resource manager")}`;
   return print([summary(view, title, report, []), ...violationLines(view, report)], report.violation);
 }
 
 function check(flags: ExploreFlags): void {
-  const {
-    spec,
-    participants = REPLICAS,
-    crashes,
-    transactions,
-    blocking,
-    keep,
-    html,
-    protocol,
-    processes,
-    rounds,
-    partition,
-    register,
-  } = flags;
+  const { spec, participants = REPLICAS, crashes, transactions, protocol, processes, rounds, partition } = flags;
   if (spec !== undefined) {
-    if (
-      (crashes ??
-        transactions ??
-        blocking ??
-        keep ??
-        html ??
-        protocol ??
-        processes ??
-        rounds ??
-        partition ??
-        register) !== undefined
-    ) {
+    const { blocking, keep, html, register } = flags;
+    const others = [crashes, transactions, protocol, processes, rounds, partition, blocking, keep, html, register];
+    if (others.some((flag) => flag !== undefined)) {
       throw new Problem(
         `--spec ${spec} can be combined only with --participants, because the specification does not model crashes`,
       );
@@ -268,10 +247,5 @@ function print(lines: readonly string[], violation: ExplorationReport["violation
 }
 
 function printJson(what: object, report: ExplorationReport): number {
-  process.stdout.write(`${JSON.stringify({ ...what, ...report })}\n`);
-  return report.violation ? 1 : 0;
-}
-
-function some(count: number, one: string, several = `${one}s`): string {
-  return `${count} ${count === 1 ? one : several}`;
+  return print([JSON.stringify({ ...what, ...report })], report.violation);
 }

@@ -43,14 +43,14 @@ export async function measureLatency(
   cluster: Cluster,
   protocol: Protocol,
   transactions: number,
-  onDone: () => void,
+  task: { done: number },
 ): Promise<Latency> {
   const histogram = createHistogram();
   for (let number = 0; number < transactions; number += 1) {
     const start = performance.now();
     await cluster.put(`key-${number}`, number, { protocol });
     recordMs(histogram, performance.now() - start);
-    onDone();
+    task.done += 1;
   }
   return { p50Ms: percentileMs(histogram, 50, 2), p99Ms: percentileMs(histogram, 99, 2) };
 }
