@@ -58,11 +58,9 @@ async function cp(source: string, target: string, flags: RemoteFlags & CopyOptio
   const hide = flags.quiet || flags.json ? () => undefined : showTransfer(transfer);
   const start = performance.now();
   try {
-    const copied = await copy(cluster, ends, flags, transfer);
-    hide();
+    const copied = await copy(cluster, ends, flags, transfer).finally(hide);
     return show(copied, performance.now() - start, flags);
   } catch (error) {
-    hide();
     if (!(error instanceof Error) || error.name !== "AbortError") throw error;
     const { changed } = transfer;
     const state =

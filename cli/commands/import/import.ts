@@ -84,19 +84,14 @@ async function imported(cluster: Target, file: string, flags: ImportFlags): Prom
   const importer = new Importer(cluster, skip);
   const look = () => ({ done: stream?.bytesRead ?? 0, of: sizeOf(file), keys: counted(importer.imported.keys, "key") });
   const hide = quiet ? () => undefined : showBar(stream ? "{bar} {percentage} %  {keys}" : "{keys}", look);
-  try {
-    const found = await importer.run(objects);
-    hide();
-    const { keys, files, constraints, expired } = found;
-    const late = expired > 0 ? `, and skipped ${counted(expired, "expired key")}` : "";
-    const said = `imported ${counted(keys, "key")}, ${counted(files, "file")} and ${counted(constraints, "constraint")}`;
-    process.stdout.write(`${json ? jsonLine(found) : said + late}\n`);
-    if (importer.isCut && !quiet)
-      process.stderr.write("the input is from a scan that stopped at its limit. Use `ayes export` to get all keys\n");
-    return EXIT.done;
-  } finally {
-    hide();
-  }
+  const found = await importer.run(objects).finally(hide);
+  const { keys, files, constraints, expired } = found;
+  const late = expired > 0 ? `, and skipped ${counted(expired, "expired key")}` : "";
+  const said = `imported ${counted(keys, "key")}, ${counted(files, "file")} and ${counted(constraints, "constraint")}`;
+  process.stdout.write(`${json ? jsonLine(found) : said + late}\n`);
+  if (importer.isCut && !quiet)
+    process.stderr.write("the input is from a scan that stopped at its limit. Use `ayes export` to get all keys\n");
+  return EXIT.done;
 }
 
 /** The bytes of a file; at least one, of which a share can be taken. */

@@ -44,14 +44,10 @@ async function restore(file: string, folder: string | undefined, flags: RestoreF
   }
   const task: Task = { what: "restore", done: 0, of: 0 };
   const hide = showTask(async () => task, "bytes");
-  try {
-    const [facts, said] = folder === undefined ? await checked(file, task) : await made(file, folder, flags, task);
-    hide();
-    process.stdout.write(`${flags.json ? jsonLine(facts) : harmless(said)}\n`);
-    return EXIT.done;
-  } finally {
-    hide();
-  }
+  const work: Promise<[object, string]> = folder === undefined ? checked(file, task) : made(file, folder, flags, task);
+  const [facts, said] = await work.finally(hide);
+  process.stdout.write(`${flags.json ? jsonLine(facts) : harmless(said)}\n`);
+  return EXIT.done;
 }
 
 async function made(file: string, folder: string, flags: RestoreFlags, task: Task): Promise<[Restored, string]> {

@@ -71,12 +71,8 @@ async function measure(
   if (warmup > 0) await fleet.run({ ...load, forMs: warmup * 1000 }, board);
   const before = await cluster.status();
   const hide = showProgress(load.forMs, board);
-  try {
-    const tally = await fleet.run(load, board);
-    return reportOf(load, tally, before, await cluster.status());
-  } finally {
-    hide();
-  }
+  const tally = await fleet.run(load, board).finally(hide);
+  return reportOf(load, tally, before, await cluster.status());
 }
 
 /** Shows progress until the returned function is called. */
