@@ -1,7 +1,7 @@
 /** `ayes help` and `ayes --help`: an overview on one screen, the full list with `--all`, or the help of one command. */
 
 import { Help } from "commander";
-import { helpText } from "../statements/parsing/grammar.js";
+import { helpText, rowsText } from "../statements/parsing/grammar.js";
 import { type Command, helpColumns } from "../terminal/command.js";
 import { EXIT } from "../terminal/exit.js";
 import { wrapped } from "../terminal/width.js";
@@ -55,18 +55,18 @@ function overview(program: Command): string {
   const groups = groupsOf(program).map(
     ([heading, commands]) => [heading.replace(/:$/, ""), commands.map((one) => one.name()).join(" ")] as const,
   );
-  return page([head(program), `Examples\n${rows(EXAMPLES)}`, `Commands\n${rows(groups)}`, rows(MORE, "")]);
+  return page([head(program), `Examples\n${rowsText(EXAMPLES)}`, `Commands\n${rowsText(groups)}`, rowsText(MORE, "")]);
 }
 
 function fullHelp(program: Command): string {
   const help = new Help();
   const width = Math.max(...program.commands.map((command) => command.name().length));
   const groups = groupsOf(program).map(([heading, commands]) => {
-    return `${heading}\n${rows(commands.map((command) => [command.name().padEnd(width), command.summary()]))}`;
+    return `${heading}\n${rowsText(commands.map((command) => [command.name().padEnd(width), command.summary()]))}`;
   });
   const options = help.visibleOptions(program).map((one) => [one.flags, help.optionDescription(one)] as const);
   const more = "Run `ayes help COMMAND` for the options and examples of one command.";
-  return page([head(program), ...groups, WITHOUT_COMMAND, `Options of plain \`ayes\`:\n${rows(options)}`, more]);
+  return page([head(program), ...groups, WITHOUT_COMMAND, `Options of plain \`ayes\`:\n${rowsText(options)}`, more]);
 }
 
 function head(program: Command): string {
@@ -76,11 +76,6 @@ function head(program: Command): string {
 function groupsOf({ commands }: Command): [heading: string, commands: Command[]][] {
   const headings = new Set(commands.map((command) => command.helpGroup()));
   return [...headings].map((heading) => [heading, commands.filter((command) => command.helpGroup() === heading)]);
-}
-
-function rows(pairs: readonly (readonly [string, string])[], indent = "  "): string {
-  const width = Math.max(...pairs.map(([term]) => term.length));
-  return pairs.map(([term, says]) => `${indent}${term.padEnd(width)}  ${says}`).join("\n");
 }
 
 function page(paragraphs: readonly string[]): string {

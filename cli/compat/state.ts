@@ -67,12 +67,8 @@ function agree(data: string, shape: Shape, cluster: string | undefined): Shape {
 }
 
 function shapeOf(data: string): Shape | undefined {
-  try {
-    const shape = JSON.parse(readFileSync(join(data, SHAPE), "utf8")) as Shape;
-    return shape.compat === "cs5414" ? shape : undefined;
-  } catch {
-    return undefined;
-  }
+  const shape = tryOr(undefined, () => JSON.parse(readFileSync(join(data, SHAPE), "utf8")) as Shape | null);
+  return shape?.compat === "cs5414" ? shape : undefined;
 }
 
 /**
@@ -81,7 +77,7 @@ function shapeOf(data: string): Shape | undefined {
  */
 export function cleanState(given: string): { stopped: number } {
   const data = resolve(given);
-  const names = list(data);
+  const names = tryOr([], () => readdirSync(data));
   if (names.length === 0) return { stopped: 0 };
   if (!shapeOf(data)) throw new Problem(`${given} is not a data folder of \`ayes compat\`. Nothing was removed`);
   const away = `${data}.${process.pid}.removed`;
@@ -95,8 +91,4 @@ export function cleanState(given: string): { stopped: number } {
   }
   rmSync(away, { recursive: true, force: true, maxRetries: 5 });
   return { stopped };
-}
-
-function list(folder: string): string[] {
-  return tryOr([], () => readdirSync(folder));
 }

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { LINE_END } from "../../runtime/encoding/text/unreadable.js";
+import { tryOr } from "../../runtime/support/thrown-values.js";
 import { Problem } from "./problem.js";
 import { readTextFile, textOf } from "./text-file.js";
 
@@ -20,13 +21,9 @@ export function readSettings(named?: string): Setting[][] {
   if (named !== undefined) return [settingsIn(named, readTextFile("the configuration file", named))];
   return [process.cwd(), homedir()].map((folder) => {
     const path = join(folder, FILE);
-    let bytes: Uint8Array;
-    try {
-      bytes = readFileSync(path);
-    } catch {
-      return []; // Most people have none.
-    }
-    return settingsIn(path, textOf(bytes, path));
+    // Most people have none.
+    const bytes = tryOr(undefined, () => readFileSync(path));
+    return bytes ? settingsIn(path, textOf(bytes, path)) : [];
   });
 }
 

@@ -2,6 +2,7 @@
 
 import { resolve } from "node:path";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
+import { plural } from "../../../runtime/support/text.js";
 import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT, failureOf } from "../../terminal/exit.js";
@@ -52,7 +53,8 @@ async function doctor(folder: string | undefined, flags: DoctorFlags): Promise<n
       if (result.fix !== undefined || !view.quiet) process.stdout.write(`${lineOf(view, check.name, result)}\n`);
     }
   }
-  if (view.terminal && !view.json && !view.quiet) process.stdout.write(`${summary(findings)}\n`);
+  const summary = findings === 0 ? "no problems found" : plural(findings, "finding");
+  if (view.terminal && !view.json && !view.quiet) process.stdout.write(`${summary}\n`);
   return findings > 0 ? EXIT.refused : EXIT.done;
 }
 
@@ -74,11 +76,6 @@ function lineOf(view: View, name: string, { says, fix }: CheckResult): string {
   const mark = fix === undefined ? paint(view, "green", "ok     ") : paint(view, "red", "finding");
   const line = `${mark}  ${name.padEnd(11)}  ${harmless(says)}`;
   return fix === undefined ? line : `${line}\n${" ".repeat(22)}${paint(view, "yellow", `fix: ${harmless(fix)}`)}`;
-}
-
-function summary(findings: number): string {
-  if (findings === 0) return "no problems found";
-  return `${findings} finding${findings === 1 ? "" : "s"}`;
 }
 
 /** Names the check that is under way until the returned function is called: some take as long as the disk does. */

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { nodeAdvice } from "../../../runtime/support/node-version.js";
-import { messageOf } from "../../../runtime/support/thrown-values.js";
+import { messageOf, tryOr } from "../../../runtime/support/thrown-values.js";
 import { bytesText } from "../../terminal/amounts.js";
 import type { Check, CheckResult } from "./check.js";
 import { lastWrittenAt } from "./folder.js";
@@ -76,12 +76,8 @@ export const limits: Check = {
 
 /** Reads the limits of this process. Without /proc there are none. */
 function limitsOfProcess(): (name: string) => number {
-  let text = "";
-  try {
-    text = readFileSync("/proc/self/limits", "utf8");
-  } catch {
-    // Only Linux has this file.
-  }
+  // Only Linux has this file.
+  const text = tryOr("", () => readFileSync("/proc/self/limits", "utf8"));
   return (name) => {
     const found = new RegExp(`^${name}\\s+(\\d+)`, "m").exec(text)?.[1];
     return found === undefined ? Number.POSITIVE_INFINITY : Number(found);

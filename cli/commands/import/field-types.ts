@@ -2,7 +2,7 @@
 
 import { isExact, parseExactly } from "../../../runtime/encoding/text/json.js";
 import { Unreadable } from "../../../runtime/encoding/text/unreadable.js";
-import { shortened } from "../../../runtime/support/text.js";
+import { quote } from "../../statements/parsing/arguments.js";
 import { Problem } from "../../terminal/problem.js";
 
 type Reader = (text: string, column: string) => unknown;
@@ -16,7 +16,7 @@ const READERS: Readonly<Record<string, Reader>> = {
   dmy: (text, column) => dateIn(text, column, /^(?<day>\d{1,2})([-/.])(?<month>\d{1,2})\2(?<year>\d{4})/),
   mdy: (text, column) => dateIn(text, column, /^(?<month>\d{1,2})([-/.])(?<day>\d{1,2})\2(?<year>\d{4})/),
   boolean: booleanIn,
-  json: (text) => parseExactly(text, quoted(text)),
+  json: (text) => parseExactly(text, quote(text)),
 };
 const TYPES = Object.keys(READERS);
 
@@ -30,7 +30,7 @@ export function typesIn(text: string): Types {
     const { lastIndex } = one;
     const [, column, type] = one.exec(text) ?? [];
     if (column === undefined || type === undefined) {
-      const says = `--types has no valid type in ${quoted(text.slice(lastIndex))}. Use the form price:number,added:date`;
+      const says = `--types has no valid type in ${quote(text.slice(lastIndex))}. Use the form price:number,added:date`;
       throw new Problem(`${says}. The types are ${TYPES.join(", ")}`);
     }
     types.set(column, type);
@@ -45,7 +45,7 @@ export function typed(field: string, column: string, type: string): unknown {
   try {
     return READERS[type]?.(text, column);
   } catch (error) {
-    throw error instanceof Unreadable ? new Unreadable(`in column ${quoted(column)}, ${error.message}`) : error;
+    throw error instanceof Unreadable ? new Unreadable(`in column ${quote(column)}, ${error.message}`) : error;
   }
 }
 
@@ -60,7 +60,7 @@ function plainNumber(text: string, column: string): number {
   if (!isEither && !text.includes(",")) return numberIn(text, text, "1234.5");
   const types = `${column}:point for 1,234.56, or ${column}:comma for 1.234,56`;
   throw new Unreadable(
-    `${quoted(text)} is ambiguous: the separator could mark decimals or thousands. Use --types ${types}`,
+    `${quote(text)} is ambiguous: the separator could mark decimals or thousands. Use --types ${types}`,
   );
 }
 
@@ -75,11 +75,11 @@ function numberIn(text: string, pointed: string, example: string): number {
   const digits = GROUPED.test(written) ? written.replaceAll(/[,' \u00a0\u202f]/g, "") : written;
   if (!NUMBER.test(digits))
     throw new Unreadable(
-      `${quoted(text)} is not a number such as ${example}. Correct the value, or remove the column from --types`,
+      `${quote(text)} is not a number such as ${example}. Correct the value, or remove the column from --types`,
     );
   if (isExact(digits)) return Number(digits);
   throw new Unreadable(
-    `${quoted(text)} cannot be represented exactly as a number. Remove the column from --types to import it as text`,
+    `${quote(text)} cannot be represented exactly as a number. Remove the column from --types to import it as text`,
   );
 }
 
@@ -104,16 +104,14 @@ function dateIn(text: string, column: string, form?: RegExp): string {
   const found = YEAR_FIRST.exec(text) ?? form?.exec(text) ?? NAMED_MONTH.map((named) => named.exec(text)).find(Boolean);
   if (!found && !form && /^\d{1,2}([-/.])\d{1,2}\1\d{4}/.test(text)) {
     const types = `${column}:dmy for day/month/year, or ${column}:mdy for month/day/year`;
-    throw new Unreadable(
-      `${quoted(text)} is ambiguous: it could start with the day or the month. Use --types ${types}`,
-    );
+    throw new Unreadable(`${quote(text)} is ambiguous: it could start with the day or the month. Use --types ${types}`);
   }
   const { year = "", month = "", day = "" } = found?.groups ?? {};
   const date = `${year}-${monthIn(month)}-${day.padStart(2, "0")}`;
   const time = TIME.exec(text.slice(found?.[0].length));
   if (!time || !isDate(date)) {
     throw new Unreadable(
-      `${quoted(text)} is not a date such as 2024-12-31. Correct the value, or remove the column from --types`,
+      `${quote(text)} is not a date such as 2024-12-31. Correct the value, or remove the column from --types`,
     );
   }
   const [, hour, minutes = "", zone = ""] = time;
@@ -129,10 +127,6 @@ function booleanIn(text: string): boolean {
   const word = text.toLowerCase();
   if (word === "true" || word === "false") return word === "true";
   throw new Unreadable(
-    `${quoted(text)} is neither true nor false. Correct the value, or remove the column from --types`,
+    `${quote(text)} is neither true nor false. Correct the value, or remove the column from --types`,
   );
-}
-
-function quoted(text: string): string {
-  return JSON.stringify(shortened(text));
 }

@@ -1,5 +1,6 @@
 /** `ayes check`: reads a history and says whether it is strictly serializable. */
 
+import { shortened } from "../../../runtime/support/text.js";
 import type { Anomaly, ShownOperation, Verdict } from "../../prove/history/verdict.js";
 import { jsonLine } from "../../statements/json.js";
 import { counted } from "../../terminal/amounts.js";
@@ -85,6 +86,5 @@ function request({ f, key, value, ended }: ShownOperation): string {
   const name = key === undefined ? "" : ` ${JSON.stringify(key)}`;
   const read = f === "get" && ended === "ok" ? " =" : "";
   const shown = value === undefined || (f === "get" && ended !== "ok") ? "" : ` ${JSON.stringify(value)}`;
-  const text = `${f}${name}${read}${shown}`;
-  return text.length > REQUEST_MOST ? `${text.slice(0, REQUEST_MOST)}…` : text;
+  return shortened(`${f}${name}${read}${shown}`, REQUEST_MOST);
 }

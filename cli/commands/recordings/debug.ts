@@ -1,6 +1,5 @@
 /** `ayes debug`: shows the history of a cluster that does not run, from its logs or from a recording. */
 
-import { statSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Trace, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import type { Key } from "../../../runtime/api/composite-keys.js";
@@ -14,6 +13,7 @@ import type {
   PastNode,
   PastValue,
 } from "../../../runtime/engines/cluster/history/types.js";
+import { compact } from "../../../runtime/support/defined-properties.js";
 import { shown } from "../../statements/families/status.js";
 import { jsonLine } from "../../statements/json.js";
 import { shellPrinter } from "../../statements/printer.js";
@@ -22,6 +22,7 @@ import type { Command } from "../../terminal/command.js";
 import { urlOf } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { count, none, type OutputFlags, output, port } from "../../terminal/options.js";
+import { isFile } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { stopSignal } from "../../terminal/signals.js";
 import { table } from "../../terminal/table.js";
@@ -83,7 +84,7 @@ async function debug(place: string, flags: DebugFlags): Promise<number> {
 }
 
 async function historyOf(place: string): Promise<History> {
-  if (isRecording(place)) {
+  if (isFile(place)) {
     const { historyOfRecording } = await import("../../../runtime/engines/cluster/history/recorded-history.js");
     return historyOfRecording(place, entriesOf(place));
   }
@@ -93,16 +94,12 @@ async function historyOf(place: string): Promise<History> {
 
 /** Finds one transaction, and the nodes whose logs have it: of a folder without reading all of it. */
 async function traceIn(place: string, txn: string): Promise<{ trace: Trace; nodes: readonly PastNode[] }> {
-  if (isRecording(place)) {
+  if (isFile(place)) {
     const history = await historyOf(place);
     return { trace: history.trace(txn), nodes: history.past.nodes };
   }
   const { traceOfFolder } = await import("../../../runtime/engines/cluster/history/folder-history.js");
   return traceOfFolder(resolve(place), txn);
-}
-
-function isRecording(place: string): boolean {
-  return statSync(place, { throwIfNoEntry: false })?.isFile() === true;
 }
 
 async function showTrace(place: string, txn: string, flags: DebugFlags): Promise<number> {
@@ -118,7 +115,7 @@ function codeOf(nodes: readonly PastNode[]): number {
 function show(history: History, flags: DebugFlags): void {
   const printer = shellPrinter(flags);
   const { view } = printer;
-  const { transactions, outcome, limit, at, step, key } = flags;
+  const { transactions, outcome, limit, at, step, key, replica } = flags;
   if (transactions || outcome !== undefined) {
     const traces = history.transactions({ limit, ...(outcome !== undefined && { outcome }) });
     return printer.show({ kind: "traces", traces, isFiltered: outcome !== undefined });
@@ -129,7 +126,7 @@ function show(history: History, flags: DebugFlags): void {
   }
   const { steps } = history.past;
   const query = { step: step ?? (at === undefined ? steps : history.stepAt(at)), limit };
-  const moment = history.at({ ...query, ...(key !== undefined && { prefix: key }), ...replicaIn(flags) });
+  const moment = history.at({ ...query, ...compact({ prefix: key, replica }) });
   process.stdout.write(`${view.json ? jsonLine(moment) : momentText(view, moment, history.past)}\n`);
 }
 
@@ -140,10 +137,6 @@ async function serve(history: History, port: number, { json }: DebugFlags): Prom
   process.stdout.write(json ? `${JSON.stringify({ ready: served.url })}\n` : `ready ${served.url}\n`);
   await stopping;
   await served.close();
-}
-
-function replicaIn({ replica }: DebugFlags): { replica?: string } {
-  return replica === undefined ? {} : { replica };
 }
 
 /** Names the URL of the cluster that has the folder open, if it is the one that this command would talk to. */

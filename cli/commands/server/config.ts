@@ -1,6 +1,7 @@
 /** `ayes config`: shows the options that `ayes up` would run with, and where each value comes from. */
 
 import type { Option } from "commander";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT } from "../../terminal/exit.js";
@@ -64,11 +65,8 @@ function rowsOf(config: Command, up: Command): OptionRow[] {
 function defaultOf(option: Option): unknown {
   const said = option.defaultValue ?? /\(default: ([^)]+)\)/.exec(option.description)?.[1];
   if (said === undefined) return option.required ? undefined : false;
-  try {
-    return option.parseArg ? option.parseArg(said, undefined) : said;
-  } catch {
-    return said; // It depends, and the help says on what.
-  }
+  // A default that does not parse depends on something, and the help says on what.
+  return tryOr(said, () => (option.parseArg ? option.parseArg(said, undefined) : said));
 }
 
 function clientRows(): OptionRow[] {

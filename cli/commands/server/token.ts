@@ -9,7 +9,7 @@ import { keyIn } from "../../statements/parsing/arguments.js";
 import type { Command } from "../../terminal/command.js";
 import { EXIT } from "../../terminal/exit.js";
 import { configurable, upIn } from "../../terminal/option-sources.js";
-import { collect, type OutputFlags, span } from "../../terminal/options.js";
+import { collect, type OutputFlags, output, span } from "../../terminal/options.js";
 import { table } from "../../terminal/table.js";
 import { type View, viewOf } from "../../terminal/view.js";
 
@@ -33,10 +33,7 @@ export function addToken(program: Command): void {
   const part = (name: string, summary: string) => {
     const command = token.command(name).summary(summary);
     command.option("--data <folder>", "the cluster's data folder (default: ./ayes-data)");
-    configurable(
-      command.option("--json", "print one JSON object per line").option("-q, --quiet", "print only results and errors"),
-      up,
-    );
+    configurable(output(command), up);
     return command;
   };
   part("add", "create a token and print it once")

@@ -26,6 +26,8 @@ export function localFleet(cluster: Cluster, history: string | undefined): Fleet
 /** One worker for each processor, with an even share of the clients, and of the history. */
 export function workerFleet(url: string, clients: number, history: string | undefined): Fleet {
   const workers = Math.min(clients, availableParallelism());
+  // Loaders of a test run or a debugger are not for load workers.
+  const { NODE_OPTIONS: _, ...env } = process.env;
   const pool = new Piscina({
     filename: programOf(new URL("./worker.js", import.meta.url)).href,
     name: "share",
@@ -34,7 +36,7 @@ export function workerFleet(url: string, clients: number, history: string | unde
     // The default would stop a worker's event loop while it waits for its next task.
     atomics: "disabled",
     execArgv: [],
-    env: withoutNodeOptions(),
+    env: env as Record<string, string>,
   });
   const origin = process.hrtime.bigint();
   const parts: string[] = [];
@@ -60,12 +62,6 @@ export function workerFleet(url: string, clients: number, history: string | unde
       for (const part of there) rmSync(part);
     },
   };
-}
-
-/** Loaders of a test run or a debugger are not for load workers. */
-function withoutNodeOptions(): Record<string, string> {
-  const { NODE_OPTIONS: _options, ...rest } = process.env;
-  return rest as Record<string, string>;
 }
 
 function merged(tallies: readonly Tally[]): Tally {

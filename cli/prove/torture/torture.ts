@@ -7,6 +7,7 @@ import type { ProtocolName } from "../../../actors/transaction.js";
 import type { Operation } from "../../../runtime/api/operations.js";
 import { type Cluster, connect } from "../../../runtime/client.js";
 import { Random } from "../simulation/random.js";
+import { names } from "../simulation/workload.js";
 import type { Board } from "./board.js";
 import { SmallDisk } from "./disk.js";
 import { FaultDeck, GATEWAY } from "./faults.js";
@@ -185,10 +186,6 @@ function keepLogs(root: string, data: string): void {
   } catch (error) {
     writeFileSync(join(root, "log-unreadable.txt"), String(error));
   }
-}
-
-function names(prefix: string, count: number): string[] {
-  return Array.from({ length: count }, (_, index) => `${prefix}${index + 1}`);
 }
 
 const LISTED = 10_000;

@@ -99,7 +99,8 @@ function overview(): string {
   ].join("\n");
 }
 
-function rowsText(rows: readonly (readonly [string, string])[]): string {
+/** Names in one column, and what each means in a second column. */
+export function rowsText(rows: readonly (readonly [string, string])[], indent = "  "): string {
   const width = Math.max(...rows.map(([name]) => name.length));
-  return rows.map(([name, says]) => `  ${name.padEnd(width)}  ${says}`).join("\n");
+  return rows.map(([name, says]) => `${indent}${name.padEnd(width)}  ${says}`).join("\n");
 }

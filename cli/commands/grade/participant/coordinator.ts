@@ -191,15 +191,11 @@ class Coordinator {
     const text = await response.text();
     if (!response.ok)
       throw new Error(`the participant responded with HTTP ${response.status} ${text.slice(0, LAST_WORDS)}`);
-    const answer = jsonIn(text);
+    const answer: unknown = tryOr(undefined, () => JSON.parse(text));
     if (typeof answer !== "object" || answer === null)
       throw new Error(`the participant's response is not a JSON object: ${text.slice(0, LAST_WORDS)}`);
     return answer as Record<string, unknown>;
   }
-}
-
-function jsonIn(text: string): unknown {
-  return tryOr(undefined, () => JSON.parse(text));
 }
 
 async function freePort(): Promise<number> {
