@@ -16,7 +16,7 @@ import type { Summary } from "./tally.js";
 /** A line of five fields: client, place of the statement, outcome, transaction, and the value or reason. */
 export function answerText(view: View, { client, file, line, reply }: Answer): string {
   const { outcome, txn = "-", says } = fieldsOf(reply);
-  const shown = paint(view, styleOf(outcome), outcome);
+  const shown = paint(view, STYLES[outcome] ?? "dim", outcome);
   const fields = [`client ${client}`, `${file}:${line}`, shown, txn, ...(says === undefined ? [] : [says])];
   return fields.map((field) => harmless(field).replaceAll(/[\t\n]/g, " ")).join(view.terminal ? "  " : "\t");
 }
@@ -98,17 +98,13 @@ function detailsOf(reply: Reply): object {
   }
 }
 
-const STYLES: Readonly<Record<string, "green" | "red" | "yellow" | "dim">> = {
+const STYLES: Readonly<Record<string, "green" | "red" | "yellow">> = {
   committed: "green",
   aborted: "red",
   error: "red",
   unknown: "yellow",
   "not-found": "yellow",
 };
-
-function styleOf(outcome: string): "green" | "red" | "yellow" | "dim" {
-  return STYLES[outcome] ?? "dim";
-}
 
 export function summaryText(view: View, summary: Summary): string {
   const { clients, files, statements, of, seconds, committed, reads, notFound } = summary;

@@ -11,7 +11,7 @@ import { complete, type Names } from "./complete.js";
 import type { Link } from "./link.js";
 import { sizeText } from "./open-transaction.js";
 import type { Printer } from "./printer.js";
-import type { Ran, Runner } from "./runner.js";
+import type { Runner } from "./runner.js";
 
 export type ReplParts = { runner: Runner; printer: Printer; link: Link; names: Names };
 
@@ -105,14 +105,9 @@ export class Repl {
       this.#typeAhead.open();
     };
     this.#parts.runner.run({ text: text.replace(/\n$/, "") }).then(
-      (ran) => this.#ran(ran, finish),
+      ({ quit }) => (quit ? this.#server.close() : finish(null)),
       (error: unknown) => finish(error instanceof Problem ? new Recoverable(error) : (error as Error)),
     );
-  }
-
-  #ran({ quit }: Ran, finish: (error: null) => void): void {
-    if (quit) this.#server.close();
-    else finish(null);
   }
 
   #complete(line: string, done: (error: Error | null, found: [string[], string]) => void): void {

@@ -46,9 +46,10 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
   const { csv, semicolon = false, quiet = false } = flags;
   if (semicolon && csv === undefined) throw new Problem("--semicolon requires --csv");
   const { readBackup } = await import("../../../runtime/engines/cluster/maintenance/backup/backup-format.js");
-  const pour = (pieces: AsyncIterable<Uint8Array>) => {
+  const pour = async (pieces: AsyncIterable<Uint8Array>) => {
     const entries = readBackup(pieces);
-    return csv === undefined ? writeLines(entries) : writeTable(entries, csv, semicolon, quiet);
+    if (csv !== undefined) return writeTable(entries, csv, semicolon, quiet);
+    return writeAll((await import("./exporter.js")).exported(entries));
   };
   const source = place ?? placeOf(flags.url);
   if (isStoreUrl(source)) {
@@ -61,10 +62,6 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
   }
   if (isFile(place)) return pour(createReadStream(place));
   return withCluster(source, (cluster) => pour(cluster.backup()), flags);
-}
-
-async function writeLines(entries: AsyncIterable<BackupEntry>): Promise<number> {
-  return writeAll((await import("./exporter.js")).exported(entries));
 }
 
 async function writeAll(lines: AsyncIterable<string>): Promise<number> {

@@ -66,7 +66,7 @@ class Rehearsal {
     const gives = words.map((word) => this.#give(word));
     const how = deed.does === "crash" && deed.kept ? "unnoticed flushed" : "unnoticed";
     const life = { node, state: deed.does === "crash" ? "down" : "up" } as const;
-    this.#add({ command: `${deed.does} ${node} ${how}`, gives, life });
+    this.acts.push(act({ command: `${deed.does} ${node} ${how}`, gives, life }));
     if (deed.does === "restart") this.#ring(node);
   }
 
@@ -76,7 +76,9 @@ class Rehearsal {
     const possible = [...this.#possible.keys()];
     const told = cast.toldBit(txn, does === "abort" ? TOLD.givenUp | TOLD.aborted : 0);
     const said = deedsOf(cast, { told, possible }, txn, nodes[0] ?? "").find(({ deed }) => deed.does === does);
-    this.#add({ command: `${does} ${txn}`, gives: (said?.letters ?? []).map((letter) => this.#give(letter)) });
+    this.acts.push(
+      act({ command: `${does} ${txn}`, gives: (said?.letters ?? []).map((letter) => this.#give(letter)) }),
+    );
   }
 
   /** Takes all turns that change no node and make something new possible. */
@@ -121,10 +123,10 @@ class Rehearsal {
       const letters = lettersOf(turn.actor, turn.sent, cast.play);
       const gives = letters.filter(isUnderway).map((letter) => this.#give(letter));
       const tells = letters.filter(({ target }) => target === CLIENT);
-      this.#add({ command, uses: number, ...heardOf(turn), gives, tells, silent });
+      this.acts.push(act({ command, uses: number, ...heardOf(turn), gives, tells, silent }));
     } catch (error) {
       if (!(error instanceof Broken)) throw error;
-      this.#add({ command, uses: number, heard: [`${actor.node} is broken: ${error.message}`] });
+      this.acts.push(act({ command, uses: number, heard: [`${actor.node} is broken: ${error.message}`] }));
     }
   }
 
@@ -132,9 +134,5 @@ class Rehearsal {
     const number = this.#cluster.cast.happeningNumber(happening);
     if (!this.#possible.has(number)) this.#possible.set(number, happening);
     return number;
-  }
-
-  #add(known: Partial<Act> & { command: string }): void {
-    this.acts.push(act(known));
   }
 }

@@ -24,7 +24,7 @@ export function directAnomalies(operations: readonly Operation[], keys: Keys): A
     }
   }
   for (const [key, readings] of lists) settle(key, readings, anomalies);
-  for (const operation of operations) if (operation.reads.includes(TAKEN_OUT)) strip(operation);
+  for (const operation of operations) operation.reads = operation.reads.filter((read) => read !== TAKEN_OUT);
   return anomalies;
 }
 
@@ -43,10 +43,6 @@ function listed(lists: Map<Key, Reading[]>, key: Key): Reading[] {
   const known = lists.get(key) ?? [];
   lists.set(key, known);
   return known;
-}
-
-function strip(operation: Operation): void {
-  operation.reads = operation.reads.filter((read) => read !== TAKEN_OUT);
 }
 
 /** Finds the anomaly in a value that was read, regardless of time: none, if another transaction left it. */

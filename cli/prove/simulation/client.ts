@@ -276,7 +276,7 @@ export class SimulatedClient {
       pause: (ms, work) => this.#pause(work, ms),
       done: () => this.#next(),
     };
-    new FunctionRun(request, ground).start();
+    new FunctionRun(request, ground).attempt();
   }
 
   /** Removes keys that are due, whatever the outcome: the next request finds those that are left. */

@@ -47,11 +47,7 @@ export class FunctionRun {
     this.#ground = ground;
   }
 
-  start(): void {
-    this.#attempt();
-  }
-
-  #attempt(): void {
+  attempt(): void {
     this.#attempts += 1;
     this.#expected = this.#reads.all();
     this.#reads = new Reads();
@@ -63,7 +59,7 @@ export class FunctionRun {
   #again(): void {
     this.#witness();
     if (this.#attempts >= this.#request.attempts || !this.#ground.mayRetry()) return this.#ground.done();
-    this.#ground.pause(this.#request.pauseMs, () => this.#attempt());
+    this.#ground.pause(this.#request.pauseMs, () => this.attempt());
   }
 
   #proceed(): void {

@@ -83,11 +83,8 @@ export function strayFiles(data: string): string[] {
 
 /** Other processes that have a file of this folder open (where the system tells). */
 export function strayProcesses(data: string): string[] {
-  return namesIn("/proc").filter((pid) => /^\d+$/.test(pid) && pid !== String(process.pid) && maps(pid).includes(data));
-}
-
-function namesIn(folder: string): string[] {
-  return tryOr([], () => readdirSync(folder));
+  const names = tryOr([], () => readdirSync("/proc"));
+  return names.filter((pid) => /^\d+$/.test(pid) && pid !== String(process.pid) && maps(pid).includes(data));
 }
 
 function maps(pid: string): string {

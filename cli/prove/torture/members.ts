@@ -48,10 +48,10 @@ async function restore({ cluster, replicas }: Membership): Promise<boolean> {
   });
 }
 
-async function attempted(work: () => Promise<void>): Promise<boolean> {
+/** Returns false if the cluster refuses `work`, or if `work` returns false. */
+export async function attempted(work: () => Promise<unknown>): Promise<boolean> {
   try {
-    await work();
-    return true;
+    return (await work()) !== false;
   } catch (error) {
     if (error instanceof AyesError) return false;
     throw error;

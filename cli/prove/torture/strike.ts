@@ -1,10 +1,9 @@
 /** Injects a fault into a cluster, and ends it. The cluster recovers by itself. */
 
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
-import { AyesError } from "../../../runtime/api/errors.js";
 import type { SmallDisk } from "./disk.js";
 import { type Fault, GATEWAY } from "./faults.js";
-import { changeMembers } from "./members.js";
+import { attempted, changeMembers } from "./members.js";
 import { signal } from "./nodes.js";
 import { poll } from "./polling.js";
 import type { Detour } from "./proxy.js";
@@ -27,13 +26,8 @@ const DEAD_MS = 100;
 const BACK_MS = 5000;
 
 /** Returns false when the fault had no target left: another one at the same time was quicker. */
-export async function strike(fault: Fault, world: World): Promise<boolean> {
-  try {
-    return await carryOut(fault, world);
-  } catch (error) {
-    if (error instanceof AyesError) return false;
-    throw error;
-  }
+export function strike(fault: Fault, world: World): Promise<boolean> {
+  return attempted(() => carryOut(fault, world));
 }
 
 async function carryOut(fault: Fault, world: World): Promise<boolean> {

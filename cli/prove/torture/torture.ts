@@ -156,13 +156,9 @@ function smallDisk(folder: string, board: Board): SmallDisk | undefined {
 async function reopen({ world, board }: Arena, round: number): Promise<void> {
   board.phase = "starting again";
   await world.server.start();
-  await reconnected(world.cluster);
+  // The connection is made again by itself, and this call waits for it.
+  await world.cluster.status();
   for (const kind of ["receipt", "list", "register", "skew"]) await sweep(world.cluster, `${kind}/${round - 1}/`);
-}
-
-/** The connection is made again by itself; calls wait for it. */
-async function reconnected(cluster: Cluster): Promise<void> {
-  await cluster.status();
 }
 
 /** Counts the transactions in doubt for the screen. */

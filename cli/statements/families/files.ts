@@ -303,14 +303,10 @@ function statText(view: View, { path, size, digest, version, modifiedAt, type = 
     version: harmless(version || "-"),
     ...(mode !== undefined && { mode: mode.toString(8).padStart(3, "0") }),
   };
-  const gap = view.terminal ? (name: string) => `${paint(view, "dim", name)}${" ".repeat(10 - name.length)}` : tabbed;
+  const gap = (name: string) => (view.terminal ? paint(view, "dim", name) + " ".repeat(10 - name.length) : `${name}\t`);
   return Object.entries(facts)
     .map(([name, fact]) => `${gap(name)}${fact}`)
     .join("\n");
-}
-
-function tabbed(name: string): string {
-  return `${name}\t`;
 }
 
 /** Quotes a path that has line ends or tabs. */

@@ -79,7 +79,7 @@ export const MEMBERS = {
 
 function addedText({ node, source, keys, contents, kept, waitedMs, lost = [] }: Added): string {
   return [
-    `${node} is now a voting replica: ${keysText(keys)} copied from ${source}`,
+    `${node} is now a voting replica: ${counted(keys, "key")} copied from ${source}`,
     ...(contents === 0 ? [] : [`Copied ${contentsText(contents)}`]),
     waitedText(waitedMs),
     ...(kept === undefined ? [] : [`The previous data folder was moved to ${kept}`]),
@@ -96,17 +96,13 @@ function repairedText({ node, source, keys, logRecords, contents, kept, lost = [
   const files = contentsText(contents);
   const mended =
     logRecords === 0 ? `${files} repaired` : `its new log has the outcomes of ${counted(logRecords, "transaction")}`;
-  const store = `${keysText(keys)} and ${counted(logRecords, "log record")} copied from ${source}`;
+  const store = `${counted(keys, "key")} and ${counted(logRecords, "log record")} copied from ${source}`;
   return [
     `${node} is up: ${source === undefined ? mended : store}`,
     ...(source === undefined || contents === 0 ? [] : [`Copied ${files}`]),
     ...(kept === undefined ? [] : [`Its old data folder was moved to ${kept}`]),
     ...lostText(lost),
   ].join(". ");
-}
-
-function keysText(keys: number): string {
-  return counted(keys, "key");
 }
 
 function contentsText(contents: number): string {

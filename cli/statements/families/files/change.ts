@@ -26,7 +26,9 @@ export type Decide = (there: Files) => Promise<FileOperation[]>;
 /** Lists files with these prefixes and commits what `decide` returns for them. Begins again when they have changed. */
 export async function changeFiles(cluster: Cluster, prefixes: readonly string[], decide: Decide): Promise<Ending> {
   for (let tries = 1; ; tries += 1) {
-    const { ending, isPassing } = await changeOnce(cluster, prefixes, decide);
+    const attempt = new Attempt((query) => cluster.snapshot(query), new Stagings(async () => cluster.traffic));
+    const ending = await runOnce(cluster, attempt, prefixes, decide);
+    const isPassing = ending.outcome === "aborted" && mayPass(ending.why, attempt.content.read);
     if (!isPassing || tries === TRIES) return ending;
     await sleep(retryBackoffMs(tries));
   }
@@ -66,13 +68,6 @@ export function filesBelow(prefix: string, there: Files): { files: Files; skippe
 export function prefixOf(path: string): string {
   const name = path.replace(/\/$/, "");
   return name === "" ? "" : `${checkPath(name)}/`;
-}
-
-async function changeOnce(cluster: Cluster, prefixes: readonly string[], decide: Decide) {
-  const stagings = new Stagings(async () => cluster.traffic);
-  const attempt = new Attempt((query) => cluster.snapshot(query), stagings);
-  const ending = await runOnce(cluster, attempt, prefixes, decide);
-  return { ending, isPassing: ending.outcome === "aborted" && mayPass(ending.why, attempt.content.read) };
 }
 
 async function runOnce(cluster: Cluster, attempt: Attempt, prefixes: readonly string[], decide: Decide) {
