@@ -4,8 +4,8 @@ import { type LogRecord, type Prepared, partsIn } from "../../../actors/record.j
 import type { Outcome, TxnId } from "../../../actors/transaction.js";
 import { REGISTER } from "../../../actors/two-phase/register.js";
 import { COUNTED } from "../../../actors/two-phase/vote-count.js";
+import { once } from "../cached.js";
 import type { Actor } from "./actor.js";
-import { once } from "./cached.js";
 import { canonicalText } from "./canonical.js";
 import { TOLD } from "./cast.js";
 import { type Cluster, type ClusterState, KEY, VETO } from "./cluster.js";

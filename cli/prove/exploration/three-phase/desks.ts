@@ -2,8 +2,8 @@
 
 import { isEnd } from "../../../../actors/record.js";
 import type { NodeId, Outcome } from "../../../../actors/transaction.js";
+import { once } from "../../cached.js";
 import type { Actor, DetectorReport } from "../actor.js";
-import { once } from "../cached.js";
 import { type Cast, CLIENT, TOLD } from "../cast.js";
 import { TooManyStates } from "../transition-system.js";
 

@@ -1,8 +1,8 @@
 /** An exact failure detector: the reports that are still due, and the processes that get them. */
 
 import type { NodeId } from "../../../../actors/transaction.js";
+import { once } from "../../cached.js";
 import type { Actor, DetectorReport, Happening } from "../actor.js";
-import { once } from "../cached.js";
 import type { Cast } from "../cast.js";
 import type { Desks } from "./desks.js";
 

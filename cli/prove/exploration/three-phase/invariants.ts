@@ -1,8 +1,8 @@
 /** Invariants of three-phase commit, which hold in every state. */
 
 import { isEnd } from "../../../../actors/record.js";
+import { once } from "../../cached.js";
 import type { Actor } from "../actor.js";
-import { once } from "../cached.js";
 import { canonicalText } from "../canonical.js";
 import { dataFollowsLog, locksFollowPromises } from "../invariants.js";
 import { Numbering } from "../numbering.js";

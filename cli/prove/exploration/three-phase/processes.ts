@@ -5,7 +5,7 @@
 
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Roles } from "../../../../actors/transactions.js";
-import { once } from "../cached.js";
+import { once } from "../../cached.js";
 import { Cast } from "../cast.js";
 import type { Invariant, Transition, TransitionSystem } from "../transition-system.js";
 import { type Change, Desks } from "./desks.js";
