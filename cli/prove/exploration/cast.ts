@@ -3,6 +3,7 @@
 import type { Message } from "../../../actors/message.js";
 import { Broken, type Outgoing } from "../../../actors/protocol.js";
 import type { Address, NodeId, TxnId } from "../../../actors/transaction.js";
+import { once } from "../cached.js";
 import {
   type Actor,
   crash,
@@ -38,7 +39,6 @@ export class Cast {
   readonly #happenings = new Registry<Happening>();
   readonly #turns: (Consequence | undefined)[][] = [];
   readonly #crashes: number[] = [];
-  readonly #starts: number[] = [];
 
   /** `essence` leaves out of an actor what cannot make a difference any more. */
   constructor(play: Play, txns: readonly TxnId[], essence?: (actor: Actor) => unknown, byVotes = false) {
@@ -100,11 +100,7 @@ export class Cast {
     return this.#crashes[place];
   }
 
-  restart(number: number): number {
-    const { node, disk } = this.actor(number);
-    this.#starts[number] ??= this.first(node, disk);
-    return this.#starts[number];
-  }
+  readonly restart = once((number) => this.first(this.actor(number).node, this.actor(number).disk));
 
   first(node: NodeId, disk: Disk): number {
     return this.actorNumber(start(node, disk, this.play));

@@ -2,6 +2,7 @@
 
 import type { TxnId } from "../../../actors/transaction.js";
 import type { Trace } from "../../../runtime/api/cluster/tracing.js";
+import { entryOf } from "../cached.js";
 import type { Actor } from "./actor.js";
 import { explore, type Violation, type Watch, type Way } from "./breadth-first.js";
 import { Cluster, type Deed as ClusterDeed, type ClusterOptions, type ClusterState } from "./cluster.js";
@@ -171,10 +172,7 @@ class Blocking<Way> {
   }
 
   #count(reason: Reason): void {
-    const key = JSON.stringify(reason);
-    const known = this.#reasons.get(key) ?? { ...reason, states: 0 };
-    known.states += 1;
-    this.#reasons.set(key, known);
+    entryOf(this.#reasons, JSON.stringify(reason), () => ({ ...reason, states: 0 })).states += 1;
   }
 }
 

@@ -1,6 +1,7 @@
 /** Decides whether a recorded history is strictly serializable, and shows the smallest part of it that is not. */
 
 import { Problem } from "../../terminal/problem.js";
+import { entryOf } from "../cached.js";
 import { directAnomalies } from "./direct.js";
 import type { HistoryEvent } from "./history.js";
 import { judge } from "./judge.js";
@@ -44,10 +45,7 @@ export function components(operations: readonly Operation[]): Operation[][] {
   for (const operation of operations) {
     const [first] = touched(operation);
     if (first === undefined) continue;
-    const root = rootOf(parents, first);
-    const part = parts.get(root);
-    if (part) part.push(operation);
-    else parts.set(root, [operation]);
+    entryOf(parts, rootOf(parents, first), () => []).push(operation);
   }
   return [...parts.values()];
 }

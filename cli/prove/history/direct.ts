@@ -3,6 +3,7 @@
  * that disagree. A read that shows one is taken out of the operation, so that the rest can be judged without it.
  */
 
+import { entryOf } from "../cached.js";
 import type { Read } from "./effects.js";
 import type { Key, Keys } from "./keys.js";
 import type { Operation } from "./operations.js";
@@ -19,7 +20,7 @@ export function directAnomalies(operations: readonly Operation[], keys: Keys): A
     if (reader.contradicts !== undefined) anomalies.push(anomaly("internal", [reader]));
     for (const read of reader.reads) {
       const key = keys.get(read.key);
-      if (key?.list) listed(lists, key).push({ reader, read });
+      if (key?.list) entryOf(lists, key, () => []).push({ reader, read });
       else if (key) report(anomalies, { reader, read }, wrongValue(key, read.value, reader));
     }
   }
@@ -37,12 +38,6 @@ function report(anomalies: Anomaly[], { reader, read }: Reading, found: DirectAn
   if (!found) return;
   anomalies.push(anomaly(found.name, [reader, ...found.others]));
   reader.reads[reader.reads.indexOf(read)] = TAKEN_OUT;
-}
-
-function listed(lists: Map<Key, Reading[]>, key: Key): Reading[] {
-  const known = lists.get(key) ?? [];
-  lists.set(key, known);
-  return known;
 }
 
 /** Finds the anomaly in a value that was read, regardless of time: none, if another transaction left it. */

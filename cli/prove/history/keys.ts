@@ -1,5 +1,6 @@
 /** Collects the facts of a history about each key: the writers of each value, and the order in which a list grew. */
 
+import { entryOf } from "../cached.js";
 import type { Operation } from "./operations.js";
 import { ABSENT, type Token } from "./token.js";
 
@@ -34,9 +35,7 @@ export function keysOf(operations: readonly Operation[]): Keys {
 }
 
 function keyOf(keys: Keys, name: string, list: boolean): Key {
-  const known = keys.get(name);
-  if (known) return known;
-  const key: Key = {
+  return entryOf(keys, name, () => ({
     name,
     list,
     writers: new Map(),
@@ -44,17 +43,13 @@ function keyOf(keys: Keys, name: string, list: boolean): Key {
     failed: new Map(),
     order: [],
     longest: undefined,
-  };
-  keys.set(name, key);
-  return key;
+  }));
 }
 
 function note(key: Key, value: Token, operation: Operation, stays: boolean): void {
-  const writers = key.writers.get(value);
   if (operation.outcome === "fail") key.failed.set(value, operation);
   else if (!stays) key.passing.set(value, operation);
-  else if (writers) writers.push(operation);
-  else key.writers.set(value, [operation]);
+  else entryOf(key.writers, value, () => []).push(operation);
 }
 
 /** Whether every value that was read has one writer, so that dependencies follow from the reads alone. */
@@ -72,7 +67,7 @@ export function isTraceable(key: Key, readValues: Iterable<Token>): boolean {
  */
 export function withoutUnseen(operations: readonly Operation[], keys: Keys): Operation[] {
   const seen = new Map<string, Set<Token>>();
-  for (const { reads } of operations) for (const { key, value } of reads) seenOf(seen, key).add(value);
+  for (const { key, value } of operations.flatMap(({ reads }) => reads)) entryOf(seen, key, () => new Set()).add(value);
   for (const { list, name, order } of keys.values()) if (list) seen.set(name, new Set(order));
   const kept = operations.filter(({ outcome, writes }) => {
     if (outcome !== "info") return outcome === "ok";
@@ -90,10 +85,4 @@ export function withoutUnseen(operations: readonly Operation[], keys: Keys): Ope
     }
   }
   return kept;
-}
-
-function seenOf(seen: Map<string, Set<Token>>, key: string): Set<Token> {
-  const known = seen.get(key) ?? new Set();
-  seen.set(key, known);
-  return known;
 }

@@ -5,6 +5,7 @@
  */
 
 import { partitionPoint } from "../../../actors/collections/partition-point.js";
+import { entryOf } from "../cached.js";
 import type { TracedRead } from "./dependencies.js";
 import type { Dependency, Graph } from "./graph.js";
 import { topologicalOrder } from "./order.js";
@@ -62,9 +63,7 @@ class Chains {
     const lines = new Map<number, Line>();
     for (const node of nodes) {
       const chain = this.of[node] ?? 0;
-      const line = lines.get(chain);
-      if (line) line.nodes.push(node);
-      else lines.set(chain, { chain, nodes: [node] });
+      entryOf(lines, chain, () => ({ chain, nodes: [] })).nodes.push(node);
     }
     return [...lines.values()];
   }

@@ -2,7 +2,7 @@
 
 import { isEnd } from "../../../../actors/record.js";
 import type { NodeId, Outcome } from "../../../../actors/transaction.js";
-import { once } from "../../cached.js";
+import { entryOf, once } from "../../cached.js";
 import type { Actor, DetectorReport } from "../actor.js";
 import { type Cast, CLIENT, TOLD } from "../cast.js";
 import { TooManyStates } from "../transition-system.js";
@@ -24,8 +24,6 @@ export class Desks {
   readonly #desks: Desk[] = [];
   /** The last report that a running process got of each other one, by its actor. */
   readonly heard: (actor: number) => readonly (Required<DetectorReport> | undefined)[];
-  readonly #changes: Changes[] = [];
-  readonly #says: (readonly number[])[] = [];
   readonly #happens: Changes[] = [];
   readonly #receives: Changes[] = [];
   /** Many changes send the same. */
@@ -52,16 +50,10 @@ export class Desks {
   }
 
   /** Changes that are possible: by a letter, by the alarm, or by the commit of records that were not forced. */
-  changes(desk: number): readonly Change[] {
-    this.#changes[desk] ??= this.#changesOf(desk);
-    return this.#changes[desk];
-  }
+  readonly changes: (desk: number) => Changes = once((desk) => this.#changesOf(desk));
 
   /** Letters that a process can send without changing. */
-  says(desk: number): readonly number[] {
-    this.#says[desk] ??= this.#saysOf(desk);
-    return this.#says[desk];
-  }
+  readonly says: (desk: number) => readonly number[] = once((desk) => this.#saysOf(desk));
 
   /** Applies a happening. Letters that the process can then send without changing again are sent too. */
   happen(desk: number, happening: number): Change {
@@ -152,10 +144,7 @@ export class Desks {
   /** Each letter once; equal lists are one. */
   #list(letters: readonly number[]): readonly number[] {
     const list = [...new Set(letters)];
-    const key = list.join();
-    const known = this.#lists.get(key) ?? list;
-    this.#lists.set(key, known);
-    return known;
+    return entryOf(this.#lists, list.join(), () => list);
   }
 
   #possible(desk: number): number[] {

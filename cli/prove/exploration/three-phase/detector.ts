@@ -1,7 +1,7 @@
 /** An exact failure detector: the reports that are still due, and the processes that get them. */
 
 import type { NodeId } from "../../../../actors/transaction.js";
-import { once } from "../../cached.js";
+import { entryOf, once } from "../../cached.js";
 import type { Actor, DetectorReport, Happening } from "../actor.js";
 import type { Cast } from "../cast.js";
 import type { Desks } from "./desks.js";
@@ -61,24 +61,19 @@ export class Detector {
 
   /** Report about all other processes, for one that starts. */
   newsFor(ages: number, on: number): number {
-    const key = `${on}:${ages}`;
-    const known = this.#starts.get(key);
-    if (known !== undefined) return known;
-    const { nodes } = this.#cast.play;
-    const words = nodes.map((_, place) => this.#word(place, this.#ageIn(ages, place)));
-    const others = words.filter((_, place) => place !== on);
-    const news = this.#cast.happeningNumber({ kind: "news", target: nodes[on] ?? "", words: others });
-    this.#starts.set(key, news);
-    return news;
+    return entryOf(this.#starts, `${on}:${ages}`, () => {
+      const { nodes } = this.#cast.play;
+      const words = nodes.map((_, place) => this.#word(place, this.#ageIn(ages, place)));
+      const others = words.filter((_, place) => place !== on);
+      return this.#cast.happeningNumber({ kind: "news", target: nodes[on] ?? "", words: others });
+    });
   }
 
   #outlook(actor: number, heard: readonly (Required<DetectorReport> | undefined)[]): Outlook {
     const target = this.#cast.actor(actor).node;
     const others = heard.flatMap((word, place) => (word && word.node !== target ? [{ place, age: ageIn(word) }] : []));
     const key = `${target}:${others.map(({ place, age }) => `${place}.${age}`).join()}`;
-    const outlook = this.#outlooks.get(key) ?? { target, told: others, due: [new Map(), new Map()] };
-    this.#outlooks.set(key, outlook);
-    return outlook;
+    return entryOf(this.#outlooks, key, () => ({ target, told: others, due: [new Map(), new Map()] }));
   }
 
   #ageIn(ages: number, place: number): Age {
