@@ -72,11 +72,11 @@ const DECIDER = "orders/scope";
 export const KEY = "a";
 /** A participant that has this key votes no. */
 export const VETO = "veto";
-const DEMAND: Pick<Begin, "operations" | "checks"> = {
+export const DEMAND: Pick<Begin, "operations" | "checks"> = {
   operations: [{ op: "put", key: KEY, value: "1" }],
   checks: [{ key: VETO, is: "absent" }],
 };
-const CELL: Cell = { key: VETO, value: "1", version: "t0" };
+export const CELL: Cell = { key: VETO, value: "1", version: "t0" };
 
 export class Cluster implements TransitionSystem<ClusterState, Deed> {
   readonly cast: Cast;

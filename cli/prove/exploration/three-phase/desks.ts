@@ -6,6 +6,7 @@ import { entryOf, once } from "../../cached.js";
 import type { Actor, DetectorReport } from "../actor.js";
 import { type Cast, CLIENT, TOLD } from "../cast.js";
 import { TooManyStates } from "../transition-system.js";
+import { hasFinished } from "./essence.js";
 
 /** A number of an actor, and of the letters that may reach it in this life of it, sorted. */
 export type Desk = { actor: number; inbox: readonly number[] };
@@ -75,10 +76,8 @@ export class Desks {
     return change;
   }
 
-  /** Whether it only answers from now on, until it fails. It takes every letter then, and needs no word. */
   isFinished(actor: number): boolean {
-    const { open = [], finished = [] } = this.#cast.actor(actor).running?.core.participating ?? {};
-    return open.length === 0 && finished.length > 0;
+    return hasFinished(this.#cast.actor(actor));
   }
 
   #desk(number: number): Desk {

@@ -1,22 +1,27 @@
 /** Reduces a process to the state that decides how it goes on. */
 
 import { type Actor, type Play, start } from "../actor.js";
-import { VETO } from "./request.js";
+import { VETO } from "../cluster.js";
 
 /**
  * Takes the replayed log in place of the log. Leaves out which clients and peers have asked, since they can ask again, and
  * the reports of the detector to a process that has finished.
  */
-export function essence({ node, disk, running }: Actor, play: Play): unknown {
+export function essence(actor: Actor, play: Play): unknown {
+  const { node, disk, running } = actor;
   const replayed = start(node, { ...disk, epoch: disk.epoch - 1 }, play).running;
   const { epoch, data } = disk;
   const veto = data.some(({ key }) => key === VETO);
   const known = { node, epoch, veto, known: bare(replayed) };
   if (!running) return known;
   const { lazy, resting, core } = running;
-  const { open, finished } = core.participating;
-  const isFinished = open.length === 0 && finished.length > 0;
-  return { ...known, now: bare(running), peers: isFinished ? [] : core.peers, lazy, resting };
+  return { ...known, now: bare(running), peers: hasFinished(actor) ? [] : core.peers, lazy, resting };
+}
+
+/** Whether a process only answers from now on, until it fails. It takes every letter then, and needs no reports. */
+export function hasFinished(actor: Actor | undefined): boolean {
+  const core = actor?.running?.core.participating;
+  return core !== undefined && core.open.length === 0 && core.finished.length > 0;
 }
 
 /** Counts the rounds that were begun one after the other, by the log. Each process has numbers of its own. */

@@ -4,12 +4,12 @@ import { isEnd } from "../../../../actors/record.js";
 import { once } from "../../cached.js";
 import type { Actor } from "../actor.js";
 import { canonicalText } from "../canonical.js";
+import { KEY } from "../cluster.js";
 import { dataFollowsLog, locksFollowPromises } from "../invariants.js";
 import { Numbering } from "../numbering.js";
 import type { Invariant } from "../transition-system.js";
 import { heal, settle } from "./company.js";
 import type { Processes, ProcessesState } from "./processes.js";
-import { KEY } from "./request.js";
 
 const NON_BLOCKING = "non-blocking: as long as one node has never failed, all running nodes reach a decision";
 export const RECOVERY = "recovery: once all nodes are up again, every transaction is resolved and the replicas agree";

@@ -7,11 +7,12 @@ import type { NodeId } from "../../../../actors/transaction.js";
 import type { Roles } from "../../../../actors/transactions.js";
 import { once } from "../../cached.js";
 import { Cast } from "../cast.js";
+import { CELL } from "../cluster.js";
 import type { Invariant, Transition, TransitionSystem } from "../transition-system.js";
 import { type Change, Desks } from "./desks.js";
 import { Detector } from "./detector.js";
 import { essence, roundOf } from "./essence.js";
-import { begin, CELL, settle, TXN } from "./request.js";
+import { begin, settle, TXN } from "./request.js";
 
 export type ProcessesOptions = {
   processes: number;

@@ -4,10 +4,11 @@ import { Broken } from "../../../../actors/protocol.js";
 import { type Actor, crash, type Happening, type Letter, start, type Turn, takeTurn } from "../actor.js";
 import { canonicalText } from "../canonical.js";
 import { CLIENT, lettersOf } from "../cast.js";
+import { VETO } from "../cluster.js";
 import { type Act, act, commandOf, ending, heardOf, textOf, toldOf } from "../conversation.js";
 import type { Transition } from "../transition-system.js";
+import { hasFinished } from "./essence.js";
 import type { Deed, Processes, ProcessesState } from "./processes.js";
-import { VETO } from "./request.js";
 
 type Path = readonly Transition<ProcessesState, Deed[]>[];
 
@@ -76,18 +77,14 @@ class Rehearsal {
       this.#turn(deed.news, false, `restart ${node} unnoticed`);
       Object.assign(this.acts.at(-1) ?? {}, { life: { node, state: "up" } });
     }
-    for (const on of nodes.keys()) this.#hearGoodNews(on);
+    for (const on of nodes.keys()) this.#hear(on, true);
   }
 
   /** Takes all turns that change no process and send something new. Before that, finished processes get their reports. */
   whisper(): void {
     const { cast, nodes } = this.#system;
-    for (const on of nodes.keys()) if (this.#hasFinished(on)) this.#hearAll(on);
-    const rings = nodes.flatMap((target) => [
-      cast.happeningNumber({ kind: "alarm", target }),
-      cast.happeningNumber({ kind: "flush", target }),
-    ]);
-    for (const ring of rings) this.#whisper(ring);
+    for (const on of nodes.keys()) if (hasFinished(this.actors[on])) this.#hear(on);
+    for (const ring of cast.rings.flat()) this.#whisper(ring);
     // A map that grows while it is walked through is walked to its new end.
     for (const copy of this.#sent.keys()) if (this.#reaches(copy)) this.#whisper(letterOf(copy));
   }
@@ -155,21 +152,11 @@ class Rehearsal {
     return this.actors[place]?.running !== undefined;
   }
 
-  #hasFinished(on: number): boolean {
-    const core = this.actors[on]?.running?.core.participating;
-    return core !== undefined && core.open.length === 0 && core.finished.length > 0;
-  }
-
-  #hearAll(on: number): void {
-    for (let word = this.#nextWord(on); word; word = this.#nextWord(on)) this.#hear(word);
-  }
-
-  #hearGoodNews(on: number): void {
-    for (let word = this.#nextWord(on, true); word; word = this.#nextWord(on, true)) this.#hear(word);
-  }
-
-  #hear(word: Happening): void {
-    this.#turn(this.#system.cast.happeningNumber(word), false);
+  /** Delivers the reports that are due: all of them, or with `up` only the good news. */
+  #hear(on: number, up?: true): void {
+    for (let word = this.#nextWord(on, up); word; word = this.#nextWord(on, up)) {
+      this.#turn(this.#system.cast.happeningNumber(word), false);
+    }
   }
 
   /** The next word that is due. */
