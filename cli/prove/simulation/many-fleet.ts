@@ -4,15 +4,13 @@ import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
 import { programOf } from "../../../runtime/support/entry-files.js";
 import { leftText, showBar } from "../../terminal/progress.js";
-import { noTotals, type Seeds, type Totals } from "./many-worker.js";
-
-type Swarm = Seeds;
+import { add, noTotals, type Seeds, type Totals } from "./many-worker.js";
 
 /** Small enough that the bar moves and that a stop comes soon. */
 const SEEDS_AT_ONCE = 25;
 
 /** Runs all seeds, or those that were done when `stopped` began to say so. */
-export async function runSwarm({ first, count, ...kind }: Swarm, stopped: () => boolean): Promise<Totals> {
+export async function runSwarm({ first, count, ...kind }: Seeds, stopped: () => boolean): Promise<Totals> {
   const workers = Math.min(availableParallelism(), Math.ceil(count / SEEDS_AT_ONCE));
   const pool = new Piscina({
     filename: programOf(new URL("./many-worker.js", import.meta.url)).href,
@@ -49,13 +47,4 @@ export async function runSwarm({ first, count, ...kind }: Swarm, stopped: () => 
   }
   totals.violations.sort((left, right) => left.seed - right.seed);
   return totals;
-}
-
-function add(totals: Totals, part: Totals): void {
-  totals.runs += part.runs;
-  totals.turns += part.turns;
-  totals.transactions += part.transactions;
-  totals.committed += part.committed;
-  totals.settledMsMost = Math.max(totals.settledMsMost, part.settledMsMost);
-  totals.violations.push(...part.violations);
 }

@@ -30,14 +30,18 @@ export function noTotals(): Totals {
 export function runSeeds({ first, count, protocol, ...variant }: Seeds): Totals {
   const totals = noTotals();
   for (let seed = first; seed < first + count; seed += 1) {
-    const { violations, turns, transactions, committed, settledMs } = simulate(planOf(seed, protocol, variant));
-    totals.runs += 1;
-    totals.turns += turns;
-    totals.transactions += transactions;
-    totals.committed += committed;
-    totals.settledMsMost = Math.max(totals.settledMsMost, settledMs);
-    const [worst] = violations;
-    if (worst) totals.violations.push({ seed, ...worst });
+    const { violations, settledMs, ...counts } = simulate(planOf(seed, protocol, variant));
+    const worst = violations.slice(0, 1).map((violation) => ({ seed, ...violation }));
+    add(totals, { runs: 1, ...counts, settledMsMost: settledMs, violations: worst });
   }
   return totals;
+}
+
+export function add(totals: Totals, part: Totals): void {
+  totals.runs += part.runs;
+  totals.turns += part.turns;
+  totals.transactions += part.transactions;
+  totals.committed += part.committed;
+  totals.settledMsMost = Math.max(totals.settledMsMost, part.settledMsMost);
+  totals.violations.push(...part.violations);
 }
