@@ -100,11 +100,12 @@ function spansOf({ points, passages }: Order): Costs["spans"] {
   const agreed = passages.find(({ body }) => body.kind === "precommit")?.leaves;
   const decided = wrote(["decided", "concluded"]);
   const told = passages.find(({ body }) => body.kind === "outcome")?.leaves;
+  const allKnow = stillPrepared(turns.flatMap(({ step }) => step ?? [])).length === 0;
   const named: [string, Point | undefined][] = [
     ["voting", agreed ?? decided ?? told],
     ["pre-committing", agreed && decided],
     ["telling the client", decided && told],
-    ["telling everybody", allKnow(turns) ? decided && last : undefined],
+    ["telling everybody", allKnow ? decided && last : undefined],
   ];
   let since = begins.at;
   return named.flatMap(([name, until]) => {
@@ -115,16 +116,16 @@ function spansOf({ points, passages }: Order): Costs["spans"] {
   });
 }
 
-/** Whether nobody who has promised still waits for the outcome. */
-function allKnow(turns: readonly Point[]): boolean {
-  const waiting = new Set<string>();
-  for (const { lane, step } of turns) {
-    for (const { record } of step?.records ?? []) {
-      if (record.kind === "prepared") waiting.add(lane);
-      if (record.kind === "concluded") waiting.delete(lane);
+/** Returns the nodes that are prepared after these steps and still wait for the outcome. */
+export function stillPrepared(steps: Order["trace"]["steps"]): string[] {
+  const nodes = new Set<string>();
+  for (const { node, records } of steps) {
+    for (const { record } of records) {
+      if (record.kind === "prepared") nodes.add(node);
+      if (record.kind === "concluded") nodes.delete(node);
     }
   }
-  return waiting.size === 0;
+  return [...nodes];
 }
 
 /** Message delays from the first turn on: a message comes one after the latest of those that its turn took. */

@@ -5,7 +5,7 @@ import type { Why as CoreWhy, Outcome } from "../../actors/transaction.js";
 import { REGISTER } from "../../actors/two-phase/register.js";
 import { causeOf, type Why } from "../../runtime/api/errors.js";
 import { isTurnedAway, shownWhy } from "../../runtime/encoding/user-keys.js";
-import { type Cast, castOf } from "./account.js";
+import { type Cast, castOf, stillPrepared } from "./account.js";
 import { CLIENT, type Order, type Passage } from "./causality.js";
 import { spanText } from "./spans.js";
 import type { Wait } from "./waiting.js";
@@ -108,7 +108,7 @@ function committed(cast: Cast, order: Order): string {
 }
 
 function undecided(order: Order): string {
-  const promised = promisedIn(order);
+  const promised = stillPrepared(order.trace.steps);
   if (promised.length === 0) return "In progress: no participant is prepared yet.";
   return `In progress: ${prepared(promised)} and waiting for the decision.`;
 }
@@ -134,7 +134,7 @@ function waitsFor(order: Order, { coordinator }: Cast): Waiting | undefined {
   const last = new Map(order.points.flatMap(({ lane, life }) => (life ? [[lane, life.state] as const] : [])));
   const isDown = (node: string) => last.has(node) && last.get(node) !== "up";
   if (coordinator === undefined || !isDown(coordinator)) return undefined;
-  const nodes = promisedIn(order).filter((node) => !isDown(node));
+  const nodes = stillPrepared(order.trace.steps).filter((node) => !isDown(node));
   return nodes.length > 0 ? { nodes, missing: coordinator, isSilent: last.get(coordinator) === "silent" } : undefined;
 }
 
@@ -144,17 +144,6 @@ function waitingFor({ nodes, missing, isSilent }: Waiting, outcome: End["outcome
   return isBlocked
     ? `Blocked: ${wait}${known}. ${nodes.length === 1 ? "Its" : "Their"} keys stay locked until ${missing} is back.`
     : `In doubt: ${wait}${known}. The survivors will elect a new coordinator.`;
-}
-
-function promisedIn({ trace }: Order): string[] {
-  const nodes = new Set<string>();
-  for (const { node, records } of trace.steps) {
-    for (const { record } of records) {
-      if (record.kind === "prepared") nodes.add(node);
-      if (record.kind === "concluded") nodes.delete(node);
-    }
-  }
-  return [...nodes];
 }
 
 /** Questions and vain answers are told for all nodes together: each asks each. */
