@@ -1,9 +1,8 @@
 /** A tour: two-phase commit blocks when its coordinator dies at the wrong moment. */
 
 import { asAyesError } from "../../runtime/api/errors.js";
-import { areUp, ended, holdAll, idAt, isDown, type Lab, NOTHING_IN_DOUBT, wait } from "./lab.js";
+import { areUp, ended, holdAll, idAt, isDown, type Lab, lostTo, NODES, NOTHING_IN_DOUBT, wait } from "./lab.js";
 
-const NODES = ["n1", "n2", "n3"];
 const ORDER = idAt("c1", "order", 2);
 /** A transaction of the other coordinator, which is up all the time. */
 const RIVAL = idAt("c2", "rival", 2);
@@ -31,13 +30,7 @@ export const BLOCKING: Lab = {
         "abort: so they keep the key locked. Another transaction, of c2, which is up, wants the same key.",
       do: async ({ begin }) => begin(RIVAL, [{ op: "put", key: "order", value: "cancelled" }]),
       expect: [
-        {
-          that: `it is refused at once: ${ORDER} holds the key`,
-          holds: (stage) => {
-            const told = stage.told(RIVAL);
-            return told?.outcome === "aborted" && told.why.code === "conflict" && told.why.winner === ORDER;
-          },
-        },
+        lostTo(ORDER, RIVAL, `it is refused at once: ${ORDER} holds the key`),
         {
           that: "a read of the key waits, and ends with the answer that it is blocked",
           holds: async ({ cluster }) => {

@@ -1,8 +1,6 @@
 /** A tour: a participant in doubt asks the others, and one of them knows the outcome. */
 
-import { areUp, ended, holdAll, isDown, type Lab, NOTHING_IN_DOUBT } from "./lab.js";
-
-const NODES = ["n1", "n2", "n3"];
+import { areUp, ended, holdAll, isDown, type Lab, NODES, NOTHING_IN_DOUBT } from "./lab.js";
 
 export const COOPERATIVE: Lab = {
   name: "cooperative",

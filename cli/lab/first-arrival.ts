@@ -1,8 +1,7 @@
 /** A tour: of two transactions that want the same key, the first to arrive wins, and nobody waits. */
 
-import { holdAll, idAt, type Lab, NOTHING_IN_DOUBT } from "./lab.js";
+import { holdAll, idAt, type Lab, lostTo, NODES, NOTHING_IN_DOUBT } from "./lab.js";
 
-const NODES = ["n1", "n2", "n3"];
 const ANN = idAt("c1", "ann", 2);
 const BOB = idAt("c2", "bob", 2);
 
@@ -38,15 +37,7 @@ export const FIRST_ARRIVAL: Lab = {
     {
       say: "Bob wants the same seat, through c2. n1 and n2 refuse at once, and name the transaction that was first.",
       do: async (stage) => stage.begin(BOB, [{ op: "put", key: "seat", value: "Bob" }]),
-      expect: [
-        {
-          that: "Bob's is aborted: Ann's was first",
-          holds: (stage) => {
-            const told = stage.told(BOB);
-            return told?.outcome === "aborted" && told.why.code === "conflict" && told.why.winner === ANN;
-          },
-        },
-      ],
+      expect: [lostTo(ANN, BOB, "Bob's is aborted: Ann's was first")],
       picture: BOB,
     },
     {

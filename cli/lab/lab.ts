@@ -50,6 +50,8 @@ export function idAt(coordinator: string, word: string, count: number): string {
   }
 }
 
+export const NODES = ["n1", "n2", "n3"];
+
 // Claims that several tours share.
 
 export function isDown(node: string): Claim {
@@ -99,4 +101,13 @@ export function holdAll(nodes: readonly string[], key: string, value?: string | 
       return reads.every((read) => read.value === value);
     },
   };
+}
+
+/** Claims that a transaction was aborted because `winner` held its keys. */
+export function lostTo(winner: string, txn: string, that: string): Claim {
+  const holds = (stage: Stage) => {
+    const told = stage.told(txn);
+    return told?.outcome === "aborted" && told.why.code === "conflict" && told.why.winner === winner;
+  };
+  return { that, holds };
 }

@@ -1,8 +1,6 @@
 /** A tour: three-phase commit goes on without its coordinator. */
 
-import { areUp, ended, holdAll, isDown, type Lab, NOTHING_IN_DOUBT } from "./lab.js";
-
-const NODES = ["n1", "n2", "n3"];
+import { areUp, ended, holdAll, isDown, type Lab, NODES, NOTHING_IN_DOUBT } from "./lab.js";
 
 export const NONBLOCKING: Lab = {
   name: "nonblocking",

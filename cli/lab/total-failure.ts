@@ -1,8 +1,7 @@
 /** A tour: all nodes fail, and none decides before the last one to fail is back. */
 
-import { areUp, ended, holdAll, isDown, type Lab, NOTHING_IN_DOUBT, type Stage } from "./lab.js";
+import { areUp, ended, holdAll, isDown, type Lab, NODES, NOTHING_IN_DOUBT, type Stage } from "./lab.js";
 
-const NODES = ["n1", "n2", "n3"];
 const TXN = "last-words";
 
 async function waitsFor({ cluster }: Stage, node: string): Promise<boolean> {
