@@ -5,9 +5,12 @@
 
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import { TAKE_ALL } from "./sample.js";
 
 /** When a file is taken to hang; the slowest one takes a minute on a busy machine. */
 const LIMIT_S = 420;
+/** With `--every-case`, the faults of etcd alone take a quarter of an hour. */
+const EVERY_CASE_LIMIT_S = 3600;
 /** A file that has reached its limit says itself what it was doing. */
 const GRACE_MS = 20_000;
 const ORPHANS_MS = 10_000;
@@ -47,7 +50,7 @@ function takeWorkedMs(): number {
 }
 
 export async function runFile(file: string): Promise<Ended> {
-  const run = await runProgram([...process.execArgv, file], LIMIT_S);
+  const run = await runProgram([...process.execArgv, file], process.env[TAKE_ALL] ? EVERY_CASE_LIMIT_S : LIMIT_S);
   const output = run.output.replace(/^TAP version 14\n/, "");
   const findings = { totals: totalsIn(output), skipped: skippedIn(output), warning: WARNING.exec(output)?.[0] };
   return endedWith(file, { ...run, output }, findings);
