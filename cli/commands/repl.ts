@@ -1,7 +1,7 @@
 /** `ayes repl`: a prompt on a running cluster. */
 
+import type { Status } from "../../runtime/api/cluster/status.js";
 import { asAyesError, explain, sentences } from "../../runtime/api/errors.js";
-import type { Status } from "../../runtime/api/operations.js";
 import { plural } from "../../runtime/support/text.js";
 import type { Link } from "../statements/link.js";
 import type { Command } from "../terminal/command.js";

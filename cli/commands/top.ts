@@ -1,6 +1,6 @@
 /** `ayes top`: what a cluster does, second by second, until Ctrl-C. */
 
-import type { NodeStatus, Status } from "../../runtime/api/operations.js";
+import type { NodeStatus, Status } from "../../runtime/api/cluster/status.js";
 import { doubtText, headline, reasons, shown, stateText } from "../statements/families/status.js";
 import { jsonLine } from "../statements/json.js";
 import { Connection } from "../statements/link.js";

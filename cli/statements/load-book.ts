@@ -1,7 +1,7 @@
 /** Keeps the counts of a cluster in its data folder for a day, a sample each minute, and serves them for plots. */
 
 import { join } from "node:path";
-import type { Status } from "../../runtime/api/operations.js";
+import type { Status } from "../../runtime/api/cluster/status.js";
 import { RollingFile } from "../../runtime/engines/cluster/data-folder/rolling-file.js";
 import type { Extra } from "../../runtime/server/http/routes/extra.js";
 import type { Counted } from "./rates.js";

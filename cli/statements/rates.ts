@@ -1,6 +1,6 @@
 /** Rates of a cluster for each second, from the differences between two counts. */
 
-import type { NodeDetails, NodeStatus, Status } from "../../runtime/api/operations.js";
+import type { NodeDetails, NodeStatus, Status } from "../../runtime/api/cluster/status.js";
 import { spanOf } from "../../runtime/diagnostics/transaction-counts.js";
 
 /** Counts at one moment; each grows until its node restarts. */

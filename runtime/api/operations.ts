@@ -2,7 +2,6 @@
 
 import type { ProtocolName } from "../../actors/transaction.js";
 import type { Rule, Validator } from "../../actors/validator.js";
-import type { LockStatus, NodeDetails, NodeState, NodeStatus, Status } from "./cluster/status.js";
 import type { Key, KeyPart } from "./composite-keys.js";
 import type { DecisionOptions } from "./decisions.js";
 import type { Why } from "./errors.js";
@@ -10,20 +9,7 @@ import type { FileCheck, FileOperation } from "./files.js";
 import type { InDoubtStatus } from "./in-doubt.js";
 import type { Signal } from "./signal.js";
 
-export type {
-  FileCheck,
-  FileOperation,
-  InDoubtStatus,
-  Key,
-  KeyPart,
-  LockStatus,
-  NodeDetails,
-  NodeState,
-  NodeStatus,
-  Rule,
-  Status,
-  Validator,
-};
+export type { FileCheck, FileOperation, InDoubtStatus, Key, KeyPart, Rule, Validator };
 
 /** A JSON value. Properties that are `undefined` are left out when the value is stored. */
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json | undefined };

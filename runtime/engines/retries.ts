@@ -2,10 +2,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isHiddenKey } from "../../actors/data/key-order.js";
+import type { NodeState } from "../api/cluster/status.js";
 import type { ErrorCode } from "../api/error-codes.js";
 import { AyesError, type Why } from "../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../api/limits.js";
-import type { Check, Key, NodeState, Range, Result, TransactOptions } from "../api/operations.js";
+import type { Check, Key, Range, Result, TransactOptions } from "../api/operations.js";
 import { type Backoff, backoffMs } from "../async/backoff.js";
 import { Bounded } from "../support/bounded-map.js";
 

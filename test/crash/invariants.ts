@@ -3,7 +3,7 @@
 import { isEnd, type LogRecord } from "../../actors/record.js";
 import { settle } from "../../cli/prove/torture/health.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
-import type { NodeStatus } from "../../runtime/api/operations.js";
+import type { NodeStatus } from "../../runtime/api/cluster/status.js";
 import type { ReadResult } from "../../runtime/api/reads.js";
 import { type History, receiptOf } from "./load.js";
 

@@ -1,7 +1,7 @@
 /** Kills the process of a node, as `kill -9` does. */
 
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import type { Status } from "../../runtime/api/operations.js";
+import type { Status } from "../../runtime/api/cluster/status.js";
 
 export function killHard(status: Status, node: string): void {
   const { pid } = nodeOf(status, node);

@@ -7,7 +7,7 @@ import { until } from "../../cli/prove/torture/polling.js";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
-import type { Status } from "../../runtime/api/operations.js";
+import type { Status } from "../../runtime/api/cluster/status.js";
 import { open } from "../../runtime/client.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { violations } from "./invariants.js";

@@ -2,7 +2,7 @@
 
 import t from "tap";
 import { until } from "../../cli/prove/torture/polling.js";
-import type { Status } from "../../runtime/api/operations.js";
+import type { Status } from "../../runtime/api/cluster/status.js";
 import { connect } from "../../runtime/client.js";
 import { connectLink } from "../../runtime/connect-link.js";
 import { startParticipant } from "../../runtime/server/replica-server.js";

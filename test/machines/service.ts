@@ -12,7 +12,7 @@ import { checkHistory } from "../../cli/prove/history/check.js";
 import { readHistory } from "../../cli/prove/history/read.js";
 import { until } from "../../cli/prove/torture/polling.js";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
-import type { Status } from "../../runtime/api/operations.js";
+import type { Status } from "../../runtime/api/cluster/status.js";
 import { type Certificates, readCertificates } from "../../runtime/engines/transport/certificates.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { Laboratory, type Machine } from "./laboratory.js";

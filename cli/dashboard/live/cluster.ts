@@ -1,7 +1,7 @@
 /** Polls the status of the cluster while the page is visible. */
 
 import { batch, signal } from "@preact/signals";
-import type { Status } from "../../../runtime/api/operations.js";
+import type { Status } from "../../../runtime/api/cluster/status.js";
 import { ask, isStranger } from "./ask.js";
 import { sample } from "./samples.js";
 import { loadSession, may, reloadSession } from "./session.js";

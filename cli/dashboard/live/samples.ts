@@ -1,7 +1,7 @@
 /** Keeps the counts of the cluster, second by second, while the page is open; of the day before, the cluster has kept some. */
 
 import { signal } from "@preact/signals";
-import type { Status } from "../../../runtime/api/operations.js";
+import type { Status } from "../../../runtime/api/cluster/status.js";
 import type { Counted } from "../../statements/rates.js";
 import { ask } from "./ask.js";
 

@@ -1,6 +1,7 @@
 /** Words, colours and reasons for the states of nodes. */
 
-import type { InDoubtStatus, NodeStatus } from "../../../runtime/api/operations.js";
+import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
+import type { InDoubtStatus } from "../../../runtime/api/operations.js";
 
 export type Tone = "good" | "warn" | "bad";
 type Condition = { word: string; tone: Tone; why: string | undefined };

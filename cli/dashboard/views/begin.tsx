@@ -2,9 +2,10 @@
 
 import { signal } from "@preact/signals";
 import { useState } from "preact/hooks";
+import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import { explain } from "../../../runtime/api/errors.js";
-import type { NodeStatus, Result, Status } from "../../../runtime/api/operations.js";
+import type { Result } from "../../../runtime/api/operations.js";
 import { spanText } from "../../diagram/spans.js";
 import { ask, part, type Refusal, tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";

@@ -1,7 +1,7 @@
 /** The first page: how the cluster is, where to begin, guided tours, and then its processes. */
 
+import type { Status } from "../../../runtime/api/cluster/status.js";
 import type { Life } from "../../../runtime/api/cluster/tracing.js";
-import type { Status } from "../../../runtime/api/operations.js";
 import type { LabList } from "../../lab/lab-desk.js";
 import { ask } from "../live/ask.js";
 import { cluster, heardAt, now, reachable } from "../live/cluster.js";

@@ -1,6 +1,7 @@
 /** Keys and files of all replicas side by side, with differences marked, and a line for statements. */
 
-import type { Key, NodeStatus } from "../../../runtime/api/operations.js";
+import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
+import type { Key } from "../../../runtime/api/operations.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { cluster } from "../live/cluster.js";
 import { usePolled } from "../live/polled.js";

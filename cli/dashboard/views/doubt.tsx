@@ -1,8 +1,9 @@
 /** Transactions in doubt: the nodes that each one waits for, its locks, and the requests that wait for it. */
 
 import type { ComponentChildren } from "preact";
+import type { LockStatus, NodeStatus } from "../../../runtime/api/cluster/status.js";
 import type { Doubt } from "../../../runtime/api/in-doubt.js";
-import type { InDoubtStatus, LockStatus, NodeStatus } from "../../../runtime/api/operations.js";
+import type { InDoubtStatus } from "../../../runtime/api/operations.js";
 import { spanText } from "../../diagram/spans.js";
 import { ask } from "../live/ask.js";
 import { cluster } from "../live/cluster.js";

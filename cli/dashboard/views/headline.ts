@@ -1,6 +1,7 @@
 /** Says in one sentence how the cluster is, the worst first. */
 
-import type { InDoubtStatus, NodeStatus, Status } from "../../../runtime/api/operations.js";
+import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
+import type { InDoubtStatus } from "../../../runtime/api/operations.js";
 import { spanText } from "../../diagram/spans.js";
 import { missingFor, PROMISED, type Tone } from "../live/states.js";
 import { many } from "../parts/amounts.js";

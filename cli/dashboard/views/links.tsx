@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { LinkStatus } from "../../../runtime/api/cluster/fault-injection.js";
-import type { Status } from "../../../runtime/api/operations.js";
+import type { Status } from "../../../runtime/api/cluster/status.js";
 import { spanText } from "../../diagram/spans.js";
 import { tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";

@@ -9,7 +9,7 @@ import {
   takesTargets,
   VOTE_NO,
 } from "../../../runtime/api/cluster/crash-points.js";
-import type { NodeStatus, Status } from "../../../runtime/api/operations.js";
+import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import { part, tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";
 import { conditionOf } from "../live/states.js";

@@ -1,6 +1,6 @@
 /** The table of nodes, with all that is counted in them, and, with chaos, actions on them. */
 
-import type { NodeStatus, Status } from "../../../runtime/api/operations.js";
+import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import { spanText } from "../../diagram/spans.js";
 import { now } from "../live/cluster.js";
 import { conditionOf } from "../live/states.js";

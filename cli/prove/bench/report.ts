@@ -1,6 +1,6 @@
 /** Reports a benchmark: rates, latencies, aborts, and the cost of each transaction. */
 
-import type { Status } from "../../../runtime/api/operations.js";
+import type { Status } from "../../../runtime/api/cluster/status.js";
 import { grown } from "../../statements/rates.js";
 import { countsText, percentileMs, round, total } from "../../terminal/measurements.js";
 import { table } from "../../terminal/table.js";

@@ -1,9 +1,9 @@
 /** Waits until a cluster is healthy, or until it has nothing under way. */
 
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import type { NodeStatus } from "../../../runtime/api/cluster/status.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
-import type { NodeStatus } from "../../../runtime/api/operations.js";
 import { PATIENCE_MS, poll } from "./polling.js";
 
 const IN_DOUBT_MS = 3000;

@@ -1,6 +1,6 @@
 /** Finds the process of a node, and sends it signals. */
 
-import type { NodeStatus, Status } from "../../../runtime/api/operations.js";
+import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 
 export function nodeOf({ nodes }: Status, id: string): NodeStatus {

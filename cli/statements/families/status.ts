@@ -1,7 +1,8 @@
 /** `status`, `locks` and `log`: the state of nodes, their locked keys, and their newest records. */
 
 import { validatorText } from "../../../actors/validator.js";
-import type { InDoubtStatus, Key, LockStatus, NodeState, NodeStatus, Status } from "../../../runtime/api/operations.js";
+import type { LockStatus, NodeState, NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
+import type { InDoubtStatus, Key } from "../../../runtime/api/operations.js";
 import { Problem } from "../../terminal/problem.js";
 import { harmlessTable, table } from "../../terminal/table.js";
 import { harmless, paint, type Shown, type View } from "../../terminal/view.js";

@@ -3,9 +3,10 @@
 import type { Outcome, ProtocolName, Way } from "../../../actors/transaction.js";
 import type { ErrorCode } from "../error-codes.js";
 import type { Why } from "../errors.js";
-import type { Key, NodeState } from "../operations.js";
+import type { Key } from "../operations.js";
 import type { JournalLine } from "./journal.js";
 import type { RecordingEntry } from "./recording.js";
+import type { NodeState } from "./status.js";
 
 /** What one node received, wrote and sent for one transaction in one step. Long values are truncated. */
 export type Step = JournalLine;

@@ -1,6 +1,6 @@
 /** The metrics of a cluster and its nodes: names, help texts and values, and how they are collected. */
 
-import type { NodeDetails, NodeState, NodeStatus, Status } from "../../api/operations.js";
+import type { NodeDetails, NodeState, NodeStatus, Status } from "../../api/cluster/status.js";
 import { Buckets, type Durations } from "../../diagnostics/histogram.js";
 import type { Metric, Sample, Timing } from "../../diagnostics/prometheus.js";
 import type { Tally } from "../../diagnostics/transaction-counts.js";

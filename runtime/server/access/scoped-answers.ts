@@ -3,9 +3,10 @@
 import { fileKey } from "../../../actors/data/file.js";
 import type { Cluster } from "../../api/cluster/cluster.js";
 import type { Constraint } from "../../api/cluster/constraints.js";
+import type { LockStatus, Status } from "../../api/cluster/status.js";
 import type { Key } from "../../api/composite-keys.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
-import type { LockStatus, OutcomeAnswer, Range, Result, Status } from "../../api/operations.js";
+import type { OutcomeAnswer, Range, Result } from "../../api/operations.js";
 import { coreKey, coreRange, shownRange } from "../../encoding/user-keys.js";
 import type { Scope } from "./scope.js";
 

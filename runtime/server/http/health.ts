@@ -1,7 +1,7 @@
 /** Health checks for supervisors and load balancers: whether the process answers, and whether its cluster serves. They need no token. */
 
 import type { Cluster } from "../../api/cluster/cluster.js";
-import type { Status } from "../../api/operations.js";
+import type { Status } from "../../api/cluster/status.js";
 import { type Answer, errorBody } from "./protocol/answers.js";
 import { type HttpApp, send } from "./route.js";
 

@@ -3,9 +3,9 @@
 import { homeOf, type NodeId, type Outcome } from "../../../actors/transaction.js";
 import type { Cluster } from "../../api/cluster/cluster.js";
 import type { CrashPoint } from "../../api/cluster/crash-points.js";
+import type { Status } from "../../api/cluster/status.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
-import type { Status } from "../../api/operations.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { Waiters } from "../../async/wake-up.js";
 import { newId } from "../../encoding/ids.js";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import t from "tap";
 import { LoadBook } from "../../../cli/statements/load-book.js";
 import { type Counted, secondsOf } from "../../../cli/statements/rates.js";
-import type { Status } from "../../../runtime/api/operations.js";
+import type { Status } from "../../../runtime/api/cluster/status.js";
 
 const HOUR_MS = 3_600_000;
 

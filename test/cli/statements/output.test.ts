@@ -10,9 +10,9 @@ import { Printer } from "../../../cli/statements/printer.js";
 import { exitCode, type Reply } from "../../../cli/statements/reply.js";
 import { Problem } from "../../../cli/terminal/problem.js";
 import { harmless, type View, viewOf } from "../../../cli/terminal/view.js";
+import type { Status } from "../../../runtime/api/cluster/status.js";
 import { ERRORS, type ErrorCode } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
-import type { Status } from "../../../runtime/api/operations.js";
 import type { ReadResult } from "../../../runtime/api/reads.js";
 
 const PIPE: View = { json: false, quiet: false, terminal: false, colour: false, prefix: "ayes " };

@@ -1,6 +1,7 @@
 /** Votes by people: a page for each participant, and one for proposals. */
 
-import type { NodeStatus, Validator } from "../../../../runtime/api/operations.js";
+import type { NodeStatus } from "../../../../runtime/api/cluster/status.js";
+import type { Validator } from "../../../../runtime/api/operations.js";
 import { part, type Refusal, tell } from "../../live/ask.js";
 import { ballots, useBallots } from "../../live/ballots.js";
 import { cluster, hurry } from "../../live/cluster.js";

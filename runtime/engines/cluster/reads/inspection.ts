@@ -2,8 +2,9 @@
 
 import type { LogRecord } from "../../../../actors/record.js";
 import type { NodeId, TxnId } from "../../../../actors/transaction.js";
+import type { LockStatus } from "../../../api/cluster/status.js";
 import { AyesError } from "../../../api/errors.js";
-import type { Key, LockStatus } from "../../../api/operations.js";
+import type { Key } from "../../../api/operations.js";
 import { shownKey, shownLocks, shownRange, shownRecord } from "../../../encoding/user-keys.js";
 import { checkPrefix } from "../../../validation/keys.js";
 import { checkLimit, checkNode } from "../../../validation/requests.js";

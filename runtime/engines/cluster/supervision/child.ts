@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { CrashPoint } from "../../../api/cluster/crash-points.js";
+import type { NodeState } from "../../../api/cluster/status.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import type { ErrorCode } from "../../../api/error-codes.js";
-import type { NodeState } from "../../../api/operations.js";
 import { Waiters } from "../../../async/wake-up.js";
 import { compact } from "../../../support/defined-properties.js";
 import type { Call } from "../node/control.js";

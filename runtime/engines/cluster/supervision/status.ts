@@ -3,8 +3,9 @@
 import type { InDoubt } from "../../../../actors/doubt.js";
 import { ALWAYS } from "../../../../actors/validator.js";
 import type { Shape } from "../../../api/cluster/shape.js";
+import type { NodeStatus, Status } from "../../../api/cluster/status.js";
 import { LOST_DATA } from "../../../api/error-codes.js";
-import type { InDoubtStatus, NodeStatus, Status } from "../../../api/operations.js";
+import type { InDoubtStatus } from "../../../api/operations.js";
 import { shownLocks } from "../../../encoding/user-keys.js";
 import { isIrreplaceable, roleOf } from "../data-folder/cluster-file.js";
 import { ANSWER_MS, type NodeReport } from "../node/control.js";

@@ -1,9 +1,10 @@
 /** Writes the operator's log: what happens to nodes and transactions, once each, by events whose names stay the same. */
 
+import type { NodeState, Status } from "../../../api/cluster/status.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import { DAMAGES } from "../../../api/error-codes.js";
 import type { Log, LogLevel } from "../../../api/log.js";
-import type { InDoubtStatus, NodeState, Status } from "../../../api/operations.js";
+import type { InDoubtStatus } from "../../../api/operations.js";
 
 /** A transaction in doubt for so long waits for a node that is missing. */
 const LONG_IN_DOUBT_MS = 10_000;

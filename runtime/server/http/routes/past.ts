@@ -1,7 +1,7 @@
 /** Serves the past of a cluster to the dashboard, read-only. */
 
 import { z } from "@hono/zod-openapi";
-import type { Status } from "../../../api/operations.js";
+import type { Status } from "../../../api/cluster/status.js";
 import type { History, Past, PastValue } from "../../../engines/cluster/history/types.js";
 import { plainApp } from "../app.js";
 import { ok, valueBody } from "../protocol/answers.js";

@@ -7,7 +7,7 @@ import { SETTINGS } from "../../../../../actors/timeouts.js";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/prove/torture/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
-import type { NodeStatus } from "../../../../../runtime/api/operations.js";
+import type { NodeStatus } from "../../../../../runtime/api/cluster/status.js";
 import { open } from "../../../../../runtime/client.js";
 import { RemoteControl } from "../../../../../runtime/engines/cluster/node/control.js";
 import type { Exit, Host, HostEvents } from "../../../../../runtime/engines/cluster/node/hosts/host.js";
