@@ -1,7 +1,7 @@
 /** What the page says is so: also when a node or the whole server is away. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { browserFor, Visit } from "./browser.js";
 import { Stage } from "./stage.js";
 

@@ -1,7 +1,7 @@
 /** On the page: an outcome is forced with a typed reason and turns out to be wrong; and a guided tour, to its end. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Doubt } from "../../runtime/api/in-doubt.js";
 import { browserFor, Visit } from "./browser.js";
 import { takePicture } from "./pictures.js";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { RecordingEntry } from "../../runtime/api/cluster/recording.js";
 import { open } from "../../runtime/client.js";
 import { historyOfFolder } from "../../runtime/engines/cluster/history/folder-history.js";

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { Browser } from "playwright-core";
 import type { Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { TraceSummary } from "../../runtime/api/cluster/tracing.js";
 import { rounds, sample } from "../sample.js";
 import { type Look, Visit } from "./browser.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Browser } from "playwright-core";
 import type { Test } from "tap";
 import { diagramOf } from "../../cli/diagram/diagram.js";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Trace, TraceSummary } from "../../runtime/api/cluster/tracing.js";
 import { open } from "../../runtime/client.js";
 import { serve } from "../../runtime/server/http/server.js";

@@ -11,8 +11,8 @@ import type { LabList, LabState } from "../../cli/lab/lab-desk.js";
 import { LabDesk } from "../../cli/lab/lab-desk.js";
 import { LABS } from "../../cli/lab/labs.js";
 import { Tour } from "../../cli/lab/tour.js";
-import { until } from "../../cli/prove/torture/polling.js";
 import { open } from "../../cli/terminal/engine.js";
+import { until } from "../../cli/terminal/polling.js";
 
 async function toured(lab: Lab, patienceMs?: number): Promise<Tour> {
   const tour = new Tour(lab, { open, ...(patienceMs !== undefined && { patienceMs }) });

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { type Application, type Defer, startApplication } from "./application.js";
 import type { Configuration } from "./configurations.js";
 import { JobCaller } from "./job-caller.js";

@@ -1,6 +1,6 @@
 /** Calls the function of a scenario from the handler of a real job, and reports what has become of that job. */
 
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { jobsOf } from "../../runtime/jobs/inspection.js";
 import type { Application } from "./application.js";
 import { type Play, requireCommitted } from "./play.js";

@@ -1,6 +1,6 @@
 /** Writes the initial state of the scenarios and reads their final state, both without the pools of the application. */
 
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Store } from "../../runtime/client.js";
 import { jobOf, jobsOf } from "../../runtime/jobs/inspection.js";
 import type { Application } from "./application.js";

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { LANE_PORTS, PEER_PORTS } from "../../cli/commands/grade/playlist/cases.js";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { newAuthority } from "../contract/certificates.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { PROCESS_FOLDER } from "./cases.js";

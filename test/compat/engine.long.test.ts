@@ -2,7 +2,7 @@
 
 import t from "tap";
 import { grade, type Verdict } from "../../cli/commands/grade/grading.js";
-import { PATIENCE_MS } from "../../cli/prove/torture/polling.js";
+import { PATIENCE_MS } from "../../cli/terminal/polling.js";
 import { submissionOf } from "./cases.js";
 import { freeLanes } from "./lanes.js";
 

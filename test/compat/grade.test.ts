@@ -9,7 +9,7 @@ import { AnswerReader } from "../../cli/commands/grade/playlist/answers.js";
 import { caseOf } from "../../cli/commands/grade/playlist/cases.js";
 import { parseScript, readScripts } from "../../cli/commands/grade/playlist/script.js";
 import type { Framing } from "../../cli/compat/lines.js";
-import { PATIENCE_MS } from "../../cli/prove/torture/polling.js";
+import { PATIENCE_MS } from "../../cli/terminal/polling.js";
 import { freePorts } from "../contract/ports.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";

@@ -7,7 +7,7 @@ import { type Command, parseCommand } from "../../cli/compat/command.js";
 import { encodeAnswer, type Framing, LINE_LIMIT_BYTES, type Line, LineReader } from "../../cli/compat/lines.js";
 import { MasterCommands } from "../../cli/compat/master-commands.js";
 import { MasterPort } from "../../cli/compat/master-port.js";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { freePorts } from "../contract/ports.js";
 import { Recorder } from "./recorder.js";
 

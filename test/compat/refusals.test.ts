@@ -8,7 +8,7 @@ import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { newAuthority } from "../contract/certificates.js";
 import { freePorts } from "../contract/ports.js";
 import { temporaryFolder } from "../storage/folder.js";

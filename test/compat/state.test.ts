@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import t, { type Test } from "tap";
 import { cleanState, takeState } from "../../cli/compat/state.js";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { temporaryFolder } from "../storage/folder.js";
 
 const SCRIPTS = fileURLToPath(new URL("../../../cli/compat/", import.meta.url));

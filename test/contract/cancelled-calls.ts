@@ -1,7 +1,7 @@
 /** What every store promises a caller that ends its wait by an `AbortSignal`. */
 
 import type { Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Store } from "../../runtime/client.js";
 
 export async function cancelledCalls(t: Test, store: Store): Promise<void> {

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { startProcess } from "../../runtime/engines/cluster/node/hosts/process.js";
 import { startThread } from "../../runtime/engines/cluster/node/hosts/thread.js";
 import type { NodeSpec } from "../../runtime/engines/cluster/node/node-spec.js";

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import t, { type Test } from "tap";
 import type { Envelope } from "../../actors/message.js";
 import { type PeerReport, TcpTransport } from "../../cli/compat/tcp.js";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { encodeHello } from "../../runtime/engines/cluster/node/transport/socket.js";
 import { encodeFrame } from "../../runtime/engines/transport/frames.js";
 import { envelope, Inbox } from "./links.js";

@@ -5,7 +5,7 @@ import { connect as connectSecured } from "node:tls";
 import t, { type Test } from "tap";
 import { type Credentials, certifiedName } from "../../cli/compat/mutual-tls.js";
 import { TcpTransport } from "../../cli/compat/tcp.js";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { encodeHello } from "../../runtime/engines/cluster/node/transport/socket.js";
 import { encodeFrame } from "../../runtime/engines/transport/frames.js";
 import { credentialsOf, newAuthority, signedFor } from "./certificates.js";

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { MessageChannel } from "node:worker_threads";
 import { crc32 } from "node:zlib";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { encodeHello, SocketTransport } from "../../runtime/engines/cluster/node/transport/socket.js";
 import { PortTransport } from "../../runtime/engines/cluster/node/transport/transport.js";
 import { encodeFrame, FRAME_LIMIT_BYTES, HEADER_BYTES } from "../../runtime/engines/transport/frames.js";

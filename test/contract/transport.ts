@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import type { Message } from "../../actors/message.js";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Deliver, Transport } from "../../runtime/engines/cluster/node/transport/transport.js";
 import { envelope, Inbox } from "./links.js";
 

@@ -2,7 +2,7 @@
 
 import t from "tap";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { killHard } from "./kill-hard.js";
 import { type Blow, survives } from "./scenario.js";
 

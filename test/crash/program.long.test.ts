@@ -2,8 +2,8 @@
 
 import t from "tap";
 import { strayProcesses } from "../../cli/prove/torture/audit.js";
-import { until } from "../../cli/prove/torture/polling.js";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
+import { until } from "../../cli/terminal/polling.js";
 import { open } from "../../runtime/client.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";

@@ -3,8 +3,8 @@
 import type { Test } from "tap";
 import type { ProtocolName } from "../../actors/transaction.js";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { until } from "../../cli/prove/torture/polling.js";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Status } from "../../runtime/api/cluster/status.js";

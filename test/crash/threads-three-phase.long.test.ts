@@ -2,7 +2,7 @@
 
 import t from "tap";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { sample } from "../sample.js";
 import { pointBlows } from "./points.js";
 import { type Blow, survives } from "./scenario.js";

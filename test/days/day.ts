@@ -5,7 +5,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { Random } from "../../cli/prove/simulation/random.js";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { connect, open } from "../../runtime/client.js";
 import { type Serving, serve } from "../../runtime/server/http/server.js";

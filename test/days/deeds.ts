@@ -1,7 +1,7 @@
 /** What people do with a cluster. Each deed says what must come of it. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Operation, Value } from "../../runtime/api/operations.js";
 import type { Person } from "./person.js";
 

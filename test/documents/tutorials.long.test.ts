@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { freePorts } from "../contract/ports.js";
 import { skipWithout } from "../requirements.js";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";

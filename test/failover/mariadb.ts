@@ -1,7 +1,7 @@
 /** MariaDB behind an address, with a semi-synchronous, read-only replica. */
 
 import { createConnection, createPool, type Pool } from "mysql2/promise";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { mysql } from "../../runtime/client.js";
 import { BreakpointProxy } from "../servers/breakpoint-proxy.js";
 import { MariadbServer } from "../servers/mariadb-server.js";

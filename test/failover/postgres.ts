@@ -1,7 +1,7 @@
 /** PostgreSQL behind an address, alone or with a synchronous streaming standby. */
 
 import { Client, Pool } from "pg";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { postgres } from "../../runtime/client.js";
 import { BreakpointProxy } from "../servers/breakpoint-proxy.js";
 import { PostgresServer } from "../servers/postgres-server.js";

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Breakpoint } from "../servers/breakpoint-proxy.js";
 import { SinglePostgres } from "./postgres.js";
 import type { Database, Replicated } from "./replicated.js";

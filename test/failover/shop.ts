@@ -1,6 +1,6 @@
 /** An application over two databases. Each attempt of an order writes its name to a row in both databases, to a key and to a job. */
 
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { type Group, join, open, type Participant } from "../../runtime/client.js";
 import type { Client, Database } from "./replicated.js";
 

@@ -1,7 +1,7 @@
 /** A participant whose line is lost for a while has not crashed, and is not told as one that has. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { LogEntry } from "../../runtime/api/log.js";
 import { open } from "../../runtime/client.js";
 import { startParticipant } from "../../runtime/server/replica-server.js";

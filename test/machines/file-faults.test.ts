@@ -3,7 +3,7 @@
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { open } from "../../runtime/client.js";
 import { connectLink } from "../../runtime/connect-link.js";
 import { dialPatiently } from "../../runtime/engines/transport/connection.js";

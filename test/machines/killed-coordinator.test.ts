@@ -1,7 +1,7 @@
 /** A coordinator is killed between its decision and telling it: participants show what they saw, and it shows all later. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Trace } from "../../runtime/api/cluster/tracing.js";
 import { open } from "../../runtime/client.js";
 import { connectLink } from "../../runtime/connect-link.js";

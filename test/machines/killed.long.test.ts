@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { connect } from "../../runtime/client.js";

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { Laboratory, type Machine, NO_MACHINES } from "./laboratory.js";
 
 /** Prints what arrives, and sends `ADDRESS TEXT`. */

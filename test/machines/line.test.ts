@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, connect as dial, type Socket } from "node:net";
 import t, { type Test } from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { Line } from "../../runtime/engines/transport/connection.js";
 
 /** Both ends of a connection. */

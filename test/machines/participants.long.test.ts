@@ -2,7 +2,7 @@
 
 import { cpSync, statSync } from "node:fs";
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import type { LogEntry } from "../../runtime/api/log.js";

@@ -1,7 +1,7 @@
 /** Machines with a register: the coordinator is killed after the votes, and the participants finish without it. */
 
 import t from "tap";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { connect } from "../../runtime/client.js";
 import { connectLink } from "../../runtime/connect-link.js";

@@ -3,7 +3,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { createWriteStream, type WriteStream } from "node:fs";
 import { join } from "node:path";
-import { PATIENCE_MS, until } from "../../cli/prove/torture/polling.js";
+import { PATIENCE_MS, until } from "../../cli/terminal/polling.js";
 import { isAsSaid, onTerminal, shownOf, type Typed, userIn } from "../documents/console.js";
 import type { Machine } from "./laboratory.js";
 

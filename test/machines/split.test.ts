@@ -3,7 +3,7 @@
 import { rmSync } from "node:fs";
 import t from "tap";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { LogEntry } from "../../runtime/api/log.js";
 import { open } from "../../runtime/client.js";
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";

@@ -9,7 +9,7 @@ import { costAtMost } from "../../actors/disk-space.js";
 import type { LogRecord, Prepared } from "../../actors/record.js";
 import type { Write } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import { fileOf, lastCommitOf, oldestReaderOf, openEnvironment } from "../../storage/lmdb/environment.js";
 import { freePages } from "../../storage/lmdb/free-pages.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";

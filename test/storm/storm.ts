@@ -1,7 +1,7 @@
 /** Restarts, one after the other, under load: nodes crash and are started again, and all of them end in order and come back. */
 
 import { join } from "node:path";
-import { until } from "../../cli/prove/torture/polling.js";
+import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { type Holdings, holdings } from "./holdings.js";

@@ -4,8 +4,8 @@ import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../runtime/api/errors.js";
+import { until } from "../../terminal/polling.js";
 import { healthy } from "./health.js";
-import { until } from "./polling.js";
 
 /** A replica that only visits. */
 export const GUEST = "n9";

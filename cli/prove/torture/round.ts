@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import type { ProtocolName } from "../../../actors/transaction.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import { poll, until } from "../../terminal/polling.js";
 import { checkHistory } from "../history/check.js";
 import { HistoryRecorder } from "../history/history.js";
 import { readHistory } from "../history/read.js";
@@ -12,7 +13,6 @@ import type { Board } from "./board.js";
 import { type End, pause } from "./clerk.js";
 import { describeFault, type FaultDeck } from "./faults.js";
 import { healthy, settle } from "./health.js";
-import { poll, until } from "./polling.js";
 import { readStores } from "./stores.js";
 import { strike, type World } from "./strike.js";
 import { Bank } from "./traffic/bank.js";

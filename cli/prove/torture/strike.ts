@@ -1,11 +1,11 @@
 /** Injects a fault into a cluster, and ends it. The cluster recovers by itself. */
 
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import { poll } from "../../terminal/polling.js";
 import type { SmallDisk } from "./disk.js";
 import { type Fault, GATEWAY } from "./faults.js";
 import { attempted, changeMembers } from "./members.js";
 import { signal } from "./nodes.js";
-import { poll } from "./polling.js";
 import type { Detour } from "./proxy.js";
 import type { Server } from "./server.js";
 

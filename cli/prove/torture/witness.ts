@@ -5,8 +5,8 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { asAyesError } from "../../../runtime/api/errors.js";
 import type { Watch, WatchEvent } from "../../../runtime/api/watches.js";
 import { encodeValue } from "../../../runtime/encoding/values.js";
+import { poll } from "../../terminal/polling.js";
 import type { End } from "./clerk.js";
-import { poll } from "./polling.js";
 import { list, rowText, type StoreContents } from "./stores.js";
 
 const SEEN_WITHIN_MS = 30_000;

@@ -8,7 +8,7 @@ import t from "tap";
 import { checkHistory } from "../../../cli/prove/history/check.js";
 import type { HistoryEvent } from "../../../cli/prove/history/history.js";
 import { parseLine } from "../../../cli/prove/history/lines.js";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import { open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { MAIN } from "../ayes.js";

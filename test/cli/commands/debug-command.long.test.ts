@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import { Shell } from "../shell.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-debug-"));

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import t from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import { Guest } from "../../runtime/server/room/room-guest.js";
 import { Shell } from "../shell.js";
 

@@ -3,7 +3,7 @@
 import t from "tap";
 import type { Message } from "../../../actors/message.js";
 import { type Diagram, diagramOf } from "../../../cli/diagram/diagram.js";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Step, Trace } from "../../../runtime/api/cluster/tracing.js";
 import { type Cluster, open } from "../../../runtime/client.js";

@@ -8,9 +8,9 @@ import { PassThrough } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ReadStream } from "node:tty";
 import t from "tap";
-import { PATIENCE_MS, until } from "../../../cli/prove/torture/polling.js";
 import { complete, type Names } from "../../../cli/statements/complete.js";
 import { TypeAhead } from "../../../cli/statements/repl.js";
+import { PATIENCE_MS, until } from "../../../cli/terminal/polling.js";
 import type { Key } from "../../../runtime/api/operations.js";
 import { MAIN } from "../ayes.js";
 

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { type OpenOptions, open } from "../../../runtime/client.js";
 import { writeBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-file.js";

@@ -2,7 +2,7 @@
 
 import t from "tap";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import { open } from "../../../runtime/client.js";
 import { sample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";

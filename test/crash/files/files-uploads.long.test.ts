@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import t, { type Test } from "tap";
 import { SmallDisk } from "../../../cli/prove/torture/disk.js";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../runtime/api/operations.js";
 import { connect, open } from "../../../runtime/client.js";

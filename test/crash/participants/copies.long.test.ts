@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import t from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import { join, postgres } from "../../../runtime/client.js";
 import { rounds } from "../../sample.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { PATIENCE_MS } from "../../../cli/prove/torture/polling.js";
+import { PATIENCE_MS } from "../../../cli/terminal/polling.js";
 import {
   AyesError,
   type Cluster,

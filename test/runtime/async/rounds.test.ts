@@ -1,7 +1,7 @@
 /** Work in the background: no wake-up is lost, and never do two rounds run at once. */
 
 import t from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import { Rounds } from "../../../runtime/async/background-loop.js";
 
 const HOUR_MS = 3_600_000;

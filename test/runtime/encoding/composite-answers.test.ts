@@ -2,7 +2,7 @@
 
 import t from "tap";
 import { rangeVersion } from "../../../actors/data/key-order.js";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import type { Key, Proposal } from "../../../runtime/api/operations.js";
 import { connect, open } from "../../../runtime/client.js";
 import { readShape } from "../../../runtime/engines/cluster/data-folder/cluster-file.js";

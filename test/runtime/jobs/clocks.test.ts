@@ -1,7 +1,7 @@
 /** Schedules and delayed jobs, with processes whose clocks, time zones or releases differ. */
 
 import t from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import type { Store } from "../../../runtime/client.js";
 import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
 import { jobsOf } from "../../../runtime/jobs/inspection.js";

@@ -1,7 +1,7 @@
 /** A failed attempt is recorded with its reason, whatever the handler throws, and it leaves the data of its job unchanged. */
 
 import t from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import type { Store } from "../../../runtime/client.js";
 import { jobsOf } from "../../../runtime/jobs/inspection.js";
 import { ODD_VALUES } from "../api/odd-values.js";

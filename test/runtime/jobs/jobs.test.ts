@@ -1,7 +1,7 @@
 /** Jobs: sent with a transaction, and worked until they are done. */
 
 import t from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import type { Job, Store, Value } from "../../../runtime/client.js";
 import { everywhere } from "./shops.js";
 

@@ -1,7 +1,7 @@
 /** Kills programs that take orders and work their jobs, and then compares what they have told with what is stored. */
 
 import { Pool, type PoolConfig } from "pg";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import type { Store } from "../../../runtime/client.js";
 import { queuesOf } from "../../../runtime/jobs/inspection.js";
 import { Child } from "../../crash/kill-loop.js";

@@ -1,7 +1,7 @@
 /** What people see of jobs and decide about them: commands and metrics. */
 
 import t from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import { runAyes } from "../../cli/ayes.js";
 import { readExposition, sumOf } from "../engines/cluster/exposed.js";
 import { inCluster } from "./shops.js";

@@ -1,7 +1,7 @@
 /** Where the programs of the kill loop meet. */
 
 import type { PoolConfig } from "pg";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import { AyesError } from "../../../runtime/client.js";
 
 /** What a program needs to take part. */

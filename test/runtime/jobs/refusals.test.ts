@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import t, { type Test } from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import { join, postgres, type Store } from "../../../runtime/client.js";
 import { jobsOf, queuesOf } from "../../../runtime/jobs/inspection.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";

@@ -1,7 +1,7 @@
 /** Schedules: each time is one job, however many programs there are. */
 
 import t from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import type { Job } from "../../../runtime/client.js";
 import { jobsOf, queuesOf, remove } from "../../../runtime/jobs/inspection.js";
 import { everywhere } from "./shops.js";

@@ -1,6 +1,6 @@
 /** Collects the process warnings of a test file, which would otherwise fail it. */
 
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 
 const warnings: string[] = [];
 process.removeAllListeners("warning");

@@ -2,7 +2,7 @@
 
 import { PGlite } from "@electric-sql/pglite";
 import t from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import {
   type AnyParticipant,
   type Branch,

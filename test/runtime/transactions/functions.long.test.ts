@@ -1,7 +1,7 @@
 /** Transaction functions, reads of several keys and scans, embedded and over a connection, on a real cluster. */
 
 import t from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Key } from "../../../runtime/api/operations.js";
 import { connect, open } from "../../../runtime/client.js";

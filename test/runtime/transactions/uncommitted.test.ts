@@ -6,7 +6,7 @@ import { inspect } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import t, { type Test } from "tap";
-import { until } from "../../../cli/prove/torture/polling.js";
+import { until } from "../../../cli/terminal/polling.js";
 import { AyesError, type Cluster, connect, open, type Result, type ThrowingCluster } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 

@@ -9,7 +9,7 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { messageOf, tryOr } from "../../../../runtime/support/thrown-values.js";
 import { signal } from "../../../prove/torture/nodes.js";
-import { poll, until } from "../../../prove/torture/polling.js";
+import { poll, until } from "../../../terminal/polling.js";
 import { type Case, environmentOf, WrongLine } from "../grading.js";
 import type { Outcome, Script, Step } from "./script.js";
 

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Framing } from "../../../compat/lines.js";
 import { signal } from "../../../prove/torture/nodes.js";
-import { poll } from "../../../prove/torture/polling.js";
+import { poll } from "../../../terminal/polling.js";
 import { WrongLine } from "../grading.js";
 import { converse, type Line } from "./answers.js";
 import type { Step } from "./script.js";

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { existsSync, openSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { MAIN } from "../../ayes.js";
 

@@ -6,7 +6,7 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, renameSync 
 import { join } from "node:path";
 import t from "tap";
 import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { type Cluster, connect } from "../../../../runtime/client.js";
 import { killHard } from "../../../crash/kill-hard.js";
 import { temporaryFolder } from "../../../storage/folder.js";

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { sample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";

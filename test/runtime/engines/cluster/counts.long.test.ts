@@ -1,7 +1,7 @@
 /** Messages and forced writes of a transaction are what the theory says, and flushes are shared. */
 
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../runtime/client.js";
 import { sample } from "../../../sample.js";

@@ -1,7 +1,7 @@
 /** What Prometheus is told is what was done: transactions by outcome and reason, phases, flushes, and nodes that restart. */
 
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { type Exposed, readExposition, sumOf } from "./exposed.js";
 import { holds, letGo } from "./supervision/steps.js";

@@ -1,7 +1,7 @@
 /** A store that cannot promise decides for keys and files, embedded and over a connection. */
 
 import t, { type Test } from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { connect, open, type ThrowingCluster } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { serve } from "../../../../runtime/server/http/server.js";

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { type Cluster, connect, open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { sample } from "../../../sample.js";

@@ -1,7 +1,7 @@
 /** A store decides for the replicas (STORE1): what the cluster tells its program, and people when that program is gone. */
 
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { StoreClaims } from "../../../../runtime/engines/cluster/routing/last-resource-decisions.js";

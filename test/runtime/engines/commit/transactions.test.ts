@@ -3,7 +3,7 @@
 import t, { type Test } from "tap";
 import { diagramOf } from "../../../../cli/diagram/diagram.js";
 import { textOf } from "../../../../cli/diagram/text.js";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { AyesError, connect, open, type ThrowingCluster } from "../../../../runtime/client.js";
 import { addToken } from "../../../../runtime/server/access/token-desk.js";
 import { serve } from "../../../../runtime/server/http/server.js";

@@ -1,8 +1,8 @@
 /** With etcd: a commit that waits for a database which was removed, and the warning when etcd is down. */
 
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
 import { doubtsText } from "../../../../cli/statements/families/doubt.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import type { View } from "../../../../cli/terminal/view.js";
 import type { LogEntry } from "../../../../runtime/client.js";
 import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { connect, type EtcdUrl } from "../../../../runtime/client.js";
 import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";

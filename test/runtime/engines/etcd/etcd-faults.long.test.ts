@@ -1,7 +1,7 @@
 /** Decisions and keys in etcd while its members die, hang and lose answers, and while programs sleep. */
 
 import t, { type Test } from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { connect, type EtcdUrl, type Store } from "../../../../runtime/client.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";

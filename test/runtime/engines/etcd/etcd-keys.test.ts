@@ -5,7 +5,7 @@ import t from "tap";
 import { exportedFrom } from "../../../../cli/commands/export/of-store.js";
 import { Importer, type Target } from "../../../../cli/commands/import/importer.js";
 import { objectsIn } from "../../../../cli/commands/import/objects.js";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { type Cluster, connect, type EtcdUrl, open, type Store, type Transaction } from "../../../../runtime/client.js";
 import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";

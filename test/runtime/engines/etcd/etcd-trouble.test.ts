@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { connect, type EtcdUrl } from "../../../../runtime/client.js";
 import { EtcdClient } from "../../../../runtime/engines/etcd/client/client.js";
 import { EtcdProxy, TROUBLES } from "../../../servers/etcd-proxy.js";

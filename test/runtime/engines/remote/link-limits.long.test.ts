@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import t, { type Test } from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { encodeFrame, FRAME_LIMIT_BYTES } from "../../../../runtime/engines/transport/frames.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { linked, rawLink, startLinks } from "./link-session.js";

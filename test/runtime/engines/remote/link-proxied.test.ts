@@ -1,7 +1,7 @@
 /** `connect` through a reverse proxy: under a path, while nothing answers behind it, and when it does not pass on the upgrade. */
 
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { connect, open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";

@@ -1,7 +1,7 @@
 /** A server that is stopped in order and started again: calls over a link take longer, and none fails. */
 
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { connect, open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 

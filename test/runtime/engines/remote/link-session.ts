@@ -3,7 +3,7 @@
 import { request } from "node:http";
 import type { Socket } from "node:net";
 import t, { type Test } from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../runtime/api/errors.js";
 import { open } from "../../../../runtime/client.js";

@@ -1,7 +1,7 @@
 /** Makes a random history of commits, gaps, jumps of the sequence and late commits, and notes positions along the way. */
 
 import type { Random } from "../../../../cli/prove/simulation/random.js";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { type Group, join, type Stores, type Transaction } from "../../../../runtime/client.js";
 import type { Database, Kind } from "../../../servers/sql-servers.js";
 import { PlainStore } from "../../participants/memory-participant.js";

@@ -2,7 +2,7 @@
 
 import t from "tap";
 import { Random } from "../../../../cli/prove/simulation/random.js";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import type { Group, Stores, WatchEvent } from "../../../../runtime/client.js";
 import { rounds } from "../../../sample.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";

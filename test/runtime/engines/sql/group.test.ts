@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import t, { type Test } from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { AyesError, type BranchId, join, open } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { DecidingStore, PlainStore } from "../../participants/memory-participant.js";

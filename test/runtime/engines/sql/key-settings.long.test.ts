@@ -1,7 +1,7 @@
 /** Keys stay right under the settings that a database or a pool can have, or they are refused by name. */
 
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { join, type Transaction } from "../../../../runtime/client.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { ODD_VALUES } from "../../api/odd-values.js";

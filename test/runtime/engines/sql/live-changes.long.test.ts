@@ -1,7 +1,7 @@
 /** What an administrator or a migration changes under a running process: the process continues, or says what is wrong. */
 
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { join, type LogEntry } from "../../../../runtime/client.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { PlainStore } from "../../participants/memory-participant.js";

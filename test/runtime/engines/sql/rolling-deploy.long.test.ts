@@ -5,7 +5,7 @@ import { mkdirSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "esbuild";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import * as current from "../../../../runtime/client.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 

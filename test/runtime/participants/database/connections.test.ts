@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { Pool } from "pg";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { join, postgres, sqlite } from "../../../../runtime/client.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";

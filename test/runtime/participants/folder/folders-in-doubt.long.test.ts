@@ -3,7 +3,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { deploy, reopen, siteIn, status, text } from "./deployed-folder.js";
 
 /** Long enough for the function itself on a busy machine. */

@@ -3,7 +3,7 @@
 import { createPool as createMariadbPool } from "mariadb";
 import { createPool, type Pool, type PoolConnection, type RowDataPacket } from "mysql2/promise";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { type BranchOptions, mysql } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { Pool, type PoolClient, type PoolConfig } from "pg";
 import t, { type Test } from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { type Branch, join, type Participant, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { FLUSHED } from "../../../../runtime/participants/postgres/connection.js";

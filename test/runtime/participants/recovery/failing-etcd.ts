@@ -4,7 +4,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { connect, postgres } from "../../../../runtime/client.js";
 import { EtcdProxy, type EtcdRequest, TROUBLES, type Trouble } from "../../../servers/etcd-proxy.js";
 import { EtcdServer } from "../../../servers/etcd-server.js";

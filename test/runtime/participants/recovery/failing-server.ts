@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createPool, type Pool as MariadbPool } from "mysql2/promise";
 import { Pool } from "pg";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { type Group, join, mysql, postgres } from "../../../../runtime/client.js";
 import { type Breakpoint, BreakpointProxy, MOMENTS, type Moment } from "../../../servers/breakpoint-proxy.js";
 import { MariadbServer } from "../../../servers/mariadb-server.js";

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { join, type LogEntry, open } from "../../../../runtime/client.js";
 import { DecidingStore, PlainStore } from "../memory-participant.js";
 

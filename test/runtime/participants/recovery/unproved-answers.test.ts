@@ -2,7 +2,7 @@
 
 import { Pool } from "pg";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { join, postgres } from "../../../../runtime/client.js";
 import { type Forgery, PostgresErrorProxy } from "../../../servers/postgres-error-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";

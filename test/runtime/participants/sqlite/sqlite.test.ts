@@ -3,7 +3,7 @@
 import { join as pathOf } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { join, type SqliteDatabase, sqlite } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";

@@ -1,7 +1,7 @@
 /** Tokens on links: the same rules as over HTTP, and a removed token ends what its links may do. */
 
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../runtime/api/errors.js";
 import { connect } from "../../../../runtime/client.js";

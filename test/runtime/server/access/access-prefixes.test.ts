@@ -1,7 +1,7 @@
 /** Tokens with prefixes see nothing of other keys, over HTTP and links. */
 
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Key } from "../../../../runtime/api/operations.js";
 import { connect } from "../../../../runtime/client.js";

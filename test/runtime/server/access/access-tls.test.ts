@@ -7,7 +7,7 @@ import { existsSync, renameSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { connect, open } from "../../../../runtime/client.js";
 import { addToken, removeToken } from "../../../../runtime/server/access/token-desk.js";
 import { checkPlace } from "../../../../runtime/server/http/place.js";

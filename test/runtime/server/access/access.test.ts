@@ -3,7 +3,7 @@
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { connect } from "../../../../runtime/client.js";
 import type { Role } from "../../../../runtime/engines/calls/roles.js";
 import { removeToken } from "../../../../runtime/server/access/token-desk.js";

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect as dial, type Socket } from "node:net";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { connect } from "../../../../runtime/client.js";
 import { connectionsMost } from "../../../../runtime/server/http/protocol/connection-limits.js";
 import { MAIN } from "../../../cli/ayes.js";

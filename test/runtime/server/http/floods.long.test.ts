@@ -1,7 +1,7 @@
 /** A small flood of each kind: what is answered to whom, that others are served meanwhile, and that nothing is left. */
 
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { Flood, KINDS, type Kind } from "../../../bench/overload/flood.js";
 import { linked } from "../../engines/remote/link-session.js";

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { request } from "node:http";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
 import { open } from "../../../../runtime/client.js";
 import { connectLink } from "../../../../runtime/connect-link.js";

@@ -3,7 +3,7 @@
 import { request } from "node:http";
 import t from "tap";
 import { ownAddress } from "../../../../cli/commands/room/own-address.js";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { isPrivate } from "../../../../runtime/server/access/network.js";
 import { openDoor } from "../../../../runtime/server/http/room-door.js";
 import { GuardedCluster } from "../access/guarded-cluster.js";

@@ -1,6 +1,6 @@
 /** A person in the room for tests without a browser: sends what the page sends, and hears what it hears. */
 
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import type { Line, News, Part, RoundScene, Scene } from "../../../../runtime/server/room/scene.js";
 
 export type Said = { status: number; body: Record<string, unknown> };

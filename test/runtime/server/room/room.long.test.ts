@@ -1,7 +1,7 @@
 /** The room: people vote, and a transaction of the cluster does what they say. */
 
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { HttpSession } from "../http/http-session.js";
 import { Guest } from "./room-guest.js";
 

@@ -5,7 +5,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import t from "tap";
-import { until } from "../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { readingOf } from "../../../../runtime/transactions/files/reading.js";
 import { contentsFolder, stagedFolder } from "../../../../storage/contents/contents.js";

@@ -1,12 +1,12 @@
 /** Transactions in doubt: what is listed and refused, what a person forces, and what becomes of it. */
 
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
 import { doubtsText } from "../../../../../cli/statements/families/doubt.js";
 import { embedded } from "../../../../../cli/statements/link.js";
 import { parse } from "../../../../../cli/statements/parsing/parse.js";
 import { exitCode, type Reply } from "../../../../../cli/statements/reply.js";
 import { type Request, Session } from "../../../../../cli/statements/session.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../../cli/terminal/values.js";
 import { viewOf } from "../../../../../cli/terminal/view.js";
 import type { CrashPlan } from "../../../../../runtime/api/cluster/crash-points.js";

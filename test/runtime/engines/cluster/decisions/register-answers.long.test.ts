@@ -1,7 +1,7 @@
 /** The other side fails while it answers: whatever is said in place of the register, all replicas and the program agree. */
 
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { sample } from "../../../../sample.js";
 import { EtcdProxy, TROUBLES } from "../../../../servers/etcd-proxy.js";

@@ -3,7 +3,7 @@
 import t from "tap";
 import type { Claim, Message } from "../../../../../actors/message.js";
 import { REGISTER } from "../../../../../actors/two-phase/register.js";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { markOf, RegisterLink } from "../../../../../runtime/engines/cluster/node/transport/register-link.js";
 import { PortTransport } from "../../../../../runtime/engines/cluster/node/transport/transport.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";

@@ -1,7 +1,7 @@
 /** A cluster whose decisions are in etcd: nobody waits for a dead coordinator, and a late one obeys. */
 
 import t, { type Test } from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import type { Result } from "../../../../../runtime/api/operations.js";

@@ -2,7 +2,7 @@
 
 import { rmSync } from "node:fs";
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { sample } from "../../../../sample.js";
 import {
   bytesOf,

@@ -3,7 +3,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { bytesOf, clusterOfFiles, isWhole, stagedIn, untilWhole } from "./stored-files.js";
 
 t.test("files that come and go while verify looks are no damage", async (t) => {

@@ -1,7 +1,7 @@
 /** A recording at random turns: nodes, locks and values as an independent run of the same prefix has them. */
 
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { entryIn, type RecordingEntry } from "../../../../../runtime/api/cluster/recording.js";
 import { open } from "../../../../../runtime/client.js";
 import { historyOfRecording } from "../../../../../runtime/engines/cluster/history/recorded-history.js";

@@ -1,6 +1,6 @@
 /** A recording in memory, a run to record, and the same run again. */
 
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { entryIn, lineOf, type RecordingEntry } from "../../../../../runtime/api/cluster/recording.js";
 import { type Difference, type NodeReport, Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";

@@ -1,7 +1,7 @@
 /** Recordings that begin in the middle of a run, and those of an up-set. */
 
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { recorded, reportsOf, rerun, work } from "./recorded.js";
 

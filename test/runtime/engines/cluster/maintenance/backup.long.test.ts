@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { connect, open } from "../../../../../runtime/client.js";
 import { writeBackup } from "../../../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
 import { restore } from "../../../../../runtime/engines/cluster/maintenance/backup/restore.js";

@@ -2,10 +2,10 @@
 
 import t, { type Test } from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
-import { until } from "../../../../../cli/prove/torture/polling.js";
 import { embedded } from "../../../../../cli/statements/link.js";
 import { parse } from "../../../../../cli/statements/parsing/parse.js";
 import { type Request, Session } from "../../../../../cli/statements/session.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../../cli/terminal/values.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../../runtime/client.js";

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { MessageChannel } from "node:worker_threads";
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { readShape } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import { scheduleScrub } from "../../../../../runtime/engines/cluster/maintenance/background-scrub.js";

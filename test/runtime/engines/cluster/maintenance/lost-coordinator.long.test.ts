@@ -4,7 +4,7 @@ import { existsSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { CrashPlan } from "../../../../../runtime/api/cluster/crash-points.js";
 import { open } from "../../../../../runtime/client.js";

@@ -5,7 +5,7 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { Status } from "../../../../../runtime/api/cluster/status.js";
 import { connect, open } from "../../../../../runtime/client.js";
 import { serve } from "../../../../../runtime/server/http/server.js";

@@ -3,7 +3,7 @@
 import { truncateSync } from "node:fs";
 import t from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { type Blow, survives } from "../../../../crash/scenario.js";
 import { sample } from "../../../../sample.js";
 import { fileOf, makeTemplate, opened } from "./damaged-cluster.js";

@@ -4,7 +4,7 @@ import { cpSync, existsSync, mkdirSync, rmSync, truncateSync, writeFileSync } fr
 import { join } from "node:path";
 import t from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { copyOf, fileOf, flip, makeTemplate, opened, QUICK, wrongAt } from "./damaged-cluster.js";
 

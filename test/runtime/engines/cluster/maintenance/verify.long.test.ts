@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import t from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { readShape } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";

@@ -3,8 +3,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
-import { until } from "../../../../../cli/prove/torture/polling.js";
 import { readStores, storeViolations } from "../../../../../cli/prove/torture/stores.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { JournalLine } from "../../../../../runtime/api/cluster/journal.js";
 import { open } from "../../../../../runtime/client.js";

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { JournalLine } from "../../../../../runtime/api/cluster/journal.js";
 import type { NodeStatus } from "../../../../../runtime/api/cluster/status.js";

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { MessageChannel, Worker } from "node:worker_threads";
 import t, { type Test } from "tap";
-import { PATIENCE_MS, until } from "../../../../../cli/prove/torture/polling.js";
+import { PATIENCE_MS, until } from "../../../../../cli/terminal/polling.js";
 import {
   attach,
   type Cluster,

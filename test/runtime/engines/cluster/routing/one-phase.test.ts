@@ -1,7 +1,7 @@
 /** With one replica a commit takes one phase, whatever restarts, and both phases where people want to see them. */
 
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { type NodeStatus, open, type TraceSummary } from "../../../../../runtime/client.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { COMMITTED, opened } from "../validators/ruled-cluster.js";
 
 t.test("a coordinator that hangs holds up nothing", async (t) => {

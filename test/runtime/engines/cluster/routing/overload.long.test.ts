@@ -1,7 +1,7 @@
 /** Too much at once is refused at once: by the router as a whole, and for a node that takes nothing any more. */
 
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { asAyesError } from "../../../../../runtime/api/errors.js";
 import { open } from "../../../../../runtime/client.js";
 

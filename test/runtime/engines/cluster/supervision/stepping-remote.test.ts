@@ -1,11 +1,11 @@
 /** Stepping over a link, over HTTP, and at the prompt. */
 
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
 import { embedded } from "../../../../../cli/statements/link.js";
 import { parse } from "../../../../../cli/statements/parsing/parse.js";
 import { exitCode, jsonLines, type Reply, textOf } from "../../../../../cli/statements/reply.js";
 import { type Request, Session } from "../../../../../cli/statements/session.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../../cli/terminal/values.js";
 import { viewOf } from "../../../../../cli/terminal/view.js";
 import { CHAOS, HttpSession } from "../../../server/http/http-session.js";

@@ -1,6 +1,6 @@
 /** Stepping in tests: what is held, as short texts, and letting it go by them. */
 
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Held } from "../../../../../runtime/api/cluster/stepping.js";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { SETTINGS } from "../../../../../actors/timeouts.js";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { NodeStatus } from "../../../../../runtime/api/cluster/status.js";
 import { open } from "../../../../../runtime/client.js";

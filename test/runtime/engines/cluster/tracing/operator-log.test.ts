@@ -1,7 +1,7 @@
 /** What an operator is told of nodes and transactions: each thing once, by the same names. */
 
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { open } from "../../../../../runtime/client.js";
 import { OperatorLog } from "../../../../../runtime/engines/cluster/tracing/operator-log.js";

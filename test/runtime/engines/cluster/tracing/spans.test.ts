@@ -2,7 +2,7 @@
 
 import { context, trace } from "@opentelemetry/api";
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
 import { COMMITTED } from "../validators/ruled-cluster.js";

@@ -1,7 +1,7 @@
 /** Traces have whole transactions, the same ones at all nodes, and slow nothing down for long. */
 
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { TraceEvent } from "../../../../../runtime/api/cluster/tracing.js";
 import { connect, open } from "../../../../../runtime/client.js";
 import { filtered, isAmong, type TraceFilter } from "../../../../../runtime/engines/cluster/node/trace-filter.js";

@@ -1,13 +1,13 @@
 /** Votes by people over a link, over HTTP, and at the prompt. */
 
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
 import { ballotsText } from "../../../../../cli/statements/families/ballots.js";
 import { jsonLine } from "../../../../../cli/statements/json.js";
 import { embedded } from "../../../../../cli/statements/link.js";
 import { parse } from "../../../../../cli/statements/parsing/parse.js";
 import { jsonLines } from "../../../../../cli/statements/reply.js";
 import { type Request, Session } from "../../../../../cli/statements/session.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../../cli/terminal/values.js";
 import { viewOf } from "../../../../../cli/terminal/view.js";
 import { HttpSession } from "../../../server/http/http-session.js";

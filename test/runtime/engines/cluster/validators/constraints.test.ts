@@ -1,7 +1,7 @@
 /** Constraints on real clusters: under both protocols, under load, over crashes and restarts. */
 
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { Result } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { sample } from "../../../../sample.js";

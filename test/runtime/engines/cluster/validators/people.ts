@@ -1,6 +1,6 @@
 /** People who vote, in tests: proposals that have time, and those that wait. */
 
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { Ballot } from "../../../../../runtime/api/cluster/ballots.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../../runtime/api/errors.js";

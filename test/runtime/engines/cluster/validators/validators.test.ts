@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { until } from "../../../../../cli/prove/torture/polling.js";
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Rule } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
