@@ -38,11 +38,12 @@ const { values } = parseArgs({
     rounds: { type: "string", default: "3" },
     seconds: { type: "string", default: "5" },
     json: { type: "boolean", default: false },
-    part: { type: "string", default: "all" },
+    part: { type: "string" },
     beside: { type: "string" },
     peers: { type: "boolean", default: false },
   },
 });
+const PART = values.part ?? (values.beside === undefined ? "all" : "commits");
 const ROUNDS = Number(values.rounds);
 const FOR_MS = Number(values.seconds) * 1000;
 /** The engine's code is compiled while it runs; what is measured is what comes after. */
@@ -150,8 +151,8 @@ const NAMED: typeof USUAL = {
 };
 
 const known = ["all", "engine", ...Object.keys({ ...USUAL, ...NAMED })];
-if (!known.includes(values.part)) throw new Error(`there is no part ${values.part}; there are: ${known.join(", ")}`);
-const wants = (part: string) => values.part === part || (values.part === "all" && !(part in NAMED));
+if (!known.includes(PART)) throw new Error(`there is no part ${PART}; there are: ${known.join(", ")}`);
+const wants = (part: string) => PART === part || (PART === "all" && !(part in NAMED));
 const parts: Record<string, Row[]> = {};
 for (const [part, rows] of Object.entries({ ...USUAL, ...NAMED })) {
   parts[part] = wants(part) ? await rows() : [];

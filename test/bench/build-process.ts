@@ -16,9 +16,11 @@ import { hotKey } from "./functions.js";
 const FILLER = new URL("./hard-end.js", import.meta.url);
 /** What is measured is what comes after the code is compiled: as many puts for each build, however long they take. */
 const WARM_UP_PUTS = 4000;
-const COMPILING_MS = 2000;
 
-export type Measured = Record<string, number>;
+/** `rate` is per second, `p99` and `ms` are milliseconds, and `cpu` is the microseconds of processor time for one operation. */
+export type Measured = { rate?: number; p99?: number; cpu?: number; ms?: number };
+export type Workload = "put" | "64 puts" | "256 puts" | "three keys" | "one replica" | "hot key" | "get" | "reopen";
+export type Request = { workload: Workload; forMs: number };
 
 /** One build with its clusters. */
 class Build {
@@ -45,11 +47,9 @@ class Build {
     await once(filler, "exit");
   }
 
-  async measure(forMs: number): Promise<Measured> {
+  measure({ workload, forMs }: Request): Promise<Measured> {
     const [cluster, single] = this.#clusters as [Cluster, Cluster];
-    const runUpMs = forMs / 2;
     const rate = async (of: Cluster, load: Partial<Load>) => {
-      await drive(of, { ...LOAD, ...load, forMs: runUpMs }, newBoard());
       const startedWith = process.cpuUsage();
       const { committed, reads, tookMs, transactionLatency } = await drive(of, { ...LOAD, forMs, ...load }, newBoard());
       const { user, system } = process.cpuUsage(startedWith);
@@ -60,25 +60,17 @@ class Build {
         cpu: (user + system) / done,
       };
     };
-    // Code that has rested for half a minute, while another build was measured, is compiled again.
-    await drive(cluster, { ...LOAD, forMs: COMPILING_MS }, newBoard());
-    const busy = await rate(cluster, { clients: 64 });
-    const counted = async () => {
-      await hotKey(cluster, "hot", runUpMs);
-      return (await hotKey(cluster, "hot", forMs)).commitsPerSecond;
+    const workloads: Record<Workload, () => Promise<Measured>> = {
+      put: () => rate(cluster, { clients: 1 }),
+      "64 puts": () => rate(cluster, { clients: 64 }),
+      "256 puts": () => rate(cluster, { clients: 256 }),
+      "three keys": () => rate(cluster, { operations: 3 }),
+      "one replica": () => rate(single, { clients: 1 }),
+      "hot key": async () => ({ rate: (await hotKey(cluster, "hot", forMs)).commitsPerSecond }),
+      get: () => rate(cluster, { reads: 1 }),
+      reopen: async () => ({ ms: await this.#reopen() }),
     };
-    return {
-      "puts/s, one at a time": (await rate(cluster, { clients: 1 })).rate,
-      "puts/s, 64 at a time": busy.rate,
-      "puts/s, 256 at a time": (await rate(cluster, { clients: 256 })).rate,
-      "99th percentile at 64, ms": busy.p99,
-      "three keys in a transaction/s, 64 at a time": (await rate(cluster, { operations: 3 })).rate,
-      "one replica: puts/s, one at a time": (await rate(single, { clients: 1 })).rate,
-      "processor time of a put at 64, µs": busy.cpu,
-      "transaction() on one key/s, 64 clients": await counted(),
-      "get/s, 64 at a time": (await rate(cluster, { reads: 1 })).rate,
-      "opening 100,000 keys after a kill, ms": await this.#reopen(),
-    };
+    return workloads[workload]();
   }
 
   async end(): Promise<void> {
@@ -111,8 +103,8 @@ class Build {
 const build = new Build(process.argv[2] ?? "");
 await build.begin();
 process.send?.("ready");
-process.on("message", async (forMs: number) => {
-  if (forMs > 0) return void process.send?.(await build.measure(forMs));
+process.on("message", async (request: Request | "end") => {
+  if (request !== "end") return void process.send?.(await build.measure(request));
   await build.end();
   process.exit();
 });

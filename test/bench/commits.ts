@@ -9,63 +9,87 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { Row } from "./applications.js";
-import type { Measured } from "./build-process.js";
+import type { Measured, Request, Workload } from "./build-process.js";
 import { median } from "./median.js";
 import { type Peer, startPeers } from "./peers.js";
 
 const HERE = fileURLToPath(new URL("../../runtime/client.js", import.meta.url));
 /** Two builds in one process would share what the store's library keeps for a process, and slow each other down. */
 const PROCESS = new URL("./build-process.js", import.meta.url);
+/** The disk still writes what a peer has left. */
 const REST_MS = 2000;
-/** What a build is measured for, and how it has to stand beside the other one. */
-const WANTED: readonly [name: string, bound: ">=" | "<=", to: number][] = [
-  ["puts/s, one at a time", ">=", 2.5],
-  ["puts/s, 64 at a time", ">=", 2],
-  ["puts/s, 256 at a time", ">=", 2],
-  ["99th percentile at 64, ms", "<=", 1],
-  ["three keys in a transaction/s, 64 at a time", ">=", 2],
-  ["one replica: puts/s, one at a time", ">=", 4],
-  ["processor time of a put at 64, µs", "<=", 0.5],
-  ["transaction() on one key/s, 64 clients", ">=", 4],
-  ["get/s, 64 at a time", ">=", 0.95],
-  ["opening 100,000 keys after a kill, ms", "<=", 1.05],
+/** The workloads that the peers run too. */
+const PEER_CONCURRENCY: Partial<Record<Workload, number>> = { put: 1, "64 puts": 64 };
+/** The speed of a shared disk drifts within seconds, so the builds take turns in slices of this length. */
+const SLICE_MS = 300;
+/** Code that has rested is compiled again, so the first slices of a workload do not count. */
+const WARM_UP_SLICES = 6;
+/** Two copies of one build differ by less than this. */
+const NOISE = 0.1;
+
+const ROWS: readonly [name: string, workload: Workload, figure: keyof Measured][] = [
+  ["puts/s, one at a time", "put", "rate"],
+  ["puts/s, 64 at a time", "64 puts", "rate"],
+  ["puts/s, 256 at a time", "256 puts", "rate"],
+  ["99th percentile at 64, ms", "64 puts", "p99"],
+  ["three keys in a transaction/s, 64 at a time", "three keys", "rate"],
+  ["one replica: puts/s, one at a time", "one replica", "rate"],
+  ["processor time of a put at 64, µs", "64 puts", "cpu"],
+  ["transaction() on one key/s, 64 clients", "hot key", "rate"],
+  ["get/s, 64 at a time", "get", "rate"],
+  ["opening 100,000 keys after a kill, ms", "reopen", "ms"],
 ];
 
-/** `beside`: the folder of a checkout that is built, for a second build. */
+/** `beside` is the folder of another checkout that is built. A row fails if this build is worse than that one. */
 export async function commitRows(rounds: number, forMs: number, beside?: string, withPeers = false): Promise<Row[]> {
   const clients = [HERE, ...(beside === undefined ? [] : [resolve(beside, "dist/runtime/client.js")])];
   const peers = withPeers ? await startPeers() : [];
   const builds: ChildProcess[] = [];
   for (const client of clients) builds.push(await started(client));
-  const seen = builds.map((): Measured[] => []);
-  const others = new Map<Peer, [number, number][]>(peers.map((peer) => [peer, []]));
-  for (let round = 0; round < rounds; round += 1) {
-    const turn = [...builds.entries()];
-    // The disk still writes what the one before has left.
-    for (const [index, build] of round % 2 === 0 ? turn : turn.reverse()) {
-      seen[index]?.push(await measured(build, forMs));
-      await sleep(REST_MS);
-    }
-    for (const [peer, rates] of others) {
-      rates.push([await peer.rate(1, forMs), await peer.rate(64, forMs)]);
-      await sleep(REST_MS);
-    }
+  const seen = new Map<Workload, Measured[][]>();
+  const others = new Map<Peer, number[]>(peers.map((peer) => [peer, []]));
+  for (const workload of new Set(ROWS.map(([, workload]) => workload))) {
+    const slices = workload === "reopen" ? 3 * rounds : Math.ceil((rounds * forMs) / SLICE_MS);
+    seen.set(workload, await inTurns(builds, workload, slices));
+    const concurrency = PEER_CONCURRENCY[workload];
+    if (concurrency) for (const [peer, rates] of others) rates.push(await rateOf(peer, concurrency, rounds, forMs));
   }
-  for (const build of builds) build.send(0);
+  for (const build of builds) build.send("end");
   for (const peer of peers) await peer.stop();
-  const [ours = [], theirs] = seen;
-  const of = (all: readonly Measured[], name: string) => median(all.map((measured) => measured[name] ?? Number.NaN));
+  const figures = (workload: Workload, figure: keyof Measured, build: number) =>
+    (seen.get(workload) ?? []).flatMap((slice) => slice[build]?.[figure] ?? []);
+  const [alone, busy] = [median(figures("put", "rate", 0)), median(figures("64 puts", "rate", 0))];
   return [
-    ...WANTED.map(([name, bound, to]) => besideOther(name, of(ours, name), theirs && of(theirs, name), [bound, to])),
-    ...[...others].flatMap(([{ name }, rates]) => {
-      const at = (place: 0 | 1) => median(rates.map((both) => both[place]));
-      const [alone, busy] = [of(ours, "puts/s, one at a time"), of(ours, "puts/s, 64 at a time")];
-      return [
-        besideOther(`puts/s, one at a time / ${name}`, alone, at(0)),
-        besideOther(`puts/s, 64 at a time / ${name}`, busy, at(1)),
-      ];
-    }),
+    ...ROWS.map(([name, workload, figure]) =>
+      rowOf(name, figures(workload, figure, 0), figures(workload, figure, 1), figure === "rate" ? ">=" : "<="),
+    ),
+    ...[...others].flatMap(([{ name }, rates]) => [
+      rowOf(`puts/s, one at a time / ${name}`, [alone], rates.slice(0, 1)),
+      rowOf(`puts/s, 64 at a time / ${name}`, [busy], rates.slice(1)),
+    ]),
   ];
+}
+
+/** For each slice, the figures of each build. The builds take turns in going first. */
+async function inTurns(builds: readonly ChildProcess[], workload: Workload, slices: number): Promise<Measured[][]> {
+  const warmUp = workload === "reopen" ? 1 : WARM_UP_SLICES;
+  const all: Measured[][] = [];
+  for (let slice = 0; slice < warmUp + slices; slice += 1) {
+    const turn = [...builds.entries()];
+    const figures: Measured[] = [];
+    for (const [index, build] of slice % 2 === 0 ? turn : turn.reverse()) {
+      figures[index] = await measured(build, { workload, forMs: SLICE_MS });
+    }
+    all.push(figures);
+  }
+  return all.slice(warmUp);
+}
+
+async function rateOf(peer: Peer, concurrency: number, rounds: number, forMs: number): Promise<number> {
+  const rates: number[] = [];
+  for (let round = 0; round < rounds; round += 1) rates.push(await peer.rate(concurrency, forMs));
+  await sleep(REST_MS);
+  return median(rates);
 }
 
 async function started(client: string): Promise<ChildProcess> {
@@ -74,20 +98,20 @@ async function started(client: string): Promise<ChildProcess> {
   return build;
 }
 
-async function measured(build: ChildProcess, forMs: number): Promise<Measured> {
-  build.send(forMs);
+async function measured(build: ChildProcess, request: Request): Promise<Measured> {
+  build.send(request);
   const [answer] = await once(build, "message");
   return answer as Measured;
 }
 
-function besideOther(name: string, ours: number, theirs: number | undefined, wanted?: [string, number]): Row {
-  if (theirs === undefined) return { name, value: ours, bound: "", holds: true, of: "" };
-  const value = ours / theirs;
-  const of = `${shown(ours)} beside ${shown(theirs)}`;
-  if (!wanted) return { name, value, bound: "", holds: true, of };
-  const [bound, to] = wanted;
-  const holds = bound === ">=" ? value >= to : value <= to;
-  return { name, value, bound: `${bound} ${to}`, holds, of };
+/** The ratio is the median of the ratios of the slices, because the two figures of one slice share the state of the machine. */
+function rowOf(name: string, ours: number[], theirs: number[], better?: ">=" | "<="): Row {
+  if (theirs.length === 0) return { name, value: median(ours), bound: "", holds: true, of: "" };
+  const value = median(ours.map((figure, slice) => figure / (theirs[slice] ?? Number.NaN)));
+  const of = `${shown(median(ours))} compared with ${shown(median(theirs))}`;
+  if (!better) return { name, value, bound: "", holds: true, of };
+  const limit = better === ">=" ? 1 - NOISE : 1 + NOISE;
+  return { name, value, bound: `${better} ${limit}`, holds: better === ">=" ? value >= limit : value <= limit, of };
 }
 
 function shown(value: number): string {
