@@ -200,6 +200,15 @@ t.test("protocols do not import each other", async (t) => {
   t.same(wrongs(others, protocols), []);
 });
 
+t.test("only the entry, the URLs and the list of adapters import a database adapter", async (t) => {
+  const adapterOf = (path: string) => /^runtime\/participants\/(postgres|mysql|sqlite)\//.exec(path)?.[1];
+  const allowed = /^(test\/|runtime\/(client|engines\/urls|participants\/built-in-adapters)\.ts$)/;
+  const foreign = ({ path, imports }: Source) =>
+    imports.filter((target) => ![undefined, adapterOf(path)].includes(adapterOf(resolve(path, target))));
+  const others = sources.filter(({ path }) => !allowed.test(path));
+  t.same(wrongs(foreign, others), []);
+});
+
 t.test("a package is one place's secret", async (t) => {
   const foreign = ({ path, imports }: Source) => imports.filter((target) => !(SECRETS[target]?.test(path) ?? true));
   t.same(wrongs(foreign), []);

@@ -7,30 +7,44 @@ import { AyesError } from "../api/errors.js";
 import type { Stores } from "../api/participants.js";
 import type { MysqlPool } from "../participants/mysql/index.js";
 
-const STORE_URL = /^(?:etcds?|postgres(?:ql)?|mysql|mariadb|sqlite):/;
-
+type Opened = { stores: Stores; end(): unknown };
 type Pool = { end(): unknown };
 
+/** Opens a database by the scheme of its URL. */
+const OPENERS: Readonly<Record<string, (url: string) => Promise<Opened>>> = {
+  postgres: openPostgres,
+  postgresql: openPostgres,
+  mysql: openMysql,
+  mariadb: (url) => openMysql(url.replace(/^mariadb:/, "mysql:")),
+  async sqlite(url) {
+    const { sqlite } = await import("../participants/sqlite/index.js");
+    return { stores: { database: sqlite(url.replace(/^sqlite:(?:\/\/)?/, "")) }, end: () => undefined };
+  },
+};
+
 export function isStoreUrl(url: string): boolean {
-  return STORE_URL.test(url);
+  return ["etcd", "etcds", ...Object.keys(OPENERS)].some((scheme) => url.startsWith(`${scheme}:`));
 }
 
 /** Wraps the database at a URL in its adapter. `end` closes the pool. */
-export async function databaseAt(url: string): Promise<{ stores: Stores; end(): unknown }> {
-  const [, kind = "", path = ""] = /^(\w+):(?:\/\/)?(.*)$/.exec(url) ?? [];
-  if (kind === "sqlite") {
-    const { sqlite } = await import("../participants/sqlite/index.js");
-    return { stores: { database: sqlite(path) }, end: () => undefined };
-  }
-  if (kind.startsWith("postgres")) {
-    const { postgres } = await import("../participants/postgres/index.js");
-    const { Pool } = await driver<{ Pool: new (options: object) => Pool }>("pg");
-    const pool = new Pool({ connectionString: url });
-    return { stores: { database: postgres(pool as never) }, end: () => pool.end() };
-  }
+export async function databaseAt(url: string): Promise<Opened> {
+  const [scheme = ""] = url.split(":", 1);
+  const open = OPENERS[scheme];
+  if (!open) throw new AyesError("invalid", `there is no database adapter for URLs that start with ${scheme}:`);
+  return open(url);
+}
+
+async function openPostgres(url: string): Promise<Opened> {
+  const { postgres } = await import("../participants/postgres/index.js");
+  const { Pool } = await driver<{ Pool: new (options: object) => Pool }>("pg");
+  const pool = new Pool({ connectionString: url });
+  return { stores: { database: postgres(pool as never) }, end: () => pool.end() };
+}
+
+async function openMysql(url: string): Promise<Opened> {
   const { mysql } = await import("../participants/mysql/index.js");
   const { createPool } = await driver<{ createPool(url: string): MysqlPool & Pool }>("mysql2/promise");
-  const pool = createPool(url.replace(/^mariadb:/, "mysql:"));
+  const pool = createPool(url);
   return { stores: { database: mysql(pool) }, end: () => pool.end() };
 }
 
