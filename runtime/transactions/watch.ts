@@ -4,6 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ErrorCode } from "../api/error-codes.js";
 import { AyesError } from "../api/errors.js";
 import type { ChangesPage, ChangesQuery, Watch, WatchEvent, WatchOptions } from "../api/watches.js";
+import type { Backoff } from "../async/backoff.js";
+import { backoffMs } from "../async/backoff.js";
 import type { WatchQuery } from "../validation/watches.js";
 
 type Poll = (query: ChangesQuery) => Promise<ChangesPage>;
@@ -18,8 +20,7 @@ const PASSING: ReadonlySet<ErrorCode> = new Set([
   "overloaded",
   "too-many-tries",
 ]);
-const FIRST_PAUSE_MS = 20;
-const LAST_PAUSE_MS = 1000;
+const POLL_BACKOFF: Backoff = { firstMs: 20, maxMs: 1000 };
 /** The deadline of a call after an interruption: a short one, since any answer shows that the cluster is back. */
 const PROBE_MS = 1000;
 const DONE: IteratorResult<WatchEvent> = { done: true, value: undefined };
@@ -126,7 +127,7 @@ export class Watcher implements Watch {
 
   /** Undefined when the watch is over. */
   async #patiently(query: ChangesQuery): Promise<ChangesPage | undefined> {
-    for (let pauseMs = FIRST_PAUSE_MS; !this.#stopped; pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS)) {
+    for (let failures = 1; !this.#stopped; failures += 1) {
       try {
         const asked = this.#interrupted ? { ...query, deadlineMs: PROBE_MS } : query;
         const page = await this.#unlessStopped(this.#poll(asked));
@@ -136,7 +137,7 @@ export class Watcher implements Watch {
         if (error instanceof AyesError && error.code === "closed") return undefined;
         if (!isPassing(error)) throw error;
         this.#tell(error);
-        await this.#unlessStopped(sleep(pauseMs));
+        await this.#unlessStopped(sleep(backoffMs(POLL_BACKOFF, failures)));
       }
     }
     return undefined;

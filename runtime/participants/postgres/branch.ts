@@ -110,7 +110,8 @@ export class PostgresBranch<Handle> extends PreparingBranch<Handle> implements D
     let isAcknowledged = ending !== "unknown";
     if (ending === "unknown") {
       holding.delete(connection);
-      if ((await within(LET_GO_MS, session.run(letGo(connection)))) === TIMED_OUT) throw new Error("no response");
+      const answer = await within(LET_GO_MS, session.run(letGo(connection)), { ref: false });
+      if (answer === TIMED_OUT) throw new Error("no response");
     } else {
       const branch = { ...id, owner: ownerOf(connection) };
       await session.run(finish(branch, ending)).catch((error: unknown) => {
