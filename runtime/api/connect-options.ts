@@ -34,15 +34,3 @@ export const CONNECT_RULES: OptionRules<ConnectOptions> = {
   log: "function",
   aborts: "checked",
 };
-
-export function tlsIn({ ca, cert, key }: ConnectOptions): { ca?: string; cert?: string; key?: string } {
-  return {
-    ...(ca !== undefined && { ca: asText(ca) }),
-    ...(cert !== undefined && { cert: asText(cert) }),
-    ...(key !== undefined && { key: asText(key) }),
-  };
-}
-
-function asText(pem: string | Uint8Array): string {
-  return typeof pem === "string" ? pem : Buffer.from(pem).toString();
-}

@@ -45,14 +45,3 @@ export const LIMITS = {
 export const DEFAULT_DEADLINE_MS = 5000;
 /** Entries of a page unless its caller says. */
 export const DEFAULT_ENTRIES = 100;
-
-/** A limit as people write it: `1,000`. */
-export function grouped(limit: number): string {
-  return limit.toLocaleString("en-US");
-}
-
-/** A limit on bytes as people write it: `64 KiB`, `1 MiB`. */
-export function inUnits(bytes: number): string {
-  if (bytes >= GIB) return `${bytes / GIB} GiB`;
-  return bytes >= MIB ? `${bytes / MIB} MiB` : `${bytes / KIB} KiB`;
-}

@@ -6,9 +6,10 @@
 import { isUint8Array } from "node:util/types";
 import type { Value as CoreValue } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
-import { inUnits, LIMITS } from "../api/limits.js";
+import { LIMITS } from "../api/limits.js";
 import type { Json, Value } from "../api/operations.js";
 import { bytesBeyond, type Flaw, findFlaw } from "../support/json-shape.js";
+import { inUnits } from "../support/text.js";
 
 const BYTES = "ayes:bytes";
 const SIGN = `{"${BYTES}":"`;

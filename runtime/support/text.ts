@@ -19,3 +19,14 @@ export function plural(count: number, name: string): string {
 export function unicodeEscape(unit: string): string {
   return `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
+
+/** A limit as people write it: `1,000`. */
+export function grouped(limit: number): string {
+  return limit.toLocaleString("en-US");
+}
+
+/** A limit on bytes as people write it: `64 KiB`, `1 MiB`. */
+export function inUnits(bytes: number): string {
+  if (bytes >= 1024 ** 3) return `${bytes / 1024 ** 3} GiB`;
+  return bytes >= 1024 ** 2 ? `${bytes / 1024 ** 2} MiB` : `${bytes / 1024} KiB`;
+}

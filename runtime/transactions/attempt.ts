@@ -9,7 +9,7 @@ import { AyesError, asAyesError, type Why } from "../api/errors.js";
 import type { TransactionFiles } from "../api/files.js";
 import type { TransactionFolder } from "../api/folders.js";
 import type { SendOptions } from "../api/jobs.js";
-import { DEFAULT_ENTRIES, grouped, LIMITS } from "../api/limits.js";
+import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import type { Check, Key, Operation, Storable, Value } from "../api/operations.js";
 import type { JoinOptions } from "../api/participants.js";
 import type {
@@ -31,6 +31,7 @@ import { flawOf } from "../engines/retries.js";
 import { Sending } from "../jobs/sending.js";
 import { refusing } from "../participants/database/statement-gate.js";
 import { describe } from "../support/json-shape.js";
+import { grouped } from "../support/text.js";
 import { checkKey } from "../validation/keys.js";
 import { checkScan, scanOf } from "../validation/reads.js";
 import { asArgument, checkChecks } from "../validation/transactions.js";

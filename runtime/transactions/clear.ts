@@ -1,10 +1,11 @@
 /** Deletes the keys of a range: those of a transaction function, or all, in as many transactions as they need. */
 
 import { AyesError, asAyesError, causeOf, type Why } from "../api/errors.js";
-import { grouped, LIMITS } from "../api/limits.js";
+import { LIMITS } from "../api/limits.js";
 import type { Key } from "../api/operations.js";
 import type { ClearQuery, KeyPage, ScanQuery } from "../api/reads.js";
 import type { ClearOptions, FunctionResult, Transaction, TransactionFunction } from "../api/transactions.js";
+import { grouped } from "../support/text.js";
 
 type Run = <T>(work: TransactionFunction<T>, options?: ClearOptions) => Promise<FunctionResult<T>>;
 type Writing = Pick<Transaction, "keys" | "del">;

@@ -1,9 +1,10 @@
 /** Goes through the pages of a range. */
 
 import { AyesError } from "../api/errors.js";
-import { grouped, LIMITS } from "../api/limits.js";
+import { LIMITS } from "../api/limits.js";
 import type { Check, Key } from "../api/operations.js";
 import type { KeyPage, ScanPage, ScanQuery, Snapshot, SnapshotQuery, SnapshotScan } from "../api/reads.js";
+import { grouped } from "../support/text.js";
 
 /** Whether this is a query, and not a prefix. */
 export function isQuery(asked: Key | ScanQuery | undefined): asked is ScanQuery {

@@ -3,9 +3,10 @@
 import { createRequire } from "node:module";
 import type { Ajv2020, AnySchema, Logger, Options, ValidateFunction } from "ajv/dist/2020.js";
 import { AyesError } from "../api/errors.js";
-import { inUnits, LIMITS } from "../api/limits.js";
+import { LIMITS } from "../api/limits.js";
 import { edits } from "../encoding/text/nearest.js";
 import { findFlaw } from "../support/json-shape.js";
+import { inUnits } from "../support/text.js";
 import { mustBe } from "./expectations.js";
 
 /** Compiled schemas kept, as many as there can be constraints. */

@@ -8,14 +8,13 @@ import {
   type CrashPoint,
   POINTS,
   type Point,
-  pointsOf,
-  takesTargets,
   VOTE_NO,
 } from "../api/cluster/crash-points.js";
 import type { StepPlan } from "../api/cluster/stepping.js";
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import { isWellFormed } from "../support/json-shape.js";
+import { pointsOf, takesTargets } from "./crash-points.js";
 import { checkChoice, mustBe } from "./expectations.js";
 import { checkInteger } from "./numbers.js";
 import { checkDeadline, checkId, requireList, requireObject } from "./transactions.js";

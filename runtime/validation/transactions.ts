@@ -9,7 +9,7 @@ import type {
 } from "../../actors/transaction.js";
 import type { DecisionOptions } from "../api/decisions.js";
 import { AyesError } from "../api/errors.js";
-import { DEFAULT_DEADLINE_MS, inUnits, LIMITS } from "../api/limits.js";
+import { DEFAULT_DEADLINE_MS, LIMITS } from "../api/limits.js";
 import type { Check, Operation } from "../api/operations.js";
 import type { Signal } from "../api/signal.js";
 import { checkSignal } from "../async/abort-signals.js";
@@ -18,6 +18,7 @@ import { shownSubject } from "../encoding/user-keys.js";
 import { encodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
+import { inUnits } from "../support/text.js";
 import { mustBe } from "./expectations.js";
 import {
   type ContentOf,

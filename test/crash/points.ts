@@ -1,7 +1,8 @@
 /** The crash points of one transaction under each protocol, and at whom to strike. */
 
 import type { ProtocolName } from "../../actors/transaction.js";
-import { CRASH_POINTS, type CrashPoint, pointsOf, takesTargets } from "../../runtime/api/cluster/crash-points.js";
+import { CRASH_POINTS, type CrashPoint } from "../../runtime/api/cluster/crash-points.js";
+import { pointsOf, takesTargets } from "../../runtime/validation/crash-points.js";
 import type { Blow } from "./scenario.js";
 
 const LED: ReadonlySet<string> = new Set(["prepare", "precommit", "decision"]);

@@ -3,8 +3,9 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { grouped, inUnits, LIMITS } from "../../runtime/api/limits.js";
+import { LIMITS } from "../../runtime/api/limits.js";
 import { checkLimits } from "../../runtime/server/http/protocol/connection-limits.js";
+import { grouped, inUnits } from "../../runtime/support/text.js";
 import { allPages, ROOT, textOf } from "./pages.js";
 
 const LIMITS_PAGE = "docs/reference/limits.md";

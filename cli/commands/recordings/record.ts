@@ -2,9 +2,9 @@
 
 import type { IncomingMessage } from "node:http";
 import { json } from "node:stream/consumers";
-import { tlsIn } from "../../../runtime/api/connect-options.js";
 import type { ErrorCode } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
+import { tlsIn } from "../../../runtime/engines/transport/tls-options.js";
 import { jsonLine } from "../../statements/json.js";
 import { bytesText, counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";

@@ -152,7 +152,7 @@ function placeIn({ port = DEFAULT_PORT, host, tlsCert: cert, tlsKey: key }: UpFl
 
 /** Opens a file for a recording. */
 async function recordingIn(path: string): Promise<{ take(entry: RecordingEntry): void; close(): void }> {
-  const { lineOf } = await import("../../../runtime/api/cluster/recording.js");
+  const { lineOf } = await import("../../../runtime/engines/cluster/tracing/recording-format.js");
   const file = new RecordingFile(path);
   return { take: (entry) => file.take(lineOf(entry)), close: () => file.close() };
 }

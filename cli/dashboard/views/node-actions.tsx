@@ -1,15 +1,9 @@
 /** Actions on a node, with chaos: crash it, now or at a point of the protocol, pause it, restart it. */
 
 import { useState } from "preact/hooks";
-import {
-  type CrashPlan,
-  POINTS,
-  type Point,
-  pointsOf,
-  takesTargets,
-  VOTE_NO,
-} from "../../../runtime/api/cluster/crash-points.js";
+import { type CrashPlan, POINTS, type Point, VOTE_NO } from "../../../runtime/api/cluster/crash-points.js";
 import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
+import { pointsOf, takesTargets } from "../../../runtime/validation/crash-points.js";
 import { part, tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";
 import { conditionOf } from "../live/states.js";

@@ -1,13 +1,8 @@
 /** Draws the faults of a simulated run from its seed. */
 
 import type { Address, Millis, NodeId, ProtocolName } from "../../../actors/transaction.js";
-import {
-  CRASH_POINTS,
-  type CrashPoint,
-  type Moment,
-  pointsOf,
-  takesTargets,
-} from "../../../runtime/api/cluster/crash-points.js";
+import { CRASH_POINTS, type CrashPoint, type Moment } from "../../../runtime/api/cluster/crash-points.js";
+import { pointsOf, takesTargets } from "../../../runtime/validation/crash-points.js";
 import type { FlushFault } from "../../../storage/memory-disk.js";
 import type { Afterlife } from "./cluster.js";
 import type { Mix } from "./plan.js";

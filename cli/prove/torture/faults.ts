@@ -1,7 +1,8 @@
 /** Draws faults from a seed: a deck of all kinds, shuffled anew when it is used up. */
 
 import type { ProtocolName } from "../../../actors/transaction.js";
-import { type CrashPlan, type CrashPoint, pointsOf, takesTargets } from "../../../runtime/api/cluster/crash-points.js";
+import type { CrashPlan, CrashPoint } from "../../../runtime/api/cluster/crash-points.js";
+import { pointsOf, takesTargets } from "../../../runtime/validation/crash-points.js";
 import type { Random } from "../simulation/random.js";
 import { CHANGES, type MemberChange } from "./members.js";
 import { DAMAGES, type Damage, type Link } from "./proxy.js";

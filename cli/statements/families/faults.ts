@@ -1,7 +1,8 @@
 /** `crash`, `restart`, `pause`, `resume`, `cut`, `mend` and `delay`: faults of nodes and links, and their end. */
 
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
-import { type CrashPlan, POINTS, type Point, pointsOf, VOTE_NO } from "../../../runtime/api/cluster/crash-points.js";
+import { type CrashPlan, POINTS, type Point, VOTE_NO } from "../../../runtime/api/cluster/crash-points.js";
+import { pointsOf } from "../../../runtime/validation/crash-points.js";
 import { type Arguments, choiceOf, durationOf } from "../parsing/arguments.js";
 import type { Reply } from "../reply.js";
 import type { Family } from "../statement-family.js";

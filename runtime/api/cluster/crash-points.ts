@@ -1,6 +1,6 @@
 /** Named crash points: where in a turn a node dies on purpose, the same for every host and for the simulator. */
 
-import type { NodeId, ProtocolName, TxnId } from "../../../actors/transaction.js";
+import type { NodeId, TxnId } from "../../../actors/transaction.js";
 
 /** The moments of a turn at which a crash can fall. */
 export type Moment =
@@ -79,33 +79,6 @@ export const POINTS = {
 } as const;
 
 export type Point = keyof typeof POINTS;
-
-/** Whether the message goes only to the targets of the plan, of which there may be none. */
-export function takesTargets(point: CrashPoint): boolean {
-  return CRASH_POINTS[point].moment === "partial-release";
-}
-
-/**
- * The points that a node can come to. Replicas vote; in two-phase commit coordinators alone ask and decide, in
- * three-phase commit any node may lead.
- */
-export function pointsOf(
-  { coordinates, replicates }: { coordinates: boolean; replicates: boolean },
-  protocols: readonly ProtocolName[] = ["2pc", "3pc"],
-): CrashPoint[] {
-  const three = protocols.includes("3pc");
-  const leads = three || coordinates;
-  const comes: Record<Trigger, boolean> = {
-    prepare: leads,
-    vote: replicates,
-    precommit: three,
-    "precommit-ack": three,
-    decision: leads,
-    ack: replicates && protocols.includes("2pc"),
-    turn: true,
-  };
-  return (Object.keys(CRASH_POINTS) as CrashPoint[]).filter((point) => comes[CRASH_POINTS[point].on]);
-}
 
 /** Turns that count for a crash point: those that send a message of this kind, those that decide, or all. */
 export type Trigger = "prepare" | "vote" | "precommit" | "precommit-ack" | "decision" | "ack" | "turn";

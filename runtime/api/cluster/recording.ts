@@ -2,11 +2,11 @@
 
 import type { NodeSnapshot } from "../../../actors/node.js";
 import type { LogRecord } from "../../../actors/record.js";
-import { SETTINGS, type Settings } from "../../../actors/timeouts.js";
+import type { Settings } from "../../../actors/timeouts.js";
 import type { Key, Millis, NodeId, ProtocolName, Reach, Stored } from "../../../actors/transaction.js";
 import type { Validator } from "../../../actors/validator.js";
 import type { JournalLine } from "./journal.js";
-import type { Membership, Shape } from "./shape.js";
+import type { Membership } from "./shape.js";
 import type { Life } from "./tracing.js";
 
 /** The version of the format. Raised when an older program could not read a newer recording. */
@@ -24,12 +24,6 @@ export type Heading = {
   membership: Membership;
   settings: Settings;
 };
-
-export function headingOf(shape: Shape, settings: Partial<Settings> | undefined): Heading {
-  const { cluster, coordinators, replicas, protocol, membership } = shape;
-  const named = { cluster, coordinators: [...coordinators], replicas: [...replicas], protocol, membership };
-  return { kind: "recording", format: FORMAT, ...named, at: Date.now(), settings: { ...SETTINGS, ...settings } };
-}
 
 /**
  * The state of a node from which its turns go on: written when it starts, or when recording begins while it runs. Its
@@ -69,35 +63,4 @@ export type RecordingEntry =
   /** The recording was given up here, and the cluster went on. */
   | { kind: "given-up"; reason: string };
 
-/** Writes an entry as one line of JSON. Entries of one node are in the order in which they happened. */
-export function lineOf(entry: RecordingEntry): string {
-  return `${textOf(entry)}\n`;
-}
-
-/** Plain data as JSON, bytes and numbers that are not finite included. */
-export function textOf(data: unknown): string {
-  return JSON.stringify(data, replaced);
-}
-
-/** Reads an entry. Throws what `JSON.parse` throws. */
-export function entryIn(line: string): RecordingEntry {
-  return dataIn(line) as RecordingEntry;
-}
-
-/** Reads what `textOf` has written. */
-export function dataIn(text: string): unknown {
-  return JSON.parse(text, revived);
-}
-
 // A method, since only `this` has bytes as they were: `JSON.stringify` passes them as an object.
-function replaced(this: unknown, name: string, value: unknown): unknown {
-  const given = (this as Record<string, unknown>)[name];
-  if (given instanceof Uint8Array) return { $bytes: Buffer.from(given).toString("base64") };
-  return typeof value === "number" && !Number.isFinite(value) ? { $number: String(value) } : value;
-}
-
-function revived(_name: string, value: unknown): unknown {
-  if (typeof value !== "object" || value === null) return value;
-  if ("$bytes" in value) return new Uint8Array(Buffer.from(String(value.$bytes), "base64"));
-  return "$number" in value ? Number(value.$number) : value;
-}

@@ -1,7 +1,7 @@
 /** Turns bytes from files, pipes and requests into text: all of it exactly, or none of it. */
 
 import { isUtf8 } from "node:buffer";
-import { inUnits } from "../../api/limits.js";
+import { inUnits } from "../../support/text.js";
 import { causeIn, Unreadable } from "./unreadable.js";
 
 /** A line and the characters that ended it, or why it cannot be read. Lines count from 1. */

@@ -4,12 +4,13 @@ import { type IncomingMessage, request as requestPlain } from "node:http";
 import { request as requestTls } from "node:https";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ConnectOptions, tlsIn } from "../../api/connect-options.js";
+import type { ConnectOptions } from "../../api/connect-options.js";
 import { isErrorCode } from "../../api/error-codes.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import { compact } from "../../support/defined-properties.js";
 import { isLoopback } from "../../support/loopback.js";
 import { FrameReader } from "../transport/frames.js";
+import { tlsIn } from "../transport/tls-options.js";
 import { isGreeting, LINK_NAME, LINK_PATH, LINK_VERSION } from "./wire-format.js";
 
 const GREETING_TIMEOUT_MS = 5000;

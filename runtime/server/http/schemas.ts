@@ -1,7 +1,8 @@
 /** Schemas that several routes share in their descriptions for `/v1/openapi.json`. */
 
 import { z } from "@hono/zod-openapi";
-import { DEFAULT_DEADLINE_MS, DEFAULT_ENTRIES, grouped, inUnits, LIMITS } from "../../api/limits.js";
+import { DEFAULT_DEADLINE_MS, DEFAULT_ENTRIES, LIMITS } from "../../api/limits.js";
+import { grouped, inUnits } from "../../support/text.js";
 
 export const KeyText = z
   .string()

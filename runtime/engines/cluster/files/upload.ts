@@ -3,9 +3,10 @@
 import { createHash } from "node:crypto";
 import type { Digest } from "../../../../actors/data/file.js";
 import { AyesError } from "../../../api/errors.js";
-import { inUnits, LIMITS } from "../../../api/limits.js";
+import { LIMITS } from "../../../api/limits.js";
 import { handled } from "../../../async/handled-promises.js";
 import { CHUNK_BYTES, type Content, inlineContent, sha256 } from "../../../encoding/file-contents.js";
+import { inUnits } from "../../../support/text.js";
 import { forEach, type Keeper, type Staging } from "./keeper.js";
 
 /** Chunks of one upload that are written at once: this limits its memory. */

@@ -2,10 +2,11 @@
 
 import { AyesError } from "../../../api/errors.js";
 import type { FileTraffic, StagedContent } from "../../../api/files.js";
-import { inUnits, LIMITS } from "../../../api/limits.js";
+import { LIMITS } from "../../../api/limits.js";
 import { handled } from "../../../async/handled-promises.js";
 import { type Content, checkDigest } from "../../../encoding/file-contents.js";
 import { newId } from "../../../encoding/ids.js";
+import { inUnits } from "../../../support/text.js";
 import { mustBe } from "../../../validation/expectations.js";
 import { requireObject } from "../../../validation/transactions.js";
 import { forEach, type Keeper, type Room } from "./keeper.js";

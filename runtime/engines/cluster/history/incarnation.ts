@@ -6,11 +6,12 @@ import { ALWAYS } from "../../../../actors/validator.js";
 import { MemoryStorage } from "../../../../storage/memory.js";
 import { MemoryDisk } from "../../../../storage/memory-disk.js";
 import type { JournalLine } from "../../../api/cluster/journal.js";
-import { type Heading, type Standpoint, type StoredRow, textOf } from "../../../api/cluster/recording.js";
+import type { Heading, Standpoint, StoredRow } from "../../../api/cluster/recording.js";
 import { released } from "../node/journal.js";
 import { ROUTER } from "../node/node-spec.js";
 import { replayAnswers } from "../node/recorded-world.js";
 import { worldOf } from "../node/world.js";
+import { textOf } from "../tracing/recording-format.js";
 
 /** A standpoint with all its rows. */
 export type Begun = Standpoint & { rows: StoredRow[] };

@@ -4,8 +4,9 @@ import { createHash } from "node:crypto";
 import { isOwnKey } from "../../../../actors/data/key-order.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { LEAP } from "../../../../storage/maintenance/copy.js";
-import { FORMAT, type Heading, type RecordingEntry, type Standpoint, textOf } from "../../../api/cluster/recording.js";
+import { FORMAT, type Heading, type RecordingEntry, type Standpoint } from "../../../api/cluster/recording.js";
 import { messageOf } from "../../../support/thrown-values.js";
+import { textOf } from "../tracing/recording-format.js";
 import { type Begun, type Contents, type Deviation, RecordedLife } from "./incarnation.js";
 
 /** The turn of a node that differs from the recording. */

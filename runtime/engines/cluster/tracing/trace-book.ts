@@ -5,11 +5,11 @@ import type { Message } from "../../../../actors/message.js";
 import type { Append, LogRecord } from "../../../../actors/record.js";
 import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
 import type { JournalLine } from "../../../api/cluster/journal.js";
-import { textOf } from "../../../api/cluster/recording.js";
 import type { Life, Step, Trace, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
 import { AyesError } from "../../../api/errors.js";
 import { checkId } from "../../../validation/transactions.js";
 import { cutLine, partOf, subjectsOf } from "../node/trace-filter.js";
+import { textOf } from "./recording-format.js";
 import { livesIn, TraceFile } from "./trace-file.js";
 import { findTraces, provenStep, summaryOf } from "./trace-summary.js";
 

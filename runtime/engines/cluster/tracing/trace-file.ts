@@ -5,9 +5,9 @@
 
 import { join } from "node:path";
 import type { NodeId, TxnId } from "../../../../actors/transaction.js";
-import { dataIn, textOf } from "../../../api/cluster/recording.js";
 import type { Life, Step } from "../../../api/cluster/tracing.js";
 import { RollingFile } from "../data-folder/rolling-file.js";
+import { dataIn, textOf } from "./recording-format.js";
 
 export type TraceEntry = { txn: TxnId; step: Step } | { life: Life };
 

@@ -7,9 +7,10 @@ import { type IncomingMessage, Agent as PlainAgent, request as requestPlain } fr
 import { request as requestTls, Agent as TlsAgent } from "node:https";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ConnectOptions, tlsIn } from "../../../api/connect-options.js";
+import type { ConnectOptions } from "../../../api/connect-options.js";
 import { AyesError } from "../../../api/errors.js";
 import { type Backoff, backoffMs } from "../../../async/backoff.js";
+import { tlsIn } from "../../transport/tls-options.js";
 import type { EtcdAddress } from "./address.js";
 import { answerIn, type Failure, failureIn, lostAt } from "./failures.js";
 

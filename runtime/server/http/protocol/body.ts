@@ -3,12 +3,12 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { HttpBindings } from "@hono/node-server";
 import { AyesError } from "../../../api/errors.js";
-import { inUnits } from "../../../api/limits.js";
 import { withinOrThrow } from "../../../async/deadline.js";
 import { decode } from "../../../encoding/text/decoding.js";
 import { parseJson as readJson } from "../../../encoding/text/json.js";
 import { Unreadable } from "../../../encoding/text/unreadable.js";
 import { GrowingBuffer } from "../../../support/growing-buffer.js";
+import { inUnits } from "../../../support/text.js";
 import { HttpError } from "./answers.js";
 import { cutOff, invite, tooSlow } from "./body-stream.js";
 import { patienceOf } from "./connection-limits.js";

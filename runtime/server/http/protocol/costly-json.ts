@@ -1,8 +1,8 @@
 /** Refuses JSON that takes long to parse, by a quick look at its text: a server answers nobody else meanwhile. */
 
 import { AyesError } from "../../../api/errors.js";
-import { grouped } from "../../../api/limits.js";
 import { NESTING_LIMIT } from "../../../support/json-shape.js";
+import { grouped } from "../../../support/text.js";
 
 /** Texts up to this length are parsed at once, whatever is in them. */
 const SMALL = 64 * 1024;

@@ -3,8 +3,9 @@
 import { z } from "@hono/zod-openapi";
 import { VALUE_TYPES } from "../../../../actors/data/value-rules.js";
 import type { ChangeOptions } from "../../../api/cluster/constraints.js";
-import { inUnits, LIMITS } from "../../../api/limits.js";
+import { LIMITS } from "../../../api/limits.js";
 import type { Key } from "../../../api/operations.js";
+import { inUnits } from "../../../support/text.js";
 import {
   checkChangeOptions,
   checkConstraint,

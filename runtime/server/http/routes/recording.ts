@@ -3,7 +3,8 @@
 import { z } from "@hono/zod-openapi";
 import { stream } from "hono/streaming";
 import type { Cluster } from "../../../api/cluster/cluster.js";
-import { lineOf, type RecordingEntry } from "../../../api/cluster/recording.js";
+import type { RecordingEntry } from "../../../api/cluster/recording.js";
+import { lineOf } from "../../../engines/cluster/tracing/recording-format.js";
 import { noteStream } from "../http-traffic.js";
 import { type Request, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";

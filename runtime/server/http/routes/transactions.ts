@@ -2,8 +2,9 @@
 
 import { z } from "@hono/zod-openapi";
 import { AyesError } from "../../../api/errors.js";
-import { grouped, LIMITS } from "../../../api/limits.js";
+import { LIMITS } from "../../../api/limits.js";
 import type { Operation as AnyOperation, TransactOptions } from "../../../api/operations.js";
+import { grouped } from "../../../support/text.js";
 import { checkId } from "../../../validation/transactions.js";
 import { answerToOutcome, answerToResult, withBytes } from "../protocol/answers.js";
 import { BODY_BYTES } from "../protocol/body.js";

@@ -2,10 +2,11 @@
 
 import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
-import { entryIn, type RecordingEntry } from "../../../../../runtime/api/cluster/recording.js";
+import type { RecordingEntry } from "../../../../../runtime/api/cluster/recording.js";
 import { open } from "../../../../../runtime/client.js";
 import { historyOfRecording } from "../../../../../runtime/engines/cluster/history/recorded-history.js";
 import { Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
+import { entryIn } from "../../../../../runtime/engines/cluster/tracing/recording-format.js";
 import { recorded, work } from "./recorded.js";
 
 async function* each(entries: readonly RecordingEntry[]): AsyncIterable<RecordingEntry> {

@@ -2,8 +2,9 @@
 
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
-import { entryIn, lineOf, type RecordingEntry } from "../../../../../runtime/api/cluster/recording.js";
+import type { RecordingEntry } from "../../../../../runtime/api/cluster/recording.js";
 import { type Difference, type NodeReport, Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
+import { entryIn, lineOf } from "../../../../../runtime/engines/cluster/tracing/recording-format.js";
 
 export type Recorded = { lines: string[]; record(entry: RecordingEntry): void };
 

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
-import { entryIn } from "../../../../../runtime/api/cluster/recording.js";
 import { open } from "../../../../../runtime/client.js";
 import { Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
+import { entryIn } from "../../../../../runtime/engines/cluster/tracing/recording-format.js";
 import { recorded, reportsOf, rerun, work } from "./recorded.js";
 
 async function dataOf(cluster: Cluster): Promise<number> {

@@ -4,8 +4,9 @@ import t from "tap";
 import type { Message } from "../../../../../actors/message.js";
 import type { Output } from "../../../../../actors/protocol.js";
 import type { LogRecord } from "../../../../../actors/record.js";
-import { CRASH_POINTS, type CrashPoint, pointsOf } from "../../../../../runtime/api/cluster/crash-points.js";
+import { CRASH_POINTS, type CrashPoint } from "../../../../../runtime/api/cluster/crash-points.js";
 import { FaultPlan } from "../../../../../runtime/engines/cluster/node/fault-plan.js";
+import { pointsOf } from "../../../../../runtime/validation/crash-points.js";
 import { concluded, decided, prepared } from "../../../../contract/records.js";
 import { vote } from "./stage.js";
 
