@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { until } from "../../cli/terminal/polling.js";
+import { poll, until } from "../../cli/terminal/polling.js";
 import type { Breakpoint } from "../servers/breakpoint-proxy.js";
 import { SinglePostgres } from "./postgres.js";
 import type { Database, Replicated } from "./replicated.js";
@@ -111,9 +111,14 @@ async function holdOrders(shop: Shop, steps: readonly Step[]): Promise<{ orders:
 }
 
 function placeAndHold(shop: Shop, order: Order, step: Step, released: Promise<void>): HeldOrder {
-  const hold = () => {
-    held.heldAttempt = shop.attempts.findLast(isOf(order.name));
-    return released;
+  const hold = async () => {
+    const attempt = shop.attempts.findLast(isOf(order.name));
+    // MariaDB sends the first results of a batch before it runs the batch's commit, so a response does not prove the commit.
+    const isVisible = async () =>
+      (await step.database.query(`select 1 from sold where attempt = '${attempt}'`)).length > 0;
+    const mustBeVisible = step.moment === "after" && step.isDecided;
+    if (!mustBeVisible || (await poll(isVisible, Boolean, ROUND_MS))) held.heldAttempt = attempt;
+    await released;
   };
   step.database.address.breakAt({ ...step, marker: Shop.markerOf(order), action: hold });
   const held: HeldOrder = { ...order, step, answer: shop.place(order) };

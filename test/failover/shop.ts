@@ -1,6 +1,6 @@
 /** An application over two databases. Each attempt of an order writes its name to a row in both databases, to a key and to a job. */
 
-import { until } from "../../cli/terminal/polling.js";
+import { poll } from "../../cli/terminal/polling.js";
 import { type Group, join, open, type Participant } from "../../runtime/client.js";
 import type { Client, Database } from "./replicated.js";
 
@@ -114,8 +114,6 @@ export class Shop {
 }
 
 /** Gives up without an error, because the assertion that follows says more than a timeout does. */
-function eventually(condition: () => boolean | Promise<boolean>): Promise<void> {
-  return until("the condition holds", condition, DEADLINE_MS).catch((error: Error) => {
-    if (!error.message.startsWith("waited")) throw error;
-  });
+async function eventually(condition: () => boolean | Promise<boolean>): Promise<void> {
+  await poll(condition, Boolean, DEADLINE_MS);
 }
