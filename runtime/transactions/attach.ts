@@ -14,7 +14,7 @@ import type { SharedReply, SharedRequest } from "../engines/cluster/reads/sharin
 import { describe } from "../support/json-shape.js";
 import { checkSnapshot } from "../validation/reads.js";
 import { checkReadOptions } from "../validation/requests.js";
-import { ReadMethods } from "./store.js";
+import { ReadMethods } from "./read-methods.js";
 
 type Waiting = { resolve(snapshot: Snapshot): void; reject(error: unknown): void };
 

@@ -31,7 +31,6 @@ import { flawOf } from "../engines/retries.js";
 import { Sending } from "../jobs/sending.js";
 import { refusing } from "../participants/database/statement-gate.js";
 import { describe } from "../support/json-shape.js";
-import { grouped } from "../support/text.js";
 import { checkKey } from "../validation/keys.js";
 import { checkScan, scanOf } from "../validation/reads.js";
 import { asArgument, checkChecks } from "../validation/transactions.js";
@@ -40,7 +39,7 @@ import { clearIn } from "./clear.js";
 import { DraftCollection, type During } from "./collections.js";
 import { Enlisted } from "./enlisted.js";
 import { AttemptFiles, type Rows, type Stagings } from "./files/transaction-files.js";
-import { NOTHING, Reads, together, type Wanted } from "./read-set.js";
+import { NOTHING, Reads, readsTooMuch, together, type Wanted } from "./read-set.js";
 import { entriesOf, keysOf, pageOf } from "./scans.js";
 import { Draft } from "./write-set.js";
 
@@ -385,13 +384,6 @@ const OWN: Omit<ReadResult, "key"> = {
   read: "linearizable",
   waited: false,
 };
-
-function readsTooMuch(): AyesError {
-  const most = grouped(LIMITS.checks);
-  return new AyesError("too-large", `a transaction function can read at most ${most} keys and pages`, {
-    next: "read large numbers of keys with t.scan or t.scanAll",
-  });
-}
 
 function isOver(): AyesError {
   return new AyesError(

@@ -1,9 +1,11 @@
 /** Reads of an attempt, and reads of the attempt before that are asked for in advance. */
 
 import { pathIn } from "../../actors/data/file.js";
+import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { Check } from "../api/operations.js";
 import type { ReadResult, ScanPage, Snapshot, SnapshotScan } from "../api/reads.js";
+import { grouped } from "../support/text.js";
 
 /** Keys and ranges for one call; keys as the core has them. */
 export type Wanted = { keys: readonly string[]; scans: readonly SnapshotScan[] };
@@ -77,4 +79,11 @@ export function together(all: readonly Wanted[]): Wanted {
   const keys = new Set(all.flatMap((wanted) => wanted.keys));
   const scans = new Map(all.flatMap((wanted) => wanted.scans.map((query) => [JSON.stringify(query), query] as const)));
   return { keys: [...keys].slice(0, LIMITS.readKeys), scans: [...scans.values()].slice(0, LIMITS.readScans) };
+}
+
+export function readsTooMuch(): AyesError {
+  const most = grouped(LIMITS.checks);
+  return new AyesError("too-large", `a transaction function can read at most ${most} keys and pages`, {
+    next: "read large numbers of keys with t.scan or t.scanAll",
+  });
 }

@@ -17,18 +17,7 @@ import type {
   TransactOptions,
   Value,
 } from "../api/operations.js";
-import type {
-  ClearQuery,
-  Entry,
-  KeyPage,
-  ReadOptions,
-  ReadResult,
-  ScanAllOptions,
-  ScanPage,
-  ScanQuery,
-  Snapshot,
-  SnapshotQuery,
-} from "../api/reads.js";
+import type { ClearQuery, ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { Store } from "../api/store.js";
 import type {
   ClearOptions,
@@ -46,8 +35,6 @@ import { Bursts } from "../jobs/sending.js";
 import { checkSchedule } from "../jobs/validation.js";
 import { Jobs } from "../jobs/workers.js";
 import { compact } from "../support/defined-properties.js";
-import { checkKey } from "../validation/keys.js";
-import { checkScan } from "../validation/reads.js";
 import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
 import { checkWatcher } from "../validation/watches.js";
 import { clear } from "./clear.js";
@@ -56,60 +43,13 @@ import { WriteOrder } from "./contention/write-order.js";
 import { ClusterFiles } from "./files/files.js";
 import { Answers } from "./idempotent-functions.js";
 import { requireOutside } from "./nesting.js";
+import { ReadMethods } from "./read-methods.js";
 import { runFunction } from "./retry-loop.js";
-import { entriesOf, isQuery, keysOf, pageOf, scanOfOneMoment } from "./scans.js";
 import { Watcher } from "./watch.js";
 
 /** `transact` checks the options too, but cannot suggest the one that only `put` or `del` has. */
 const PUT_FIELDS = [...OPTION_FIELDS, "ttlMs"];
 const DEL_FIELDS = [...OPTION_FIELDS, "existed"];
-
-/** The read methods. `Cluster` documents their guarantees. */
-export abstract class ReadMethods {
-  abstract snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot>;
-
-  /** Reads one key. `value` is undefined if the key does not exist. */
-  async get<T = Value>(key: Key, options?: ReadOptions): Promise<ReadResult<T>> {
-    checkKey(key);
-    const { entries } = await this.snapshot({ keys: [key] }, options);
-    return entries[0] as ReadResult<T>;
-  }
-
-  /** Reads up to 1,000 keys from one consistent snapshot. */
-  async read(keys: readonly Key[], options?: ReadOptions): Promise<ReadResult[]> {
-    return (await this.snapshot({ keys }, options)).entries;
-  }
-
-  /** Reads one page of a range from a consistent snapshot. */
-  async scan(query: ScanQuery = {}, options?: ReadOptions): Promise<ScanPage> {
-    checkScan(query);
-    return pageOf(query, async (part) => (await this.snapshot({ scans: [part] }, options)).pages[0] as ScanPage);
-  }
-
-  /** Iterates over all entries of a range, page by page. */
-  scanAll<T = Value>(query?: ScanQuery, { oneMoment, ...options }: ScanAllOptions = {}): AsyncIterable<Entry<T>> {
-    const scan = oneMoment
-      ? scanOfOneMoment((asked) => this.snapshot(asked, options))
-      : (page?: ScanQuery) => this.scan(page, options);
-    return entriesOf(query, scan) as AsyncIterable<Entry<T>>;
-  }
-
-  /** Reads one page of the keys in a range, without their values. */
-  keys(query: ScanQuery, options?: ReadOptions): Promise<KeyPage>;
-  /** Returns the first keys that start with `prefix`, in order. `limit` is 1 to 10,000. Default: 100. */
-  keys(prefix?: Key, limit?: number): Promise<Key[]>;
-  async keys(asked?: Key | ScanQuery, how?: number | ReadOptions): Promise<Key[] | KeyPage> {
-    if (!isQuery(asked)) return this.listKeys(asked, how as number | undefined);
-    return keysOf(asked, async (part) => {
-      return (await this.snapshot({ scans: [part] }, how as ReadOptions | undefined)).pages[0] as ScanPage;
-    });
-  }
-
-  /** The first keys with a prefix. */
-  async listKeys(prefix: Key = "", limit?: number): Promise<Key[]> {
-    return (await this.keys({ prefix, limit })).keys;
-  }
-}
 
 export type StoreOptions = {
   /** Whether writes without checks to one key commit in the order of their calls. Applications get this, and servers do not. */

@@ -1,0 +1,64 @@
+/** The read methods of a store, which are all made of `snapshot`. A thread that has attached to a cluster has only these. */
+
+import type { Key, Value } from "../api/operations.js";
+import type {
+  Entry,
+  KeyPage,
+  ReadOptions,
+  ReadResult,
+  ScanAllOptions,
+  ScanPage,
+  ScanQuery,
+  Snapshot,
+  SnapshotQuery,
+} from "../api/reads.js";
+import { checkKey } from "../validation/keys.js";
+import { checkScan } from "../validation/reads.js";
+import { entriesOf, isQuery, keysOf, pageOf, scanOfOneMoment } from "./scans.js";
+
+/** The read methods. `Cluster` documents their guarantees. */
+export abstract class ReadMethods {
+  abstract snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot>;
+
+  /** Reads one key. `value` is undefined if the key does not exist. */
+  async get<T = Value>(key: Key, options?: ReadOptions): Promise<ReadResult<T>> {
+    checkKey(key);
+    const { entries } = await this.snapshot({ keys: [key] }, options);
+    return entries[0] as ReadResult<T>;
+  }
+
+  /** Reads up to 1,000 keys from one consistent snapshot. */
+  async read(keys: readonly Key[], options?: ReadOptions): Promise<ReadResult[]> {
+    return (await this.snapshot({ keys }, options)).entries;
+  }
+
+  /** Reads one page of a range from a consistent snapshot. */
+  async scan(query: ScanQuery = {}, options?: ReadOptions): Promise<ScanPage> {
+    checkScan(query);
+    return pageOf(query, async (part) => (await this.snapshot({ scans: [part] }, options)).pages[0] as ScanPage);
+  }
+
+  /** Iterates over all entries of a range, page by page. */
+  scanAll<T = Value>(query?: ScanQuery, { oneMoment, ...options }: ScanAllOptions = {}): AsyncIterable<Entry<T>> {
+    const scan = oneMoment
+      ? scanOfOneMoment((asked) => this.snapshot(asked, options))
+      : (page?: ScanQuery) => this.scan(page, options);
+    return entriesOf(query, scan) as AsyncIterable<Entry<T>>;
+  }
+
+  /** Reads one page of the keys in a range, without their values. */
+  keys(query: ScanQuery, options?: ReadOptions): Promise<KeyPage>;
+  /** Returns the first keys that start with `prefix`, in order. `limit` is 1 to 10,000. Default: 100. */
+  keys(prefix?: Key, limit?: number): Promise<Key[]>;
+  async keys(asked?: Key | ScanQuery, how?: number | ReadOptions): Promise<Key[] | KeyPage> {
+    if (!isQuery(asked)) return this.listKeys(asked, how as number | undefined);
+    return keysOf(asked, async (part) => {
+      return (await this.snapshot({ scans: [part] }, how as ReadOptions | undefined)).pages[0] as ScanPage;
+    });
+  }
+
+  /** The first keys with a prefix. */
+  async listKeys(prefix: Key = "", limit?: number): Promise<Key[]> {
+    return (await this.keys({ prefix, limit })).keys;
+  }
+}
