@@ -28,9 +28,9 @@ export function doubtsOf(service: Coordinator | undefined, coordinator?: Judge):
 }
 
 /**
- * Removes the decision of a commit that waits for a participant which no longer exists. A prepared transaction without a decision is rolled back. So this
- * refuses as long as a participant of this process, reachable or not, may still hold a part of the transaction. A process cannot
- * tell a removed database from one that it merely lacks, as every command does, so the caller must name each removed one.
+ * Deletes the decision of a commit that waits for a removed participant. Recovery rolls back a prepared transaction that has no
+ * decision, so this refuses while a participant of this process, reachable or not, may still hold a part of the transaction. A
+ * process cannot tell a removed database from one that it was not given, so the caller must name each removed one.
  */
 async function forgetRemovedStores(
   [txn, options]: Parameters<Doubts["forget"]>,

@@ -26,7 +26,7 @@ import { type Moments, unchangedAt } from "./reads.js";
 import { type History, type Moment, newMark, textOf } from "./restore-detection.js";
 import type { Known } from "./version-cache.js";
 
-/** How long marks of deleted keys are kept, and outcomes without an idempotency key: for longer than any deadline, also when this program sleeps. */
+/** How long the marks of deleted keys and the outcomes without an idempotency key are kept. It exceeds every deadline. */
 const KEPT_S = 60 * 60;
 const PAUSE_MS = 20;
 /** The least time for the question what has become of a transaction. */
