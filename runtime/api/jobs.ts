@@ -108,3 +108,34 @@ export interface Working<Run, Sent, Planned, Ended> {
   /** Removes the schedule of a queue. The value of the result says whether there was one. Enqueued jobs are kept. */
   unschedule(queue: string): Promise<Ended>;
 }
+
+/** The state of a job. A `failed` job is dead-lettered: it stays until it is retried, cancelled or removed. */
+export type JobState = "waiting" | "running" | "done" | "failed" | "cancelled";
+
+/** A failed attempt of a job. */
+export type JobError = {
+  /** The number of the attempt, starting at 1. */
+  attempt: number;
+  /** When it failed, in milliseconds since 1970. */
+  at: number;
+  /** The first 2,000 characters of the error, with its cause and stack. */
+  error: string;
+};
+
+/** The number of jobs in each state. `waiting` is the sum of `ready`, `delayed` and `retrying`. */
+export type JobCounts = Record<JobState, number> & {
+  /** Waiting jobs that are due, including those that wait for earlier jobs of their group. */
+  ready: number;
+  /** Waiting jobs that are not due yet, and have used no attempt. */
+  delayed: number;
+  /** Waiting jobs that are not due yet, and have used an attempt. */
+  retrying: number;
+};
+
+/** Allows at most `max` claims in any window of `perMs` milliseconds. */
+export type RateLimit = {
+  /** 1 to 1,000,000. */
+  max: number;
+  /** 1 to 86,400,000 (one day). */
+  perMs: number;
+};

@@ -17,6 +17,8 @@ import type { Check, Operation, OutcomeAnswer, Result, TransactOptions, Value } 
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { Store } from "../api/store.js";
 import type { ChangesPage, ChangesQuery } from "../api/watches.js";
+import type { Outages } from "../diagnostics/outages.js";
+import type { JobChange, JobStore, KeyAccess } from "../jobs/job-store.js";
 import type { Branches } from "../participants/branches.js";
 import type { Coordinator } from "../participants/coordinator.js";
 import type { AttachedFolder } from "../participants/folder/attached-folder.js";
@@ -58,8 +60,15 @@ export type Capabilities = {
   export?: { scope(): Promise<string>; entries(): AsyncIterable<CopiedEntry> };
   /** Whether the tables for keys exist, for an engine that creates them on the first write. */
   hasTables?: () => Promise<boolean>;
-  /** For keys that are rows in a participant: commits them in that participant's own transaction. */
-  commitInBranch?: (branches: Branches, operations: readonly Operation[], checks: readonly Check[]) => Promise<Result>;
+  /** For keys and jobs that are rows in a participant: commits them in that participant's own transaction. */
+  commitInBranch?: (
+    branches: Branches,
+    operations: readonly Operation[],
+    checks: readonly Check[],
+    jobs: readonly JobChange[],
+  ) => Promise<Result>;
+  /** Opens the engine's own job store. Without one, jobs are hidden keys. `outages` receives the failures of background work. */
+  jobStore?: (keys: KeyAccess, outages: Outages) => JobStore;
   /** Throws for a transaction that exceeds the engine's limits, so that no participant prepares it. */
   requireFit?: (operations: readonly Operation[], checks: readonly Check[]) => void;
   /** A commit with more keys than this blocks all other commits. */

@@ -38,7 +38,7 @@ export class AttemptCommit {
     if (!branches) return await (folders ? commitWithFolders(folders, commitAlone) : commitAlone());
 
     const { commitInBranch } = engine.capabilities;
-    if (commitInBranch) return await commitInBranch(branches, operations, options.checks);
+    if (commitInBranch) return await commitInBranch(branches, operations, options.checks, []);
 
     const keys: AttemptKeys = {
       operations,

@@ -60,7 +60,7 @@ export class SqlEngine implements Engine {
       participants,
       export: keys,
       maxLockedKeys: LOCKS_MOST,
-      commitInBranch: (...args) => keys.commitWith(...args),
+      commitInBranch: (branches, operations, checks) => keys.commitWith(branches, operations, checks),
       count: (...args) => this.#count(...args),
       // Opening does not wait for a slow database, so the tables may not have been found yet.
       hasTables: async () => (homes.found ?? (await homes.findExisting())) !== undefined,

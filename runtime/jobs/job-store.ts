@@ -1,0 +1,215 @@
+/**
+ * Where jobs are kept. `keys/` implements this on hidden keys, for clusters and etcd, and `engines/sql/jobs/` on tables. The worker and
+ * the queue API know only this interface. `test/contract/job-store.test.ts` runs one suite over all implementations.
+ *
+ * Arguments have been validated. Times are milliseconds since 1970. A method that cannot do its work rejects with an `AyesError`.
+ */
+
+import type { Value as Encoded } from "../../actors/transaction.js";
+import type { JobCounts, JobError, JobState, RateLimit } from "../api/jobs.js";
+import type { Store, StoreTransaction } from "../api/store.js";
+import type { FunctionResult } from "../api/transactions.js";
+
+export interface JobStore {
+  /** Adds the changes of a transaction function that has returned to its commit. Returns undefined if there is nothing to wait for. */
+  write(t: JobTransaction, changes: readonly JobChange[]): Promise<void> | undefined;
+  /** Sends a job in a commit of its own, which concurrent sends may share. */
+  send(job: NewJob): Promise<FunctionResult<void>>;
+  /**
+   * Inserts a job in a transaction that the application has begun. Throws `invalid` if the engine or the object does not allow that.
+   * Where the driver is synchronous, it inserts the job or throws before it returns, because the transaction may end right after.
+   */
+  sendIn(transaction: unknown, job: NewJob): Promise<void> | undefined;
+
+  /** Leases jobs that are due: higher priorities first, then those that have been due longest. Each claim counts as an attempt. */
+  claim(request: ClaimRequest): Promise<Claim>;
+  /**
+   * Ends leases. Resolves with false for each job whose lease was not held any more, or that was cancelled. A cancelled job stays
+   * cancelled, and only its lease ends. A job that has a replacement waiting is cancelled instead of being retried or dead-lettered.
+   * If the call rejects, any part may have been written, and it is safe to repeat.
+   */
+  finish(endings: readonly Ending[]): Promise<boolean[]>;
+  /** Extends each lease by its `leaseMs`, and reports its state. Where it can, it does not wait for the application's pool. */
+  renew(jobs: readonly ClaimedJob[]): Promise<LeaseState[]>;
+  /** The jobs whose lease has expired, which the caller then finishes. `isHeld` tells which jobs this process is running. */
+  expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired>;
+  /** The job that runs under this lease, for callers that keep no state between the claim and the end. */
+  leased(queue: string, id: string, lease: string): Promise<ClaimedJob | undefined>;
+  /** Reports events until the returned function is called. It does not keep the process alive. */
+  subscribe(queue: string, listener: QueueListener): () => void;
+
+  /** The newest job with each id. A done or cancelled job is returned only until its `keepMs` has passed. */
+  get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]>;
+  /** Waiting jobs come roughly in the order of their claims, and done or cancelled jobs roughly newest first. */
+  list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]>;
+  counts(queue: string): Promise<JobCounts>;
+  /** All queues that have waiting, running or failed jobs, sorted by name. The cost does not grow with the finished jobs. */
+  queues(): Promise<QueueStatus[]>;
+  /**
+   * Cancels the waiting, running or failed job with this id, and its replacement. Resolves with whether there was one. A running job
+   * keeps its lease until its worker finishes it or the lease expires, so its group and `globalConcurrency` still wait for it.
+   */
+  cancel(queue: string, id: string, keepMs: number): Promise<boolean>;
+  /** Like `cancel` with a `keepMs` of zero, and also forgets a done or cancelled job. The id still deduplicates. */
+  remove(queue: string, id: string): Promise<boolean>;
+  /** Makes a failed job due, or all failed jobs of the queue, with their attempts reset to zero. Resolves with their number. */
+  retry(queue: string, id?: string): Promise<number>;
+
+  /** Starts in the background what the first use would otherwise wait for, such as creating tables. */
+  prepare(): void;
+  /** Stops the background work. The engine is still open. */
+  close(): Promise<void>;
+}
+
+/** The keys of the engine. Schedules are keys in every engine. */
+export type KeyAccess = Pick<Store, "transact" | "transaction" | "snapshot" | "read" | "scanAll" | "watch"> & {
+  /** The most keys of a commit that does not block all other commits. Undefined if there is no limit. */
+  readonly maxLockedKeys?: number | undefined;
+  /** Counts the keys with a prefix without reading them, where the engine can. */
+  readonly count?: ((prefix: string) => Promise<number>) | undefined;
+};
+
+/** An attempt of a transaction function, as a job store sees it. */
+export type JobTransaction = Pick<StoreTransaction, "get" | "read" | "scan" | "put" | "del" | "abort"> & {
+  /** Whether the function holds a connection, so that waiting for another one could deadlock. */
+  readonly holdsConnections: boolean;
+  /** Passes changes to the engine's `commitInBranch`, which writes them as rows. */
+  commitAsRows(changes: readonly JobChange[]): void;
+};
+
+/** Changes apply in their order. `complete` aborts the transaction with `declined` and `LEASE_LOST` unless the job is still running under its lease. */
+export type JobChange =
+  | { kind: "send"; job: NewJob }
+  | { kind: "cancel"; queue: string; id: string; keepMs: number }
+  | { kind: "complete"; job: ClaimedJob; result: Encoded | undefined; keepMs: number }
+  /** Moves a job that is not running from keys to tables. Only tables accept it. */
+  | { kind: "adopt"; job: JobRecord };
+
+export const LEASE_LOST =
+  "this worker no longer holds the lease on the job: the job timed out, was cancelled or removed, or its worker missed its heartbeats";
+
+/** An id that the application has chosen deduplicates for this long after the send, and for as long as its job is unfinished. */
+export const DEDUPLICATION_MS: number = 24 * 60 * 60 * 1000;
+
+export type NewJob = {
+  queue: string;
+  id: string;
+  /** Whether the application has chosen the id. */
+  isNamed: boolean;
+  /**
+   * A waiting or failed job with this id gets the new data, due time and priority, starts again from its first attempt, and keeps its
+   * group and its place. A running or finished job is followed by a new one, which does not start before the lease has ended.
+   */
+  replace: boolean;
+  /** JSON text or bytes. */
+  data: Encoded;
+  priority: number;
+  group: string | undefined;
+  /** At most one of the two is set. */
+  delayMs: number | undefined;
+  at: number | undefined;
+};
+
+export type ClaimRequest = {
+  queue: string;
+  /** A store may claim fewer jobs although more are due. */
+  limit: number;
+  leaseMs: number;
+  /** Whether `renew` will be called. A lease over HTTP has a fixed length instead. */
+  isRenewed: boolean;
+  /** Whether to claim jobs that are suspected of crashing their process. */
+  allowsSuspects: boolean;
+  /** The most leases of this queue, in all processes. */
+  globalConcurrency?: number | undefined;
+  /** Counts the claims of all requests that have a rate limit. */
+  rateLimit?: RateLimit | undefined;
+};
+
+export type Claim = {
+  jobs: ClaimedJob[];
+  /** When to claim again at the latest, unless `ready` is reported earlier. Zero if more jobs may be due now. */
+  nextMs: number;
+  /** Whether a due job may be left that a limit or another worker's claim has withheld. Skipped suspects do not count. */
+  isWithheld: boolean;
+};
+
+/** A store may add fields of its own: it gets the same object back. */
+export type ClaimedJob = {
+  readonly queue: string;
+  readonly id: string;
+  /** Tells this claim from every other claim of the job. It can stand in a URL, and has no tilde. */
+  readonly lease: string;
+  readonly leaseMs: number;
+  /** Counts from 1. */
+  readonly attempt: number;
+  /** `expired` and `leased` may leave it out. */
+  readonly data: Encoded | undefined;
+  /** How many of its leases have expired since it was sent, replaced or retried by hand. */
+  readonly crashes: number;
+  readonly isSuspect: boolean;
+};
+
+export type Ending = { job: ClaimedJob; keepMs: number } & (
+  | { kind: "done"; result: Encoded | undefined }
+  /** Without `retryMs` the job is dead-lettered. `crash` is set when the lease has expired, and increments `crashes`. */
+  | { kind: "failed"; error: string; retryMs: number | undefined; crash?: { isSuspect: boolean } }
+  /** The job waits again, and its claim does not count as an attempt. */
+  | { kind: "released"; delayMs: number }
+);
+
+export type LeaseState = "held" | "cancelled" | "lost";
+
+/** `nextMs` is when to ask again at the latest, unless `leases` is reported earlier. */
+export type Expired = { jobs: ClaimedJob[]; nextMs: number };
+
+/** Events can be spurious, and each is reported once at the start of a subscription. */
+export type QueueListener = {
+  /** A job may be due, or a limit may have room again. */
+  ready(): void;
+  /** A lease may have expired. */
+  leases(): void;
+  /** A running job may have been cancelled. Without this event, the next heartbeat finds out. */
+  cancelled(): void;
+  /** A schedule may have changed. */
+  schedules(): void;
+};
+
+export type JobPage = { limit: number; offset: number };
+
+/** A job as it is stored, in a form that all stores share. */
+export type JobRecord = {
+  queue: string;
+  id: string;
+  state: JobState;
+  attempt: number;
+  priority: number;
+  group?: string | undefined;
+  data: Encoded;
+  result?: Encoded | undefined;
+  /** The failed attempts, oldest first. */
+  errors: readonly JobError[];
+  sentAt: number;
+  /** Undefined if the job was due when it was sent, and has not been delayed since. */
+  dueAt?: number | undefined;
+  startedAt?: number | undefined;
+  finishedAt?: number | undefined;
+  /** For export and adoption: until when a done or cancelled job is kept, and until when the id deduplicates. */
+  keptUntil?: number | undefined;
+  deduplicatesUntil?: number | undefined;
+};
+
+export type QueueStatus = {
+  queue: string;
+  waiting: number;
+  running: number;
+  failed: number;
+  /** How long the oldest ready job has been waiting for a worker. Zero if there is none. */
+  oldestMs: number;
+};
+
+/** A job keeps the errors of this many attempts, the latest ones. */
+const ERRORS_KEPT = 25;
+
+export function withError(errors: readonly JobError[], error: JobError): JobError[] {
+  return [...errors.slice(1 - ERRORS_KEPT), error];
+}

@@ -1,0 +1,26 @@
+/** The connections that jobs need besides those of our own transactions: the application's, a reserved one, and one that listens. */
+
+import type { Ask, Listening, Row } from "./adapter.js";
+
+export interface Connections {
+  /**
+   * Recognizes an open transaction that the application has begun with any library of this adapter. Throws `invalid`, with what to
+   * pass instead, for a pool, a client outside of a transaction and anything else. It sends nothing, so it cannot tell which
+   * database the transaction belongs to: the statements must check that.
+   */
+  transactionOf(given: unknown): ApplicationTransaction;
+  /** Runs statements over a connection that stays available when the pool is exhausted. Undefined if the library has none to spare. */
+  reserve(): Reserved | undefined;
+  /** Sends a notification to all processes. `payload` has at most 7,000 characters, all of them letters, digits or `._-:, `. */
+  notify?(payload: string): Promise<unknown>;
+  /** Calls `hear` with each payload, and without one when the connection is lost. Resolves with undefined if it cannot listen. */
+  listen?(hear: (payload?: string) => void): Promise<Listening | undefined>;
+}
+
+export type ApplicationTransaction = {
+  /** Like `Ask`. A synchronous driver returns the rows, or throws, without a promise. */
+  ask(statements: readonly string[]): Promise<readonly Row[]> | readonly Row[];
+};
+
+/** It takes its connection at once, and another one after a failure. Until it has one, `ask` uses the pool. */
+export type Reserved = { ask: Ask; release(): void };
