@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import type { KeyOperation, Store } from "../api/store.js";
 import type { LoopHealth } from "../diagnostics/outages.js";
 import { finish } from "./completion.js";
-import { dataKey, runningKey } from "./rows.js";
+import { dataKey, runningKey } from "./keys/layout.js";
 import type { Taken } from "./transitions.js";
 
 /** Jobs that are taken or removed in one transaction, unless that is too much for a store. */

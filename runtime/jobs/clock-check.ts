@@ -4,7 +4,7 @@
  */
 
 import type { Store } from "../api/store.js";
-import { SCHEDULE } from "./rows.js";
+import { SCHEDULE } from "./keys/layout.js";
 import type { Waiting } from "./transitions.js";
 
 /** Clocks that differ by less than this count as equal. */

@@ -4,7 +4,7 @@ import { AyesError } from "../api/errors.js";
 import type { Store } from "../api/store.js";
 import type { LoopHealth, Outages } from "../diagnostics/outages.js";
 import { newProgram } from "../encoding/ids.js";
-import { signKey } from "./rows.js";
+import { signKey } from "./keys/layout.js";
 
 /** Between two signs, and between two looks for them. */
 export const SIGN_MS = 2000;

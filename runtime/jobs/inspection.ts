@@ -24,7 +24,7 @@ import {
   runningKey,
   SCHEDULE,
   waitingKey,
-} from "./rows.js";
+} from "./keys/layout.js";
 import { leave } from "./transitions.js";
 import { checkQueue } from "./validation.js";
 

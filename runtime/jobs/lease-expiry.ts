@@ -5,7 +5,7 @@
 
 import type { Store } from "../api/store.js";
 import { type Program, SIGN_MS } from "./heartbeat.js";
-import { allOf, idIn, type RunningRow, signKey } from "./rows.js";
+import { allOf, idIn, type RunningRow, signKey } from "./keys/layout.js";
 import type { Taken } from "./transitions.js";
 
 /** How long a program may be silent. */

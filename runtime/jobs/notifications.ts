@@ -6,7 +6,7 @@ import type { Store } from "../api/store.js";
 import type { Watch, WatchEvent } from "../api/watches.js";
 import type { LoopHealth, Outages } from "../diagnostics/outages.js";
 import { hiddenKey } from "../encoding/hidden-keys.js";
-import { allOf } from "./rows.js";
+import { allOf } from "./keys/layout.js";
 
 export type Hearer = {
   readonly queue: string;

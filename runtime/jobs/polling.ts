@@ -6,7 +6,7 @@
 import type { Entry } from "../api/reads.js";
 import type { Store } from "../api/store.js";
 import { ClockCheck } from "./clock-check.js";
-import { idIn, type JobRow, laterOf, readyOf, SCHEDULE } from "./rows.js";
+import { idIn, type JobRow, laterOf, readyOf, SCHEDULE } from "./keys/layout.js";
 import type { Waiting } from "./transitions.js";
 
 /** Between two looks from the front, for jobs whose news were lost. */

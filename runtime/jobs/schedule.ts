@@ -10,7 +10,7 @@ import type { Store } from "../api/store.js";
 import { hiddenKey } from "../encoding/hidden-keys.js";
 import { describe } from "../support/json-shape.js";
 import { messageOf } from "../support/thrown-values.js";
-import { type JobRow, SCHEDULE, waitingKey } from "./rows.js";
+import { type JobRow, SCHEDULE, waitingKey } from "./keys/layout.js";
 import { type Keys, noteId, type Waiting, write } from "./transitions.js";
 import { checkQueue, type ScheduleRequest } from "./validation.js";
 

@@ -12,8 +12,8 @@ import { requireObject } from "../validation/transactions.js";
 import { TOGETHER } from "./batched-removal.js";
 import { fail, finish } from "./completion.js";
 import { SIGN_MS } from "./heartbeat.js";
+import { allOf, idIn, type RunningRow, runningKey, signKey } from "./keys/layout.js";
 import { Queue } from "./polling.js";
-import { allOf, idIn, type RunningRow, runningKey, signKey } from "./rows.js";
 import { dataOf, type Taken, take } from "./transitions.js";
 import { checkQueue, USUAL } from "./validation.js";
 

@@ -20,7 +20,7 @@ import {
   runningKey,
   sentKey,
   waitingKey,
-} from "./rows.js";
+} from "./keys/layout.js";
 import type { Sent } from "./validation.js";
 
 /** A job that waits, as it was found. */

@@ -13,8 +13,8 @@ import { mustBe } from "../validation/expectations.js";
 import { checkName } from "../validation/names.js";
 import { checkInteger } from "../validation/numbers.js";
 import { checkId, requireFields, requireObject } from "../validation/transactions.js";
+import type { JobRow } from "./keys/layout.js";
 import { checkBackoff, DEFAULT_RETRY_POLICY, type RetryPolicy } from "./retry-policy.js";
-import type { JobRow } from "./rows.js";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 /** No `Date` can show a later time. */

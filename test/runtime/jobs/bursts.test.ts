@@ -7,8 +7,8 @@ import { open } from "../../../runtime/client.js";
 import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
 import { TOGETHER } from "../../../runtime/jobs/batched-removal.js";
 import { SIGN_MS } from "../../../runtime/jobs/heartbeat.js";
+import { waitingKey } from "../../../runtime/jobs/keys/layout.js";
 import { Queue } from "../../../runtime/jobs/polling.js";
-import { waitingKey } from "../../../runtime/jobs/rows.js";
 import { everywhere } from "./shops.js";
 
 everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t, [other, shop]) => {

@@ -4,10 +4,10 @@
  * their line.
  */
 
-import { prefixRange } from "../../actors/data/key-order.js";
-import type { Key, KeyPart } from "../api/composite-keys.js";
-import type { Value } from "../api/operations.js";
-import { hiddenKey, hiddenParts } from "../encoding/hidden-keys.js";
+import { prefixRange } from "../../../actors/data/key-order.js";
+import type { Key, KeyPart } from "../../api/composite-keys.js";
+import type { Value } from "../../api/operations.js";
+import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
 
 export type JobRow = {
   /** How often it was begun. */
