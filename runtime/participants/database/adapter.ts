@@ -14,10 +14,12 @@ import type {
   DecidingBranch,
   Ending,
 } from "../../api/participants.js";
+import type { Connections } from "./connections.js";
 
 /** A database that decides (last-resource commit). Every adapter has one. Each group of tables that Ayes keeps there is a property. */
 export interface DecidingAdapter<Handle> extends Decider<Handle> {
   readonly keys: KeyTables;
+  readonly connections: Connections;
   begin(txn: string, options: BranchOptions): Promise<DecidingBranch<Handle> & KeyBranch>;
   formerScope(): Promise<string | undefined>;
   explain(error: unknown): Why | undefined;

@@ -1,5 +1,7 @@
 /** Statements that several databases understand. */
 
+import type { Row } from "./adapter.js";
+
 /** Characters that no library takes for a placeholder, and no server for an escape. */
 const PLAIN = /^[\w .,:;"{}[\]()<>=+*/!%&@#|^~\n\t-]*$/;
 
@@ -21,4 +23,17 @@ export function insertOrReplace(table: string, columns: readonly string[], rows:
   const [key, ...others] = columns;
   const set = others.map((column) => `${column} = excluded.${column}`).join(", ");
   return `${insert(table, columns, rows)} on conflict (${key}) do update set ${set}`;
+}
+
+/** Runs statements one after the other. Resolves with the rows of the last statement that has any. */
+export async function runEach(
+  statements: readonly string[],
+  run: (text: string) => Promise<readonly object[]>,
+): Promise<readonly Row[]> {
+  let last: readonly object[] = [];
+  for (const text of statements) {
+    const rows = await run(text);
+    if (rows.length > 0) last = rows;
+  }
+  return last.map((row) => Object.values(row));
 }

@@ -15,6 +15,8 @@ export type Connection = DriverConnection & {
   send(texts: readonly string[]): Promise<readonly Row[]>;
 };
 
+type Asking = Pick<DriverConnection, "ask">;
+
 const IS_READ_ONLY = "concat(@@global.read_only) not in ('0', 'OFF')";
 const READ_ONLY = "read_only is set, as on a replica";
 /**
@@ -42,6 +44,10 @@ export class Server {
     return this.#pool.resets();
   }
 
+  get spare(): DriverPool["spare"] {
+    return this.#pool.spare;
+  }
+
   get isExhausted(): boolean {
     return this.#pool.isExhausted();
   }
@@ -64,7 +70,7 @@ export class Server {
     for (let tries = 1; ; tries += 1) {
       const connection = await this.#connect(until, withinMs);
       try {
-        const opening = this.#kindBehind(connection).then((isMariadb) => open(knowing(connection, isMariadb)));
+        const opening = this.wrap(connection).then(open);
         const opened = await within(until - performance.now(), opening);
         if (opened !== TIMED_OUT) return opened;
         throw new AyesError("unavailable", `the database did not respond ${withinText(withinMs)}`);
@@ -78,7 +84,13 @@ export class Server {
     }
   }
 
-  async #kindBehind(connection: DriverConnection): Promise<boolean> {
+  async wrap(connection: DriverConnection): Promise<Connection> {
+    const isMariadb = await this.isMariadb(connection);
+    return { ...connection, isMariadb, send: senderOf(connection, isMariadb) };
+  }
+
+  /** Asks over this connection, unless the answer is known. */
+  async isMariadb(connection: Asking): Promise<boolean> {
     this.#isMariadb ??= /mariadb/i.test(String((await connection.ask("select version()"))[0]?.[0]));
     return this.#isMariadb;
   }
@@ -98,19 +110,19 @@ export class Server {
 }
 
 /** MySQL has no IF outside of stored programs. */
-async function requirePrimary(connection: DriverConnection): Promise<readonly Row[]> {
+async function requirePrimary(connection: Asking): Promise<readonly Row[]> {
   const [row] = await connection.ask(`select ${IS_READ_ONLY}`);
   if (Number(row?.[0]) === 0) return [];
   throw Object.assign(new Error(READ_ONLY), { errno: SERVER_ERRORS.readOnly });
 }
 
-function knowing(connection: DriverConnection, isMariadb: boolean): Connection {
+export function senderOf(connection: Asking, isMariadb: boolean): Connection["send"] {
   // The drivers differ in whether an error names its statement. The property is hidden, because the statement holds values.
   const ask = (text: string) =>
     connection.ask(text).catch((error: unknown) => {
       throw Object.defineProperty(Object(error), "statement", { value: text, configurable: true });
     });
-  const send = async (asked: readonly string[]) => {
+  return async (asked) => {
     // With `completion_type`, a plain COMMIT or ROLLBACK would begin another transaction or close the connection.
     const texts = asked.map((text) =>
       text === "commit" || text === "rollback" ? `${text} and no chain no release` : text,
@@ -123,7 +135,6 @@ function knowing(connection: DriverConnection, isMariadb: boolean): Connection {
     }
     return rows;
   };
-  return { ...connection, isMariadb, send };
 }
 
 /** Settings of a session for the time of a branch. */

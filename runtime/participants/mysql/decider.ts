@@ -18,6 +18,7 @@ import {
 } from "../database/decision-rows.js";
 import { findingsOf } from "./check.js";
 import { type Connection, limit, ON_PRIMARY, type Server, unlimit } from "./connection.js";
+import { MysqlConnections } from "./connections.js";
 import { MysqlDecidingBranch } from "./deciding-branch.js";
 import { explain } from "./errors.js";
 import { MysqlKeys } from "./key-tables.js";
@@ -35,11 +36,15 @@ export class MysqlDecider implements DecidingAdapter<object> {
   readonly decides = true;
   readonly explain = (error: unknown): Why | undefined => this.keys.explain(error) ?? explain(error);
   readonly keys: MysqlKeys;
+  readonly connections: MysqlConnections;
   readonly #server: Server;
   readonly #log = new Lazy(() => this.#server.use(findLog));
 
   constructor(server: Server) {
     this.#server = server;
+    this.connections = new MysqlConnections(server, (connection, statements) =>
+      this.keys.askOver(connection, statements),
+    );
     this.keys = new MysqlKeys(server, async () => (await this.#log.get()).table.slice(0, -DECISIONS_TABLE.length));
   }
 

@@ -36,13 +36,13 @@ export class MysqlKeys implements KeyTables {
 
   /** Without `autocommit`, a connection goes on showing the moment of its first read until that is undone. */
   ask(statements: readonly string[]): Promise<readonly Row[]> {
-    return this.#server.use((connection) => {
-      if (this.#readsUncommitted) return connection.send(["rollback", ...READ_COMMITTED, ...statements, "commit"]);
-      const isReading = statements.every((text) => text === ON_PRIMARY || text.startsWith("select"));
-      return connection.send(
-        isReading ? ["rollback", ...statements] : ["rollback", ON_PRIMARY, ...statements, "commit"],
-      );
-    });
+    return this.#server.use((connection) => this.askOver(connection, statements));
+  }
+
+  askOver(connection: Connection, statements: readonly string[]): Promise<readonly Row[]> {
+    if (this.#readsUncommitted) return connection.send(["rollback", ...READ_COMMITTED, ...statements, "commit"]);
+    const isReading = statements.every((text) => text === ON_PRIMARY || text.startsWith("select"));
+    return connection.send(isReading ? ["rollback", ...statements] : ["rollback", ON_PRIMARY, ...statements, "commit"]);
   }
 
   /**

@@ -7,8 +7,9 @@
 import { AyesError } from "../../api/errors.js";
 import type { BranchOptions } from "../../api/participants.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
-import type { Listening, Row } from "../database/adapter.js";
+import type { Row } from "../database/adapter.js";
 import { lockMsOf } from "../database/lock-timeout.js";
+import type { Closable, SpareSource } from "../database/reserved-connection.js";
 import type { Gate } from "../database/statement-gate.js";
 import { withinText } from "../error-labels.js";
 
@@ -28,8 +29,7 @@ export interface Database<Handle> {
   run(statement: string): Promise<Answer>;
   /** Whether there is one connection for all, and nothing ends the wait for a lock: then no prepared transaction may be left in doubt. */
   readonly isSingle?: boolean;
-  /** Listens to a channel over a connection of its own, if it can spare one. `hear` is called for each message, and at the end. */
-  listen?(channel: string, hear: () => void): Promise<Listening | undefined>;
+  spares(): Spares;
   /** See `Participant`. */
   isExhausted(): boolean;
   /** Whether statements outside of a transaction use the connection of that transaction. */
@@ -37,6 +37,20 @@ export interface Database<Handle> {
   /** Whether a pooler between here and the server gives each transaction any of its connections, where that can be seen. */
   isMultiplexed?(): Promise<boolean>;
 }
+
+/** Where the reserved connection comes from, if the library can provide one. postgres.js listens by itself. */
+export type Spares = {
+  source?: (SpareSource<SpareConnection> & { canListen?: boolean }) | undefined;
+  postgresJs?: object;
+};
+
+export type SpareConnection = Closable & {
+  run(text: string): Promise<readonly object[]>;
+  /** By channel. Each listener is called without a payload when the connection closes. */
+  readonly listeners?: Map<string, Set<(payload?: string) => void>>;
+  /** The process id that the server, or a pooler, has sent in its greeting. */
+  readonly processId?: unknown;
+};
 
 /** `connection` is the number of its connection. */
 export type Begun<Handle> = { session: Session<Handle>; connection: number };

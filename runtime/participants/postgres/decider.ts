@@ -19,6 +19,7 @@ import {
 } from "../database/decision-rows.js";
 import { findingsOf } from "./check.js";
 import { beginIn, type Database, endIdle, FLUSHED, inTransaction, onPrimary } from "./connection.js";
+import { PostgresConnections } from "./connections.js";
 import { decisionOf, PostgresDecidingBranch } from "./deciding-branch.js";
 import { explain, stateOf } from "./errors.js";
 import { PostgresKeys } from "./key-tables.js";
@@ -34,6 +35,7 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
   readonly decides = true;
   readonly explain = (error: unknown): Why | undefined => this.keys.explain(error) ?? explain(error);
   readonly keys: PostgresKeys;
+  readonly connections: PostgresConnections;
   readonly #database: Database<Handle>;
   readonly #oldestS: number;
   readonly #log = new Lazy(() => this.#find());
@@ -41,6 +43,7 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
 
   constructor(database: Database<Handle>, oldestS: number = OLDEST_S) {
     this.#database = database;
+    this.connections = new PostgresConnections(database);
     this.#oldestS = oldestS;
     this.keys = new PostgresKeys(database, async () => {
       const { table } = await this.#log.get();

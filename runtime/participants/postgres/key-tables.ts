@@ -1,8 +1,6 @@
 /** Keys in tables of PostgreSQL and PGlite. */
 
 import type { AyesError, Why } from "../../api/errors.js";
-import { TIMED_OUT, within } from "../../async/deadline.js";
-import { deferred } from "../../async/deferred.js";
 import { Lazy } from "../../async/lazy.js";
 import type { Dialect, KeyTables, Listening, Row, WriteKeys } from "../database/adapter.js";
 import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
@@ -14,11 +12,11 @@ import { waitForWriters } from "./keys/advisory-locks.js";
 import { catchUp, type Numbering, repairOf } from "./keys/change-numbers.js";
 import { requireSupported, rowSecurityIn } from "./keys/requirements.js";
 import { findWriteFunction } from "./keys/write-function.js";
+import { listen, notify } from "./notifications.js";
 import { createKeyTables, FUNCTION_NAME, keyMigration, writeFunctionIn } from "./schema.js";
 
 /** The channel on which processes announce that they have committed keys. */
 const CHANNEL = "ayes_changes";
-const HEARD_MS = 1000;
 const [NOT_ALLOWED, NO_FUNCTION, DUPLICATE] = ["42501", "42883", "23505"];
 
 /** `place` tells the schema, and makes the database ready to decide. */
@@ -54,25 +52,11 @@ export class PostgresKeys implements KeyTables {
   }
 
   async tell(): Promise<void> {
-    if (!this.isSingle) await this.#database.run(`notify ${CHANNEL}`);
+    if (!this.isSingle) await notify(this.#database, CHANNEL, "");
   }
 
-  /** A pooler may swallow notifications, so the connection is kept only if it receives a test notification. */
-  async listen(hear: () => void): Promise<Listening | undefined> {
-    const heard = deferred();
-    const listening = await this.#database.listen?.(CHANNEL, () => {
-      heard.resolve();
-      hear();
-    });
-    if (!listening) return undefined;
-    let isHeard = false;
-    try {
-      await this.tell();
-      isHeard = (await within(HEARD_MS, heard.promise)) !== TIMED_OUT;
-    } finally {
-      if (!isHeard) listening.close();
-    }
-    return isHeard ? listening : undefined;
+  listen(hear: () => void): Promise<Listening | undefined> {
+    return listen(this.#database, CHANNEL, hear);
   }
 
   async find(): Promise<string | undefined> {

@@ -2,6 +2,7 @@
 
 import type { BranchOptions, Decision, Ending, Finding } from "../../api/participants.js";
 import type { DecidingAdapter } from "../database/adapter.js";
+import type { Connections } from "../database/connections.js";
 import {
   abortedText,
   DECISIONS_TABLE,
@@ -13,6 +14,7 @@ import {
 } from "../database/decision-rows.js";
 import { findingsOf } from "./check.js";
 import type { SqliteFile } from "./connection.js";
+import { SQLITE_CONNECTIONS } from "./connections.js";
 import { SqliteDecidingBranch } from "./deciding-branch.js";
 import type { SqliteDatabase } from "./drivers/opener.js";
 import { explain } from "./errors.js";
@@ -25,6 +27,7 @@ export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
   readonly decides = true;
   readonly explain: typeof explain = explain;
   readonly keys: SqliteKeys;
+  readonly connections: Connections = SQLITE_CONNECTIONS;
   readonly #file: SqliteFile;
   readonly #lay: (db: object) => Handle;
   #scope: string | undefined;

@@ -4,6 +4,8 @@ import { randomBytes } from "node:crypto";
 import { AyesError } from "../../../api/errors.js";
 import { describe } from "../../../support/json-shape.js";
 import type { Row } from "../../database/adapter.js";
+import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
+import { type Closable, type SpareSource, sparing } from "../../database/reserved-connection.js";
 import { GuardedConnection } from "./guarded-connection.js";
 
 /** A pool from `createPool` of `mysql2/promise`, `mysql2` or `mariadb`. */
@@ -37,7 +39,11 @@ export type DriverPool = {
   resets(): Promise<boolean>;
   /** Whether somebody waits for a connection, while none is free. */
   isExhausted(): boolean;
+  readonly spare: SpareSource<Spare>;
 };
+
+/** The reserved connection. */
+type Spare = Closable & { connection: DriverConnection };
 
 /** What both drivers have in common. */
 type Driven = {
@@ -61,7 +67,7 @@ type DrivenPool = {
 };
 
 /** The form of our own answers, whatever the pool has been set to: rows as lists, without their columns, in plain values. */
-const FORM = {
+export const FORM: object = {
   rowsAsArray: true,
   metaAsArray: false,
   nestTables: false,
@@ -83,6 +89,7 @@ export function driverPoolOf(pool: unknown): DriverPool {
       connect: async () => ofMysql2(await promising.getConnection(), hasCallbacks),
       resets: async () => promising.pool?.config?.resetOnRelease === true,
       isExhausted: () => (promising.pool?._connectionQueue?.length ?? 0) > 0,
+      spare: besideMysql2(promising.pool),
     };
   }
   if (given.getConnection.length > 0) {
@@ -95,7 +102,45 @@ export function driverPoolOf(pool: unknown): DriverPool {
     connect: async () => ofMariadb(await promising.getConnection()),
     resets: () => losesLocks(promising),
     isExhausted: () => (promising.taskQueueSize?.() ?? 0) > 0,
+    spare: { pool: promising, open: sparing(async () => lent(ofMariadb(await promising.getConnection()))) },
   };
+}
+
+/** Opens one more connection in a second pool with the same settings, so that a pool of any size stays whole. */
+function besideMysql2(pool: object): SpareSource<Spare> {
+  const requireOpen = () => {
+    if (propertyAt(pool, "_closed")) throw new Error("Pool is closed.");
+  };
+  const open = async (lose: () => void): Promise<Spare> => {
+    requireOpen();
+    const connectionConfig = copyOf(objectAt(pool, "config", "connectionConfig"));
+    const limits = { connectionLimit: 1, maxIdle: 1 };
+    const config = Object.assign(copyOf(objectAt(pool, "config")), limits, { connectionConfig });
+    const second: object = Reflect.construct(pool.constructor, [{ config }]);
+    // Applications set up their sessions in this event.
+    call(second, "on", "connection", (connection: object) => call(pool, "emit", "connection", connection));
+    const driven = await (call(second, "promise") as DrivenPool).getConnection();
+    const connection = ofMysql2(driven, false);
+    call(objectAt(driven, "connection"), "on", "error", lose);
+    // An idle connection must not keep the process alive, because nothing closes it if the application only ends its pool.
+    const socket = objectAt(driven, "connection", "stream");
+    if (hasAll(socket, ["unref"])) call(socket, "unref");
+    const ask = async (text: string) => {
+      requireOpen();
+      return connection.ask(text);
+    };
+    const close = (isBroken: boolean) => (isBroken ? driven.destroy() : void call(second, "end", () => undefined));
+    return { connection: { ...connection, ask }, close };
+  };
+  return { pool, open };
+}
+
+function copyOf(settings: object): object {
+  return Object.create(Object.getPrototypeOf(settings), Object.getOwnPropertyDescriptors(settings));
+}
+
+function lent(connection: DriverConnection): Spare {
+  return { connection, close: (isBroken) => (isBroken ? connection.destroy() : connection.release()) };
 }
 
 function ofMysql2(driven: Driven, hasCallbacks: boolean): DriverConnection {
@@ -134,7 +179,7 @@ function ownerOf(key: object): string {
 }
 
 /** A text with several statements has a list of results. */
-function rowsIn(result: unknown): readonly Row[] {
+export function rowsIn(result: unknown): readonly Row[] {
   if (!Array.isArray(result)) return [];
   const [first] = result as unknown[];
   if (!Array.isArray(first)) return [];

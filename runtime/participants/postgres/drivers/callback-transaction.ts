@@ -14,6 +14,7 @@ import {
   opening,
   type Session,
   type Settings,
+  type Spares,
 } from "../connection.js";
 import { TOKENS } from "../dialect.js";
 import { explain, Unproved } from "../errors.js";
@@ -26,6 +27,7 @@ export type Library<Tx extends object> = {
   guard(tx: Tx, gate: Gate): Tx;
   /** See `Participant`. */
   isExhausted?(): boolean;
+  spares?(): Spares;
   readonly isSingle?: boolean;
 };
 
@@ -69,6 +71,10 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
     // On a shared connection, a rollback would undo the statements of the application.
     await session.commit();
     return (await seeing).rows[0]?.probe === probe;
+  }
+
+  spares(): Spares {
+    return this.#library.spares?.() ?? {};
   }
 
   isExhausted(): boolean {

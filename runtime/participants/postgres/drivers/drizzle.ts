@@ -1,6 +1,6 @@
 /** Begins transactions of Drizzle, and keeps a lost connection from harming its pool. */
 
-import { call } from "./call.js";
+import { call } from "../../database/library-objects.js";
 
 type Client = { release(isLost?: boolean): void };
 

@@ -1,7 +1,7 @@
 /** Transactions of Knex. One has a client of its own, which sends the end of the transaction as well as all statements. */
 
+import { call } from "../../database/library-objects.js";
 import { type Gate, refused } from "../../database/statement-gate.js";
-import { call } from "./call.js";
 import type { Guard } from "./library-guards.js";
 import { GuardedClient } from "./pg-guarded-client.js";
 

@@ -2,17 +2,18 @@
 
 import { AyesError } from "../../../api/errors.js";
 import type { BranchOptions } from "../../../api/participants.js";
+import { call, hasAll, runKysely } from "../../database/library-objects.js";
 import type { Gate } from "../../database/statement-gate.js";
 import { SHARED } from "../check.js";
 import type { Answer } from "../connection.js";
 import { plainly } from "../errors.js";
-import { call } from "./call.js";
 import type { Library } from "./callback-transaction.js";
 import { beginDrizzle } from "./drizzle.js";
 import { beginKnex, guardKnex, runKnex } from "./knex.js";
 import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./library-guards.js";
 import { isWaitedFor } from "./pg-pool.js";
 import { beginPrisma } from "./prisma.js";
+import { sparesOf } from "./spare-connections.js";
 
 type Work = (tx: object) => Promise<void>;
 
@@ -64,12 +65,7 @@ const WAYS: Readonly<Record<string, Way>> = {
         work,
       );
     },
-    run: (at, text) => {
-      const query = { kind: "RawNode", sqlFragments: [text], parameters: [] };
-      // A plugin would change our results, for example by parsing texts that look like JSON.
-      const plain = call(at, "withoutPlugins") as object;
-      return call(plain, "executeQuery", { sql: text, parameters: [], query, queryId: { queryId: "ayes" } });
-    },
+    run: runKysely,
     isShared: isTransaction,
     guard: guardKysely,
   },
@@ -108,13 +104,10 @@ export function libraryOf<Tx extends object>(db: object): Library<Tx> | undefine
       transaction: (work, options, gate) => plainly(async () => way.begin(db, (tx) => work(tx as Tx), options, gate)),
       run: (tx, text) => plainly(async () => answerIn(await way.run(tx ?? db, text))),
       guard: (tx, gate) => way.guard(tx, gate) as Tx,
+      spares: () => sparesOf(db),
       isExhausted: () => isWaitedFor(way.poolOf?.(db)),
     }
   );
-}
-
-export function hasAll(db: object, names: readonly string[]): boolean {
-  return names.every((name) => typeof Reflect.get(db, name) === "function");
 }
 
 /** Some libraries answer with rows, some with an object that holds them. */

@@ -5,8 +5,8 @@
 
 import { readFile } from "node:fs/promises";
 import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
+import { call } from "../../database/library-objects.js";
 import { type Gate, refused, refusing } from "../../database/statement-gate.js";
-import { call } from "./call.js";
 import { GuardedClient } from "./pg-guarded-client.js";
 
 export type Guard = (tx: object, gate: Gate) => object;

@@ -1,6 +1,6 @@
 /** Sends the first query of a function in one message with what begins its transaction: neither is run without the other. */
 
-import { call } from "./call.js";
+import { call } from "../../database/library-objects.js";
 
 type Take = (error: unknown, result?: unknown) => void;
 /** What is used of a connection and of a query of `pg`. Cursors and streams are made of the same. */

@@ -1,7 +1,6 @@
 /** Pools of `pg`, and of all that have their shape: each transaction has a client of its own. */
 
 import { TIMED_OUT, within } from "../../../async/deadline.js";
-import type { Listening } from "../../database/adapter.js";
 import { Gate } from "../../database/statement-gate.js";
 import {
   type Answer,
@@ -12,16 +11,17 @@ import {
   opening,
   type Session,
   type Settings,
+  type Spares,
   shortOpening,
 } from "../connection.js";
 import { TOKENS } from "../dialect.js";
 import { READ_ONLY, stateOf } from "../errors.js";
 import { GuardedClient } from "./pg-guarded-client.js";
-import { listenOn } from "./pg-listener.js";
+import { sparesOf } from "./spare-connections.js";
 
 type Listened = {
-  on(event: "error" | "end" | "notification", listener: () => void): unknown;
-  off(event: "error" | "end" | "notification", listener: () => void): unknown;
+  on(event: "error", listener: () => void): unknown;
+  off(event: "error", listener: () => void): unknown;
 };
 /** What is used of a client. */
 type Client = Listened & { query(text: string): Promise<unknown>; release(isLost?: boolean): void };
@@ -30,8 +30,6 @@ type Take = (error: unknown, client?: unknown) => void;
 export type Pool = Partial<Listened> & { connect(take?: Take): unknown; query(text: string): Promise<unknown> };
 
 const SESSION = "select pg_backend_pid()::text as session";
-/** The size of a pool that can spare a connection. */
-const SPARE_FROM = 4;
 /** How long a pool may take to give a second client. */
 const SECOND_CLIENT_MS = 1000;
 
@@ -81,33 +79,8 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
     }
   }
 
-  async listen(channel: string, hear: () => void): Promise<Listening | undefined> {
-    const { max = 10 } = (Reflect.get(this.#pool, "options") ?? {}) as { max?: number };
-    return max < SPARE_FROM ? undefined : listenOn(this.#pool, (hearAll) => this.#listen(channel, hearAll), hear);
-  }
-
-  async #listen(channel: string, hear: () => void): Promise<Listening> {
-    const client = (await connected(this.#pool)) as Client & Listened;
-    let isOver = false;
-    const end = (isLost: boolean) => {
-      if (isOver) return;
-      isOver = true;
-      client.off("notification", hear);
-      client.off("end", lose);
-      giveBack(client, isLost);
-      hear();
-    };
-    const lose = () => end(true);
-    client.on("notification", hear);
-    client.on("end", lose);
-    await client.query(`listen ${channel}`).catch(lose);
-    return {
-      get isOver() {
-        return isOver;
-      },
-      // Closed, it listens no more.
-      close: lose,
-    };
+  spares(): Spares {
+    return sparesOf(this.#pool);
   }
 
   isExhausted(): boolean {

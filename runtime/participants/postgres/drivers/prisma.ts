@@ -1,8 +1,8 @@
 /** Transactions of Prisma, which sends by itself what an operation needs: each operation passes the gate. */
 
 import type { BranchOptions } from "../../../api/participants.js";
+import { call } from "../../database/library-objects.js";
 import type { Gate } from "../../database/statement-gate.js";
-import { call } from "./call.js";
 import { passPieces } from "./library-guards.js";
 
 type Operation = { args: unknown; query(args: unknown): Promise<unknown> };

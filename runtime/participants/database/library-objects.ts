@@ -1,0 +1,30 @@
+/** Uses the objects of database libraries by their shape, because Ayes imports none of these libraries. */
+
+export function call(on: object, name: string, ...given: unknown[]): unknown {
+  return Reflect.apply(Reflect.get(on, name), on, given);
+}
+
+export function hasAll(db: object, names: readonly string[]): boolean {
+  return names.every((name) => typeof Reflect.get(db, name) === "function");
+}
+
+/** Follows a path of properties. Returns undefined where the path ends early. */
+export function propertyAt(from: unknown, ...path: string[]): unknown {
+  return path.reduce((value, name) => Reflect.get(Object(value), name), from);
+}
+
+/** Like `propertyAt`, but returns an empty object in place of undefined. */
+export function objectAt(from: unknown, ...path: string[]): object {
+  return Object(propertyAt(from, ...path));
+}
+
+/** A statement in the form that Kysely and its connections execute. */
+export function kyselyQuery(text: string): object {
+  const query = { kind: "RawNode", sqlFragments: [text], parameters: [] };
+  return { sql: text, parameters: [], query, queryId: { queryId: "ayes" } };
+}
+
+/** Runs a statement without Kysely's plugins, which would change our results, for example by parsing texts that look like JSON. */
+export function runKysely(db: object, text: string): unknown {
+  return call(call(db, "withoutPlugins") as object, "executeQuery", kyselyQuery(text));
+}

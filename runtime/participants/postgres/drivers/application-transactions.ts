@@ -1,0 +1,133 @@
+/** Runs our statements in a transaction that the application has begun. Errors keep the form that the library gives them. */
+
+import type { Ask } from "../../database/adapter.js";
+import {
+  kyselyRunner,
+  type LibraryName,
+  libraryNameOf,
+  notATransaction,
+  notOpen,
+  recognize,
+} from "../../database/application-transaction.js";
+import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
+import { runEach } from "../../database/statements.js";
+import { messageOf, stateOf } from "../errors.js";
+
+type Run = (text: string) => unknown;
+
+/** Fails outside of a transaction block, and then the rest of its message does not run. It assigns no transaction id. */
+const REQUIRE_TRANSACTION = ["savepoint ayes_open", "release savepoint ayes_open"];
+const NO_TRANSACTION = "25P01";
+/** What postgres.js, PGlite and Prisma say about a transaction that has been committed or rolled back. */
+const ENDED =
+  /The transaction has ended|transaction was rolled back with|Transaction is closed|on a committed transaction|transaction that was rolled back|Transaction not found/;
+/** A serialization failure and a deadlock. */
+const CONFLICTS: readonly unknown[] = ["40001", "40P01"];
+
+const LIBRARIES = {
+  pg: (client) => inPgClient(client, "pg"),
+  "postgres.js": (sql) => inPostgresJs(sql, "postgres.js"),
+  PGlite: (tx) => inPglite(tx, "PGlite"),
+  Drizzle: inDrizzle,
+  Kysely: (trx) => {
+    const run = kyselyRunner(trx);
+    return (statements) => runEach(statements, run);
+  },
+  Knex: inKnex,
+  TypeORM: inTypeorm,
+  Prisma: inPrisma,
+} satisfies Partial<Record<LibraryName, (given: object) => Ask>>;
+
+export function askIn(given: unknown): Ask {
+  const name = recognize(given, "PostgreSQL", Object.keys(LIBRARIES) as (keyof typeof LIBRARIES)[]);
+  const ask = LIBRARIES[name](Object(given));
+  return async (statements) => {
+    try {
+      return await ask(statements);
+    } catch (error) {
+      throw stateOf(error) === NO_TRANSACTION || ENDED.test(messageOf(error)) ? notOpen(name, error) : error;
+    }
+  };
+}
+
+function inPgClient(client: object, name: LibraryName, run: Run = (text) => call(client, "query", text)): Ask {
+  if ("totalCount" in client) throw notATransaction(name);
+  return (statements) => {
+    // The status is out of date while a query is running, and older versions of pg do not have it.
+    const isKnown = propertyAt(client, "readyForQuery") === true && hasAll(client, ["getTransactionStatus"]);
+    const isOpen = isKnown && call(client, "getTransactionStatus") === "T";
+    return inOneMessage(isOpen ? statements : [...REQUIRE_TRANSACTION, ...statements], run);
+  };
+}
+
+function inPostgresJs(sql: object, name: LibraryName, run: Run = (text) => call(sql, "unsafe", text)): Ask {
+  if (hasAll(sql, ["reserve", "end"])) throw notATransaction(name);
+  return (statements) => inOneMessage([...REQUIRE_TRANSACTION, ...statements], run);
+}
+
+function inPglite(tx: object, name: LibraryName, run: Run = (text) => call(tx, "query", text)): Ask {
+  if (!hasAll(tx, ["rollback"])) throw notATransaction(name);
+  return oneByOne(run);
+}
+
+/** A transaction of Drizzle does not know whether it has ended, so the driver below it decides. */
+function inDrizzle(tx: object): Ask {
+  const driver = objectAt(tx, "session", "client");
+  const run: Run = (text) => call(tx, "execute", text);
+  const name = libraryNameOf(driver);
+  if (name === "pg") return inPgClient(driver, "Drizzle", run);
+  if (name === "postgres.js") return inPostgresJs(driver, "Drizzle", run);
+  if (!hasAll(tx, ["rollback"])) throw notATransaction("Drizzle");
+  return oneByOne(run);
+}
+
+/** Uses the client of `pg`, because `raw` takes each question mark for a placeholder. */
+function inKnex(trx: object): Ask {
+  if (propertyAt(trx, "isTransaction") !== true) throw notATransaction("Knex");
+  return async (statements) => {
+    const client = (await call(objectAt(trx, "client"), "acquireConnection")) as object;
+    if (call(trx, "isCompleted")) throw notOpen("Knex");
+    return inPgClient(client, "Knex")(statements);
+  };
+}
+
+function inTypeorm(given: object): Ask {
+  const runner = hasAll(given, ["startTransaction"]) ? given : objectAt(given, "queryRunner");
+  if (!hasAll(runner, ["query"])) throw notATransaction("TypeORM");
+  return oneByOne(async (text) => {
+    if (!propertyAt(runner, "isTransactionActive") || propertyAt(runner, "isReleased")) throw notOpen("TypeORM");
+    // Only the structured result has the same form for every kind of statement.
+    return propertyAt(await call(runner, "query", text, undefined, true), "records");
+  });
+}
+
+function inPrisma(tx: object): Ask {
+  if (hasAll(tx, ["$connect"])) throw notATransaction("Prisma");
+  return oneByOne(async (text) => {
+    try {
+      return await call(tx, "$queryRawUnsafe", text);
+    } catch (error) {
+      // Applications retry on P2034, but Prisma reports every failure of a raw query as P2010.
+      const state = stateOf(error) ?? propertyAt(error, "meta", "code");
+      if (propertyAt(error, "code") === "P2010" && CONFLICTS.includes(state))
+        Reflect.set(Object(error), "code", "P2034");
+      throw error;
+    }
+  });
+}
+
+function oneByOne(run: Run): Ask {
+  return (statements) => runEach(statements, async (text) => rowsIn(await run(text)));
+}
+
+function inOneMessage(statements: readonly string[], run: Run): ReturnType<Ask> {
+  return oneByOne(run)([statements.join("; ")]);
+}
+
+/** A result is a list of rows or has one. Several statements yield a list of results, of which the last one with rows counts. */
+export function rowsIn(result: unknown): readonly object[] {
+  const rows = Array.isArray(result) ? result : propertyAt(result, "rows");
+  if (!Array.isArray(rows)) return [];
+  const isResult = (item: unknown) => Array.isArray(item) || Array.isArray(propertyAt(item, "fields"));
+  return rows.some(isResult) ? (rows.map(rowsIn).findLast((found) => found.length > 0) ?? []) : rows;
+}
