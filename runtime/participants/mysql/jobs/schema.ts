@@ -1,0 +1,34 @@
+/** The job tables in MariaDB and MySQL. database/jobs/layout.ts explains their columns. */
+
+import {
+  columnsWith,
+  INDEXED,
+  JOBS_LAYOUT,
+  JOBS_TABLE,
+  LEASES_TABLE,
+  MIGRATIONS_TABLE,
+  QUEUES_TABLE,
+} from "../../database/jobs/layout.js";
+
+const COLUMNS = columnsWith({
+  number: "bigint auto_increment primary key",
+  queue: "varchar(64) character set ascii collate ascii_bin",
+  // The collations that both servers have ignore trailing spaces.
+  name: "varbinary(512)",
+  state: "varchar(16) character set ascii collate ascii_bin",
+  text: "longtext character set utf8mb4 collate utf8mb4_bin",
+  bytes: "longblob",
+});
+
+/** Idempotent statements that create the `JOB_TABLES`. The last one records the version of the layout. */
+export function jobTablesIn(place: string): string[] {
+  return [
+    `create table if not exists ${place}${JOBS_TABLE} (${COLUMNS.jobs},
+      unique index ${JOBS_TABLE}_id (${INDEXED.id}), index ${JOBS_TABLE}_stage (${INDEXED.stage}),
+      index ${JOBS_TABLE}_group (${INDEXED.group})) engine = innodb row_format = dynamic`,
+    `create table if not exists ${place}${LEASES_TABLE} (${COLUMNS.leases}) engine = innodb`,
+    `create table if not exists ${place}${QUEUES_TABLE} (${COLUMNS.queues}) engine = innodb`,
+    `create table if not exists ${place}${MIGRATIONS_TABLE} (${COLUMNS.migrations}) engine = innodb`,
+    `insert ignore into ${place}${MIGRATIONS_TABLE} (version) values (${JOBS_LAYOUT})`,
+  ];
+}

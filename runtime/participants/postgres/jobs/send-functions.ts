@@ -1,0 +1,116 @@
+/** The functions that insert one job: `ayes_send` for triggers and other languages, and the one behind `{ transaction }`. */
+
+import { LIMITS } from "../../../api/limits.js";
+import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
+import { DEDUPLICATION_MS, JOBS_TABLE, OWNER, STAGE, TURN } from "../../database/jobs/layout.js";
+import { KEYS_TABLE } from "../../database/key-tables.js";
+import { NOW } from "../dialect.js";
+import { internalFunction, type StoredFunction, storedFunction } from "./stored-function.js";
+
+export const SEND_FUNCTION = "ayes_send";
+/** How the name of the function behind `{ transaction }` begins. */
+export const INSERT_FUNCTION = "ayes_insert_";
+
+const COLUMNS = "queue, id, state, attempt, priority, data, sent_at, due_at, stage, sort_rank, sort_at, reserved";
+
+/** One overload for each type of `data`. A literal chooses `text`. `name` allows an alias. */
+export function sendFunctionsIn(place: string, name: string = SEND_FUNCTION): StoredFunction[] {
+  const optional = [
+    "id text default null",
+    "delay interval default null",
+    "priority integer default 0",
+    "group_name text default null",
+  ];
+  const cast = `begin return ${place}${SEND_FUNCTION}(queue, data::text, id, delay, priority, group_name); end`;
+  return ["text", "json", "jsonb"].map((type) =>
+    storedFunction(place + name, {
+      parameters: ["queue text", `data ${type}`, ...optional],
+      returns: "text",
+      body: type === "text" && name === SEND_FUNCTION ? sendBodyIn(place) : cast,
+    }),
+  );
+}
+
+function sendBodyIn(place: string): string {
+  const refuse = (message: string) => `raise invalid_parameter_value using message = '${SEND_FUNCTION}: ${message}'`;
+  const isBad = (name: string) => `length(${name}) not between 1 and ${LIMITS.idCharacters} or ${name} ~ '[[:cntrl:]]'`;
+  return `
+#variable_conflict use_column
+declare
+  job_queue text := queue; job_id text := coalesce(id, gen_random_uuid()::text); job_group text := group_name;
+  job_data text := coalesce(data, 'null')::json; job_priority integer := coalesce(priority, 0); is_named boolean := id is not null;
+  sent bigint := ${NOW}; due bigint := sent + ceil(date_part('epoch', delay) * 1000);
+begin
+  if job_queue is null or job_queue collate "C" !~ '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$' then
+    ${refuse('the name of a queue must be 1 to 64 letters, digits, ".", "_" or "-", starting with a letter or digit')};
+  elsif ${isBad("job_id")} or ${isBad("job_group")} then
+    ${refuse(`id and group_name must have 1 to ${LIMITS.idCharacters} characters, and no control characters`)};
+  elsif octet_length(job_data) > ${LIMITS.valueBytes} then
+    ${refuse(`the data of a job must not exceed ${LIMITS.valueBytes} bytes`)};
+  elsif due - sent not between 0 and ${LIMITS.ttlMs} then
+    ${refuse("delay must be between zero and ten years")};
+  end if;
+${insertionIn(place)}
+  return job_id;
+end`;
+}
+
+/**
+ * Returns false, and inserts nothing, in a database with another scope. `held_keys` is null for a generated id. Otherwise it lists
+ * the hidden keys whose existence makes the job a duplicate.
+ */
+export function insertFunctionIn(place: string): StoredFunction {
+  const optional = [
+    "job_priority integer default 0",
+    "job_group text default null",
+    "delay_ms bigint default null",
+    "at_ms bigint default null",
+    "held_keys bytea[] default null",
+  ];
+  return internalFunction(place + INSERT_FUNCTION, {
+    parameters: ["own_scope text", "job_queue text", "job_id text", "job_data text", ...optional],
+    returns: "boolean",
+    body: `
+declare
+  sent bigint := ${NOW}; due bigint; is_named boolean;
+begin
+  if held_keys is null and job_group is null and delay_ms is null and at_ms is null then
+    insert into ${place}${JOBS_TABLE} (${COLUMNS})
+      select job_queue, job_id, 'waiting', 0, job_priority, job_data, sent, sent, ${STAGE.ready}, -job_priority::bigint, sent, ${OWNER}
+      where not ${hasOtherScope(place, "own_scope")};
+    return found;
+  end if;
+  if ${hasOtherScope(place, "own_scope")} then
+    return false;
+  end if;
+  due := coalesce(at_ms, sent + delay_ms);
+  is_named := held_keys is not null;
+  if is_named and exists (select from ${place}${KEYS_TABLE} where encoded = any(held_keys) and (expires is null or expires > sent)) then
+    return true;
+  end if;
+${insertionIn(place)}
+  return true;
+end`,
+  });
+}
+
+/** A missing row proves nothing: the table may have been emptied, or the row may be newer than the snapshot. */
+export function hasOtherScope(place: string, scope: string): string {
+  return `exists (select from ${place}${DECISIONS_TABLE} where txn = '${SCOPE_ROW}' and said <> ${scope})`;
+}
+
+/** A duplicate neither fails nor locks the earlier job. `due` is null for a job without a delay. */
+function insertionIn(place: string): string {
+  const owner = `id = job_id and queue = job_queue and reserved = ${OWNER}`;
+  const isReady = "due is null and job_group is null";
+  return `  if is_named then
+    update ${place}${JOBS_TABLE} set reserved = null
+      where ${owner} and state in ('done', 'cancelled') and lease is null and coalesce(deduplicates_until, 0) <= sent;
+  end if;
+  insert into ${place}${JOBS_TABLE} (${COLUMNS}, group_name, turn, deduplicates_until)
+    select job_queue, job_id, 'waiting', 0, job_priority, job_data, sent, coalesce(due, sent),
+      case when ${isReady} then ${STAGE.ready} else ${STAGE.pending} end, case when ${isReady} then -job_priority::bigint else 0 end,
+      case when job_group is null then coalesce(due, sent) else 0 end, ${OWNER},
+      job_group, case when job_group is not null then ${TURN.sent} end, case when is_named then sent + ${DEDUPLICATION_MS} end
+    where not (is_named and exists (select from ${place}${JOBS_TABLE} where ${owner})) on conflict do nothing;`;
+}
