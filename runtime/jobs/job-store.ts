@@ -7,7 +7,7 @@
 
 import type { Value as Encoded } from "../../actors/transaction.js";
 import type { JobCounts, JobError, JobState, RateLimit } from "../api/jobs.js";
-import type { Store, StoreTransaction } from "../api/store.js";
+import type { KeyOperation, Store, StoreTransaction } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 
 export interface JobStore {
@@ -67,6 +67,8 @@ export type KeyAccess = Pick<Store, "transact" | "transaction" | "snapshot" | "r
   readonly maxLockedKeys?: number | undefined;
   /** Counts the keys with a prefix without reading them, where the engine can. */
   readonly count?: ((prefix: string) => Promise<number>) | undefined;
+  /** Whether the clocks of the writer and the reader decide when a key has expired, instead of one clock in the engine. */
+  readonly expiresByClientClocks?: boolean | undefined;
 };
 
 /** An attempt of a transaction function, as a job store sees it. */
@@ -75,6 +77,10 @@ export type JobTransaction = Pick<StoreTransaction, "get" | "read" | "scan" | "p
   readonly holdsConnections: boolean;
   /** Passes changes to the engine's `commitInBranch`, which writes them as rows. */
   commitAsRows(changes: readonly JobChange[]): void;
+  /** Whether the transaction would still be within the limits of the engine with these writes. */
+  hasRoomFor?(writes: readonly KeyOperation[]): boolean;
+  /** Calls `callback` when this attempt has ended, whether it has committed or not. */
+  afterAttempt?(callback: () => void): void;
 };
 
 /** Changes apply in their order. `complete` aborts the transaction with `declined` and `LEASE_LOST` unless the job is still running under its lease. */
