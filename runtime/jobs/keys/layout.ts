@@ -1,51 +1,105 @@
 /**
- * The keys and values that jobs are made of. A job has one small row that says where it stands: it waits, it runs, or it has
- * failed. Small data travel in it; others have a key of their own. A job that waits behind others of its group has only a place in
- * their line.
+ * The hidden keys of jobs. An unfinished job has one small row, and the key of that row tells its state: waiting, running or failed.
+ * Earlier releases read and write the same keys, and carry along the fields of a row that they do not know.
  */
 
 import { prefixRange } from "../../../actors/data/key-order.js";
 import type { Key, KeyPart } from "../../api/composite-keys.js";
+import type { JobError } from "../../api/jobs.js";
 import type { Value } from "../../api/operations.js";
 import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
+import { timeOf } from "../../encoding/ids.js";
 
-export type JobRow = {
-  /** How often it was begun. */
-  attempt: number;
+/** The fields from which the keys of a waiting job follow. */
+export type Position = {
   sentAt: number;
-  /** Absent: at once, whatever the clock of a worker says. */
-  dueAt?: number;
-  /** The writer's clock when it computed `dueAt` from a delay or a backoff. Absent if the application gave the time itself. */
-  delayedAt?: number;
-  group?: string;
-  /** Its place in the line of its group. */
-  place?: number;
-  /** Why the latest attempt has failed. */
-  error?: string;
-  data?: Value;
+  /** Absent if the job is due at once, whatever the clock of a worker says. */
+  dueAt?: number | undefined;
+  /** Absent for zero. */
+  priority?: number | undefined;
+  group?: string | undefined;
+  /** The job's sequence number in its group. */
+  place?: number | undefined;
 };
 
-/** `program` gives signs of life. A job that was taken over HTTP has no program, and `limitMs` to be finished. */
-export type RunningRow = JobRow & { since: number; program?: string; limitMs?: number };
+export type JobRow = Position & {
+  /** The number of claims that count as attempts. */
+  attempt: number;
+  /** The writer's clock when it computed `dueAt` from a delay or a backoff. Absent if the application gave the time itself. */
+  delayedAt?: number | undefined;
+  startedAt?: number | undefined;
+  /** The latest error. Earlier releases write only this field, and not `errors`. */
+  error?: string;
+  errors?: readonly JobError[] | undefined;
+  crashes?: number | undefined;
+  isSuspect?: boolean | undefined;
+  /** Small data of a job with a generated id and no group. All other data is at `dataKey`. */
+  data?: Value | undefined;
+  /** Whether the job may have an entry at `indexKey`. */
+  isIndexed?: boolean | undefined;
+  /** Whether the job was cancelled while it ran. Its row stays until the lease ends. */
+  isCancelled?: boolean | undefined;
+  /** Whether a job at `replacementKey` waits for the end of this job's lease. */
+  isReplaced?: boolean | undefined;
+};
+
+export type RunningRow = JobRow & {
+  /** When the job was claimed, by the clock of its worker. */
+  since: number;
+  /** Names the heartbeat that renews the lease. */
+  program?: string | undefined;
+  /** Names the heartbeat of a lease that is not renewed. */
+  timer?: string | undefined;
+  /** The length of the lease. */
+  limitMs?: number | undefined;
+  /** A lease is named by the version that the claim gave this row. A later write of the row keeps that name here. */
+  lease?: string | undefined;
+};
+
 export type FailedRow = JobRow & { failedAt: number };
 
-/** A job that waits in the line of its group. */
-export type Placed = { id: string; row: JobRow };
+/** `isFirst` is set once no earlier job of its group is left. */
+export type ReplacementRow = JobRow & { isFirst?: boolean | undefined };
 
-/** The id of a schedule, which waits among the jobs of its queue. Those have longer ones. */
+/** An unfinished job of a group. Only the first one also has a waiting, running or failed row. */
+export type Placed = { id: string; row: JobRow; isReplacement?: boolean | undefined };
+
+export type FinishedState = "done" | "cancelled";
+
+/** Where the newest job with an id waits, or where its record is. An earlier release may have moved the job since. */
+export type IndexEntry = Position | { state: FinishedState; serial: string };
+
+export type KeyRange = { start: string; end: string };
+
+/** The id of the placeholder that the unnamed schedule has among the waiting jobs. */
 export const SCHEDULE = "";
 
-const AT_ONCE = "now";
-const LATER = "then";
+/** Data and results of up to this many characters of JSON are stored in the row of their job. */
+export const INLINE_CHARACTERS = 1000;
 
-export function dataKey(queue: string, id: string): string {
-  return hiddenKey(["data", queue, id]);
+const GENERATED_ID = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/;
+
+/** The time in an id that may have been generated. A plain job is sent at this time, so its key follows from its id. */
+export function generatedAt(id: string): number | undefined {
+  return GENERATED_ID.test(id) ? timeOf(id) : undefined;
 }
 
-/** Jobs that are ready come first, in the order in which they were sent; then the others, as they become due. */
-export function waitingKey(queue: string, id: string, { sentAt, dueAt }: JobRow): string {
-  const when = dueAt === undefined ? [AT_ONCE, sentAt] : [LATER, dueAt];
-  return hiddenKey(["waiting", queue, ...when, id]);
+/** Ready jobs sort by priority and age, and delayed jobs by their due time. Earlier releases claim only jobs without a priority. */
+export function waitingKey(queue: string, id: string, position: Position | JobRow): string {
+  const { sentAt, dueAt, priority } = position;
+  if (!priority) return hiddenKey(["waiting", queue, ...(dueAt === undefined ? ["now", sentAt] : ["then", dueAt]), id]);
+  if (dueAt === undefined) return rankedKey(queue, id, position);
+  return hiddenKey(["waiting", queue, "priority", "then", dueAt, id]);
+}
+
+/** The key of a job with a priority that is known to be due. */
+export function rankedKey(queue: string, id: string, { sentAt, dueAt, priority = 0 }: Position): string {
+  return hiddenKey(["waiting", queue, "priority", "now", -priority, dueAt ?? sentAt, id]);
+}
+
+/** This key never exists. Deleting it notifies the workers that a running job was cancelled. */
+export function cancellationKey(queue: string): string {
+  return hiddenKey(["waiting", queue, "cancellation"]);
 }
 
 export function runningKey(queue: string, id: string): string {
@@ -56,12 +110,38 @@ export function failedKey(queue: string, id: string): string {
   return hiddenKey(["failed", queue, id]);
 }
 
-/** Says that a job was sent under an id of the program's own. */
+export function dataKey(queue: string, id: string): string {
+  return hiddenKey(["data", queue, id]);
+}
+
+export function indexKey(queue: string, id: string): string {
+  return hiddenKey(["job", queue, id]);
+}
+
+export function replacementKey(queue: string, id: string): string {
+  return hiddenKey(["replacement", queue, id]);
+}
+
+export function replacementDataKey(queue: string, id: string): string {
+  return hiddenKey(["replacement-data", queue, id]);
+}
+
+/** `serial` is a ULID, so the records sort by time. It is the job's own id if the job has no index entry. */
+export function finishedKey(queue: string, state: FinishedState, serial: string): string {
+  return hiddenKey([state, queue, serial]);
+}
+
+/** Holds what is too large for the record of a finished job. */
+export function finishedPartKey(queue: string, serial: string, part: "data" | "result"): string {
+  return hiddenKey([`finished-${part}`, queue, serial]);
+}
+
+/** Exists for as long as an id that the application has chosen deduplicates. */
 export function sentKey(queue: string, id: string): string {
   return hiddenKey(["sent", queue, id]);
 }
 
-/** The last place in the line of a group that has jobs. */
+/** Holds the last sequence number of a group that has unfinished jobs. */
 export function groupKey(queue: string, group: string): string {
   return hiddenKey(["group", queue, group]);
 }
@@ -74,27 +154,38 @@ export function signKey(program: string): string {
   return hiddenKey(["program", program]);
 }
 
-/** All jobs of a queue in one state, or in the lines of its groups. */
-export function allOf(state: "waiting" | "running" | "failed" | "line" | "group" | "schedule", queue: string): string {
-  return hiddenKey([state, queue]);
+/** Every claim that has a limit compares and writes this key. */
+export function limitKey(queue: string): string {
+  return hiddenKey(["limit", queue]);
 }
 
-/** Ranges of the jobs that are ready, and of those that become due. */
-export function readyOf(queue: string): { start: string; end: string } {
-  return boundsOf(["waiting", queue, AT_ONCE]);
+/** Exists for as long as the claims after the first `count` may be within a rate limit's window. */
+export function claimsKey(queue: string, count: number): string {
+  return hiddenKey(["claims", queue, count]);
 }
 
-export function laterOf(queue: string): { start: string; end: string } {
-  return boundsOf(["waiting", queue, LATER]);
+type Kind = "waiting" | "running" | "failed" | "replacement" | "line" | "group" | "schedule" | "claims" | FinishedState;
+
+/** The prefix of a queue's keys of one kind. */
+export function allOf(kind: Kind, queue: string, ...parts: readonly KeyPart[]): string {
+  return hiddenKey([kind, queue, ...parts]);
 }
 
-/** The rest of a line, behind a place. */
-export function lineBehind(queue: string, group: string, place: number): { start: string; end: string } {
-  return { ...boundsOf(["line", queue, group]), start: lineKey(queue, group, place + 1) };
+export function rangeOf(prefix: string): KeyRange {
+  return prefixRange(prefix) as KeyRange;
 }
 
-function boundsOf(parts: readonly KeyPart[]): { start: string; end: string } {
-  return prefixRange(hiddenKey(parts)) as { start: string; end: string };
+export function readyOf(queue: string): KeyRange {
+  return rangeOf(allOf("waiting", queue, "now"));
+}
+
+export function laterOf(queue: string): KeyRange {
+  return rangeOf(allOf("waiting", queue, "then"));
+}
+
+/** The jobs of a group after a sequence number. */
+export function lineBehind(queue: string, group: string, place: number): KeyRange {
+  return { ...rangeOf(allOf("line", queue, group)), start: lineKey(queue, group, place + 1) };
 }
 
 /** The id of the job whose row has this key. */

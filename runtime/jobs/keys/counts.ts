@@ -1,0 +1,104 @@
+/** Counts the jobs of a queue, and finds the queues that have jobs. */
+
+import type { JobCounts } from "../../api/jobs.js";
+import type { ScanPage, Snapshot } from "../../api/reads.js";
+import { eachOf } from "../../async/each-of.js";
+import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
+import type { KeyAccess, QueueStatus } from "../job-store.js";
+import { blockedJobs } from "./inspection.js";
+import { allOf, idIn, type JobRow, type ReplacementRow, rangeOf, SCHEDULE } from "./layout.js";
+import { countOf, entriesOf } from "./requests.js";
+
+/** How many queues are counted concurrently. */
+const CONCURRENCY = 4;
+/** One request reads this many keys of each range, so a small queue needs no other request. */
+const FIRST_PAGE = 100;
+
+export async function queueStatuses(keys: KeyAccess): Promise<QueueStatus[]> {
+  const names = await Promise.all(["waiting", "running", "failed"].map((kind) => queuesUnder(keys, kind)));
+  const statuses: QueueStatus[] = [];
+  await eachOf([...[...new Set(names.flat())].sort().entries()], CONCURRENCY, async ([index, queue]) => {
+    statuses[index] = await statusOf(keys, queue);
+  });
+  return statuses.filter(({ waiting, running, failed }) => waiting + running + failed > 0);
+}
+
+/** Skips to the next queue after each page, so the cost does not grow with a backlog. */
+async function queuesUnder(keys: KeyAccess, kind: string): Promise<string[]> {
+  const names: string[] = [];
+  const all = rangeOf(hiddenKey([kind]));
+  for (let { start } = all; ; ) {
+    const { pages }: Snapshot = await keys.snapshot({ scans: [{ ...all, start, limit: FIRST_PAGE, values: false }] });
+    const found = (pages[0]?.entries ?? []).map(({ key }) => String(hiddenParts(String(key))[1]));
+    const last = found.at(-1);
+    names.push(...new Set(found));
+    if (last === undefined || !pages[0]?.next) return names;
+    start = rangeOf(hiddenKey([kind, last])).end;
+  }
+}
+
+async function statusOf(keys: KeyAccess, queue: string): Promise<QueueStatus> {
+  const counted = [
+    ...(["waiting", "line", "group", "failed"] as const).map((kind) => allOf(kind, queue)),
+    allOf("waiting", queue, "schedule"),
+  ];
+  const heads = [["now"], ["then"], ["priority", "now"], ["priority", "then"]].map((parts) =>
+    allOf("waiting", queue, ...parts),
+  );
+  const { entries, pages } = await keys.snapshot({
+    keys: [allOf("schedule", queue)],
+    scans: [
+      ...counted.map((prefix) => ({ prefix, limit: FIRST_PAGE, values: false })),
+      ...(["running", "replacement"] as const).map((kind) => ({ prefix: allOf(kind, queue), limit: FIRST_PAGE })),
+      ...heads.map((prefix) => ({ prefix, limit: 2 })),
+    ],
+  });
+  const [leases, replacements, ...firsts] = pages.slice(counted.length);
+  const [queued = 0, placed = 0, groups = 0, failed = 0, named = 0] = await Promise.all(
+    counted.map((prefix, index) => (pages[index]?.next ? countOf(keys, prefix) : pages[index]?.entries.length)),
+  );
+  const running = await countRows(keys, leases, (row) => !row.isCancelled);
+  // The first job of each group also has a row of its own. Any other replacement with a group is counted with its group.
+  const behind = placed - groups + (await countRows(keys, replacements, (row) => row.isFirst === true));
+  const placeholders = named + (entries[0]?.value === undefined ? 0 : 1);
+  const rows = firsts
+    .flatMap((page) => page.entries)
+    .flatMap(({ key, value }) => (idIn(key) === SCHEDULE ? [] : [value as JobRow]));
+  const now = Date.now();
+  const oldestMs = Math.max(0, ...rows.map(({ sentAt, dueAt }) => now - (dueAt ?? sentAt)));
+  return { queue, waiting: Math.max(0, queued - placeholders + behind), running, failed, oldestMs };
+}
+
+async function countRows(
+  keys: KeyAccess,
+  first: ScanPage | undefined,
+  counts: (row: ReplacementRow) => boolean,
+): Promise<number> {
+  let count = first?.entries.filter(({ value }) => counts(value as JobRow)).length ?? 0;
+  if (!first?.next) return count;
+  for await (const { value } of entriesOf<JobRow>(keys, { ...first.next, limit: undefined }))
+    if (counts(value)) count += 1;
+  return count;
+}
+
+/** Reads the rows of all delayed jobs and of all jobs with a group, because only a row tells a delay from a retry. */
+export async function jobCounts(keys: KeyAccess, queue: string): Promise<JobCounts> {
+  const [{ waiting, running, failed }, done, cancelled] = await Promise.all([
+    statusOf(keys, queue),
+    countOf(keys, allOf("done", queue)),
+    countOf(keys, allOf("cancelled", queue)),
+  ]);
+  const now = Date.now();
+  const later = { delayed: 0, retrying: 0 };
+  const count = ({ dueAt = now, attempt }: JobRow): void => {
+    if (dueAt > now) later[attempt === 0 ? "delayed" : "retrying"] += 1;
+  };
+  for (const parts of [["then"], ["priority", "then"]]) {
+    const range = { ...rangeOf(allOf("waiting", queue, ...parts)), start: allOf("waiting", queue, ...parts, now) };
+    for await (const { key, value } of entriesOf<JobRow>(keys, range)) if (idIn(key) !== SCHEDULE) count(value);
+  }
+  for await (const { row } of blockedJobs(keys, queue)) count(row);
+  // The reads are not one snapshot, so the sum is made to agree with its parts.
+  const ready = Math.max(0, waiting - later.delayed - later.retrying);
+  return { waiting: ready + later.delayed + later.retrying, running, failed, done, cancelled, ready, ...later };
+}

@@ -1,0 +1,98 @@
+/** Renews leases. The jobs that a process runs for one queue share a heartbeat: a key that is written again and again. */
+
+import { AyesError } from "../../api/errors.js";
+import { LIMITS } from "../../api/limits.js";
+import type { KeyOperation } from "../../api/store.js";
+import { eachOf } from "../../async/each-of.js";
+import { newProgram } from "../../encoding/ids.js";
+import type { ClaimedJob, ClaimRequest, KeyAccess, LeaseState } from "../job-store.js";
+import { type RunningRow, runningKey, signKey } from "./layout.js";
+import { chunksOf, readAll } from "./requests.js";
+import { type LeasedJob, leasedJob, put } from "./rows.js";
+
+/** How far the clocks of the processes may differ where they decide when a key expires. */
+export const CLOCK_SKEW_MS = 60_000;
+const KEYS_PER_COMMIT = 100;
+const CONCURRENCY = 4;
+
+/** `writtenAt` is when its latest successful write began, by `performance.now()`. */
+type Heartbeat = { name: string; leaseMs: number; writtenAt: number };
+
+/** What a claim adds to its rows and to its commit. */
+export type LeaseTerms = { fields: Partial<RunningRow>; writes: KeyOperation[]; committed(): void };
+
+export class Heartbeats {
+  readonly #keys: KeyAccess;
+  readonly #process = newProgram();
+  readonly #heartbeats = new Map<string, Heartbeat>();
+  #count = 0;
+
+  constructor(keys: KeyAccess) {
+    this.#keys = keys;
+  }
+
+  isOwn(name: string): boolean {
+    return name.startsWith(this.#process);
+  }
+
+  /** A claim writes the heartbeat unless it is recent, so that a missing key always means an expired lease. */
+  termsOf({ queue, leaseMs, isRenewed }: ClaimRequest): LeaseTerms {
+    if (!isRenewed) {
+      const timer = newProgram();
+      return {
+        fields: { timer, limitMs: leaseMs },
+        writes: [put(signKey(timer), 0, leaseMs)],
+        committed: () => undefined,
+      };
+    }
+    const heartbeat = this.#heartbeatOf(queue, leaseMs);
+    const now = performance.now();
+    const isRecent = now - heartbeat.writtenAt < leaseMs / 2;
+    return {
+      fields: { program: heartbeat.name, limitMs: leaseMs },
+      writes: isRecent ? [] : [this.#writeOf(heartbeat)],
+      committed: () => {
+        if (!isRecent) heartbeat.writtenAt = now;
+      },
+    };
+  }
+
+  async renew(jobs: readonly ClaimedJob[]): Promise<LeaseState[]> {
+    const renewed = jobs.filter((job) => (job as LeasedJob).row.program !== undefined);
+    const heartbeats = new Set(renewed.map(({ queue, leaseMs }) => this.#heartbeatOf(queue, leaseMs)));
+    await eachOf(chunksOf([...heartbeats], KEYS_PER_COMMIT), CONCURRENCY, (some) => this.#write(some));
+    const rows = await readAll(
+      this.#keys,
+      jobs.map(({ queue, id }) => runningKey(queue, id)),
+    );
+    return jobs.map(({ queue, id, lease }, index) => {
+      const { value, version } = rows[index] ?? {};
+      if (version === undefined || leasedJob(queue, id, value as RunningRow, version).lease !== lease) return "lost";
+      return (value as RunningRow).isCancelled ? "cancelled" : "held";
+    });
+  }
+
+  async #write(heartbeats: readonly Heartbeat[]): Promise<void> {
+    const startedAt = performance.now();
+    const deadlineMs = Math.min(LIMITS.deadlineMs, Math.max(2000, ...heartbeats.map(({ leaseMs }) => leaseMs >> 2)));
+    const result = await this.#keys.transact(
+      heartbeats.map((heartbeat) => this.#writeOf(heartbeat)),
+      { deadlineMs },
+    );
+    if (result.outcome !== "committed") throw AyesError.ofResult(result);
+    for (const heartbeat of heartbeats) heartbeat.writtenAt = startedAt;
+  }
+
+  #writeOf({ name, leaseMs }: Heartbeat): KeyOperation {
+    this.#count += 1;
+    return put(signKey(name), this.#count, leaseMs + (this.#keys.expiresByClientClocks ? CLOCK_SKEW_MS : 0));
+  }
+
+  #heartbeatOf(queue: string, leaseMs: number): Heartbeat {
+    const key = `${queue} ${leaseMs}`;
+    const name = this.#process + this.#heartbeats.size;
+    const heartbeat = this.#heartbeats.get(key) ?? { name, leaseMs, writtenAt: Number.NEGATIVE_INFINITY };
+    this.#heartbeats.set(key, heartbeat);
+    return heartbeat;
+  }
+}

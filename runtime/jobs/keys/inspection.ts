@@ -1,0 +1,202 @@
+/** Reads jobs by id and by state. */
+
+import { asAyesError } from "../../api/errors.js";
+import type { JobState } from "../../api/jobs.js";
+import type { Check } from "../../api/operations.js";
+import type { ReadResult } from "../../api/reads.js";
+import { eachOf } from "../../async/each-of.js";
+import type { JobPage, JobRecord, KeyAccess } from "../job-store.js";
+import { type FinishedRow, finishedRecord } from "./history.js";
+import {
+  allOf,
+  dataKey,
+  type FinishedState,
+  idIn,
+  type JobRow,
+  type Placed,
+  replacementDataKey,
+  SCHEDULE,
+} from "./layout.js";
+import { JobLookup, keysOfId } from "./lookup.js";
+import { byUrgency } from "./polling.js";
+import { chunksOf, entriesOf, type KeyReader, readEncoded } from "./requests.js";
+import { inlineData, recordOf } from "./rows.js";
+
+/** The ids whose keys share the first read. A read returns up to 32 MiB, and the data of a job has up to 1 MiB. */
+const IDS_PER_READ = 24;
+const CONCURRENCY = 4;
+/** How often `get` starts again because the job changed between two of its reads. */
+const MAX_TRIES = 20;
+
+/** `dataAt` is the key of the data, if that is not the usual one. */
+export type ListedJob = { id: string; row: JobRow; dataAt?: string };
+
+export async function getJobs(
+  keys: KeyAccess,
+  queue: string,
+  ids: readonly string[],
+): Promise<(JobRecord | undefined)[]> {
+  const records = new Map<string, JobRecord | undefined>();
+  for (const some of chunksOf([...new Set(ids)], IDS_PER_READ)) {
+    const wanted = some.map((id) => keysOfId(queue, id));
+    const read = await keys.read(wanted.flat());
+    const starts = some.map((id, index) => ({ id, first: read.splice(0, wanted[index]?.length) }));
+    await eachOf(starts, CONCURRENCY, async ({ id, first }) => records.set(id, await getJob(keys, queue, id, first)));
+  }
+  return ids.map((id) => records.get(id));
+}
+
+async function getJob(
+  keys: KeyAccess,
+  queue: string,
+  id: string,
+  first: readonly ReadResult[],
+): Promise<JobRecord | undefined> {
+  for (let tries = 1; ; tries += 1) {
+    try {
+      return await readJob(new ConsistentReader(keys, tries === 1 ? first : []), keys, queue, id);
+    } catch (error) {
+      if (tries === MAX_TRIES || asAyesError(error).code !== "check-failed") throw error;
+    }
+  }
+}
+
+async function readJob(
+  reader: ConsistentReader,
+  keys: KeyAccess,
+  queue: string,
+  id: string,
+): Promise<JobRecord | undefined> {
+  const { queued, running, replacement, finished } = await new JobLookup(reader, keys, queue, id).find(true);
+  const record = async (state: JobState, job: Omit<ListedJob, "id">): Promise<JobRecord | undefined> =>
+    (await recordsOf(reader, queue, state, [{ id, ...job }]))[0];
+  if (replacement) return record("waiting", { row: replacement, dataAt: replacementDataKey(queue, id) });
+  if (queued) return record(queued.state, { row: queued.row });
+  if (running && !running.row.isCancelled) return record("running", { row: running.row });
+  if (finished) return finishedRecord(reader, queue, finished);
+  // The job may have been claimed while it was searched for.
+  await reader.confirm();
+  return undefined;
+}
+
+/** Each read rejects with `check-failed` if a key of an earlier read has changed. */
+class ConsistentReader implements KeyReader {
+  readonly #keys: KeyAccess;
+  readonly #seen = new Map<string, ReadResult>();
+
+  constructor(keys: KeyAccess, seen: readonly ReadResult[]) {
+    this.#keys = keys;
+    for (const entry of seen) this.#seen.set(String(entry.key), entry);
+  }
+
+  async read(keys: readonly string[]): Promise<ReadResult[]> {
+    const unseen = keys.filter((key) => !this.#seen.has(key));
+    if (unseen.length > 0) await this.#fetch(unseen);
+    return keys.map((key) => this.#seen.get(key) as ReadResult);
+  }
+
+  confirm(): Promise<void> {
+    return this.#fetch([...this.#seen.keys()].slice(0, 1));
+  }
+
+  async #fetch(keys: readonly string[]): Promise<void> {
+    const held = [...this.#seen].map(([key, { version }]): Check => {
+      return version === undefined ? { key, is: "absent" } : { key, is: "version", version };
+    });
+    for (const entry of (await this.#keys.snapshot({ keys, held })).entries) this.#seen.set(String(entry.key), entry);
+  }
+}
+
+/** Adds the data, and leaves out the jobs that have ended meanwhile. */
+export async function recordsOf(
+  reader: KeyReader,
+  queue: string,
+  state: JobState,
+  jobs: readonly ListedJob[],
+): Promise<JobRecord[]> {
+  const apart = jobs.filter(({ row }) => row.data === undefined);
+  const read = await readEncoded(
+    reader,
+    apart.map(({ id, dataAt }) => dataAt ?? dataKey(queue, id)),
+  );
+  const stored = new Map(apart.map((job, index) => [job, read[index]]));
+  return jobs.flatMap((job) => {
+    const data = inlineData(job.row) ?? stored.get(job);
+    return data === undefined ? [] : recordOf({ queue, ...job }, state, data);
+  });
+}
+
+export async function listJobs(
+  keys: KeyAccess,
+  queue: string,
+  state: JobState,
+  { limit, offset }: JobPage,
+): Promise<JobRecord[]> {
+  const count = offset + limit;
+  if (state === "done" || state === "cancelled") return listFinished(keys, queue, state, { limit, offset });
+  const jobs = await (state === "waiting"
+    ? firstWaiting(keys, queue, count)
+    : take(rowsUnder(keys, allOf(state, queue), count), count));
+  return recordsOf(keys, queue, state, jobs.slice(offset, count));
+}
+
+async function listFinished(
+  keys: KeyAccess,
+  queue: string,
+  state: FinishedState,
+  { limit, offset }: JobPage,
+): Promise<JobRecord[]> {
+  const scan = { prefix: allOf(state, queue), reverse: true, limit: pageSize(offset + limit) };
+  const entries = (await take(entriesOf<FinishedRow>(keys, scan), offset + limit)).slice(offset);
+  const records: (JobRecord | undefined)[] = [];
+  await eachOf([...entries.entries()], CONCURRENCY, async ([index, { key, value }]) => {
+    records[index] = await finishedRecord(keys, queue, { state, serial: idIn(key), finished: value });
+  });
+  return records.filter((record) => record !== undefined);
+}
+
+/** Due jobs come first, then delayed jobs, and then the jobs that wait for other jobs. */
+async function firstWaiting(keys: KeyAccess, queue: string, count: number): Promise<ListedJob[]> {
+  const ranges = [["now"], ["then"], ["priority", "now"], ["priority", "then"]];
+  const found = await Promise.all(
+    ranges.map((parts) => take(rowsUnder(keys, allOf("waiting", queue, ...parts), count), count)),
+  );
+  const now = Date.now();
+  const dueIn = ({ row: { dueAt = now } }: ListedJob): number => Math.max(0, dueAt - now);
+  const jobs = found.flat().sort((left, right) => dueIn(left) - dueIn(right) || byUrgency(left, right));
+  return jobs.length >= count ? jobs : [...jobs, ...(await take(blockedJobs(keys, queue), count - jobs.length))];
+}
+
+/** The jobs that wait for earlier jobs of their group, or for the lease of the job that they replace. */
+export async function* blockedJobs(keys: KeyAccess, queue: string): AsyncGenerator<ListedJob> {
+  let group: string | undefined;
+  for await (const { value } of entriesOf<Placed>(keys, { prefix: allOf("line", queue) })) {
+    if (value.row.group === group && !value.isReplacement) yield value;
+    group = value.row.group;
+  }
+  for await (const job of rowsUnder(keys, allOf("replacement", queue))) {
+    yield { ...job, dataAt: replacementDataKey(queue, job.id) };
+  }
+}
+
+/** Leaves out the placeholder of the schedule, and cancelled jobs whose lease has not ended yet. */
+export async function* rowsUnder(
+  keys: KeyAccess,
+  prefix: string,
+  expected: number = Number.POSITIVE_INFINITY,
+): AsyncGenerator<ListedJob> {
+  for await (const { key, value: row } of entriesOf<JobRow>(keys, { prefix, limit: pageSize(expected) })) {
+    const id = idIn(key);
+    if (id !== SCHEDULE && !row.isCancelled) yield { id, row };
+  }
+}
+
+function pageSize(expected: number): number {
+  return Math.min(1000, expected + 1);
+}
+
+async function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
+  const taken: T[] = [];
+  for await (const item of items) if (taken.push(item) >= count) break;
+  return taken;
+}

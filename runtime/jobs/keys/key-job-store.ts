@@ -1,0 +1,174 @@
+/** Keeps jobs in hidden keys: for clusters, for etcd, and for SQL databases without the job table. `layout.ts` describes the keys. */
+
+import { AyesError } from "../../api/errors.js";
+import type { JobCounts, JobState } from "../../api/jobs.js";
+import type { FunctionResult } from "../../api/transactions.js";
+import { Semaphore } from "../../async/semaphore.js";
+import type { Outages } from "../../diagnostics/outages.js";
+import type {
+  Claim,
+  ClaimedJob,
+  ClaimRequest,
+  Ending,
+  Expired,
+  JobChange,
+  JobPage,
+  JobRecord,
+  JobStore,
+  JobTransaction,
+  KeyAccess,
+  LeaseState,
+  NewJob,
+  QueueListener,
+  QueueStatus,
+} from "../job-store.js";
+import { Claimer } from "./claiming.js";
+import { Completion } from "./completion.js";
+import { jobCounts, queueStatuses } from "./counts.js";
+import { Heartbeats } from "./heartbeat.js";
+import { getJobs, listJobs } from "./inspection.js";
+import { allOf, idIn, type RunningRow, runningKey } from "./layout.js";
+import { LeaseMonitor } from "./lease-expiry.js";
+import { Notifications } from "./notifications.js";
+import { chunksOf, commit, entriesOf } from "./requests.js";
+import { leasedJob } from "./rows.js";
+import { Sender } from "./sending.js";
+import { Transitions } from "./transitions.js";
+
+/** The most claims and polls in progress, for all queues together. */
+const POLL_CONCURRENCY = 6;
+/** As many retries fit into a transaction of etcd, with the longest errors. */
+const RETRIES_PER_COMMIT = 4;
+
+type QueueState = { claimer: Claimer; monitor: LeaseMonitor };
+
+/** The constructor starts nothing, so a server can make one store for each request. */
+export class KeyJobStore implements JobStore {
+  readonly #keys: KeyAccess;
+  readonly #sender: Sender;
+  readonly #completion: Completion;
+  readonly #heartbeats: Heartbeats;
+  readonly #notifications: Notifications;
+  readonly #polls = new Semaphore(POLL_CONCURRENCY);
+  readonly #queues = new Map<string, QueueState>();
+
+  constructor(keys: KeyAccess, outages: Outages) {
+    this.#keys = keys;
+    this.#sender = new Sender(keys);
+    this.#completion = new Completion(keys);
+    this.#heartbeats = new Heartbeats(keys);
+    this.#notifications = new Notifications(keys, outages, {
+      added: (queue, key) => this.#stateOf(queue).claimer.notify(key),
+      removed: (queue) => this.#stateOf(queue).monitor.noteClaim(),
+    });
+  }
+
+  write(t: JobTransaction, changes: readonly JobChange[]): Promise<void> | undefined {
+    return this.#sender.write(t, changes);
+  }
+
+  send(job: NewJob): Promise<FunctionResult<void>> {
+    return this.#sender.send(job);
+  }
+
+  sendIn(_transaction: unknown, _job: NewJob): never {
+    throw new AyesError("invalid", "the option `transaction` works only with join(). The job was not sent", {
+      next: "send the job with t.send() inside transaction(), or keep the jobs in your database with join()",
+    });
+  }
+
+  claim(request: ClaimRequest): Promise<Claim> {
+    const { queue } = request;
+    return this.#polls.run(() => this.#stateOf(queue).claimer.claim(request, this.#notifications.has(queue)));
+  }
+
+  finish(endings: readonly Ending[]): Promise<boolean[]> {
+    return this.#completion.finish(endings);
+  }
+
+  renew(jobs: readonly ClaimedJob[]): Promise<LeaseState[]> {
+    return this.#heartbeats.renew(jobs);
+  }
+
+  expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
+    return this.#polls.run(() => this.#stateOf(queue).monitor.expired(isHeld, this.#notifications.has(queue)));
+  }
+
+  async leased(queue: string, id: string, lease: string): Promise<ClaimedJob | undefined> {
+    const [stored] = await this.#keys.read([runningKey(queue, id)]);
+    const job =
+      stored?.version === undefined ? undefined : leasedJob(queue, id, stored.value as RunningRow, stored.version);
+    return job?.lease === lease ? job : undefined;
+  }
+
+  subscribe(queue: string, listener: QueueListener): () => void {
+    return this.#notifications.subscribe(queue, listener);
+  }
+
+  get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
+    return getJobs(this.#keys, queue, ids);
+  }
+
+  list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]> {
+    return listJobs(this.#keys, queue, state, page);
+  }
+
+  counts(queue: string): Promise<JobCounts> {
+    return jobCounts(this.#keys, queue);
+  }
+
+  queues(): Promise<QueueStatus[]> {
+    return queueStatuses(this.#keys);
+  }
+
+  cancel(queue: string, id: string, keepMs: number): Promise<boolean> {
+    return this.#change((transitions) => transitions.cancel(queue, id, keepMs));
+  }
+
+  remove(queue: string, id: string): Promise<boolean> {
+    return this.#change((transitions) => transitions.cancel(queue, id, 0, true));
+  }
+
+  async retry(queue: string, id?: string): Promise<number> {
+    const ids = id === undefined ? [] : [id];
+    if (id === undefined) {
+      for await (const { key } of entriesOf(this.#keys, { prefix: allOf("failed", queue), values: false }))
+        ids.push(idIn(key));
+    }
+    let count = 0;
+    for (const some of chunksOf(ids, RETRIES_PER_COMMIT)) {
+      const retried = await this.#change((transitions) =>
+        Promise.all(some.map((one) => transitions.retry(queue, one))),
+      );
+      count += retried.filter(Boolean).length;
+    }
+    return count;
+  }
+
+  prepare(): void {
+    // Keys need no preparation.
+  }
+
+  close(): Promise<void> {
+    return this.#notifications.close();
+  }
+
+  #change<T>(work: (transitions: Transitions) => Promise<T>): Promise<T> {
+    return commit(this.#keys, async (t) => {
+      const transitions = new Transitions(t, this.#keys);
+      const value = await work(transitions);
+      transitions.end((writes) => (t as Partial<JobTransaction>).hasRoomFor?.(writes) ?? true);
+      return value;
+    });
+  }
+
+  #stateOf(queue: string): QueueState {
+    let state = this.#queues.get(queue);
+    if (!state) {
+      const claimer = new Claimer(this.#keys, this.#heartbeats, queue);
+      state = { claimer, monitor: new LeaseMonitor(this.#keys, this.#heartbeats, queue) };
+      this.#queues.set(queue, state);
+    }
+    return state;
+  }
+}

@@ -1,0 +1,130 @@
+/** Converts the rows of unfinished jobs, and computes the writes that need no reads. */
+
+import type { Value as Encoded } from "../../../actors/transaction.js";
+import type { JobError, JobState } from "../../api/jobs.js";
+import type { WritableValue } from "../../api/operations.js";
+import type { KeyOperation } from "../../api/store.js";
+import { decodeValue, encodeValue } from "../../encoding/values.js";
+import { type ClaimedJob, type Ending, type JobRecord, withError } from "../job-store.js";
+import {
+  type FailedRow,
+  failedKey,
+  generatedAt,
+  INLINE_CHARACTERS,
+  indexKey,
+  type JobRow,
+  type Position,
+  type RunningRow,
+  waitingKey,
+} from "./layout.js";
+
+/** The lease of a job that an earlier release has claimed. */
+const RELEASED_LEASE_MS = 8000;
+
+export type StoredJob = { queue: string; id: string; row: JobRow };
+
+/** A claimed job with its row, as it was at `version`. */
+export type LeasedJob = ClaimedJob & { readonly row: RunningRow; readonly version: string };
+
+export function leasedJob(queue: string, id: string, row: RunningRow, version: string, data?: Encoded): LeasedJob {
+  const { attempt, crashes = 0, isSuspect = false, limitMs: leaseMs = RELEASED_LEASE_MS } = row;
+  const lease = (isClaimedByEarlierRelease(row) ? undefined : row.lease) ?? version;
+  return { queue, id, lease, leaseMs, attempt, data: data ?? inlineData(row), crashes, isSuspect, row, version };
+}
+
+/** Such a worker loses its job when the row is written, and would then retry it. */
+export function isClaimedByEarlierRelease({ since, startedAt }: RunningRow): boolean {
+  return since !== startedAt;
+}
+
+export function inlineData({ data }: JobRow): Encoded | undefined {
+  return data === undefined ? undefined : encodeValue(data);
+}
+
+export function isSmall(data: Encoded): data is string {
+  return typeof data === "string" && data.length <= INLINE_CHARACTERS;
+}
+
+/** Whether the data goes into the row. An id deduplicates by its data key, and the row of a group's job is stored twice. */
+export function isInline(job: { id: string; isNamed: boolean; group?: string | undefined; data: Encoded }): boolean {
+  return !job.isNamed && job.group === undefined && isSmall(job.data) && generatedAt(job.id) !== undefined;
+}
+
+/** Drops the fields that belong to one state. Earlier releases leave them in the row. */
+export function plainRow(row: JobRow): JobRow {
+  const stored: JobRow & Partial<RunningRow & FailedRow & { isFirst: boolean }> = row;
+  const { since, program: _, timer: _t, limitMs: _l, lease: _n, failedAt: _f, isFirst: _i, ...plain } = stored;
+  if (since !== undefined) plain.startedAt = since;
+  if (row.error !== undefined) plain.errors = errorsOf(row);
+  return plain;
+}
+
+function errorsOf(row: JobRow & Partial<FailedRow>): readonly JobError[] {
+  const { errors = [], error, attempt, failedAt, delayedAt, sentAt } = row;
+  if (error === undefined || error === errors.at(-1)?.error) return errors;
+  return withError(errors, { attempt: Math.max(1, attempt), at: failedAt ?? delayedAt ?? sentAt, error });
+}
+
+export function recordOf({ queue, id, row }: StoredJob, state: JobState, data: Encoded): JobRecord {
+  const { attempt, priority = 0, group, errors = [], sentAt, dueAt, startedAt } = plainRow(row);
+  const finishedAt = state === "failed" ? (row as FailedRow).failedAt : undefined;
+  return { queue, id, state, attempt, priority, group, data, errors, sentAt, dueAt, startedAt, finishedAt };
+}
+
+/** Marks a row that is about to wait, unless its key follows from its id. */
+export function indexed(id: string, row: JobRow): JobRow {
+  const isPlain = row.data !== undefined && row.dueAt === undefined && !row.priority && row.sentAt === generatedAt(id);
+  return isPlain ? row : { ...row, isIndexed: true };
+}
+
+export function indexWrites({ queue, id, row }: StoredJob): KeyOperation[] {
+  const { sentAt, dueAt, priority, group, place, isIndexed } = row;
+  return isIndexed ? [put(indexKey(queue, id), { sentAt, dueAt, priority, group, place } satisfies Position)] : [];
+}
+
+/** Makes a job wait that is the first of its group, or has none. */
+export function waitingWrites({ queue, id, row: given }: StoredJob): KeyOperation[] {
+  const row = indexed(id, given);
+  return [put(waitingKey(queue, id, row), row), ...indexWrites({ queue, id, row })];
+}
+
+/** The row after an attempt that did not complete the job. */
+export function rowAfter(running: RunningRow, ending: Exclude<Ending, { kind: "done" }>): JobRow {
+  const row = plainRow(running);
+  const now = Date.now();
+  if (ending.kind === "released") {
+    const delay = ending.delayMs > 0 && { dueAt: now + ending.delayMs, delayedAt: now };
+    return { ...row, attempt: row.attempt - 1, ...delay };
+  }
+  const { error, retryMs, crash } = ending;
+  return {
+    ...row,
+    ...(retryMs !== undefined && { dueAt: now + retryMs, delayedAt: now }),
+    ...(crash && { crashes: (row.crashes ?? 0) + 1 }),
+    isSuspect: crash?.isSuspect || undefined,
+    error,
+    errors: withError(row.errors ?? [], { attempt: row.attempt, at: now, error }),
+  };
+}
+
+/** Makes a job wait for its next attempt, or dead-letters it. */
+export function requeueWrites(
+  { queue, id, row }: LeasedJob,
+  ending: Exclude<Ending, { kind: "done" }>,
+): KeyOperation[] {
+  const next = rowAfter(row, ending);
+  if (ending.kind === "released" || ending.retryMs !== undefined) return waitingWrites({ queue, id, row: next });
+  return [put(failedKey(queue, id), { ...next, failedAt: Date.now() } satisfies FailedRow)];
+}
+
+export function put(key: string, value: WritableValue, ttlMs?: number): KeyOperation {
+  return ttlMs === undefined ? { op: "put", key, value } : { op: "put", key, value, ttlMs };
+}
+
+export function putEncoded(key: string, value: Encoded, ttlMs?: number): KeyOperation {
+  return put(key, decodeValue(value), ttlMs);
+}
+
+export function del(key: string): KeyOperation {
+  return { op: "del", key };
+}

@@ -1,0 +1,129 @@
+/** Writes the changes that a transaction function has made to jobs, and sends jobs in commits of their own. */
+
+import { setImmediate } from "node:timers/promises";
+import { AyesError } from "../../api/errors.js";
+import { LIMITS } from "../../api/limits.js";
+import type { FunctionResult } from "../../api/transactions.js";
+import { grouped } from "../../support/text.js";
+import { type JobChange, type JobTransaction, type KeyAccess, LEASE_LOST, type NewJob } from "../job-store.js";
+import type { KeyTransaction } from "./groups.js";
+import { dataKey, groupKey, runningKey, sentKey } from "./layout.js";
+import { BATCH_SIZE, isTooLarge } from "./requests.js";
+import { isSmall } from "./rows.js";
+import { SenderQueue } from "./sender-queue.js";
+import { Transitions } from "./transitions.js";
+
+type Writer = KeyTransaction & Pick<JobTransaction, "abort" | "afterAttempt">;
+type Batch = { jobs: NewJob[]; results: Promise<Promise<FunctionResult<void>>[]> };
+
+export class Sender {
+  readonly #keys: KeyAccess;
+  readonly #queue = new SenderQueue();
+  /** The batches that still accept jobs, by queue and group. */
+  readonly #open = new Map<string, Batch>();
+
+  constructor(keys: KeyAccess) {
+    this.#keys = keys;
+  }
+
+  /** With `isWhole`, a transaction that is too large fails instead of leaving out the optional writes. */
+  write(t: Writer, changes: readonly JobChange[], isWhole = false): Promise<void> | undefined {
+    const transitions = new Transitions(t, this.#keys);
+    const end = (): void => transitions.end((writes) => isWhole || (t.hasRoomFor?.(writes) ?? true));
+    const reads = [...new Set(changes.flatMap(firstReadsOf))];
+    if (changes.some((change) => change.kind !== "send") || reads.length > 0) {
+      return this.#writeInOrder(t, transitions, changes, reads).then(end);
+    }
+    for (const change of changes) if (change.kind === "send") transitions.sendPlain(change.job);
+    end();
+    return undefined;
+  }
+
+  async #writeInOrder(
+    t: Writer,
+    transitions: Transitions,
+    changes: readonly JobChange[],
+    reads: string[],
+  ): Promise<void> {
+    const contended = changes.flatMap(contendedKeysOf);
+    if (contended.length > 0 && t.afterAttempt) await this.#queue.enter(contended, (leave) => t.afterAttempt?.(leave));
+    try {
+      if (reads.length > 0) await t.read(reads);
+      for (const change of changes) await apply(t, transitions, change);
+    } catch (error) {
+      throw isTooLarge(error) && /can read at most/.test(String(error)) ? tooManyReads(changes) : error;
+    }
+  }
+
+  /** Small jobs with generated ids share a commit if they are sent to one queue and group in one turn of the event loop. */
+  async send(job: NewJob): Promise<FunctionResult<void>> {
+    if (job.isNamed || !isSmall(job.data)) return this.#commit([job]);
+    const name = JSON.stringify([job.queue, job.group]);
+    let batch = this.#open.get(name);
+    if (!batch || batch.jobs.length === BATCH_SIZE) {
+      const jobs: NewJob[] = [];
+      const results = setImmediate().then(() => {
+        if (this.#open.get(name)?.jobs === jobs) this.#open.delete(name);
+        return this.#commitAll(jobs);
+      });
+      batch = { jobs, results };
+      this.#open.set(name, batch);
+    }
+    const index = batch.jobs.push(job) - 1;
+    return { ...(await ((await batch.results)[index] as Promise<FunctionResult<void>>)) };
+  }
+
+  /** Resolves with a settled result for each job. A batch that exceeds the limits of the engine is split, and keeps its order. */
+  async #commitAll(jobs: readonly NewJob[]): Promise<Promise<FunctionResult<void>>[]> {
+    const result = this.#commit(jobs);
+    const isRefused = await result.then(() => false, isTooLarge);
+    if (!isRefused || jobs.length === 1) return jobs.map(() => result);
+    const half = jobs.length >> 1;
+    return [...(await this.#commitAll(jobs.slice(0, half))), ...(await this.#commitAll(jobs.slice(half)))];
+  }
+
+  #commit(jobs: readonly NewJob[]): Promise<FunctionResult<void>> {
+    const changes = jobs.map((job): JobChange => ({ kind: "send", job }));
+    return this.#keys.transaction((t) => this.write(t, changes, true));
+  }
+}
+
+async function apply(t: Writer, transitions: Transitions, change: JobChange): Promise<unknown> {
+  switch (change.kind) {
+    case "send":
+      return transitions.send(change.job);
+    case "cancel":
+      return transitions.cancel(change.queue, change.id, change.keepMs);
+    case "complete":
+      return (await transitions.finish({ ...change, kind: "done" })) || t.abort(LEASE_LOST);
+    case "adopt":
+      throw new AyesError("assertion", "only a job table can adopt jobs");
+  }
+}
+
+/** The keys that a change is certain to read. One request reads them for all changes. */
+function firstReadsOf(change: JobChange): string[] {
+  if (change.kind === "complete") return [runningKey(change.job.queue, change.job.id)];
+  if (change.kind !== "send") return [];
+  const { queue, id, isNamed, replace, group } = change.job;
+  const keys = group === undefined ? [] : [groupKey(queue, group)];
+  if (isNamed) keys.push(dataKey(queue, id), ...(replace ? [] : [sentKey(queue, id)]));
+  return keys;
+}
+
+/** The keys that every concurrent sender would read and write too. */
+function contendedKeysOf(change: JobChange): string[] {
+  if (change.kind !== "send") return [];
+  const { queue, id, replace, group } = change.job;
+  return [...(group === undefined ? [] : [groupKey(queue, group)]), ...(replace ? [dataKey(queue, id)] : [])];
+}
+
+function tooManyReads(changes: readonly JobChange[]): AyesError {
+  const count = changes.filter((change) => change.kind === "cancel" || firstReadsOf(change).length > 0).length;
+  const rule = `A transaction can read ${grouped(LIMITS.checks)} keys. Each job id needs two reads or more, and each group needs one`;
+  return new AyesError(
+    "too-large",
+    `the transaction sends or cancels ${grouped(count)} jobs with an id or a group, which is too many. ${rule}. Nothing was written`,
+    { next: "send these jobs in several transactions" },
+  );
+}
