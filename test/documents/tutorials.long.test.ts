@@ -47,7 +47,8 @@ function projectFor(t: Test, page: string): string {
 async function follow(t: Test, path: string, variables: NodeJS.ProcessEnv): Promise<void> {
   const page = textOf(path);
   const cwd = projectFor(t, page);
-  writeFileSync(join(cwd, "shell"), "stty cols 200; PS1='$ ' exec bash --norc --noediting\n");
+  // The shell outlives its terminal for a moment, and would save its history into the folder while that is being removed.
+  writeFileSync(join(cwd, "shell"), "stty cols 200; HISTFILE= PS1='$ ' exec bash --norc --noediting\n");
   const npm = { npm_config_progress: "false", npm_config_offline: "true", npm_config_update_notifier: "false" };
   const [program = "", ...words] = onTerminal("shell");
   const shell = spawn(program, words, { cwd, env: { ...userIn(cwd), ...npm, ...variables } });
