@@ -18,6 +18,7 @@ import { addJobs } from "./commands/jobs.js";
 import { addLab } from "./commands/lab.js";
 import { addBackup } from "./commands/maintenance/backup.js";
 import { addCompact } from "./commands/maintenance/compact.js";
+import { addMigrate } from "./commands/maintenance/migrate.js";
 import { addRestore } from "./commands/maintenance/restore.js";
 import { addVerify } from "./commands/maintenance/verify.js";
 import { addBench } from "./commands/proofs/bench.js";
@@ -55,7 +56,8 @@ const COMMANDS: readonly ((program: Command) => void)[] = [
   ...[addCoordinator, addParticipant],
   ...[addCp, addFolder],
   ...[addStatus, addJobs, addWatch, addTrace, addTop, addRecord, addReplay, addDebug],
-  ...[addDoctor, addConfig, addToken, addCert, addBackup, addRestore, addExport, addImport, addCompact, addVerify],
+  ...[addDoctor, addConfig, addToken, addCert, addMigrate],
+  ...[addBackup, addRestore, addExport, addImport, addCompact, addVerify],
   ...[
     addRoom,
     addDemo,
@@ -79,7 +81,7 @@ const GROUPS: Readonly<Record<string, string>> = {
   Keys: "put get scan keys del add tx start outcome watch constraint",
   Files: "write read ls stat mv rm cp folder",
   Monitor: "status jobs top locks log trace record replay debug",
-  Administer: "doctor config token cert node verify repair compact",
+  Administer: "doctor config migrate token cert node verify repair compact",
   "Back up and load": "backup restore export import",
   "Vote and resolve": "validator ballots vote doubt",
   "Inject faults": "crash restart pause resume cut mend delay step",

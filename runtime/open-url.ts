@@ -3,7 +3,10 @@
 import type { Cluster } from "./api/cluster/cluster.js";
 import type { Key } from "./api/composite-keys.js";
 import type { ConnectOptions } from "./api/connect-options.js";
-import { AyesError } from "./api/errors.js";
+import { AyesError, sentences } from "./api/errors.js";
+import type { Log } from "./api/log.js";
+import type { Stores } from "./api/participants.js";
+import { TIMED_OUT, within } from "./async/deadline.js";
 import type { SomeCalls } from "./engines/calls/engine.js";
 import { partialEngine } from "./engines/calls/engine.js";
 import type { Engine } from "./engines/engine.js";
@@ -11,22 +14,82 @@ import { isEtcd } from "./engines/etcd/client/address.js";
 import type { EtcdEngine } from "./engines/etcd/engine.js";
 import type { SqlEngine } from "./engines/sql/engine.js";
 import { databaseAt } from "./engines/urls.js";
+import { type Layout, layoutOf } from "./participants/database/layout.js";
+import { reasonIn } from "./participants/error-causes.js";
+import { unavailable } from "./participants/error-labels.js";
 import { ClusterStore } from "./transactions/cluster-store.js";
 import { EngineStore } from "./transactions/store.js";
 
-export type UrlEngine = EtcdEngine | SqlEngine;
-type Certificates = Pick<ConnectOptions, "ca" | "cert" | "key">;
+const SURVEY_MS = 5000;
 
-/** The certificates are for etcd, because a database has its settings in the URL. With `isLazy`, only a write creates anything. */
-export async function openEngine(url: string, certificates: Certificates, isLazy = false): Promise<UrlEngine> {
+export type UrlEngine = EtcdEngine | SqlEngine;
+/** The certificates are for etcd, because a database has its settings in the URL. */
+export type UrlOptions = Pick<ConnectOptions, "ca" | "cert" | "key"> & DatabaseOptions;
+type DatabaseOptions = { schema?: string | undefined; warn?(message: string): void };
+
+/** With `isLazy`, only a write creates anything. */
+export async function openEngine(url: string, options: UrlOptions, isLazy = false): Promise<UrlEngine> {
+  const { schema, warn, ...certificates } = options;
   if (isEtcd(url)) return (await import("./engines/etcd/engine.js")).openEtcdEngine(url, certificates);
-  const { stores, end } = await databaseAt(url);
+  const { stores, end } = await databaseAt(url, schema);
   const { openSqlEngine } = await import("./engines/sql/engine.js");
-  return openSqlEngine(stores, { isLazy, onClose: end }).catch(async (error: unknown) => {
+  const log: Log = ({ event, says }) => (event === "store-schema" ? warn?.(says) : undefined);
+  try {
+    await checkOtherSchemas(layoutIn(stores), options);
+    return await openSqlEngine(stores, { log, isLazy, onClose: end });
+  } catch (error) {
     await end();
     throw error;
-  });
+  }
 }
+
+function layoutIn({ database }: Stores): Layout {
+  return layoutOf(database && ("decides" in database ? database : database.decider)) as Layout;
+}
+
+/**
+ * A command without its `--schema` would find nothing, or start a second installation. It is only refused for tables that were created
+ * with the option, because other schemas may belong to the tenants of one application.
+ */
+async function checkOtherSchemas(layout: Layout, { schema, warn }: DatabaseOptions): Promise<void> {
+  // The next step reports a database that is unavailable.
+  const others = await within(SURVEY_MS, layout.elsewhere?.().catch(() => []) ?? Promise.resolve([]));
+  if (others === TIMED_OUT) return;
+  const explicit = others.find(({ isExplicit }) => isExplicit);
+  const other = explicit ?? others[0];
+  if (!other) return;
+  const here = schema === undefined ? "on the search_path" : `in the schema ${JSON.stringify(schema)}`;
+  const detail = `the database has no tables of Ayes ${here}, but it has them in the schema ${JSON.stringify(other.schema)}`;
+  const next = `to use those tables, pass --schema ${other.schema}`;
+  if (!explicit || schema !== undefined) return warn?.(sentences(detail, next));
+  throw new AyesError("invalid", detail, { next: `${next}. For a separate installation, pass another schema` });
+}
+
+/** Runs a migration, or prints one, in the database at a URL. */
+export async function withLayout<T>(
+  url: string,
+  options: DatabaseOptions,
+  use: (layout: Layout) => Promise<T>,
+): Promise<T> {
+  const { stores, end } = await databaseAt(url, options.schema);
+  const layout = layoutIn(stores);
+  const { database } = stores;
+  try {
+    await checkOtherSchemas(layout, options);
+    return await use(layout);
+  } catch (error) {
+    if (error instanceof AyesError) throw error;
+    const isAway = database?.explain?.(error)?.code === "unavailable";
+    if (isAway) throw new AyesError("store-away", unavailable("the database", reasonIn(error)), { next: AGAIN });
+    throw new AyesError("invalid", `the database refused the migration: ${reasonIn(error)}`, { next: AS_OWNER });
+  } finally {
+    if (database && "decides" in database) await database.close?.();
+    await end();
+  }
+}
+
+const AGAIN = "check the URL and run the command again. It is safe to repeat";
+const AS_OWNER = "check the URL. Its role must be allowed to create tables, and must own the existing tables of Ayes";
 
 /**
  * Refuses a database without keys, for commands that only read. Tables must not be made in one that was named by mistake: its export would
@@ -40,8 +103,8 @@ export async function requireTables({ capabilities }: Engine): Promise<void> {
 }
 
 /** The keys at a URL with the calls of a cluster, for the prompt. It refuses the calls that need nodes. */
-export async function openAsCluster(url: string, certificates: Certificates): Promise<Cluster> {
-  const engine = await openEngine(url, certificates, true);
+export async function openAsCluster(url: string, options: UrlOptions): Promise<Cluster> {
+  const engine = await openEngine(url, options, true);
   const store = new EngineStore(engine);
   const existing = () => requireTables(engine).then(() => store);
   const calls: SomeCalls = {

@@ -5,12 +5,14 @@ import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { OPEN_RULES, type OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Task, Verification } from "../../runtime/api/cluster/repair.js";
 import { AyesError, withoutAdvice } from "../../runtime/api/errors.js";
+import { printable } from "../../runtime/diagnostics/warnings.js";
 import { isStoreUrl } from "../../runtime/engines/urls.js";
-import type { UrlEngine } from "../../runtime/open-url.js";
+import type { UrlEngine, UrlOptions } from "../../runtime/open-url.js";
 import type { EngineStore } from "../../runtime/transactions/store.js";
 import { certificateIn, credentialsFor } from "./credentials.js";
 import { isUrl, placeOf } from "./place.js";
 import { Problem } from "./problem.js";
+import { requireSchemaFits, schemaFor } from "./schema.js";
 
 export type { OpenOptions };
 
@@ -23,11 +25,17 @@ export async function open({ registerCa: file, ...flags }: OpenOptions): Promise
 
 /** Connects to a running cluster, or to keys in etcd or a database. Loads less than `open`. */
 export async function connect(url: string): Promise<Cluster> {
-  if (isStoreUrl(url)) {
-    const { token: _, ...certificates } = credentialsFor(url);
-    return (await import("../../runtime/open-url.js")).openAsCluster(url, certificates);
-  }
+  if (isStoreUrl(url)) return (await import("../../runtime/open-url.js")).openAsCluster(url, optionsFor(url));
   return (await import("../../runtime/connect-link.js")).connectLink(url, credentialsFor(url));
+}
+
+function optionsFor(url: string): UrlOptions {
+  const { token: _, ...certificates } = credentialsFor(url);
+  return { ...certificates, schema: schemaFor(url), warn: printWarning };
+}
+
+export function printWarning(message: string): void {
+  process.stderr.write(`warning: ${printable(message)}\n`);
 }
 
 /** The URL of the cluster that has a folder open, if it is the one that commands would talk to. */
@@ -43,10 +51,9 @@ type UseStore<T> = (store: EngineStore, engine: UrlEngine) => Promise<T>;
 
 /** Runs something on keys in etcd or a database. With `mustExist`, it creates nothing and refuses a database without keys. */
 export async function withStore<T>(url: string, use: UseStore<T>, mustExist = false): Promise<T> {
-  const { token: _, ...certificates } = credentialsFor(url);
   const { openEngine, requireTables } = await import("../../runtime/open-url.js");
   const stores = await import("../../runtime/transactions/store.js");
-  const engine = await openEngine(url, certificates, mustExist);
+  const engine = await openEngine(url, optionsFor(url), mustExist);
   try {
     if (mustExist) await requireTables(engine);
     return await use(new stores.EngineStore(engine), engine);
@@ -79,6 +86,7 @@ export async function withCluster<T>(
 }
 
 async function openFolder(folder: string, { register, registerCa }: RegisterFlags): Promise<Cluster> {
+  requireSchemaFits(folder);
   const { requireCluster } = await import("../../runtime/engines/cluster/maintenance/folder-checks.js");
   requireCluster(folder);
   return open({ data: folder, register, registerCa }).catch((error: unknown) => {

@@ -10,7 +10,7 @@ import { linesFor, readSettings, type Setting, variableFor } from "./settings-fi
 export type Found = { value: unknown; source: string };
 
 /** Options that `.ayesrc` may set for commands that talk to a running cluster. */
-const OF_CLIENTS = ["url", "token", "ca", "cert"];
+const OF_CLIENTS = ["url", "schema", "token", "ca", "cert"];
 const [YES, NO] = [/^(true|yes|on|1)$/i, /^(false|no|off|0)$/i];
 
 /** `ayes up`: variables and files may set its options, for it and for all commands that have them too. */

@@ -3,6 +3,7 @@
 import { InvalidArgumentError, Option } from "commander";
 import type { Command } from "./command.js";
 import { withCredentials } from "./credentials.js";
+import { withSchema } from "./schema.js";
 
 /** The help of `--membership`, which also says what an up-set is. */
 export const MEMBERSHIP =
@@ -68,12 +69,11 @@ export function output(command: Command): Command {
 
 /** Adds the options of a command that talks to a running cluster. */
 export function remote(command: Command): Command {
-  return withCredentials(
-    output(command).option(
-      "-u, --url <url>",
-      "URL of the cluster, or for keys and jobs of a database or etcd (or set AYES_URL, or `url` in .ayesrc; default: http://127.0.0.1:7411)",
-    ),
+  const placed = output(command).option(
+    "-u, --url <url>",
+    "URL of the cluster, or for keys and jobs of a database or etcd (or set AYES_URL, or `url` in .ayesrc; default: http://127.0.0.1:7411)",
   );
+  return withCredentials(withSchema(placed));
 }
 
 /** Adds the options of a command that runs statements. */

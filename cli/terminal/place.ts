@@ -3,6 +3,7 @@
 import { statSync } from "node:fs";
 import { isStoreUrl } from "../../runtime/engines/urls.js";
 import { Problem } from "./problem.js";
+import { requireSchemaFits } from "./schema.js";
 import { clientSetting } from "./settings-file.js";
 
 export const DEFAULT_PORT = 7411;
@@ -22,6 +23,7 @@ export function isFile(place: string | undefined): place is string {
 export function placeOf(named: string | undefined): string {
   const { value: url, place } =
     named === undefined ? (clientSetting("url") ?? { value: DEFAULT_URL }) : { value: named };
+  requireSchemaFits(url);
   if (isStoreUrl(url)) return url;
   if (!isUrl(url) || !URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol)) {
     const source = place === undefined ? "" : `${place}: `;

@@ -4,8 +4,17 @@ import type { Outcome } from "../../actors/transaction.js";
 import type { Why } from "./errors.js";
 import type { OptionRules } from "./option-rules.js";
 
-/** Options of `postgres`, `mysql`, `pglite` and `sqlite`. */
+/** The options that all database adapters have. */
 export const STORE_RULES: OptionRules<{ decides: boolean }> = { decides: "flag" };
+
+/** The option of `postgres` and `pglite` that places the tables of Ayes. */
+export type SchemaOption = {
+  /**
+   * The schema for all tables and functions of Ayes, such as `"ayes"`. Ayes creates the schema if it is missing. Prisma and Drizzle
+   * then do not report the tables as drift. Default: the first schema of the `search_path`.
+   */
+  schema?: string | undefined;
+};
 
 /** The outcome of a transaction: `"committed"` or `"aborted"`. */
 export type Ending = Outcome;

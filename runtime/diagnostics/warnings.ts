@@ -5,13 +5,27 @@ import { unicodeEscape } from "../support/text.js";
 import { reportOf } from "../support/thrown-values.js";
 
 export type WarningCode =
-  "AYES_JOB" | "AYES_AFTER_COMMIT" | "AYES_OVERLOOKED" | "AYES_OPTION" | "AYES_LOG" | "AYES_PARTICIPANT";
+  | "AYES_JOB"
+  | "AYES_AFTER_COMMIT"
+  | "AYES_OVERLOOKED"
+  | "AYES_OPTION"
+  | "AYES_LOG"
+  | "AYES_PARTICIPANT"
+  | "AYES_SCHEMA";
 
 /** Control characters other than tab and line feed, and the marks that change the direction of text. */
 const TERMINAL_CONTROLS = /(?![\t\n])[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
 
 export function warn(code: WarningCode, message: string): void {
   process.emitWarning(printable(message), { type: "AyesWarning", code });
+}
+
+const warned = new Set<string>();
+
+/** Emits each message only once in the life of the process. */
+export function warnOnce(code: WarningCode, message: string): void {
+  if (!warned.has(message)) warn(code, message);
+  warned.add(message);
 }
 
 /** Escapes the characters that could move the cursor or change the state of a terminal. */

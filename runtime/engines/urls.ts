@@ -11,7 +11,7 @@ type Opened = { stores: Stores; end(): unknown };
 type Pool = { end(): unknown };
 
 /** Opens a database by the scheme of its URL. */
-const OPENERS: Readonly<Record<string, (url: string) => Promise<Opened>>> = {
+const OPENERS: Readonly<Record<string, (url: string, schema?: string) => Promise<Opened>>> = {
   postgres: openPostgres,
   postgresql: openPostgres,
   mysql: openMysql,
@@ -26,19 +26,24 @@ export function isStoreUrl(url: string): boolean {
   return ["etcd", "etcds", ...Object.keys(OPENERS)].some((scheme) => url.startsWith(`${scheme}:`));
 }
 
-/** Wraps the database at a URL in its adapter. `end` closes the pool. */
-export async function databaseAt(url: string): Promise<Opened> {
+export function isPostgresUrl(url: string): boolean {
+  return /^postgres(?:ql)?:/.test(url);
+}
+
+/** Wraps the database at a URL in its adapter. `end` closes the pool. Only PostgreSQL has a `schema`. */
+export async function databaseAt(url: string, schema?: string): Promise<Opened> {
   const [scheme = ""] = url.split(":", 1);
   const open = OPENERS[scheme];
   if (!open) throw new AyesError("invalid", `there is no database adapter for URLs that start with ${scheme}:`);
-  return open(url);
+  return open(url, schema);
 }
 
-async function openPostgres(url: string): Promise<Opened> {
+/** The parameter `schema` of a URL is Prisma's, and names the schema of the application's tables. It is ignored. */
+async function openPostgres(url: string, schema?: string): Promise<Opened> {
   const { postgres } = await import("../participants/postgres/index.js");
   const { Pool } = await driver<{ Pool: new (options: object) => Pool }>("pg");
   const pool = new Pool({ connectionString: url });
-  return { stores: { database: postgres(pool as never) }, end: () => pool.end() };
+  return { stores: { database: postgres(pool as never, { schema }) }, end: () => pool.end() };
 }
 
 async function openMysql(url: string): Promise<Opened> {

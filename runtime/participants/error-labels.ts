@@ -16,6 +16,7 @@ const ABOUT_PARTICIPANTS: ReadonlySet<Why["code"]> = new Set([
   "abandoned",
   "too-large",
   "invalid",
+  "other-version",
 ]);
 
 /** `label` is a participant as messages call it, such as `database "orders"`. */

@@ -3,11 +3,14 @@
 import { AyesError, asAyesError, sentences } from "../api/errors.js";
 import type { Log } from "../api/log.js";
 import type { AnyParticipant, Decider, Finding, Stores } from "../api/participants.js";
+import { Lazy } from "../async/lazy.js";
+import { warnOnce } from "../diagnostics/warnings.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { checkName } from "../validation/names.js";
 import { ADAPTERS } from "./built-in-adapters.js";
 import { MissingTable } from "./database/decision-rows.js";
+import { layoutOf } from "./database/layout.js";
 import { factsOf, named, namedError } from "./error-labels.js";
 import { canListPrepared } from "./method-names.js";
 
@@ -34,6 +37,8 @@ export class Member {
   #scope: string | undefined;
   #unable: Finding | undefined;
   #decides: boolean | undefined;
+  /** Resolves with the warnings about the place of the tables, if this release may use them. */
+  readonly #layout = new Lazy(() => this.#checkLayout());
 
   constructor(name: string, store: Stores[string], options: MemberOptions) {
     this.name = checkName(name, "store");
@@ -64,6 +69,7 @@ export class Member {
   /** Asks it what it can do. Throws `invalid` when it cannot take part, and rejects when it cannot be reached. */
   async examine(): Promise<void> {
     const { isLazy } = this.#options;
+    await this.#layout.get();
     // The check of SQLite switches the file to WAL mode, and finds nothing that prevents its use.
     const findings = isLazy && !this.participant ? [] : await this.store.check();
     const unable = findings.find(({ prevents, mayDecide }) => prevents && mayDecide && this.decider);
@@ -89,6 +95,7 @@ export class Member {
 
   /** Has it decide where no store has to: that takes a table. */
   async makeScope(): Promise<void> {
+    await this.#admitTables();
     this.#scope ??= await this.#madeScope();
   }
 
@@ -99,6 +106,7 @@ export class Member {
 
   /** A role that may not create tables gets the whole migration in one error. */
   async #madeScope(): Promise<string | undefined> {
+    await this.#admitTables();
     try {
       return await this.decider?.scope();
     } catch (error) {
@@ -110,11 +118,30 @@ export class Member {
     }
   }
 
+  async #checkLayout(): Promise<string[]> {
+    try {
+      return [...((await layoutOf(this.decider)?.check()) ?? [])];
+    } catch (error) {
+      throw namedError(this.label, error);
+    }
+  }
+
+  /** Must come before any table is created. A database that only prepares has no tables, so it gets no warnings about them. */
+  async #admitTables(): Promise<void> {
+    const { log, isLazy } = this.#options;
+    const warnings = (await this.#layout.get()).splice(0);
+    for (const says of isLazy ? [] : warnings.map((warning) => named(this.label, warning))) {
+      if (log) log({ level: "warn", event: "store-schema", says, store: this.name });
+      else warnOnce("AYES_SCHEMA", says);
+    }
+  }
+
   /** Why it cannot be reached. Throws `invalid` when waiting does not help: for a wrong password. */
   requireAway(error: unknown): string {
     const reason = factsOf(error);
     const isAway = asAyesError(error).code === "unavailable" || this.store.explain?.(error)?.code === "unavailable";
     if (isAway) return reason;
+    if (error instanceof AyesError && error.code === "other-version") throw error;
     const next = error instanceof AyesError ? error.why.next : CHECK_SETTINGS;
     throw new AyesError("invalid", named(this.label, reason, " cannot be used: "), compact({ next }));
   }

@@ -5,7 +5,7 @@
 
 import type { Log } from "../api/log.js";
 import type { OptionKind, Rule, Rules } from "../api/option-rules.js";
-import { warn } from "../diagnostics/warnings.js";
+import { warnOnce } from "../diagnostics/warnings.js";
 import { nearest } from "../encoding/text/nearest.js";
 import { describe } from "../support/json-shape.js";
 
@@ -20,17 +20,13 @@ const KINDS: Record<OptionKind, { allows: string; fits(value: unknown): boolean 
   checked: { allows: "", fits: () => true },
 };
 
-const told = new Set<string>();
-
 /** Tells of options that a call does not know, and of values that it does not understand. */
 export function warnOfOptions(call: string, options: object, rules: Rules, log?: unknown): void {
   const flaws = Object.hasOwn(options, "0") ? ["the options must be an object, not a string"] : flawsIn(options, rules);
   if (flaws.length === 0) return;
   const says = `${call}: ${flaws.join("; ")}`;
   if (typeof log === "function") return (log as Log)({ level: "warn", event: "wrong-option", says });
-  if (told.has(says)) return;
-  told.add(says);
-  warn("AYES_OPTION", says);
+  warnOnce("AYES_OPTION", says);
 }
 
 function flawsIn(options: object, rules: Rules, within = ""): string[] {

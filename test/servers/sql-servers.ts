@@ -18,6 +18,8 @@ export const KINDS = Object.keys(SKIP) as Kind[];
 const ADAPTERS = { postgres, mysql };
 
 export type Database = {
+  /** For the command line, as the administrator. */
+  url: string;
   /** A participant with a pool of its own. `options` are those of the driver's pool. `adapters` can be another release's. */
   store(options?: object, decides?: boolean, adapters?: typeof ADAPTERS): Participant<Handle>;
   /** Runs statements as the administrator, and resolves with the rows of a single query. */
@@ -28,6 +30,7 @@ export type SqlServer = { process: ServerProcess; database(how?: string): Promis
 /** Starts a server that stops with the test. `database` creates a new one, with these clauses. */
 export async function startSqlServer(t: Test, kind: Kind, settings = {}): Promise<SqlServer> {
   const server = await { PostgreSQL: PostgresServer, MariaDB: MariadbServer, MySQL: MysqlServer }[kind].start(settings);
+  const { user } = server.options;
   const pools: { end(): Promise<void> }[] = [];
   t.teardown(async () => {
     await Promise.all(pools.map((pool) => pool.end().catch(() => undefined)));
@@ -41,6 +44,7 @@ export async function startSqlServer(t: Test, kind: Kind, settings = {}): Promis
     const poolOf = (more = {}) => kept(new Pool({ ...server.options, database, ...more }).on("error", () => undefined));
     const admin = poolOf({ idleTimeoutMillis: 500 });
     return {
+      url: `postgres://${user}@localhost/${database}?host=${server.folder}`,
       store: (options, decides = false, adapters = ADAPTERS) =>
         adapters.postgres(poolOf(options), { decides: decides as false }),
       query: async (text) => (await admin.query(text)).rows,
@@ -50,6 +54,7 @@ export async function startSqlServer(t: Test, kind: Kind, settings = {}): Promis
     const poolOf = (more = {}) => kept(createPool({ ...server.options, database, ...more }));
     const admin = poolOf({ multipleStatements: true });
     return {
+      url: `mysql://${user}@localhost/${database}?socketPath=${server.folder}/socket`,
       store: (options, decides = false, adapters = ADAPTERS) =>
         adapters.mysql(poolOf(options), { decides: decides as false }),
       query: async (text) => (await admin.query(text))[0] as [],

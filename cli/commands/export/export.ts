@@ -12,6 +12,7 @@ import { configurable, upIn } from "../../terminal/option-sources.js";
 import { type RemoteFlags, remote, withRegister } from "../../terminal/options.js";
 import { isFile, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
+import { requireSchemaFits } from "../../terminal/schema.js";
 import { exportedFrom } from "./of-store.js";
 
 type ExportFlags = RemoteFlags & RegisterFlags & { csv?: string; semicolon?: boolean };
@@ -52,6 +53,7 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
     return writeAll((await import("./exporter.js")).exported(entries));
   };
   const source = place ?? placeOf(flags.url);
+  requireSchemaFits(source);
   if (isStoreUrl(source)) {
     if (csv !== undefined)
       throw new Problem(

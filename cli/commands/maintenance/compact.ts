@@ -9,6 +9,7 @@ import { EXIT } from "../../terminal/exit.js";
 import { type RemoteFlags, remote } from "../../terminal/options.js";
 import { isUrl, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
+import { requireSchemaFits } from "../../terminal/schema.js";
 
 type CompactFlags = RemoteFlags & { node?: string };
 
@@ -38,6 +39,7 @@ async function compact(place: string | undefined, { node, url, json }: CompactFl
 }
 
 async function inFolder(folder: string): Promise<Compacted[]> {
+  requireSchemaFits(folder);
   return (await import("../../../runtime/engines/cluster/maintenance/compaction.js")).compactFolder(folder);
 }
 

@@ -13,6 +13,7 @@ import { type RemoteFlags, remote } from "../../terminal/options.js";
 import { isUrl, placeOf } from "../../terminal/place.js";
 import { Problem } from "../../terminal/problem.js";
 import { showTask } from "../../terminal/progress.js";
+import { requireSchemaFits } from "../../terminal/schema.js";
 import { table } from "../../terminal/table.js";
 import { harmless, paint, type View } from "../../terminal/view.js";
 
@@ -59,6 +60,7 @@ async function verify(place: string | undefined, flags: RemoteFlags): Promise<nu
 }
 
 async function inFolder(folder: string): Promise<Verification> {
+  requireSchemaFits(folder);
   const task: Task = { what: "verify", done: 0, of: 0 };
   const hide = showTask(async () => task, "rows");
   return verifyFolder(folder, task).finally(hide);

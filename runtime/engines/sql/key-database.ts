@@ -6,6 +6,7 @@ import { Lazy } from "../../async/lazy.js";
 import { ADAPTERS } from "../../participants/built-in-adapters.js";
 import type { Coordinator } from "../../participants/coordinator.js";
 import { type KeyTables, tablesOf } from "../../participants/database/adapter.js";
+import { layoutOf } from "../../participants/database/layout.js";
 import { namedError, unavailable } from "../../participants/error-labels.js";
 import type { Member } from "../../participants/member.js";
 import { CommitOrder } from "./commit-order.js";
@@ -47,10 +48,11 @@ export class KeyHomes {
     throw new AyesError("conflict", "the tables for keys and jobs were not ready yet");
   }
 
-  /** Prepares the tables if they exist. An application that uses no keys needs none. */
+  /** Prepares the tables if they exist. An application that uses no keys needs none, unless it has given them a schema. */
   async look(): Promise<void> {
+    const isEager = !this.#isLazy && layoutOf(this.#coordinator.defaultDecider?.decider)?.schema !== undefined;
     // The first use of a key reports a failure.
-    await this.findExisting().catch(() => undefined);
+    await (isEager ? this.find() : this.findExisting()).catch(() => undefined);
   }
 
   /** Like `find`, but resolves with undefined where that would create the tables. */

@@ -15,11 +15,13 @@ import type {
   Ending,
 } from "../../api/participants.js";
 import type { Connections } from "./connections.js";
+import type { Layout } from "./layout.js";
 
 /** A database that decides (last-resource commit). Every adapter has one. Each group of tables that Ayes keeps there is a property. */
 export interface DecidingAdapter<Handle> extends Decider<Handle> {
   readonly keys: KeyTables;
   readonly connections: Connections;
+  readonly layout: Layout;
   begin(txn: string, options: BranchOptions): Promise<DecidingBranch<Handle> & KeyBranch>;
   formerScope(): Promise<string | undefined>;
   explain(error: unknown): Why | undefined;
@@ -59,7 +61,7 @@ export interface KeyTables {
   optimize?(): Promise<void>;
   /** Checks again what `make` has found out about the database, and repairs what it can. Rejects when keys cannot be used. */
   refresh?(): Promise<void>;
-  /** The SQL that creates the tables and lets this role use them. */
+  /** The SQL that creates the tables for keys and jobs, and lets this role use them. */
   migration?(): Promise<string>;
   /**
    * Waits for the transactions that hold the lock of a written key now, or one of these numbers. It does not block transactions on

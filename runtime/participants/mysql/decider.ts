@@ -22,6 +22,7 @@ import { MysqlConnections } from "./connections.js";
 import { MysqlDecidingBranch } from "./deciding-branch.js";
 import { explain } from "./errors.js";
 import { MysqlKeys } from "./key-tables.js";
+import { MysqlLayout } from "./layout.js";
 import { end } from "./prepared-transactions.js";
 import { createDecisionTable, mayBeMissing, placeOf } from "./schema.js";
 import { listed } from "./xa/recover.js";
@@ -37,6 +38,7 @@ export class MysqlDecider implements DecidingAdapter<object> {
   readonly explain = (error: unknown): Why | undefined => this.keys.explain(error) ?? explain(error);
   readonly keys: MysqlKeys;
   readonly connections: MysqlConnections;
+  readonly layout: MysqlLayout;
   readonly #server: Server;
   readonly #log = new Lazy(() => this.#server.use(findLog));
 
@@ -45,6 +47,7 @@ export class MysqlDecider implements DecidingAdapter<object> {
     this.connections = new MysqlConnections(server, (connection, statements) =>
       this.keys.askOver(connection, statements),
     );
+    this.layout = new MysqlLayout(server);
     this.keys = new MysqlKeys(server, async () => (await this.#log.get()).table.slice(0, -DECISIONS_TABLE.length));
   }
 
@@ -124,10 +127,11 @@ async function findLog(connection: Connection): Promise<DecisionTable> {
       next: "set the pool's `database` option",
     });
   }
-  const table = placeOf(row[0]) + DECISIONS_TABLE;
+  const place = placeOf(row[0]);
+  const table = place + DECISIONS_TABLE;
   const found = await read(connection, table, SCOPE_ROW).catch(async (error) => {
     if (!mayBeMissing(error)) throw error;
-    await createDecisionTable(connection, table);
+    await createDecisionTable(connection, place);
   });
   if (found !== undefined) return { scope: found, table };
   await connection.send([

@@ -2,6 +2,7 @@
 
 import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../api/participants.js";
 import { warnOfOptions } from "../../validation/options.js";
+import { refuseSchema } from "../database/layout.js";
 import { Server } from "./connection.js";
 import { MysqlDecider } from "./decider.js";
 import { type ConnectionOf, driverPoolOf, type MysqlPool } from "./drivers/pools.js";
@@ -26,6 +27,7 @@ export function mysql<Pool extends MysqlPool>(
   options?: { decides?: false },
 ): DatabaseParticipant<ConnectionOf<Pool>>;
 export function mysql(pool: MysqlPool, options: { decides?: boolean } = {}): unknown {
+  refuseSchema("mysql", options, "Ayes keeps its tables in the default database of the pool");
   warnOfOptions("mysql", options, STORE_RULES);
   const server = new Server(driverPoolOf(pool));
   return options.decides ? new MysqlDecider(server) : new MysqlParticipant(server);

@@ -1,17 +1,16 @@
 /** The key tables of MariaDB and MySQL. */
 
-import { AyesError, type Why } from "../../api/errors.js";
+import type { Why } from "../../api/errors.js";
 import { Lazy } from "../../async/lazy.js";
 import { SingleFlight } from "../../async/single-flight.js";
 import { propertyOf } from "../../support/thrown-values.js";
-import { unsupported } from "../built-in-adapters.js";
 import type { Dialect, KeyTables, PacketLimit, Row, Run } from "../database/adapter.js";
 import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
 import { reasonIn } from "../error-causes.js";
 import { type Connection, ON_PRIMARY, type Server } from "./connection.js";
 import { DIALECT, LOCKS_TABLE } from "./dialect.js";
 import { explain, numberOf, SERVER_ERRORS } from "./errors.js";
-import { createKeyTables, keyMigration, lockRowsIn, placeOf } from "./schema.js";
+import { createKeyTables, keyMigration, lockRowsIn, placeOf, requireSupported } from "./schema.js";
 
 /** From this many changes on, it is cheaper to ask whether any transaction is prepared than to scan them. */
 const LONG_SCAN = 10_000;
@@ -98,7 +97,7 @@ export class MysqlKeys implements KeyTables {
 
   async migration(): Promise<string> {
     const [row] = await this.ask(["select database()"]);
-    return keyMigration(placeOf(String(row?.[0])));
+    return keyMigration(placeOf(String(row?.[0]))).join("; ");
   }
 
   async find(): Promise<string | undefined> {
@@ -143,19 +142,5 @@ function mayHavePrepared(connection: Connection): Promise<boolean> {
 function isOfLocks(error: unknown): boolean {
   return (
     numberOf(error) === SERVER_ERRORS.severalRows && String(propertyOf(error, "statement")).includes("@ayes_locked")
-  );
-}
-
-/** The change feed needs numbers that rise in the order in which they are taken. */
-async function requireSupported(connection: Connection): Promise<void> {
-  const [row] = await connection.ask("select @@auto_increment_increment as step, version() as version");
-  if (/TiDB/i.test(String(row?.[1]))) {
-    throw unsupported("TiDB", "it allocates ids in blocks, and its shared locks can silently lock nothing");
-  }
-  if (Number(row?.[0]) === 1) return;
-  throw new AyesError(
-    "invalid",
-    `the database cannot hold keys or jobs, because auto_increment_increment is ${row?.[0]}, as in a setup with several primaries`,
-    { next: "use a database with a single primary and auto_increment_increment = 1" },
   );
 }

@@ -1,12 +1,18 @@
 /** Everything that Ayes creates in MariaDB and MySQL: the decision log, the key tables, and the rows by which keys are locked. */
 
 import { AyesError } from "../../api/errors.js";
+import { unsupported } from "../built-in-adapters.js";
 import { DECISIONS_TABLE, MissingTable } from "../database/decision-rows.js";
+import { JOB_TABLES } from "../database/jobs/layout.js";
 import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
+import { migrationAdvice } from "../database/layout.js";
 import { type Connection, ON_PRIMARY } from "./connection.js";
 import { LOCKS_TABLE, NOW } from "./dialect.js";
 import { numberOf, SERVER_ERRORS } from "./errors.js";
+import { jobTablesIn } from "./jobs/schema.js";
 
+export const TABLES: readonly string[] = [DECISIONS_TABLE, KEYS_TABLE, CHANGES_TABLE, LOCKS_TABLE, ...JOB_TABLES];
+const ADVICE = migrationAdvice("", "an administrator");
 const DECISION_COLUMNS =
   "txn varchar(64) character set ascii collate ascii_bin primary key, said text character set ascii not null";
 const TEXT = "character set utf8mb4 collate utf8mb4_bin";
@@ -32,8 +38,13 @@ export function lockRowsIn(place: string): string {
       from ${DIGITS} a, ${DIGITS} b, ${DIGITS} c, ${DIGITS} d`;
 }
 
-export function keyMigration(place: string): string {
-  return keyTablesIn(place).join("; ");
+/** Creates all tables but the decision log. */
+export function keyMigration(place: string): string[] {
+  return [...keyTablesIn(place), ...jobTablesIn(place)];
+}
+
+export function decisionTableIn(place: string): string {
+  return `create table if not exists ${place}${DECISIONS_TABLE} (${DECISION_COLUMNS}) engine = innodb`;
 }
 
 /** The qualifier before the name of a table in this database. */
@@ -41,12 +52,12 @@ export function placeOf(database: string): string {
   return `\`${database.replaceAll("`", "``")}\`.`;
 }
 
-export async function createDecisionTable(connection: Connection, table: string): Promise<void> {
-  const create = `create table if not exists ${table} (${DECISION_COLUMNS}) engine = innodb`;
+export async function createDecisionTable(connection: Connection, place: string): Promise<void> {
+  const create = decisionTableIn(place);
   await connection.ask(create).catch((error: unknown) => {
     if (!lacksPrivilege(error)) throw error;
     const detail = `the user lacks the privilege to create the table ${DECISIONS_TABLE}`;
-    throw new MissingTable(detail, `run this SQL as an administrator: ${create}`);
+    throw new MissingTable(detail, ADVICE + create);
   });
 }
 
@@ -59,7 +70,7 @@ export async function createKeyTables(connection: Connection, place: string): Pr
     await connection.ask(statement).catch((error: unknown) => {
       if (!lacksPrivilege(error)) throw error;
       const detail = "the user lacks the privilege to create the tables for keys and jobs";
-      throw new AyesError("invalid", detail, { next: `run this SQL as an administrator: ${keyMigration(place)}` });
+      throw new AyesError("invalid", detail, { next: ADVICE + keyMigration(place).join("; ") });
     });
   }
   await connection.send(["commit"]);
@@ -87,4 +98,18 @@ export function mayBeMissing(error: unknown): boolean {
 
 function lacksPrivilege(error: unknown): boolean {
   return SERVER_ERRORS.mayNotCreate.includes(numberOf(error) ?? 0);
+}
+
+/** The change feed needs numbers that rise in the order in which they are taken. */
+export async function requireSupported(connection: Connection): Promise<void> {
+  const [row] = await connection.ask("select @@auto_increment_increment as step, version() as version");
+  if (/TiDB/i.test(String(row?.[1]))) {
+    throw unsupported("TiDB", "it allocates ids in blocks, and its shared locks can silently lock nothing");
+  }
+  if (Number(row?.[0]) === 1) return;
+  throw new AyesError(
+    "invalid",
+    `the database cannot hold keys or jobs, because auto_increment_increment is ${row?.[0]}, as in a setup with several primaries`,
+    { next: "use a database with a single primary and auto_increment_increment = 1" },
+  );
 }

@@ -116,15 +116,15 @@ export async function beginIn<Handle>(
 }
 
 /** Runs a transaction of our own in read committed. `work` commits it, and a failure rolls it back. */
-export async function inTransaction(
+export async function inTransaction<Result>(
   database: Database<unknown>,
   txn: string,
   deadlineMs: number,
-  work: (session: Session<unknown>) => Promise<unknown>,
-): Promise<void> {
+  work: (session: Session<unknown>) => Promise<Result>,
+): Promise<Result> {
   const { session } = await beginIn(database, txn, { deadlineMs, isolation: "read committed" });
   try {
-    await work(session);
+    return await work(session);
   } catch (error) {
     await session.rollback();
     throw error;

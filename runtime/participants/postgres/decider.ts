@@ -23,7 +23,8 @@ import { PostgresConnections } from "./connections.js";
 import { decisionOf, PostgresDecidingBranch } from "./deciding-branch.js";
 import { explain, stateOf } from "./errors.js";
 import { PostgresKeys } from "./key-tables.js";
-import { createDecisionTable, findDecisionTable } from "./schema.js";
+import { createDecisionTable, findDecisionTable } from "./layout/creation.js";
+import { PostgresLayout } from "./layout/layout.js";
 
 /** Between two searches of the whole table: under load it is mostly rows that are deleted, and wait for the vacuum. */
 const SWEEP_MS = 60_000;
@@ -36,16 +37,18 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
   readonly explain = (error: unknown): Why | undefined => this.keys.explain(error) ?? explain(error);
   readonly keys: PostgresKeys;
   readonly connections: PostgresConnections;
+  readonly layout: PostgresLayout;
   readonly #database: Database<Handle>;
   readonly #oldestS: number;
   readonly #log = new Lazy(() => this.#find());
   #sweptAt = Number.NEGATIVE_INFINITY;
 
-  constructor(database: Database<Handle>, oldestS: number = OLDEST_S) {
+  constructor(database: Database<Handle>, oldestS: number = OLDEST_S, schema?: string) {
     this.#database = database;
     this.connections = new PostgresConnections(database);
     this.#oldestS = oldestS;
-    this.keys = new PostgresKeys(database, async () => {
+    this.layout = new PostgresLayout(database, schema);
+    this.keys = new PostgresKeys(database, this.layout, async () => {
       const { table } = await this.#log.get();
       return table.slice(0, -DECISIONS_TABLE.length);
     });
@@ -56,7 +59,7 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
   }
 
   async formerScope(): Promise<string | undefined> {
-    const table = await findDecisionTable(this.#database);
+    const table = await findDecisionTable(this.#database, this.layout.schema);
     return table && this.#read(table, SCOPE_ROW);
   }
 
@@ -126,7 +129,9 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
 
   /** Finds the decision log with its scope, or creates it. */
   async #find(): Promise<DecisionTable> {
-    const table = (await findDecisionTable(this.#database)) ?? (await createDecisionTable(this.#database));
+    const table =
+      (await findDecisionTable(this.#database, this.layout.schema)) ??
+      (await createDecisionTable(this.#database, this.layout));
     const found = await this.#read(table, SCOPE_ROW);
     if (found !== undefined) return { scope: found, table };
     const row = `${quotedId(SCOPE_ROW)}, ${quotedId(newScope())}`;

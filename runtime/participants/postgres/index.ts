@@ -1,16 +1,16 @@
 /** PostgreSQL as a store that takes part in transactions. */
 
 import { AyesError } from "../../api/errors.js";
-import { type DatabaseParticipant, type Decider, STORE_RULES } from "../../api/participants.js";
+import type { DatabaseParticipant, Decider, SchemaOption } from "../../api/participants.js";
 import { describe } from "../../support/json-shape.js";
 import { warnOfOptions } from "../../validation/options.js";
 import { hasAll } from "../database/library-objects.js";
 import type { Database } from "./connection.js";
-import { PostgresDecider } from "./decider.js";
 import { CallbackDatabase } from "./drivers/callback-transaction.js";
 import { libraryOf } from "./drivers/libraries.js";
 import { type Pool, PoolDatabase } from "./drivers/pg-pool.js";
 import type { TransactionOf } from "./drivers/transaction-of.js";
+import { checkSchema, POSTGRES_RULES } from "./options.js";
 import { PostgresParticipant } from "./participant.js";
 
 const WANTED =
@@ -25,7 +25,7 @@ type Fitting<Given> = [TransactionOf<Given>] extends [never] ? typeof WANTED : u
  */
 export function postgres<Given extends object>(
   db: Given & Fitting<Given>,
-  options: { decides: true },
+  options: { decides: true } & SchemaOption,
 ): Decider<TransactionOf<Given>>;
 /**
  * Wraps a PostgreSQL database so that it can take part in transactions. `db` is a `pg` pool, or a postgres.js, Drizzle, Kysely,
@@ -35,7 +35,7 @@ export function postgres<Given extends object>(
  * the deciding database of each transaction that uses it. A transaction can include only one such database.
  *
  * @example
- * const db = await join({ orders: postgres(pool) });
+ * const db = await join({ orders: postgres(pool, { schema: "ayes" }) });
  * await db.transaction(async (t) => {
  *   const orders = await t.join("orders");
  *   await orders.query("insert into orders (item) values ($1)", ["tea"]);
@@ -43,12 +43,13 @@ export function postgres<Given extends object>(
  */
 export function postgres<Given extends object>(
   db: Given & Fitting<Given>,
-  options?: { decides?: false },
+  options?: { decides?: false } & SchemaOption,
 ): DatabaseParticipant<TransactionOf<Given>>;
-export function postgres(db: object, options: { decides?: boolean } = {}): object {
-  warnOfOptions("postgres", options, STORE_RULES);
+export function postgres(db: object, options: { decides?: boolean } & SchemaOption = {}): object {
+  warnOfOptions("postgres", options, POSTGRES_RULES);
   const database = databaseOf(db);
-  return options.decides ? new PostgresDecider(database) : new PostgresParticipant(database);
+  const participant = new PostgresParticipant(database, checkSchema(options.schema));
+  return options.decides ? participant.decider : participant;
 }
 
 function databaseOf(db: unknown): Database<object> {

@@ -12,8 +12,10 @@ import { waitForWriters } from "./keys/advisory-locks.js";
 import { catchUp, type Numbering, repairOf } from "./keys/change-numbers.js";
 import { requireSupported, rowSecurityIn } from "./keys/requirements.js";
 import { findWriteFunction } from "./keys/write-function.js";
+import { createKeyTables, findPlace, keyMigration } from "./layout/creation.js";
+import type { PostgresLayout } from "./layout/layout.js";
 import { listen, notify } from "./notifications.js";
-import { createKeyTables, FUNCTION_NAME, keyMigration, writeFunctionIn } from "./schema.js";
+import { FUNCTION_NAME, writeFunctionIn } from "./schema.js";
 
 /** The channel on which processes announce that they have committed keys. */
 const CHANNEL = "ayes_changes";
@@ -25,6 +27,7 @@ export class PostgresKeys implements KeyTables {
   readonly dialect: Dialect = dialectOf(this.#facts);
   isSingle: boolean;
   readonly #database: Database<unknown>;
+  readonly #layout: PostgresLayout;
   readonly #place: () => Promise<string>;
   readonly #tables = new Lazy(() => this.#initialize());
   #numbering: Numbering | undefined;
@@ -35,7 +38,8 @@ export class PostgresKeys implements KeyTables {
   /** Why keys cannot be used, as the last check has found. */
   #refusal: AyesError | undefined;
 
-  constructor(database: Database<unknown>, place: () => Promise<string>) {
+  constructor(database: Database<unknown>, layout: PostgresLayout, place: () => Promise<string>) {
+    this.#layout = layout;
     this.#database = database;
     this.#place = place;
     this.isSingle = database.isSingle ?? false;
@@ -59,12 +63,8 @@ export class PostgresKeys implements KeyTables {
     return listen(this.#database, CHANNEL, hear);
   }
 
-  async find(): Promise<string | undefined> {
-    const [row] = await this.ask([
-      `select format('%I.', n.nspname) as place from pg_class c join pg_namespace n on n.oid = c.relnamespace
-        where c.oid = to_regclass('${KEYS_TABLE}')`,
-    ]);
-    return row && String(row[0]);
+  find(): Promise<string | undefined> {
+    return findPlace(this.#database, this.#layout.schema, KEYS_TABLE);
   }
 
   get write(): WriteKeys | undefined {
@@ -78,6 +78,8 @@ export class PostgresKeys implements KeyTables {
 
   async optimize(): Promise<void> {
     await this.make();
+    // A role that may not create the tables for jobs keeps its jobs as keys.
+    if (this.#layout.schema !== undefined) await this.#layout.complete().catch(() => undefined);
     if (this.#write) return;
     // A failure is harmless: another process was faster, or the role lacks the privilege and sends plain statements.
     if (this.#function) await this.#database.run(this.#function.create).catch(() => undefined);
@@ -117,7 +119,7 @@ export class PostgresKeys implements KeyTables {
   }
 
   migration(): Promise<string> {
-    return keyMigration(this.#database, "");
+    return keyMigration(this.#database, this.#layout);
   }
 
   async #initialize(): Promise<string> {
@@ -130,7 +132,7 @@ export class PostgresKeys implements KeyTables {
     this.#facts.foreign = foreignIn(String(encoding));
     const found = await this.find();
     const place = found ?? (await this.#place());
-    if (found === undefined) await createKeyTables(this.#database, place);
+    if (found === undefined) await createKeyTables(this.#database, this.#layout, place);
     const refusal = await rowSecurityIn(this.#database, place);
     if (refusal) throw refusal;
     const [table, decisions] = [place + CHANGES_TABLE, await this.#place()];

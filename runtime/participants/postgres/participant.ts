@@ -5,6 +5,7 @@ import { AyesError } from "../../api/errors.js";
 import type { BranchId, BranchOptions, Ending, Finding, PreparedBranch } from "../../api/participants.js";
 import type { PreparingAdapter } from "../database/adapter.js";
 import { branchIn, type NamedBranch } from "../database/branch-name.js";
+import { OLDEST_S } from "../database/decision-rows.js";
 import { AdapterParticipant } from "../database/participant.js";
 import { PostgresBranch } from "./branch.js";
 import { findingsOf } from "./check.js";
@@ -27,10 +28,10 @@ export class PostgresParticipant<Handle> extends AdapterParticipant<Handle> impl
   /** Connections that hold the lock of their number. */
   readonly #holding = new Set<number>();
 
-  constructor(database: Database<Handle>) {
+  constructor(database: Database<Handle>, schema?: string) {
     super();
     this.#database = database;
-    this.decider = new PostgresDecider(database);
+    this.decider = new PostgresDecider(database, OLDEST_S, schema);
   }
 
   async begin(id: BranchId, options: BranchOptions): Promise<PostgresBranch<Handle>> {

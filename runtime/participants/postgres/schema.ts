@@ -1,21 +1,26 @@
-/** Everything that Ayes creates in PostgreSQL: the decision log, the key tables, the function that writes keys, and their grants. */
+/** Everything that Ayes creates in PostgreSQL: the decision log, the key tables, the function that writes keys, and the alias `send`. jobs/schema.ts has the tables for jobs. */
 
 import { Hash } from "../../../actors/data/hash.js";
-import { AyesError } from "../../api/errors.js";
-import { DECISIONS_TABLE, MissingTable } from "../database/decision-rows.js";
+import { DECISIONS_TABLE } from "../database/decision-rows.js";
+import { JOB_TABLES } from "../database/jobs/layout.js";
 import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
-import { type Database, FLUSHED, inTransaction, onPrimary } from "./connection.js";
+import { FLUSHED } from "./connection.js";
 import { literalOf, NOW, reserving, USES_SNAPSHOT } from "./dialect.js";
-import { explain, messageOf } from "./errors.js";
-import { KEY_LOCKS, locking, ORDER_LOCKS } from "./keys/advisory-locks.js";
+import { sendFunctionsIn } from "./jobs/send-functions.js";
+import { KEY_LOCKS, ORDER_LOCKS } from "./keys/advisory-locks.js";
 import { highestOf, numberAbove } from "./keys/change-numbers.js";
 
-const CREATE_MS = 10_000;
-const CREATE_DECISIONS = `create table ${DECISIONS_TABLE} (txn text primary key, said text not null)`;
-const FIND_DECISIONS = `select format('%I.%I', n.nspname, c.relname) as name from pg_class c
-  join pg_namespace n on n.oid = c.relnamespace where c.oid = to_regclass('${DECISIONS_TABLE}')`;
+export const CREATE_MS = 10_000;
+export const TABLES: readonly string[] = [DECISIONS_TABLE, KEYS_TABLE, CHANGES_TABLE, ...JOB_TABLES];
+/** The comment on the decision log of an installation that has a schema of its own. */
+export const EXPLICIT_NOTE = "Ayes uses this schema because of its option schema.";
 
-function keyTablesIn(place: string): string[] {
+export function decisionTableIn(place: string, isExplicit: boolean): string[] {
+  const create = `create table ${place}${DECISIONS_TABLE} (txn text primary key, said text not null)`;
+  return isExplicit ? [create, `comment on table ${place}${DECISIONS_TABLE} is '${EXPLICIT_NOTE}'`] : [create];
+}
+
+export function keyTablesIn(place: string): string[] {
   return [
     `create table if not exists ${place}${KEYS_TABLE}
       (encoded bytea primary key, name text not null, value text, bytes bytea, version text not null, expires bigint)`,
@@ -27,52 +32,11 @@ function keyTablesIn(place: string): string[] {
   ];
 }
 
-/** Resolves with the qualified name of the table, if the search path has it. */
-export async function findDecisionTable(database: Database<unknown>): Promise<string | undefined> {
-  const { rows } = await database.run(onPrimary(FIND_DECISIONS));
-  return rows[0] && String(rows[0].name);
-}
+/** In a schema of its own, `ayes.send` reads better than `ayes.ayes_send`. */
+export const SEND_ALIAS = "send";
 
-export async function createDecisionTable(database: Database<unknown>): Promise<string> {
-  const refusal = await database.run(CREATE_DECISIONS).then(
-    () => undefined,
-    (error: unknown) => error,
-  );
-  // Another process may have been faster.
-  const table = await findDecisionTable(database);
-  if (table !== undefined) return table;
-  if (explain(refusal)) throw refusal;
-  const detail = `the database has no table ${DECISIONS_TABLE}, and Ayes could not create it: ${messageOf(refusal)}`;
-  const grant = await grantOn(database, DECISIONS_TABLE);
-  throw new MissingTable(detail, `run this SQL as the owner of the schema: ${CREATE_DECISIONS}; ${grant}`);
-}
-
-/** Creates all tables or none, in one process at a time. */
-export async function createKeyTables(database: Database<unknown>, place: string): Promise<void> {
-  try {
-    await inTransaction(database, "make", CREATE_MS, async (session) => {
-      await session.run(locking([`pg_advisory_xact_lock(${ORDER_LOCKS}, 1)`]));
-      for (const statement of keyTablesIn(place)) await session.run(statement);
-      await session.commit();
-    });
-  } catch (error) {
-    if (explain(error)) throw error;
-    const detail = `the database has no tables for keys and jobs, and Ayes could not create them: ${messageOf(error)}`;
-    const next = `run this SQL as the owner of the schema: ${await keyMigration(database, place)}`;
-    throw new AyesError("invalid", detail, { next });
-  }
-}
-
-export async function keyMigration(database: Database<unknown>, place: string): Promise<string> {
-  const tables = await grantOn(database, `${place}${KEYS_TABLE}, ${place}${CHANGES_TABLE}`);
-  const sequence = await grantOn(database, `sequence ${place}${CHANGES_TABLE}_number_seq`);
-  return [...keyTablesIn(place), tables, sequence].join("; ");
-}
-
-/** Lets the role of the application use what another role creates. */
-async function grantOn(database: Database<unknown>, names: string): Promise<string> {
-  const { rows } = await database.run("select quote_ident(current_user) as role");
-  return `grant all on ${names} to ${rows[0]?.role}`;
+export function sendAliasIn(place: string): string[] {
+  return sendFunctionsIn(place, SEND_ALIAS).map(({ create }) => create);
 }
 
 /** How the name of the function that writes keys begins. The rest is a hash of the text, because processes of several releases use one database. */

@@ -19,6 +19,7 @@ import { SqliteDecidingBranch } from "./deciding-branch.js";
 import type { SqliteDatabase } from "./drivers/opener.js";
 import { explain } from "./errors.js";
 import { SqliteKeys } from "./key-tables.js";
+import { SqliteLayout } from "./layout.js";
 import { CREATE_DECISIONS, DECISIONS } from "./schema.js";
 
 type Row = { txn: string; said: string };
@@ -28,12 +29,14 @@ export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
   readonly explain: typeof explain = explain;
   readonly keys: SqliteKeys;
   readonly connections: Connections = SQLITE_CONNECTIONS;
+  readonly layout: SqliteLayout;
   readonly #file: SqliteFile;
   readonly #lay: (db: object) => Handle;
   #scope: string | undefined;
 
   constructor(file: SqliteFile, lay: (db: object) => Handle) {
     this.#file = file;
+    this.layout = new SqliteLayout(file);
     this.keys = new SqliteKeys(file);
     this.#lay = lay;
   }

@@ -2,6 +2,7 @@
 
 import { type Decider, STORE_RULES } from "../../api/participants.js";
 import { warnOfOptions } from "../../validation/options.js";
+import { refuseSchema } from "../database/layout.js";
 import { SqliteFile } from "./connection.js";
 import { SqliteDecider } from "./decider.js";
 import { openerOf, type SqliteDatabase } from "./drivers/opener.js";
@@ -31,6 +32,7 @@ export function sqlite<Db extends object, Handle = Db>(
   lay?: (db: Db) => Handle,
 ): Decider<Given<Handle>>;
 export function sqlite(file: unknown, lay: unknown = asItIs): Decider<unknown> {
+  refuseSchema("sqlite", Object(lay), "Ayes keeps its tables in the file that you pass");
   if (typeof lay !== "function") warnOfOptions("sqlite", Object(lay), STORE_RULES);
   const laid = typeof lay === "function" ? (db: object): unknown => lay(db) : asItIs;
   return new SqliteDecider(new SqliteFile(openerOf(file)), laid);

@@ -1,42 +1,13 @@
 /** A process of the release e813e223 and one of this checkout share a database, as they do during a rolling deploy. */
 
-import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync } from "node:fs";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { build } from "esbuild";
 import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import * as current from "../../../../runtime/client.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { NO_HISTORY, released } from "../../released.js";
 
-const RELEASE = "e813e223";
-const ROOT = fileURLToPath(new URL("../../../../../", import.meta.url));
 const PATIENT = { deadlineMs: 60_000 };
 const ORDERS = 60;
-
-const NO_HISTORY =
-  spawnSync("git", ["cat-file", "-e", `${RELEASE}^{commit}`], { cwd: ROOT }).status !== 0 &&
-  `this clone does not have the commit ${RELEASE}`;
-
-/** Builds the released library within `dist`, where it finds the packages of this checkout. */
-async function released(): Promise<typeof current> {
-  const folder = `${ROOT}dist/.release-${RELEASE}`;
-  mkdirSync(folder, { recursive: true });
-  const paths = ["actors", "storage", "runtime", "tsconfig.json"];
-  const input = execFileSync("git", ["archive", RELEASE, ...paths], { cwd: ROOT, maxBuffer: 2 ** 28 });
-  execFileSync("tar", ["-x", "-C", folder], { input });
-  const [entryPoints, outdir] = [[`${folder}/runtime/client.ts`], `${folder}/built`];
-  await build({
-    entryPoints,
-    outdir,
-    bundle: true,
-    splitting: true,
-    format: "esm",
-    platform: "node",
-    packages: "external",
-  });
-  return import(pathToFileURL(`${outdir}/client.js`).href);
-}
 
 for (const kind of KINDS) {
   t.test(kind, { skip: SKIP[kind] || NO_HISTORY }, async (t) => {

@@ -1,0 +1,87 @@
+/** `ayes migrate`: creates or upgrades the tables in a database, or prints the SQL for that. */
+
+import { isEtcd } from "../../../runtime/engines/etcd/client/address.js";
+import { isStoreUrl } from "../../../runtime/engines/urls.js";
+import type { Migration, MigrationOptions } from "../../../runtime/participants/database/layout.js";
+import { jsonLine } from "../../statements/json.js";
+import type { Command } from "../../terminal/command.js";
+import { printWarning } from "../../terminal/engine.js";
+import { EXIT } from "../../terminal/exit.js";
+import { output, type RemoteFlags } from "../../terminal/options.js";
+import { placeOf } from "../../terminal/place.js";
+import { Problem } from "../../terminal/problem.js";
+import { schemaFor, withSchema } from "../../terminal/schema.js";
+import { harmless } from "../../terminal/view.js";
+
+type MigrateFlags = RemoteFlags & MigrationOptions & { print?: boolean };
+
+const ABOUT =
+  "Creates the tables and functions of Ayes in PostgreSQL, MariaDB, MySQL or SQLite, or upgrades them to this " +
+  "release. It is safe to run again, and while applications are running.\n\n" +
+  "With --schema, it also moves tables of Ayes from the search_path into that schema. Processes without the " +
+  "option `schema` fail from then on.";
+
+export function addMigrate(program: Command): void {
+  const command = output(program.command("migrate"))
+    .summary("create or upgrade the tables of Ayes in a database")
+    .description(ABOUT)
+    .argument("[url]", "URL of the database")
+    .option("-u, --url <url>", "URL of the database (or set AYES_URL, or `url` in .ayesrc)");
+  withSchema(command)
+    .option(
+      "--from <schema>",
+      "with --schema: move the tables from this schema (default: find them on the search_path)",
+    )
+    .option("--grant <role>", "let the application's role use the tables (for MariaDB and MySQL: USER or USER@HOST)")
+    .option("--decisions-only", "create only the decision log, because another database holds the keys and jobs")
+    .option("--print", "change nothing, and print an SQL script for your own migration tool")
+    .examples(
+      'ayes migrate --url "$DATABASE_URL" --schema ayes',
+      'ayes migrate --url "$OWNER_URL" --schema ayes --grant shop',
+      'ayes migrate --url "$DATABASE_URL" --schema ayes --print > ayes.sql',
+    )
+    .exitCodes(
+      "0 success   1 database unavailable, or its tables stayed locked   2 invalid usage, or the database refused   3 the tables are from a newer release",
+    )
+    .runs(migrate);
+}
+
+async function migrate(named: string | undefined, flags: MigrateFlags): Promise<number> {
+  const url = placeOf(named ?? flags.url);
+  if (!isStoreUrl(url) || isEtcd(url)) {
+    throw new Problem(
+      "only a database has tables to migrate. Pass --url with a postgres://, mysql://, mariadb:// or sqlite:// URL",
+    );
+  }
+  const { withLayout } = await import("../../../runtime/open-url.js");
+  const { grant, decisionsOnly, from, print, json } = flags;
+  if (grant === "") throw new Problem("--grant needs the name of a role");
+  const schema = schemaFor(url);
+  if (from !== undefined && schema === undefined) throw new Problem("--from requires --schema");
+  const warn = from === undefined ? printWarning : () => undefined;
+  const text = await withLayout(url, { schema, warn }, async (layout) => {
+    if (print) {
+      const sql = await layout.script({ grant, decisionsOnly, from });
+      return json ? `${jsonLine({ sql })}\n` : sql;
+    }
+    const migration = await layout.migrate({ grant, decisionsOnly, from });
+    for (const warning of await layout.check()) printWarning(warning);
+    const lines = json ? [jsonLine({ schema, ...migration, granted: grant })] : linesOf(migration, schema, grant);
+    return `${lines.join("\n")}\n`;
+  });
+  process.stdout.write(text);
+  return EXIT.done;
+}
+
+function linesOf(migration: Migration, schema: string | undefined, grant: string | undefined): string[] {
+  const { previousVersion, version, created, movedFrom } = migration;
+  const isUpgraded = previousVersion > 0 && previousVersion < version;
+  const steps = [
+    movedFrom !== undefined && `moved the tables from the schema ${movedFrom} to ${schema}`,
+    created.length > 0 && `created ${created.join(", ")}${schema === undefined ? "" : ` in the schema ${schema}`}`,
+    isUpgraded && `upgraded the layout from version ${previousVersion}`,
+    grant !== undefined && `granted the use of the tables to ${grant}`,
+  ].filter((step) => step !== false);
+  const summary = `the tables are ${steps.length === 0 ? "already " : ""}up to date (layout version ${version})`;
+  return [...steps, summary].map(harmless);
+}

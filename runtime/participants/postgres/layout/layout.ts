@@ -1,0 +1,165 @@
+/** Where the tables of PostgreSQL are, which version they have, and how they are created, upgraded and moved. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { AyesError } from "../../../api/errors.js";
+import { DECISIONS_TABLE } from "../../database/decision-rows.js";
+import { MIGRATIONS_TABLE } from "../../database/jobs/layout.js";
+import { KEYS_TABLE } from "../../database/key-tables.js";
+import {
+  type Layout,
+  type LayoutState,
+  type Migration,
+  type MigrationOptions,
+  migrationBetween,
+  type OtherInstallation,
+  SCRIPT_HEAD,
+  stateOf,
+} from "../../database/layout.js";
+import { type Database, inTransaction, type Session } from "../connection.js";
+import { literalOf } from "../dialect.js";
+import { stateOf as sqlStateOf } from "../errors.js";
+import { locking } from "../keys/advisory-locks.js";
+import { requireSupported } from "../keys/requirements.js";
+import { CREATE_MS, EXPLICIT_NOTE, SEND_ALIAS, TABLES } from "../schema.js";
+import { requireAccess, requireNoStrays, requireNotMoved, warningsOf } from "./problems.js";
+import { blockOf, functionsOf, LOCK, type Plan } from "./script.js";
+import { type Runner, type Survey, straySchemas, surveyOf } from "./survey.js";
+
+const MIGRATE_MS = 60_000;
+/** While a migration waits for the lock of a table, all other users of that table wait behind it. */
+const LOCK_MS = 500;
+const ATTEMPTS = 15;
+/** A lock was not free, a deadlock, or a process has created the same object without taking our lock. */
+const RETRIED = ["55P03", "40P01", "23505", "42P07", "42710", "42723"];
+const NOT_ALLOWED = "42501";
+
+export class PostgresLayout implements Layout {
+  readonly schema: string | undefined;
+  readonly #database: Database<unknown>;
+
+  constructor(database: Database<unknown>, schema: string | undefined) {
+    this.#database = database;
+    this.schema = schema;
+  }
+
+  async check(): Promise<readonly string[]> {
+    const survey = await this.#survey(this.#database);
+    if (this.schema !== undefined) {
+      await requireNoStrays(this.#database, this.schema, survey);
+      await requireAccess(this.#database, this.schema);
+    }
+    // A role without privileges on the table of versions has none on the tables that came with it.
+    await versionIn(this.#database, survey).catch((error: unknown) => {
+      if (sqlStateOf(error) !== NOT_ALLOWED) throw error;
+    });
+    return this.schema === undefined ? warningsOf(survey) : [];
+  }
+
+  async elsewhere(): Promise<readonly OtherInstallation[]> {
+    const { tables, names } = await surveyOf(this.#database, this.schema);
+    if (names.length > 0) return [];
+    // `check` refuses tables on the search path, with better advice.
+    const logs = tables.filter(({ name, isVisible }) => name === DECISIONS_TABLE && !isVisible);
+    return logs.map(({ schema, note }) => ({ schema, isExplicit: note === EXPLICIT_NOTE }));
+  }
+
+  /** Creates what is missing, for an application with the option `schema`. */
+  async install(options: Pick<MigrationOptions, "decisionsOnly"> = {}): Promise<void> {
+    const block = blockOf(this.#planOf(await this.#survey(this.#database), options, false));
+    await inTransaction(this.#database, "make", CREATE_MS, (session) => session.commit([block]));
+  }
+
+  /** Adds to the tables of an older release. It takes no lock if nothing is missing. */
+  async complete(): Promise<void> {
+    const survey = await surveyOf(this.#database, this.schema);
+    const functions = await functionsIn(this.#database, survey);
+    const hasFunctions = [...functionsOf(this.#planOf(survey, {}, false)).keys()].every((name) =>
+      functions.includes(name),
+    );
+    if (!hasFunctions || survey.names.length < TABLES.length) await this.install();
+  }
+
+  async script(options: MigrationOptions): Promise<string> {
+    const survey = await this.#survey(this.#database, options);
+    return `${SCRIPT_HEAD}${blockOf(this.#planOf(survey, options, true))};\n`;
+  }
+
+  async migrate(options: MigrationOptions): Promise<Migration> {
+    const { rows } = await this.#database.run("select version() as product");
+    if (!options.decisionsOnly) requireSupported(String(rows[0]?.product));
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await inTransaction(this.#database, "migrate", MIGRATE_MS, (session) => this.#migrate(session, options));
+      } catch (error) {
+        const state = sqlStateOf(error) ?? "";
+        if (!RETRIED.includes(state)) throw error;
+        if (attempt === ATTEMPTS) throw state === "55P03" ? locked() : error;
+        await sleep(Math.random() * LOCK_MS);
+      }
+    }
+  }
+
+  async #migrate(session: Session<unknown>, options: MigrationOptions): Promise<Migration> {
+    await session.ask([locking([LOCK]), `set local lock_timeout = ${LOCK_MS}`]);
+    const survey = await this.#survey(session, options);
+    const plan = this.#planOf(survey, options, true);
+    const stray = this.schema && (await session.run(straySchemas(this.schema, options.from))).rows[0];
+    const movedFrom = stray ? String(stray.name) : undefined;
+    if (options.from !== undefined && movedFrom === undefined) requireMoved(survey, options.from);
+    const before = await stateIn(session, movedFrom === undefined ? survey : await surveyOf(session, movedFrom));
+    await session.run(blockOf(plan));
+    const after = await stateIn(session, await surveyOf(session, this.schema));
+    await session.commit();
+    return { ...migrationBetween(before, after), ...(movedFrom !== undefined && { movedFrom }) };
+  }
+
+  /** With `from`, tables may move back to a schema that they have left. */
+  async #survey(runner: Runner, { from }: MigrationOptions = {}): Promise<Survey> {
+    const survey = await surveyOf(runner, this.schema);
+    if (from === undefined) requireNotMoved(survey, this.schema);
+    return survey;
+  }
+
+  #planOf({ home, decisions }: Survey, options: MigrationOptions, mayMove: boolean): Plan {
+    const isExplicit = this.schema !== undefined;
+    if (home && decisions) return { ...options, home, decisions, isExplicit, moves: isExplicit && mayMove };
+    throw new AyesError("invalid", "the search_path names no schema that exists and that this role may use", {
+      next: "pass --schema, or correct the search_path",
+    });
+  }
+}
+
+async function versionIn(runner: Runner, { home, names }: Survey): Promise<LayoutState> {
+  if (!names.includes(MIGRATIONS_TABLE)) return stateOf(names, undefined);
+  const { rows } = await runner.run(`select max(version)::text as version from ${home?.place}${MIGRATIONS_TABLE}`);
+  return stateOf(names, rows[0]?.version);
+}
+
+async function stateIn(runner: Runner, survey: Survey): Promise<LayoutState> {
+  const { names, version } = await versionIn(runner, survey);
+  return { names: [...names, ...(await functionsIn(runner, survey)).map((name) => `${name}()`)], version };
+}
+
+async function functionsIn(runner: Runner, { home }: Survey): Promise<string[]> {
+  const { rows } =
+    await runner.run(`select distinct proname::text as name from pg_proc join pg_namespace n on n.oid = pronamespace
+    where nspname = ${literalOf(home?.schema ?? "")} and (starts_with(proname, 'ayes_') or proname = '${SEND_ALIAS}')`);
+  return rows.map(({ name }) => String(name));
+}
+
+/** A misspelt `--from` must not create empty tables, which would hide the real ones from then on. */
+function requireMoved({ tables, names }: Survey, from: string): void {
+  const isLeft = tables.some(({ schema, name }) => schema === from && [DECISIONS_TABLE, KEYS_TABLE].includes(name));
+  if (names.length > 0 && !isLeft) return;
+  const reason = isLeft ? "the target schema has tables of Ayes too" : "it has no tables of Ayes";
+  throw new AyesError("invalid", `cannot move from the schema "${from}", because ${reason}. Nothing was changed`, {
+    next: isLeft ? "drop the tables that you do not need, or choose another schema" : "check the value of --from",
+  });
+}
+
+function locked(): AyesError {
+  const detail = "other transactions kept the tables of Ayes locked during all attempts. Nothing was changed";
+  const next =
+    "end long transactions, resolve in-doubt transactions (see `ayes doubt`), or stop the application. Then run the command again";
+  return new AyesError("conflict", detail, { next });
+}
