@@ -233,6 +233,7 @@ export class Coordinator {
   explain(name: string, error: unknown): Why | undefined {
     try {
       const why = this.#members.get(name)?.store.explain?.(error);
+      if (why?.code === "unavailable") this.#recovery.noteFailure();
       return why && { ...why, ...ofStore(this.labelOf(name), why) };
     } catch (defect) {
       // The commit must go on to end its branches, so the error counts as unexplained.
@@ -243,6 +244,7 @@ export class Coordinator {
 
   /** Logs the failure of a background task. `error` is undefined after a success. */
   noteTask(name: string | undefined, task: string, error: unknown): void {
+    if (error !== undefined) this.#recovery.noteFailure();
     if (!this.#isClosed) this.#log.noteTask(name, task, error);
   }
 

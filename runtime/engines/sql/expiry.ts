@@ -21,10 +21,18 @@ type Parts = {
   report(error: unknown): void;
 };
 
+/** What a round has to do. `state` changes with each commit, and with everything that `refresh` checks. */
+type Probe = { state: string | undefined; nextExpiryMs: number; hasOldChanges: boolean };
+
+/** After a probe has failed, each task finds out by itself. */
+const UNKNOWN: Probe = { state: undefined, nextExpiryMs: 0, hasOldChanges: true };
+
 export class KeyMaintenance {
   readonly #parts: Parts;
   readonly #rounds = new Rounds(() => this.#round());
   #refreshedAt = performance.now();
+  /** The state before the last refresh, if that has succeeded. */
+  #refreshedState: string | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -42,7 +50,13 @@ export class KeyMaintenance {
   /** Resolves with the time until the next round. A task that fails does not keep the others from running. */
   async #round(): Promise<number> {
     let [nextMs, failure]: [number, unknown] = [ROUND_MS, undefined];
-    for (const task of [() => this.#refresh(), () => this.#expire(), () => this.#trim()]) {
+    const { state, nextExpiryMs, hasOldChanges } = await this.#probe().catch(() => UNKNOWN);
+    const tasks = [
+      () => (state !== undefined && state === this.#refreshedState ? ROUND_MS : this.#refresh(state)),
+      () => (nextExpiryMs > 0 ? nextExpiryMs : this.#expire()),
+      () => (hasOldChanges ? this.#trim() : ROUND_MS),
+    ];
+    for (const task of tasks) {
       try {
         nextMs = Math.min(nextMs, await task());
       } catch (error) {
@@ -53,11 +67,40 @@ export class KeyMaintenance {
     return nextMs;
   }
 
-  async #refresh(): Promise<number> {
+  /** The only statement of a round in which nothing has happened. */
+  async #probe(): Promise<Probe> {
+    const { tables } = this.#parts;
+    const { now, asText, onPrimary } = tables.dialect;
+    const place = await tables.make();
+    const columns = [
+      `${asText(`((select min(expires) from ${place}${KEYS_TABLE} where expires is not null) - ${now})`)} as rest`,
+      `(${this.#oldChange(place + CHANGES_TABLE)}) as old`,
+      `${asText(`(select max(number) from ${place}${CHANGES_TABLE})`)} as newest`,
+      `${tables.refreshState?.(place) ?? "''"} as state`,
+    ];
+    const [[leftMs, old, newest, state] = []] = await tables.ask(onPrimary(`select ${columns.join(", ")}`));
+    const isComplete = tables.refreshState !== undefined || tables.refresh === undefined;
+    return {
+      state: isComplete ? `${newest} ${state}` : undefined,
+      nextExpiryMs: Number(leftMs ?? ROUND_MS),
+      hasOldChanges: old !== null,
+    };
+  }
+
+  /** Selects the number of the change that follows a full batch, if that change is old enough to delete. */
+  #oldChange(table: string): string {
+    const { now, asText } = this.#parts.tables.dialect;
+    return `select ${asText("number")} as number from (select number, made from ${table} order by number limit 1 offset ${CHANGES_MOST}) c
+      where made < ${now} - ${KEPT_MS}`;
+  }
+
+  async #refresh(state: string | undefined): Promise<number> {
     const restMs = this.#refreshedAt + ROUND_MS - performance.now();
     if (restMs > 0) return restMs;
     this.#refreshedAt = performance.now();
+    this.#refreshedState = undefined;
     await this.#parts.refresh();
+    this.#refreshedState = state;
     return ROUND_MS;
   }
 
@@ -77,12 +120,8 @@ export class KeyMaintenance {
   /** Continues without a pause while there is more to delete, so that it keeps up with any rate of commits. */
   async #trim(): Promise<number> {
     const { tables } = this.#parts;
-    const { now, asText } = tables.dialect;
     const table = (await tables.make()) + CHANGES_TABLE;
-    const [row] = await tables.ask([
-      `select ${asText("number")} as number from (select number, made from ${table} order by number limit 1 offset ${CHANGES_MOST}) c
-        where made < ${now} - ${KEPT_MS}`,
-    ]);
+    const [row] = await tables.ask([this.#oldChange(table)]);
     if (!row) return ROUND_MS;
     const first = Number(row[0]);
     await tables.ask([`delete from ${table} where number < ${first}`]);

@@ -61,6 +61,8 @@ export interface KeyTables {
   optimize?(): Promise<void>;
   /** Checks again what `make` has found out about the database, and repairs what it can. Rejects when keys cannot be used. */
   refresh?(): Promise<void>;
+  /** An SQL expression whose text changes whenever `refresh` has something to do. Without it, `refresh` runs every few seconds. */
+  refreshState?(place: string): string;
   /** The SQL that creates the tables for keys and jobs, and lets this role use them. */
   migration?(): Promise<string>;
   /**

@@ -10,7 +10,7 @@ import { dialectOf, type Facts, foreignIn, literalOf } from "./dialect.js";
 import { messageOf, stateOf } from "./errors.js";
 import { waitForWriters } from "./keys/advisory-locks.js";
 import { catchUp, type Numbering, repairOf } from "./keys/change-numbers.js";
-import { requireSupported, rowSecurityIn } from "./keys/requirements.js";
+import { hiddenByRowSecurity, requireSupported, rowSecurityIn } from "./keys/requirements.js";
 import { findWriteFunction } from "./keys/write-function.js";
 import { createKeyTables, findPlace, keyMigration } from "./layout/creation.js";
 import type { PostgresLayout } from "./layout/layout.js";
@@ -96,6 +96,12 @@ export class PostgresKeys implements KeyTables {
     await this.#database.run(catchUp(this.#numbering));
     if (this.#isFunctionLost) await this.optimize();
     this.#isFunctionLost = false;
+  }
+
+  refreshState(place: string): string {
+    const hidden = `(select string_agg(name, ' ' order by name) from (${hiddenByRowSecurity(place)}) hidden)`;
+    const drawn = this.#numbering ? `pg_sequence_last_value(${this.#numbering.sequence})` : "0";
+    return `concat_ws(' ', ${hidden}, ${drawn}, ${this.#isFunctionLost})`;
   }
 
   /** Explains an error of the statements that write keys. Without the function, the retry sends plain statements. */

@@ -22,6 +22,8 @@ import { listPrepared } from "../method-names.js";
  * server can have promises again that had ended.
  */
 const LOOK_MS = 1000;
+/** How often to scan a database that takes part in no two-phase commit of this process, while nothing is wrong. */
+const IDLE_MS = 30_000;
 /** How long a look waits for each answer. */
 const ANSWER_MS = 12_000;
 /** Questions without an answer from which a store is asked no more: each may keep a connection of its pool. */
@@ -73,7 +75,7 @@ type Seen = StoreReport & { promised: LeftBranch[]; renamed: PreparedBranch[]; s
 
 export class Recovery {
   readonly #options: RecoveryOptions;
-  readonly #rounds = new Rounds(() => this.look().then(() => LOOK_MS));
+  readonly #rounds = new Rounds(() => this.look().then((seen) => this.#pauseAfter(seen)));
   /** When each promise that others may still end was first seen here. */
   #firstSeen = new Map<string, number>();
   readonly #looking = new SingleFlight<readonly StoreReport[]>();
@@ -99,6 +101,11 @@ export class Recovery {
   /** Looks soon: something was left behind. */
   wake(afterMs = 0): void {
     this.#rounds.wake(afterMs);
+  }
+
+  /** Notes a failure that may be an outage, so that the next scan logs the outage and its end. */
+  noteFailure(): void {
+    this.#rounds.wake(LOOK_MS);
   }
 
   /** Looks at all stores, ends what can be ended, and reports the rest. Never rejects. */
@@ -153,6 +160,13 @@ export class Recovery {
 
   async decisions(): Promise<Decision[]> {
     return (await Promise.all([...this.#judges.values()].map((judge) => judge.decisions()))).flat();
+  }
+
+  /** A single database without a cluster commits in one phase, so no instance with the same databases leaves a prepared transaction. */
+  #pauseAfter(seen: readonly StoreReport[]): number {
+    const { members, judge } = this.#options;
+    const isQuiet = seen.every(({ problem, promised }) => problem === undefined && promised.length === 0);
+    return members.length === 1 && !judge && isQuiet ? IDLE_MS : LOOK_MS;
   }
 
   async #look(): Promise<readonly StoreReport[]> {
