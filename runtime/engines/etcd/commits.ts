@@ -211,6 +211,7 @@ export class EtcdCommits {
       }
       // A lease has ended: this program has slept.
       this.#kept.renew();
+      this.#steps.shared.renew();
       this.#remembered.renew();
       await this.#parts.life.renew();
       return undefined;

@@ -46,3 +46,37 @@ export class LastingLease {
     this.#until = performance.now() + this.#seconds * 1000;
   }
 }
+
+/** How long a shared lease takes new entries. Its entries are deleted up to twice this long after their time. */
+const SHARED_S = 10;
+
+/** Leases that the entries with about the same time to live share. */
+export class SharedLeases {
+  readonly #etcd: EtcdClient;
+  readonly #leases = new Map<number, Promise<string>>();
+  #grantedAt = 0;
+
+  constructor(etcd: EtcdClient) {
+    this.#etcd = etcd;
+  }
+
+  /** A lease that lasts at least this long from now on. */
+  get(seconds: number): Promise<string> {
+    // The monotonic clock may stand still while the machine sleeps, and the wall clock may step back.
+    const now = Date.now();
+    if (Math.abs(now - this.#grantedAt) > SHARED_S * 1000) {
+      this.#leases.clear();
+      this.#grantedAt = now;
+    }
+    const rounded = (Math.ceil(seconds / SHARED_S) + 1) * SHARED_S;
+    const lease = this.#leases.get(rounded) ?? grantLease(this.#etcd, rounded);
+    this.#leases.set(rounded, lease);
+    lease.catch(() => this.#leases.delete(rounded));
+    return lease;
+  }
+
+  /** Takes new leases from now on, because etcd has not found one. */
+  renew(): void {
+    this.#leases.clear();
+  }
+}

@@ -1,11 +1,12 @@
 /** Turns the operations of a transaction into steps of etcd. */
 
+import { isHiddenKey } from "../../../actors/data/key-order.js";
 import { addTo } from "../../../actors/data/value.js";
 import type { ClientOperation, Stored, TxnId, Why } from "../../../actors/transaction.js";
 import type { EtcdClient } from "./client/client.js";
 import type { Action } from "./client/messages.js";
 import { DATA, DELETED } from "./key-layout.js";
-import { grantLease, type LastingLease } from "./leases.js";
+import { grantLease, type LastingLease, SharedLeases } from "./leases.js";
 import { valueText } from "./values.js";
 
 /** `begunAt`: from when keys live, by the clock here. `seen`: the keys to which it adds. `leases`: of keys that expire, by when they do, for all tries. */
@@ -20,11 +21,13 @@ export type Writing = {
 export class Steps {
   readonly #etcd: EtcdClient;
   readonly #marked: LastingLease;
+  readonly shared: SharedLeases;
 
   /** `marked`: for the marks of deleted keys. */
   constructor(etcd: EtcdClient, marked: LastingLease) {
     this.#etcd = etcd;
     this.#marked = marked;
+    this.shared = new SharedLeases(etcd);
   }
 
   /** The steps, or why one of them cannot be. */
@@ -41,12 +44,22 @@ export class Steps {
         steps.push({ put: DATA + key, value: valueText(txn, sum) });
       } else if (operation.op === "put") {
         const expiresAt = expiryIn(operation, begunAt);
-        const lease = expiresAt === undefined ? undefined : await this.#leaseUntil(expiresAt, leases);
+        const lease = expiresAt === undefined ? undefined : await this.#leaseOf(key, expiresAt, leases);
         const value = valueText(txn, operation.value, expiresAt);
         steps.push({ put: DATA + key, value, ...(lease !== undefined && { lease }) });
       }
     }
     return steps;
+  }
+
+  /**
+   * Each finished job leaves a hidden key that expires. A lease for each commit would cost one more write in etcd, which also revokes
+   * only 1,000 leases a second. Readers skip expired keys, and nobody waits for the deletion of a hidden key, so its lease may end late.
+   */
+  #leaseOf(key: string, expiresAt: number, leases: Map<number, Promise<string>>): Promise<string> {
+    if (!isHiddenKey(key)) return this.#leaseUntil(expiresAt, leases);
+    const seconds = Math.max(1, Math.ceil((expiresAt - Date.now()) / 1000));
+    return this.shared.get(seconds);
   }
 
   /** A lease that ends when the key has expired, not before. */
