@@ -1,5 +1,6 @@
 /** Reads jobs by id and by state. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { asAyesError } from "../../api/errors.js";
 import type { JobState } from "../../api/jobs.js";
 import type { Check } from "../../api/operations.js";
@@ -27,6 +28,8 @@ const IDS_PER_READ = 24;
 const CONCURRENCY = 4;
 /** How often `get` starts again because the job changed between two of its reads. */
 const MAX_TRIES = 20;
+/** In a cluster, a key that has just expired fails its check until it has been removed. */
+const BACKOFF_MS = 25;
 
 /** `dataAt` is the key of the data, if that is not the usual one. */
 export type ListedJob = { id: string; row: JobRow; dataAt?: string };
@@ -58,6 +61,7 @@ async function getJob(
     } catch (error) {
       if (tries === MAX_TRIES || asAyesError(error).code !== "check-failed") throw error;
     }
+    await sleep((tries - 1) * BACKOFF_MS);
   }
 }
 

@@ -102,6 +102,7 @@ export class KeyJobStore implements JobStore {
   }
 
   subscribe(queue: string, listener: QueueListener): () => void {
+    if (!this.#notifications.has(queue)) this.#stateOf(queue).monitor.pause();
     return this.#notifications.subscribe(queue, listener);
   }
 

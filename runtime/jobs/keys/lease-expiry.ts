@@ -24,6 +24,7 @@ export class LeaseMonitor {
   /** Whether a job was claimed since the latest poll began, and whether the caller is going to poll again soon. */
   #hasClaims = false;
   #pollsSoon = false;
+  #hasPaused = false;
 
   constructor(keys: KeyAccess, heartbeats: Heartbeats, queue: string) {
     this.#keys = keys;
@@ -35,6 +36,11 @@ export class LeaseMonitor {
   noteClaim(): boolean {
     this.#hasClaims = true;
     return !this.#pollsSoon;
+  }
+
+  /** Notes that the polls have stopped for some time, as they do between two calls of `drain`. */
+  pause(): void {
+    this.#hasPaused = true;
   }
 
   /** `isWatching` is set for a worker, which polls all the time. After an outage it gives the others time for a heartbeat. */
@@ -51,6 +57,8 @@ export class LeaseMonitor {
     // A long gap means that this process was suspended or the engine was down, and the other workers may have been affected too.
     const passedMs = Math.min(now - this.#polledAt, 2 * POLL_MS);
     this.#polledAt = now;
+    const isContinuous = isWatching && !this.#hasPaused;
+    this.#hasPaused = false;
     const earlier = this.#observations;
     this.#observations = new Map();
     let nextMs = Math.min(POLL_MS, shortestMs / 4);
@@ -58,7 +66,7 @@ export class LeaseMonitor {
       const before = earlier.get(job.lease + job.id);
       const version = versions.get(heartbeatOf(job));
       const { silentMs } = this.#observe(job, before, version, passedMs);
-      const trustsExpiry = !before || !isWatching || job.row.timer !== undefined;
+      const trustsExpiry = !before || !isContinuous || job.row.timer !== undefined;
       if (silentMs >= job.leaseMs || (trustsExpiry && version === undefined && isOverdue(job))) return true;
       nextMs = Math.min(nextMs, job.leaseMs - silentMs);
       return false;
