@@ -59,6 +59,7 @@ export type * from "./api/join-options.js";
 export type { Log, LogEntry, LogLevel } from "./api/log.js";
 export type * from "./api/operations.js";
 export type * from "./api/participants.js";
+export type * from "./api/queues.js";
 export type * from "./api/reads.js";
 export type * from "./api/store.js";
 export type * from "./api/throwing.js";
@@ -78,7 +79,9 @@ export { postgres } from "./participants/postgres/index.js";
 export { type SqliteDatabase, type SqliteStatement, sqlite } from "./participants/sqlite/index.js";
 export { type AttachedCluster, attach } from "./transactions/attach.js";
 
-const FOR_APPLICATIONS: StoreOptions = { ordersWrites: true };
+function forApplications(log: Log | undefined): StoreOptions {
+  return { ordersWrites: true, log };
+}
 
 /**
  * Opens the cluster in a data folder, creating it if necessary, and runs it in this process. Resolves when the nodes
@@ -169,7 +172,7 @@ export function connect(
 /** Loaded when it is needed, like the engine. */
 async function toEtcd(url: string, options: ConnectOptions): Promise<EngineStore> {
   const { openEtcdEngine } = await import("./engines/etcd/engine.js");
-  return new EngineStore(await openEtcdEngine(url, options), FOR_APPLICATIONS);
+  return new EngineStore(await openEtcdEngine(url, options), forApplications(options.log));
 }
 
 async function link(url: string, { stores, log, ...options }: ConnectOptions): Promise<EngineStore> {
@@ -181,7 +184,10 @@ async function clusterWith(
   stores: Stores | undefined,
   options: Omit<ParticipantOptions, "stores">,
 ): Promise<ClusterStore> {
-  return new ClusterStore(stores ? await withParticipants(engine, { stores, ...options }) : engine, FOR_APPLICATIONS);
+  return new ClusterStore(
+    stores ? await withParticipants(engine, { stores, ...options }) : engine,
+    forApplications(options.log),
+  );
 }
 
 /**
@@ -209,7 +215,7 @@ export function join<Joined extends Stores>(
 ): Promise<Group<Joined> | ThrowingGroup<Joined>> {
   warnOfOptions("join", { aborts, ...options }, GROUP_RULES, options.log);
   const { log } = withGuardedLog(options);
-  const opening = async () => new EngineStore(await openSqlEngine(stores, { log }), FOR_APPLICATIONS);
+  const opening = async () => new EngineStore(await openSqlEngine(stores, { log }), forApplications(log));
   return handedOut(publicStore(opening, aborts)) as Promise<Group<Joined>>;
 }
 

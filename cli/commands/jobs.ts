@@ -14,7 +14,7 @@ import { harmlessTable } from "../terminal/table.js";
 import type { View } from "../terminal/view.js";
 import { type Actions, act } from "./actions.js";
 
-type Jobs = Pick<Store, "scanAll" | "snapshot" | "transaction">;
+type Jobs = Pick<Store, "queue">;
 
 const SHOWN_MOST = 100;
 /** Loaded when it is needed. */

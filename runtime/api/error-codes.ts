@@ -87,6 +87,11 @@ export const ERRORS = {
     "the transaction function called t.abort()",
     "handle the reason in your application, because Ayes does not retry this transaction",
   ),
+  "job-failed": rule(
+    "the job has failed and will not be retried",
+    "read its errors with `queue.get(id)`, fix the cause, and call `queue.retry(id)`",
+  ),
+  "job-cancelled": rule("the job was cancelled", "send a new job if the work is still needed"),
   "id-reused": misfit(409, "the id was already used for a different transaction", "use a new id"),
   repeated: unavailable(409, "an earlier attempt with this id did not commit", "try again with a new id"),
   abandoned: unavailable(

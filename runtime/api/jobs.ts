@@ -1,10 +1,11 @@
-/** Jobs: what follows from a transaction is worked until it is done. */
+/** Jobs: their options, what a handler receives, and what is stored about them. `queues.ts` has the calls. */
 
-import type { Storable, Value } from "./operations.js";
+import type { Value } from "./operations.js";
 import type { Signal } from "./signal.js";
+import type { StoreFunction, StoreFunctionOptions } from "./store.js";
 
-/** Options of `send()` and `t.send()`. */
-export type SendOptions = {
+/** Options of `t.send()`, which `send()` has too. */
+export type JobOptions = {
   /**
    * An idempotency key of 1 to 128 characters, which becomes the job's id. Sending the same id to the queue again has
    * no effect within a day, or while the job is not yet completed. Default: a new ULID.
@@ -21,20 +22,52 @@ export type SendOptions = {
    * A job that fails blocks the later jobs of its group.
    */
   group?: string | undefined;
+  /** Jobs with a higher priority are claimed first: a 32-bit integer. It does not change the order within a group. Default: 0. */
+  priority?: number | undefined;
+  /**
+   * Requires `id`. A waiting or failed job with that id gets the new data, time and priority. A running or finished job is followed
+   * by a new job with the same id. Use it to debounce or to reschedule. Default: false.
+   */
+  replace?: boolean | undefined;
+};
+
+/** Options of `send()`. */
+export type SendOptions = JobOptions & {
+  /**
+   * With `join()`: an open transaction of your driver or ORM, in the database that holds the jobs. The job exists exactly if that
+   * transaction commits. If the job cannot be inserted, the call rejects, whatever the option `aborts` says.
+   */
+  transaction?: object | undefined;
 };
 
 /** Options of `schedule()`. */
 export type ScheduleOptions<T> = {
+  /** Tells several schedules of one queue apart: 1 to 64 letters, digits, `.`, `_` or `-`. Default: the unnamed schedule. */
+  name?: string | undefined;
   /** The time zone of the cron pattern, such as `Europe/Berlin`. Default: `UTC`. */
   timeZone?: string | undefined;
   /** The payload of each scheduled job. Default: null. */
   data?: T | undefined;
 };
 
-/** Options of `work()`. */
+/** Options of `unschedule()`. */
+export type UnscheduleOptions = Pick<ScheduleOptions<never>, "name">;
+
+/** Options of `work()` and `drain()`. */
 export type WorkOptions = {
   /** How many jobs this worker runs at the same time: 1 to 1,000. Default: 10. */
   concurrency?: number | undefined;
+  /** This worker claims no job while this many jobs of the queue are running in all processes: 1 to 1,000,000. Default: no limit. */
+  globalConcurrency?: number | undefined;
+  /** Limits the claims of all workers of the queue that have a rate limit. Retries count too. Default: no limit. */
+  rateLimit?: RateLimit | undefined;
+  /**
+   * How long a job stays with this worker without a heartbeat, in milliseconds: 500 to 86,400,000. Default: 8,000. Raise it for
+   * handlers that block the event loop. After a crash, it is how long the worker's jobs wait.
+   */
+  leaseMs?: number | undefined;
+  /** How long a done or cancelled job is kept with its result, in milliseconds: 0 to ten years. Default: 86,400,000 (one day). */
+  keepMs?: number | undefined;
   /**
    * The timeout for one attempt, in milliseconds: 1 to 86,400,000 (one day). Default: 600,000 (ten minutes). After it,
    * `job.signal` is aborted and the job is retried, possibly by another worker.
@@ -57,15 +90,18 @@ export type WorkOptions = {
   pauseMs?: number | ((attempt: number) => number) | undefined;
 };
 
+/** The type of `job.transaction` that fits every store. For its exact type, write `Job<Data, typeof app.transaction>`. */
+export type JobTransactionCall = <T>(work: StoreFunction<T>, options?: StoreFunctionOptions) => Promise<unknown>;
+
 /** The job that a handler receives. */
-export type Job<T, Run> = {
+export type Job<T = Value, Run = JobTransactionCall> = {
   /** The id of the job. It is the same in every attempt, so you can pass it to other services as an idempotency key. */
   readonly id: string;
   /** The payload that was passed to `send()`. */
   readonly data: T;
   /** The number of this attempt, starting at 1. */
   readonly attempt: number;
-  /** Aborted when the attempt exceeds the worker's `deadlineMs`. */
+  /** Aborted when the attempt times out, the job is cancelled, the worker loses its lease, or the deadline of `close()` passes. */
   readonly signal: Signal;
   /**
    * Runs a transaction function and completes the job in the same commit, so that its writes happen exactly once.
@@ -73,40 +109,36 @@ export type Job<T, Run> = {
    * fails, whatever the handler returns.
    */
   readonly transaction: Run;
+  /**
+   * Ends the handler, and runs the job again after this many milliseconds. It does not count as an attempt. It throws to leave the
+   * handler, and takes effect even if the handler catches that.
+   */
+  retryAfter(delayMs: number): never;
+  /** Ends the handler, and dead-letters the job without a retry. It throws like `retryAfter`. `reason` is a text or an error. */
+  fail(reason: unknown): never;
 };
 
 /**
- * Processes one job. The job is completed when the handler returns. If it throws, the job is retried after a backoff.
+ * Processes one job. The job is completed when the handler returns, and the returned value is its result, if that can be stored. If
+ * the handler throws, the job is retried after a backoff.
  */
-export type JobHandler<T, Run> = (job: Job<T, Run>) => unknown;
+export type JobHandler<T = Value, Run = JobTransactionCall> = (job: Job<T, Run>) => unknown;
+
+/** Options of `close()` of a worker or a store. */
+export type CloseOptions = {
+  /**
+   * How long running jobs may continue, in milliseconds: 0 to 86,400,000. Then their signals are aborted, and the jobs go back to
+   * their queue without using an attempt. Default: no limit.
+   */
+  deadlineMs?: number | undefined;
+};
 
 /** A running worker. It keeps the process alive until it is closed. */
 export interface JobWorker extends AsyncDisposable {
+  /** Shuts the worker down gracefully: it stops claiming jobs, and resolves when the running jobs have finished or were handed back. */
+  close(options: CloseOptions): Promise<void>;
   /** Shuts the worker down gracefully: it stops claiming jobs, and resolves when the running jobs have finished. */
   close(): Promise<void>;
-}
-
-/** The methods for job queues. */
-export interface Working<Run, Sent, Planned, Ended> {
-  /**
-   * Enqueues a job in its own transaction. The value of the result is the job's id. To enqueue a job atomically with
-   * other writes, use `t.send()`. A queue name has 1 to 64 letters, digits, `.`, `_` or `-`.
-   */
-  send<T>(queue: string, data: Storable<T>, options?: SendOptions): Promise<Sent>;
-  /**
-   * Starts a worker that claims jobs from a queue and runs `handler` for each. Any number of workers in any number of
-   * processes can share a queue. Delivery is at least once: a job is retried if the handler throws, times out or
-   * crashes.
-   */
-  work<T = Value>(queue: string, handler: JobHandler<T, Run>, options?: WorkOptions): JobWorker;
-  /**
-   * Enqueues a job at each time that matches a cron pattern, such as `0 3 * * *` for 03:00 every day. The value of the
-   * result is the next time. A queue has one schedule, which this call replaces, so every instance can call it at
-   * startup. Times that were missed while no worker was running produce one job in total.
-   */
-  schedule<T>(queue: string, pattern: string, options?: ScheduleOptions<Storable<T>>): Promise<Planned>;
-  /** Removes the schedule of a queue. The value of the result says whether there was one. Enqueued jobs are kept. */
-  unschedule(queue: string): Promise<Ended>;
 }
 
 /** The state of a job. A `failed` job is dead-lettered: it stays until it is retried, cancelled or removed. */
@@ -120,6 +152,31 @@ export type JobError = {
   at: number;
   /** The first 2,000 characters of the error, with its cause and stack. */
   error: string;
+};
+
+/** What is stored about a job. Times are in milliseconds since 1970. */
+export type JobInfo<T = Value> = {
+  id: string;
+  queue: string;
+  state: JobState;
+  /** The number of attempts that have started. */
+  attempt: number;
+  data: T;
+  /** What the handler of a done job has returned, if that could be stored. */
+  result?: Value;
+  /** The error of the latest failed attempt. */
+  error?: string;
+  /** The latest 25 failed attempts, oldest first. */
+  errors: JobError[];
+  priority: number;
+  group?: string;
+  sentAt: number;
+  /** When the job is or was due, if it was delayed or retried. */
+  dueAt?: number;
+  /** When the latest attempt has started. */
+  startedAt?: number;
+  /** When the job became done, failed or cancelled. */
+  finishedAt?: number;
 };
 
 /** The number of jobs in each state. `waiting` is the sum of `ready`, `delayed` and `retrying`. */

@@ -3,7 +3,7 @@
 import type { Collection, CollectionName, Schema } from "./collections.js";
 import type { FileCheck, FileOperation } from "./files.js";
 import type { Doubts } from "./in-doubt.js";
-import type { Working } from "./jobs.js";
+import type { CloseOptions } from "./jobs.js";
 import type {
   Check,
   DelOptions,
@@ -17,6 +17,7 @@ import type {
   Value,
 } from "./operations.js";
 import type { NoStores } from "./participants.js";
+import type { Working } from "./queues.js";
 import type {
   ClearQuery,
   Entry,
@@ -134,6 +135,8 @@ export interface Store<Joined = NoStores>
   transact(operations: readonly KeyOperation[], options?: StoreTransactOptions): Promise<Result>;
   /** Looks up the outcome of a transaction by its id or idempotency key. Use it after the outcome `unknown`. */
   outcome(txn: string): Promise<OutcomeAnswer>;
+  /** Like `close()`, but hands back the jobs that are still running at the deadline. */
+  close(options: CloseOptions): Promise<void>;
   /** Waits for running jobs, then stops all background work. Pools that you passed in stay open. */
   close(): Promise<void>;
 }
@@ -151,6 +154,7 @@ export interface ThrowingStore<Joined = NoStores>
       | "del"
       | "clear"
       | "transact"
+      | "queue"
       | "send"
       | "work"
       | "schedule"

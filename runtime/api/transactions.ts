@@ -5,9 +5,10 @@ import type { AnyCollection, CollectionName, Schema, TransactionCollection } fro
 import type { Why } from "./errors.js";
 import type { TransactionFiles } from "./files.js";
 import type { TransactionFolder } from "./folders.js";
-import type { SendOptions } from "./jobs.js";
+import type { JobOptions } from "./jobs.js";
 import type { Check, Key, Storable, Value } from "./operations.js";
 import type { HandleOf, JoinOptions, NoStores } from "./participants.js";
+import type { AnyQueue } from "./queues.js";
 import type { ClearQuery, Entry, KeyPage, ReadResult, ScanPage, ScanQuery } from "./reads.js";
 import type { Signal } from "./signal.js";
 
@@ -60,7 +61,11 @@ export interface Transaction<Joined = NoStores> {
    */
   join<Name extends keyof Joined & string>(name: Name, options?: JoinOptions): Promise<HandleOf<Joined[Name]>>;
   /** Enqueues a job as part of this transaction, and returns the job's id. Workers see it only after the commit. */
-  send<T>(queue: string, data: Storable<T>, options?: SendOptions): string;
+  send<Input>(queue: AnyQueue<Input>, data: Input, options?: JobOptions): string;
+  /** Enqueues a job as part of this transaction, and returns the job's id. Workers see it only after the commit. */
+  send<T>(queue: string, data: Storable<T>, options?: JobOptions): string;
+  /** Cancels a waiting, running or failed job when the transaction commits. It has no effect if there is no such job. */
+  cancel(queue: AnyQueue | string, id: string): void;
   /**
    * Adds a precondition for the commit. If it fails, the transaction is aborted with `check-failed` and is not retried.
    */

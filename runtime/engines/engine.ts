@@ -73,6 +73,8 @@ export type Capabilities = {
   requireFit?: (operations: readonly Operation[], checks: readonly Check[]) => void;
   /** A commit with more keys than this blocks all other commits. */
   maxLockedKeys?: number;
+  /** Whether the clocks of the writer and the reader decide when a key has expired, instead of one clock in the engine. */
+  expiresByClientClocks?: boolean;
   /** How long the coordinator was told to wait between the phases, for demonstrations. */
   commitDelayMs?: number;
 };

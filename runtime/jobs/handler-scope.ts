@@ -20,16 +20,16 @@ export class HandlerScope {
     return true;
   }
 
-  async run<T>(handler: () => Promise<T>): Promise<T> {
+  enter<T>(handler: () => T): T {
     this.#isActive = true;
     active += 1;
-    try {
-      return await storage.run(this, handler);
-    } finally {
-      this.#isActive = false;
-      active -= 1;
-      // On Node 20 and 22, an enabled storage slows down every promise of the process.
-      if (active === 0) storage.disable();
-    }
+    return storage.run(this, handler);
+  }
+
+  leave(): void {
+    this.#isActive = false;
+    active -= 1;
+    // On Node 20 and 22, an enabled storage slows down every promise of the process.
+    if (active === 0) storage.disable();
   }
 }

@@ -1,218 +1,120 @@
-/** What people see of jobs, and what they decide about them. */
+/** Jobs as applications, commands and the HTTP API show them, and what operators do with them. */
 
-import { prefixRange } from "../../actors/data/key-order.js";
-import type { Cluster } from "../api/cluster/cluster.js";
 import { AyesError } from "../api/errors.js";
+import type { JobInfo, JobState } from "../api/jobs.js";
 import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
-import type { ScanQuery, Snapshot } from "../api/reads.js";
-import type { Store, StoreFunction } from "../api/store.js";
-import { eachOf } from "../async/each-of.js";
-import { hiddenKey, hiddenParts } from "../encoding/hidden-keys.js";
+import type { Store } from "../api/store.js";
+import { decodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { checkInteger } from "../validation/numbers.js";
-import { checkId } from "../validation/transactions.js";
-import {
-  allOf,
-  dataKey,
-  failedKey,
-  idIn,
-  type JobRow,
-  laterOf,
-  type Placed,
-  readyOf,
-  runningKey,
-  SCHEDULE,
-  waitingKey,
-} from "./keys/layout.js";
-import { leave } from "./transitions.js";
-import { checkQueue } from "./validation.js";
+import type { JobRecord, JobStore, QueueStatus } from "./job-store.js";
+import { jobsIn } from "./jobs.js";
+import { readSchedules, type StoredSchedule } from "./schedule-keys.js";
+import { checkJobId, checkJobQuery, checkQueue } from "./validation.js";
 
-export type QueueStatus = {
-  queue: string;
-  waiting: number;
-  running: number;
-  failed: number;
-  /** How long the oldest job has been ready without being taken; 0 when there is none. */
-  oldestMs: number;
+export type { QueueStatus } from "./job-store.js";
+
+/** A line of a listing. */
+export type JobStatus = Pick<JobInfo, "id" | "attempt" | "sentAt" | "dueAt" | "group" | "error"> & {
+  state: JobState | "scheduled";
 };
 
-export type JobStatus = Omit<JobRow, "place"> & { id: string; state: "waiting" | "running" | "failed" | "scheduled" };
+type Inspected = Pick<Store, "queue">;
 
-const STATES = ["failed", "running", "waiting"] as const;
-/** The id by which people see a schedule. */
-const SCHEDULE_SHOWN = "-";
-/** How many queues are counted concurrently. Each takes six requests. */
-const QUEUE_CONCURRENCY = 4;
+const UNFINISHED: readonly JobState[] = ["failed", "running", "waiting"];
+/** The id by which people see the unnamed schedule. A named one has its name after it. */
+const SCHEDULE_ID = "-";
 
-/** Some engines can count keys without reading them. */
-type Seen = Pick<Store, "snapshot"> & { count?: Cluster["count"] | undefined };
-
-export async function queuesOf(store: Seen): Promise<QueueStatus[]> {
-  const names = await Promise.all(STATES.map((state) => namesUnder(store, state)));
-  const found: QueueStatus[] = [];
-  await eachOf([...[...new Set(names.flat())].sort().entries()], QUEUE_CONCURRENCY, async ([index, queue]) => {
-    found[index] = await statusOf(store, queue);
-  });
-  return found;
+export function infoOf(job: JobRecord): JobInfo {
+  const { id, queue, state, attempt, priority, sentAt, group, dueAt, startedAt, finishedAt } = job;
+  const errors = job.errors.map((error) => ({ ...error }));
+  const result = job.result === undefined ? undefined : decodeValue(job.result);
+  const optional = compact({ result, error: errors.at(-1)?.error, group, dueAt, startedAt, finishedAt });
+  return { id, queue, state, attempt, data: decodeValue(job.data), errors, priority, sentAt, ...optional };
 }
 
-/** Finds each queue by its first key. */
-async function namesUnder(store: Seen, kind: (typeof STATES)[number]): Promise<string[]> {
-  const names: string[] = [];
-  const all = prefixRange(hiddenKey([kind]));
-  for (let start = all.start; start !== undefined; ) {
-    const [page] = (await store.snapshot({ scans: [{ ...all, start, limit: 1 }] })).pages;
-    const first = page?.entries[0];
-    if (!first) break;
-    const name = String(hiddenParts(String(first.key))[1]);
-    names.push(name);
-    start = prefixRange(hiddenKey([kind, name])).end;
+export async function listJobs(store: JobStore, queue: string, query: unknown): Promise<JobRecord[]> {
+  const { states, limit, offset } = checkJobQuery(query);
+  const found = new Map<string, JobRecord>();
+  for (const state of states) {
+    if (found.size === limit) break;
+    // A job that changes its state between two requests is listed once.
+    for (const job of await store.list(queue, state, { limit: limit - found.size, offset })) {
+      found.set(`${job.sentAt} ${job.id}`, job);
+    }
   }
-  return names;
+  return [...found.values()];
 }
 
-async function statusOf(store: Seen, queue: string): Promise<QueueStatus> {
-  const kinds = ["running", "failed", "waiting", "line", "group", "schedule"] as const;
-  const counts = await Promise.all(kinds.map((kind) => countOf(store, allOf(kind, queue))));
-  const [running = 0, failed = 0, ready = 0, placed = 0, groups = 0, plans = 0] = counts;
-  const scans = [readyOf(queue), laterOf(queue)].map((range) => ({ ...range, limit: 1 }));
-  const firsts = (await store.snapshot({ scans })).pages.flatMap(({ entries }) =>
-    entries.map(({ value }) => value as JobRow),
-  );
-  const now = Date.now();
-  // The first of each group is in its line, too. It waits, runs or has failed.
-  const waiting = Math.max(0, ready - plans + placed - groups);
-  const oldestMs = Math.max(0, ...firsts.map(({ sentAt, dueAt }) => now - (dueAt ?? sentAt)));
-  return { queue, waiting, running, failed, oldestMs };
+/** The queues that have unfinished jobs or a schedule. */
+export async function queuesOf(inspected: Inspected): Promise<QueueStatus[]> {
+  const { store, keys } = jobsIn(inspected);
+  return withSchedules(store.queues(), keys);
 }
 
-async function countOf(store: Seen, prefix: string): Promise<number> {
-  if (store.count) return store.count(prefix);
-  let count = 0;
-  for (let scan: ScanQuery | undefined = { prefix, limit: LIMITS.pageEntries }; scan; ) {
-    const { pages }: Snapshot = await store.snapshot({ scans: [scan] });
-    count += pages[0]?.entries.length ?? 0;
-    scan = pages[0]?.next;
-  }
+/** Adds the queues that have only a schedule. */
+export async function withSchedules(
+  counting: Promise<QueueStatus[]>,
+  keys: Pick<Store, "snapshot">,
+): Promise<QueueStatus[]> {
+  const [queues, schedules] = await Promise.all([counting, readSchedules(keys)]);
+  const idle = schedules.map(({ queue }) => ({ queue, waiting: 0, running: 0, failed: 0, oldestMs: 0 }));
+  const byName = new Map([...idle, ...queues].map((status) => [status.queue, status]));
+  return [...byName.values()].sort((one, other) => (one.queue < other.queue ? -1 : 1));
+}
+
+/** The failed, running and waiting jobs of a queue, at most `most` of each, and then its schedules. */
+export async function jobsOf(inspected: Inspected, queue: unknown, most: unknown): Promise<JobStatus[]> {
+  const { store, keys } = jobsIn(inspected);
+  const name = checkQueue(queue);
+  const page = { limit: checkInteger(most, "limit", 1, LIMITS.pageEntries), offset: 0 };
+  const [schedules, ...lists] = await Promise.all([
+    readSchedules(keys, name),
+    ...UNFINISHED.map((state) => store.list(name, state, page)),
+  ]);
+  return [...lists.flat().map(statusOf), ...schedules.map(scheduleStatusOf)];
+}
+
+/** One unfinished job, with its data. */
+export async function jobOf(inspected: Inspected, queue: unknown, id: unknown): Promise<JobStatus & { data: Value }> {
+  const [name, wanted] = [checkQueue(queue), checkJobId(id)];
+  const [job] = await jobsIn(inspected).store.get(name, [wanted]);
+  if (!job || !UNFINISHED.includes(job.state)) throw missing(name, wanted);
+  return { ...statusOf(job), data: decodeValue(job.data) };
+}
+
+function statusOf({ id, state, attempt, sentAt, dueAt, group, errors }: JobRecord): JobStatus {
+  return { id, state, attempt, sentAt, ...compact({ dueAt, group, error: errors.at(-1)?.error }) };
+}
+
+function scheduleStatusOf({ name = "", plan: { dueAt } }: StoredSchedule): JobStatus {
+  return { id: SCHEDULE_ID + name, state: "scheduled", attempt: 0, sentAt: dueAt, dueAt };
+}
+
+/** Retries one failed job, or all failed jobs of a queue, from the first attempt. Resolves with their number. */
+export async function retry(inspected: Inspected, queue: unknown, id?: unknown): Promise<number> {
+  const [name, wanted] = [checkQueue(queue), id === undefined ? undefined : checkJobId(id)];
+  const count = await jobsIn(inspected).store.retry(name, wanted);
+  if (count === 0 && wanted !== undefined)
+    throw new AyesError("not-found", `queue ${name} has no failed job ${wanted}`);
   return count;
 }
 
-/** The jobs of a queue: failed ones, those that run, and those that wait, at most `limit` of each. */
-export async function jobsOf(store: Pick<Store, "snapshot">, queue: unknown, most: unknown): Promise<JobStatus[]> {
-  const name = checkQueue(queue);
-  const limit = checkInteger(most, "limit", 1, LIMITS.pageEntries);
-  const scans = [...STATES, "line" as const].map((state) => ({ prefix: allOf(state, name), limit }));
-  const [failed = [], running = [], waiting = [], behind = []] = (await store.snapshot({ scans })).pages.map(
-    ({ entries }) => entries,
-  );
-  const found = [failed, running, waiting].flatMap((entries, index) => {
-    return entries.map(({ key, value }) => shown(idIn(key), STATES[index] ?? "waiting", value as JobRow));
-  });
-  const ids = new Set(found.map(({ id }) => id));
-  const others = behind.map(({ value }) => value as Placed).filter(({ id }) => !ids.has(id));
-  return [...found, ...others.map(({ id, row }) => shown(id, "waiting", row))];
-}
-
-function shown(id: string, state: JobStatus["state"], { attempt, sentAt, dueAt, group, error }: JobRow): JobStatus {
-  if (id === SCHEDULE) return { id: SCHEDULE_SHOWN, state: "scheduled", attempt, sentAt, ...compact({ dueAt }) };
-  return { id, state, attempt, sentAt, ...compact({ dueAt, group, error }) };
-}
-
-/** Has a failed job tried again, or all of a queue, from the first attempt on. Resolves with their number. */
-export async function retry(
-  store: Pick<Store, "scanAll" | "transaction">,
-  queue: unknown,
-  id?: unknown,
-): Promise<number> {
-  const name = checkQueue(queue);
-  const ids = id === undefined ? [] : [checkId(id, "the id of a job")];
-  if (id === undefined)
-    for await (const { key } of store.scanAll({ prefix: allOf("failed", name) })) ids.push(idIn(key));
-  let count = 0;
-  for (const one of ids) {
-    const isThere = await decided(store, async (t) => {
-      const { value } = await t.get<JobRow>(failedKey(name, one));
-      if (!value) return false;
-      const { dueAt: _, ...row } = value;
-      t.del(failedKey(name, one));
-      t.put<JobRow>(waitingKey(name, one, row), { ...row, attempt: 0 });
-      return true;
-    });
-    if (isThere) count += 1;
-    else if (id !== undefined) throw new AyesError("not-found", `queue ${name} has no failed job ${one}`);
-  }
-  return count;
-}
-
-/** Removes a schedule, or a job in whatever state it is. What its worker does in `job.transaction` is refused from then on. */
-export async function remove(
-  store: Pick<Store, "snapshot" | "scanAll" | "transaction">,
-  queue: unknown,
-  id: unknown,
-): Promise<void> {
-  const [name, wanted] = [checkQueue(queue), checkId(id, "the id of a job")];
-  const place = await placeOf(store, name, wanted);
-  const isGone =
-    place !== undefined &&
-    (await decided(store, async (t) => {
-      const { value } = await t.get<JobRow>(place.key);
-      if (value === undefined) return false;
-      t.del(place.key);
-      if (place.isBehind) t.del(dataKey(name, wanted));
-      else await leave(t, name, wanted, value);
-      return true;
-    }));
-  if (isGone) return;
-  if (place !== undefined || wanted !== SCHEDULE_SHOWN) throw missing(name, wanted);
-  // It loads a library.
+/** Removes an unfinished job, or else a schedule. The `job.transaction()` of a running job is refused from then on. */
+export async function remove(inspected: Inspected, queue: unknown, id: unknown): Promise<void> {
+  const { store, keys } = jobsIn(inspected);
+  const [name, wanted] = [checkQueue(queue), checkJobId(id)];
+  const [job] = await store.get(name, [wanted]);
+  if (job && UNFINISHED.includes(job.state) && (await store.remove(name, wanted))) return;
+  const schedule = (await readSchedules(keys, name)).find((one) => scheduleStatusOf(one).id === wanted);
+  if (!schedule) throw missing(name, wanted);
+  // The cron library is loaded when it is needed.
   const { unschedule } = await import("./schedule.js");
-  if (!(await decided(store, (t) => unschedule(t, name)))) throw missing(name, wanted);
-}
-
-/** One job, with its data. */
-export async function jobOf(
-  store: Pick<Store, "snapshot" | "scanAll">,
-  queue: unknown,
-  id: unknown,
-): Promise<JobStatus & { data: Value }> {
-  const [name, wanted] = [checkQueue(queue), checkId(id, "the id of a job")];
-  const place = await placeOf(store, name, wanted);
-  if (!place) throw missing(name, wanted);
-  const apart = async () => (await store.snapshot({ keys: [dataKey(name, wanted)] })).entries[0]?.value;
-  const data = place.row.data === undefined ? await apart() : place.row.data;
-  if (data === undefined) throw missing(name, wanted);
-  return { ...shown(wanted, place.state, place.row), data };
+  const ended = await keys.transaction((t) => unschedule(t, schedule));
+  if (ended.outcome !== "committed") throw new AyesError(ended.why.code, ended.why.detail);
 }
 
 function missing(queue: string, id: string): AyesError {
-  return new AyesError("not-found", `queue ${queue} has no job ${id}, or the job has just changed state`);
-}
-
-/** Where a job stands. `isBehind`: others of its group are before it. */
-type Place = { key: string; state: JobStatus["state"]; row: JobRow; isBehind: boolean };
-
-/** Only jobs that wait have to be searched for: those come first that people see. */
-async function placeOf(
-  store: Pick<Store, "snapshot" | "scanAll">,
-  queue: string,
-  id: string,
-): Promise<Place | undefined> {
-  const keys = [runningKey(queue, id), failedKey(queue, id)] as const;
-  const [running, failed] = (await store.snapshot({ keys })).entries.map(({ value }) => value as JobRow | undefined);
-  if (running) return { key: keys[0], state: "running", row: running, isBehind: false };
-  if (failed) return { key: keys[1], state: "failed", row: failed, isBehind: false };
-  for await (const { key, value } of store.scanAll<JobRow>({ prefix: allOf("waiting", queue) })) {
-    if (idIn(key) === id) return { key: String(key), state: "waiting", row: value, isBehind: false };
-  }
-  for await (const { key, value } of store.scanAll<Placed>({ prefix: allOf("line", queue) })) {
-    if (value.id === id) return { key: String(key), state: "waiting", row: value.row, isBehind: true };
-  }
-  return undefined;
-}
-
-async function decided<T>(store: Pick<Store, "transaction">, work: StoreFunction<T>): Promise<T> {
-  const ended = await store.transaction(work);
-  if (ended.outcome === "committed") return ended.value;
-  throw new AyesError(ended.why.code, ended.why.detail);
+  return new AyesError("not-found", `queue ${queue} has no waiting, running or failed job ${id}`);
 }

@@ -3,7 +3,9 @@
 import type { Cluster } from "../api/cluster/cluster.js";
 import type { ReadOptions, Snapshot } from "../api/reads.js";
 import type { Metric } from "../diagnostics/prometheus.js";
-import { type QueueStatus, queuesOf } from "./inspection.js";
+import { withSchedules } from "./inspection.js";
+import type { KeyAccess, QueueStatus } from "./job-store.js";
+import { queueStatuses } from "./keys/counts.js";
 
 export const JOB_METRICS: readonly Metric<readonly QueueStatus[]>[] = [
   gauge("ayes_jobs_waiting", "Jobs that are waiting in a queue, including delayed jobs.", ({ waiting }) => waiting),
@@ -35,10 +37,11 @@ type Reading = Pick<Cluster, "count"> & {
 
 /** The metrics as text; none when there are no jobs, or no replica answers. */
 export async function jobMetrics(cluster: Reading): Promise<string> {
-  const queues = await queuesOf({
+  const keys: Pick<KeyAccess, "snapshot" | "count"> = {
     snapshot: async (query) => cluster.snapshot(query, READ),
     count: (prefix) => cluster.count(prefix, READ),
-  }).catch(() => []);
+  };
+  const queues = await withSchedules(queueStatuses(keys), keys).catch(() => []);
   if (queues.length === 0) return "";
   // The library is loaded only when metrics are asked for.
   const { textOf } = await import("../diagnostics/prometheus.js");

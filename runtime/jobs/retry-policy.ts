@@ -3,7 +3,9 @@
 import { LIMITS } from "../api/limits.js";
 import { type Backoff, backoffMs } from "../async/backoff.js";
 import { handled } from "../async/handled-promises.js";
+import { truncate } from "../support/thrown-values.js";
 import { checkInteger } from "../validation/numbers.js";
+import type { ClaimedJob, Ending } from "./job-store.js";
 
 /** `attempt` is the attempt that has failed, and counts from 1. */
 export type RetryPolicy = { maxAttempts: number; backoffMs(attempt: number): number };
@@ -12,9 +14,24 @@ export const DEFAULT_RETRY_POLICY: RetryPolicy = { maxAttempts: 20, backoffMs: d
 
 const BACKOFF: Backoff = { firstMs: 1000, maxMs: 60 * 60 * 1000 };
 
-/** When a job that failed at `failedAt` is due again. Undefined if it is dead-lettered. */
-export function retryAt(policy: RetryPolicy, attempt: number, failedAt: number): number | undefined {
-  return attempt >= policy.maxAttempts ? undefined : failedAt + policy.backoffMs(attempt);
+const ERROR_CHARACTERS = 2000;
+const LEASE_EXPIRED = "the lease on the job expired: the worker crashed, stopped responding or did not finish in time";
+
+export type Failure = Ending & { kind: "failed" };
+type Keeping = RetryPolicy & { keepMs: number };
+
+export function failureOf(job: ClaimedJob, error: string, { maxAttempts, backoffMs, keepMs }: Keeping): Failure {
+  const retryMs = job.attempt >= maxAttempts ? undefined : backoffMs(job.attempt);
+  return { kind: "failed", job, keepMs, error: truncate(error, ERROR_CHARACTERS), retryMs };
+}
+
+/**
+ * The failure of a job whose lease has expired. Any job of a dead process may have killed it, so a process runs only one suspect at a
+ * time. That is slow, and most crashes have other causes, so a job is a suspect only after its second crash or for its last attempt.
+ */
+export function crashOf(job: ClaimedJob, policy: Keeping): Failure {
+  const isSuspect = job.crashes > 0 || job.attempt + 1 >= policy.maxAttempts;
+  return { ...failureOf(job, LEASE_EXPIRED, policy), crash: { isSuspect } };
 }
 
 /** A jitter of 10% keeps jobs that failed together from being retried together. */

@@ -1,135 +1,244 @@
-/** Runs the handler of one job, and ends the job by what comes of it. */
+/** One attempt of a job in this process: runs its handler, and turns the outcome into the ending of its lease. */
 
+import type { Value as Encoded } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
-import type { Job, JobHandler } from "../api/jobs.js";
-import type { Value } from "../api/operations.js";
-import type { Store, StoreFunction, StoreFunctionOptions } from "../api/store.js";
+import type { Job } from "../api/jobs.js";
+import { LIMITS } from "../api/limits.js";
+import type { Store, StoreFunction, StoreFunctionOptions, StoreTransaction } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
-import { withinOrThrow } from "../async/deadline.js";
-import type { LoopHealth } from "../diagnostics/outages.js";
-import { warn } from "../diagnostics/warnings.js";
-import { reportOf } from "../support/thrown-values.js";
-import type { Removal } from "./batched-removal.js";
-import { fail } from "./completion.js";
-import { leave, letGo, type Taken } from "./transitions.js";
-import type { Policy } from "./validation.js";
+import { decodeValue, encodeValue } from "../encoding/values.js";
+import { messageOf, reportOf } from "../support/thrown-values.js";
+import { checkInteger } from "../validation/numbers.js";
+import { parsedBy } from "../validation/schemas.js";
+import { HandlerScope } from "./handler-scope.js";
+import { draftOf } from "./job-draft.js";
+import { type ClaimedJob, type Ending, LEASE_LOST, type LeaseState } from "./job-store.js";
+import { type JobReports, nameOf } from "./reports.js";
+import { failureOf } from "./retry-policy.js";
+import type { Task } from "./validation.js";
 
-type Run = Store["transaction"];
-
-const LOST =
-  "this worker no longer holds the lease on the job: the job timed out, was removed, or its worker missed its heartbeats";
 const UNFINISHED = "the handler returned, but its job.transaction() did not commit";
 
-/** How a worker records the end of its jobs. `store` limits the concurrency of these writes. */
-export type Completion = { store: Pick<Store, "transaction">; removal: Removal; health: LoopHealth };
+type Context = { keys: Pick<Store, "transaction">; reports: JobReports };
+
+/** Thrown by `job.retryAfter()` and `job.fail()`. */
+class HandlerEnded extends Error {}
 
 export class RunningJob {
-  readonly #store: Pick<Store, "transaction">;
-  readonly #completion: Completion;
-  readonly #taken: Taken;
-  readonly #policy: Policy;
-  readonly #late = new AbortController();
-  /** What has become of its own transactions. */
-  #own: "none" | "refused" | "committed" = "none";
-  /** Those that it has begun, which it may have forgotten to await. */
-  readonly #begun: Promise<unknown>[] = [];
+  readonly claimed: ClaimedJob;
+  readonly scope: HandlerScope = new HandlerScope();
+  /** When the request began that last extended the lease, by `performance.now()`. */
+  renewedAt: number;
+  readonly #task: Task;
+  readonly #context: Context;
+  /** Created on first use, because that takes longer than all else that a job needs here. */
+  #controller: AbortController | undefined;
+  #abortReason: AyesError | undefined;
+  #lease: LeaseState | "completed" = "held";
+  /** The transactions that the handler has begun, which it may have forgotten to await. */
+  readonly #transactions: Promise<unknown>[] = [];
+  /** How many of them are committing. A heartbeat can then find the job gone although its lease was never lost. */
+  #committing = 0;
+  /** The ending that `retryAfter` or `fail` has chosen. */
+  #chosen: Ending | undefined;
+  /** Ends the attempt. It is undefined before the handler starts and after the attempt has ended. */
+  #settle: ((ending: Ending | undefined) => void) | undefined;
 
-  constructor(store: Pick<Store, "transaction">, completion: Completion, taken: Taken, policy: Policy) {
-    this.#store = store;
-    this.#completion = completion;
-    this.#taken = taken;
-    this.#policy = policy;
+  constructor(claimed: ClaimedJob, claimedAt: number, task: Task, context: Context) {
+    this.claimed = claimed;
+    this.renewedAt = claimedAt;
+    this.#task = task;
+    this.#context = context;
   }
 
-  /** Runs the handler. Resolves with why the job is not done, if it is not. */
-  work(handler: JobHandler<Value, Run>, reading: Promise<Value | undefined>): Promise<string | undefined> {
-    return this.#flawOf(async () => {
-      const data = await reading;
-      // Without data the job is done: this program has slept, and another one has worked it.
-      if (data !== undefined) await handler(this.#with(data));
-      if (this.#begun.length > 0) await Promise.allSettled(this.#begun);
+  /** A cancelled job keeps its lease until its handler has ended. */
+  get needsHeartbeat(): boolean {
+    return this.#lease === "held" || this.#lease === "cancelled";
+  }
+
+  get isCompleted(): boolean {
+    return this.#lease === "completed";
+  }
+
+  /** Resolves when the handler has ended or is abandoned. There is no ending to record if `job.transaction()` has completed the job. */
+  run(): Promise<Ending | undefined> {
+    return new Promise((resolve) => {
+      const { deadlineMs } = this.#task.policy;
+      // An answer that arrived while the event loop was blocked still counts.
+      const timer = setTimeout(() => setImmediate(() => this.#timeOut()), deadlineMs);
+      this.#settle = (ending) => {
+        this.#settle = undefined;
+        clearTimeout(timer);
+        this.scope.leave();
+        resolve(ending);
+      };
+      void this.scope.enter(() => this.#handle());
     });
   }
 
-  /** Removes the job, or has it tried again. Resolves when that is written, another worker has it, or the write is given up. */
-  async end(flaw: string | undefined): Promise<void> {
-    if (this.#own !== "committed") await this.#end(flaw);
-    else if (flaw !== undefined)
-      warn("AYES_JOB", `${this.#name} was completed by job.transaction(), but its handler failed afterwards: ${flaw}`);
+  /** Receives the answer to a heartbeat. */
+  noteLease(state: LeaseState): void {
+    if (state === "held" || this.#lease !== "held" || !this.#settle || this.#committing > 0) return;
+    if (state === "lost") {
+      this.#lose();
+      return;
+    }
+    this.#lease = state;
+    this.#abort(new AyesError("job-cancelled", `${nameOf(this.claimed)} was cancelled`));
   }
 
-  #with(data: Value): Job<Value, Run> {
-    const { id, row } = this.#taken;
-    const transaction: Run = (work, options) => {
-      const ending = this.#transaction(work, options);
-      this.#begun.push(ending);
-      return ending;
-    };
-    const late = this.#late;
-    return {
-      id,
-      data,
-      attempt: row.attempt,
-      transaction,
-      // Made when it is asked for: that takes longer than all else that a job needs here.
-      get signal() {
-        return late.signal;
-      },
-    };
+  /** Call this when a write was fenced off. A lease that was renewed in time cannot have expired, so the job was cancelled. */
+  noteFenced(): void {
+    if (this.#lease !== "held") return;
+    if (performance.now() - this.renewedAt >= this.claimed.leaseMs) this.#lose();
+    else this.noteLease("cancelled");
   }
 
-  get #name(): string {
-    return `job ${this.#taken.id} of queue ${this.#taken.queue}`;
+  /** Abandons the handler, and has the job wait again without using an attempt. */
+  handBack(): void {
+    const detail = `the worker was closed, and ${nameOf(this.claimed)} did not finish within the deadline of close()`;
+    this.#abandon(new AyesError("closed", detail, { next: "stop the work, because the job will run again" }), {
+      ...this.#about,
+      kind: "released",
+      delayMs: 0,
+    });
   }
 
-  /** Why the handler has not done its job. */
-  async #flawOf(work: () => Promise<unknown>): Promise<string | undefined> {
-    const { deadlineMs } = this.#policy;
+  #timeOut(): void {
+    const detail = `the job did not finish within ${this.#task.policy.deadlineMs} ms (the worker's deadlineMs)`;
+    const error = new AyesError("timeout", detail);
+    if (this.#settle) this.#abandon(error, this.#failure(reportOf(error)));
+  }
+
+  /** The attempt ends before the signal is aborted, so that nothing which the handler does in response can count. */
+  #abandon(reason: AyesError, ending: Ending | undefined): void {
+    if (!this.#settle) return;
+    this.#end(ending);
+    this.#abort(reason);
+  }
+
+  #lose(): void {
+    this.#lease = "lost";
+    this.#context.reports.lostLease(this.claimed);
+    const next = "stop the work, because another worker may be running the job";
+    this.#abort(new AyesError("abandoned", `this worker lost its lease on ${nameOf(this.claimed)}`, { next }));
+  }
+
+  #abort(reason: AyesError): void {
+    this.#abortReason ??= reason;
+    this.#controller?.abort(this.#abortReason);
+  }
+
+  async #handle(): Promise<void> {
+    const { handler, schema } = this.#task;
     try {
-      await withinOrThrow(deadlineMs, work(), () => {
-        const detail = `the job did not finish within ${deadlineMs} ms (the worker's deadlineMs)`;
-        const late = new AyesError("timeout", detail);
-        this.#late.abort(late);
-        return late;
-      });
-      return this.#own === "refused" ? UNFINISHED : undefined;
+      const sent = decodeValue(this.claimed.data ?? "null");
+      const data = schema ? parsedBy(await schema["~standard"].validate(sent), () => "the data of the job") : sent;
+      const value = await handler(this.#jobWith(data));
+      if (this.#transactions.length === 0)
+        return this.#end({ ...this.#about, kind: "done", result: this.#encode(value) });
+      await Promise.allSettled(this.#transactions);
+      this.#end(this.isCompleted ? undefined : this.#failure(UNFINISHED));
     } catch (error) {
-      return reportOf(error);
+      if (this.#settle) this.#end(this.#failure(reportOf(error)));
     }
   }
 
+  #end(ending: Ending | undefined): void {
+    const chosen = this.#chosen ?? ending;
+    if (!this.#settle) return;
+    if (this.isCompleted && chosen?.kind === "failed")
+      this.#context.reports.failedAfterCommit(this.claimed, chosen.error);
+    this.#settle(this.isCompleted ? undefined : chosen);
+  }
+
+  #jobWith(data: unknown): Job<unknown, Store["transaction"]> {
+    const { id, attempt } = this.claimed;
+    const signal = (): AbortSignal => {
+      this.#controller ??= new AbortController();
+      if (this.#abortReason) this.#controller.abort(this.#abortReason);
+      return this.#controller.signal;
+    };
+    return {
+      id,
+      data,
+      attempt,
+      get signal() {
+        return signal();
+      },
+      transaction: (work, options) => {
+        const ending = this.#transaction(work, options);
+        this.#transactions.push(ending);
+        return ending;
+      },
+      retryAfter: (ms) => {
+        // A delay that is computed from a date in a Retry-After header can be fractional, or lie in the past.
+        const whole = typeof ms === "number" ? Math.max(0, Math.ceil(ms)) : ms;
+        const delayMs = checkInteger(whole, "the delay of job.retryAfter()", 0, LIMITS.ttlMs);
+        return this.#choose("retryAfter", { ...this.#about, kind: "released", delayMs });
+      },
+      fail: (reason = "the handler called job.fail()") =>
+        this.#choose("fail", failureOf(this.claimed, reportOf(reason), { ...this.#task.policy, maxAttempts: 0 })),
+    };
+  }
+
+  #choose(call: string, ending: Ending): never {
+    if (this.isCompleted) {
+      throw new AyesError("invalid", `job.${call}() has no effect, because job.transaction() has completed the job`);
+    }
+    this.#chosen ??= ending;
+    throw new HandlerEnded(`job.${call}() has ended the handler of ${nameOf(this.claimed)}`);
+  }
+
   async #transaction<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<FunctionResult<T>> {
-    if (Object(options).id !== undefined)
-      throw new AyesError(
-        "invalid",
-        "job.transaction() does not accept an id, because it already commits at most once for each job",
-      );
-    if (typeof work !== "function") return this.#store.transaction(work, options);
-    if (this.#own === "none") this.#own = "refused";
-    const { queue, id, row } = this.#taken;
-    const ended = await this.#store.transaction(async (t) => {
-      if (!(await letGo(t, this.#taken)))
-        return t.abort(this.#own === "committed" ? `${this.#name} is already completed` : LOST);
+    const { keys } = this.#context;
+    if (Object(options).id !== undefined) {
+      const detail = "job.transaction() does not accept an id, because it already commits at most once for each job";
+      throw new AyesError("invalid", detail);
+    }
+    if (typeof work !== "function") return keys.transaction(work, options);
+    let isCommitting = false;
+    const setCommitting = (is: boolean): void => {
+      this.#committing += Number(is) - Number(isCommitting);
+      isCommitting = is;
+    };
+    const completing = async (t: StoreTransaction): Promise<T> => {
+      setCommitting(false);
+      this.#requireRunning(t);
       const value = await work(t);
-      await leave(t, queue, id, row);
+      this.#requireRunning(t);
+      draftOf(t).addFirst({ ...this.#about, kind: "complete", result: this.#encode(value) });
+      setCommitting(true);
       return value;
-    }, options);
-    if (ended.outcome === "committed") this.#own = "committed";
+    };
+    const ended = await keys.transaction(completing, options).finally(() => setCommitting(false));
+    if (ended.outcome === "committed") this.#lease = "completed";
+    else if (ended.why.detail === LEASE_LOST && this.#settle && this.#transactions.length === 1) this.noteFenced();
     return ended;
   }
 
-  /** When the write fails, `health` has the database's reason. The job stays claimed until a worker rescues it. */
-  async #end(flaw: string | undefined): Promise<void> {
-    const { store, removal, health } = this.#completion;
-    if (flaw === undefined) return void (await removal.remove(this.#taken).catch(() => undefined));
-    const ended = await fail(store, this.#taken, flaw, this.#policy, { health }).catch(() => undefined);
-    if (ended === "lost") return;
-    warn("AYES_JOB", `${this.#name} failed on attempt ${this.#taken.row.attempt} and ${fateOf(ended)}: ${flaw}`);
+  /** The commit checks the lease too. This spares a function that cannot commit from running. */
+  #requireRunning(t: StoreTransaction): void {
+    if (this.isCompleted) t.abort(`${nameOf(this.claimed)} is already completed`);
+    if (this.#chosen) t.abort("job.retryAfter() or job.fail() has ended this attempt");
+    if (this.#lease !== "held" || !this.#settle) t.abort(LEASE_LOST);
   }
-}
 
-function fateOf(recorded: { dueAt: number | undefined } | undefined): string {
-  if (!recorded) return "stays claimed until its lease expires, because the failure could not be recorded";
-  const { dueAt } = recorded;
-  return dueAt === undefined ? "was dead-lettered" : `will be retried at ${new Date(dueAt).toISOString()}`;
+  #encode(result: unknown): Encoded | undefined {
+    if (result === undefined) return undefined;
+    try {
+      return encodeValue(result, "the result");
+    } catch (error) {
+      this.#context.reports.droppedResult(this.claimed, messageOf(error));
+      return undefined;
+    }
+  }
+
+  #failure(error: string): Ending {
+    return failureOf(this.claimed, error, this.#task.policy);
+  }
+
+  get #about(): Pick<Ending, "job" | "keepMs"> {
+    return { job: this.claimed, keepMs: this.#task.policy.keepMs };
+  }
 }

@@ -1,120 +1,197 @@
-/** Checks what programs say about jobs. */
+/** Checks the arguments of the calls for jobs. */
 
+import type { Schema } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
-import type { JobHandler, SendOptions } from "../api/jobs.js";
-import { LIMITS } from "../api/limits.js";
+import type { CloseOptions, JobHandler, JobState, RateLimit } from "../api/jobs.js";
+import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { Store } from "../api/store.js";
+import { handled } from "../async/handled-promises.js";
 import { newId } from "../encoding/ids.js";
 import { decodeValue, encodeValue } from "../encoding/values.js";
-import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
-import { mustBe } from "../validation/expectations.js";
+import { checkChoice, mustBe } from "../validation/expectations.js";
 import { checkName } from "../validation/names.js";
 import { checkInteger } from "../validation/numbers.js";
+import { parsedBy } from "../validation/schemas.js";
 import { checkId, requireFields, requireObject } from "../validation/transactions.js";
-import type { JobRow } from "./keys/layout.js";
+import type { JobPage, NewJob } from "./job-store.js";
 import { checkBackoff, DEFAULT_RETRY_POLICY, type RetryPolicy } from "./retry-policy.js";
 
-const DAY_MS = 24 * 60 * 60 * 1000;
+export const DAY_MS: number = 24 * 60 * 60 * 1000;
 /** No `Date` can show a later time. */
 const LAST_DATE = 8.64e15;
+const MILLION = 1_000_000;
+const MIN_LEASE_MS = 500;
+const JOB_FIELDS = ["id", "delayMs", "at", "group", "priority", "replace", "transaction"];
+const WORK_FIELDS = [
+  "concurrency",
+  "globalConcurrency",
+  "rateLimit",
+  "deadlineMs",
+  "leaseMs",
+  "keepMs",
+  "maxAttempts",
+  "backoffMs",
+];
 
-/** A job that was sent, and is not written yet. `isNamed`: its id is the program's own. `data`: those that its row does not have. */
-export type Sent = {
-  queue: string;
-  id: string;
-  isNamed: boolean;
-  data?: Value;
-  group: string | undefined;
-  row: JobRow;
+/** In the order in which listings show them. */
+export const JOB_STATES: readonly JobState[] = ["failed", "running", "waiting", "cancelled", "done"];
+
+export type Policy = RetryPolicy & {
+  concurrency: number;
+  deadlineMs: number;
+  leaseMs: number;
+  keepMs: number;
+  globalConcurrency?: number | undefined;
+  rateLimit?: RateLimit | undefined;
 };
 
-/** Data of as many characters of JSON travel in the row of their job, which is written three times. */
-const LIGHT = 1000;
+export const DEFAULT_POLICY: Policy = {
+  concurrency: 10,
+  deadlineMs: 10 * 60_000,
+  leaseMs: 8000,
+  keepMs: DAY_MS,
+  ...DEFAULT_RETRY_POLICY,
+};
 
-export type Policy = RetryPolicy & { atOnce: number; deadlineMs: number };
-
-/** For workers that say nothing else. */
-export const USUAL: Policy = { atOnce: 10, deadlineMs: 10 * 60_000, ...DEFAULT_RETRY_POLICY };
+export type Handler = JobHandler<unknown, Store["transaction"]>;
+/** A queue as its calls know it. */
+export type NamedQueue = { readonly name: string; readonly schema?: Schema | undefined };
+export type Task = { queue: string; schema: Schema | undefined; handler: Handler; policy: Policy };
 
 export function checkQueue(queue: unknown): string {
   return checkName(queue, "queue");
 }
 
-export function checkSent(queue: unknown, data: unknown = null, options: unknown = {}): Sent {
-  const record = requireObject(options, "the options of a job", ["id", "delayMs", "at", "group"]);
-  const { id, group } = record;
-  const name = checkQueue(queue);
-  const sentAt = Date.now();
-  const dueAt = dueIn(record, sentAt);
-  const delayedAt = record.delayMs === undefined ? undefined : sentAt;
-  const stored = encodeValue(data, "the job's data");
-  // Whether an id was sent before is seen by its data, and the row of a group stands in two places.
-  const isLight = typeof stored === "string" && stored.length <= LIGHT && id === undefined && group === undefined;
-  const held = { data: decodeValue(stored) };
+/** Accepts the name of a queue, or the result of `queue()`. */
+export function namedQueue(queue: unknown): NamedQueue {
+  const isQueue = typeof queue === "object" && queue !== null && "name" in queue && "drain" in queue;
+  return isQueue ? (queue as NamedQueue) : { name: checkQueue(queue) };
+}
+
+export function checkJobId(id: unknown): string {
+  return checkId(id, "the id of a job");
+}
+
+/**
+ * Validates the data of a new job, and returns a promise only if the schema does. The job stores what was sent and not what the schema
+ * makes of it, because the worker parses the data, and a transformation must not run twice.
+ */
+export function requireValidData({ name, schema }: NamedQueue, data: unknown): Promise<unknown> | undefined {
+  if (!schema) return undefined;
+  const subject = (): string => `the data of the job for queue ${name}`;
+  const answer = schema["~standard"].validate(data);
+  if (answer instanceof Promise) return handled(answer.then((settled) => parsedBy(settled, subject)));
+  parsedBy(answer, subject);
+  return undefined;
+}
+
+export function checkNewJob(queue: string, data: unknown = null, options: unknown = {}): NewJob {
+  const {
+    id,
+    group,
+    delayMs,
+    at,
+    priority = 0,
+    replace = false,
+  } = requireObject(options, "the options of a job", JOB_FIELDS);
+  if (delayMs !== undefined && at !== undefined) {
+    throw new AyesError("invalid", "the job has both delayMs and at. Use only one of them");
+  }
+  if (typeof replace !== "boolean") throw mustBe("replace", "true or false", replace);
+  if (replace && id === undefined) {
+    throw new AyesError("invalid", "replace requires the option id, which names the job to replace");
+  }
   return {
-    queue: name,
-    id: id === undefined ? newId() : checkId(id, "the id of a job"),
+    queue,
+    id: id === undefined ? newId() : checkJobId(id),
     isNamed: id !== undefined,
-    ...(!isLight && held),
+    replace,
+    data: encodeValue(data, "the job's data"),
+    priority: checkInteger(priority, "priority", -(2 ** 31), 2 ** 31 - 1),
     group: group === undefined ? undefined : checkId(group, "the group of a job"),
-    row: { attempt: 0, sentAt, ...compact({ dueAt, delayedAt }), ...(isLight && held) },
+    delayMs: delayMs === undefined ? undefined : checkInteger(delayMs, "delayMs", 0, LIMITS.ttlMs),
+    at: at === undefined ? undefined : checkInteger(at instanceof Date ? at.getTime() : at, "at", 0, LAST_DATE),
   };
 }
 
-export type ScheduleRequest = { queue: string; pattern: string; timeZone: string; data: Value };
+/** `name` is undefined for the unnamed schedule of a queue. */
+export type ScheduleName = { queue: string; name: string | undefined };
+export type ScheduleRequest = ScheduleName & { pattern: string; timeZone: string; data: Value };
 
 /** Checks the arguments of `schedule` and copies its data. The cron library checks the pattern and the name of the zone later. */
-export function checkSchedule(queue: unknown, pattern: unknown, options: unknown = {}): ScheduleRequest {
-  const name = checkQueue(queue);
-  const record = requireObject(options, "the options", ["timeZone", "data"]);
+export function checkSchedule(queue: string, pattern: unknown, options: unknown = {}): ScheduleRequest {
+  const record = requireObject(options, "the options", ["name", "timeZone", "data"]);
   if (typeof pattern !== "string") throw mustBe("the cron pattern", "a string", pattern);
   // An unset environment variable often arrives as "" or null.
   const timeZone = record.timeZone || "UTC";
   if (typeof timeZone !== "string") throw mustBe("timeZone", 'a name such as "Europe/Berlin"', timeZone);
   const data = decodeValue(encodeValue(record.data ?? null, "the schedule's data"));
-  return { queue: name, pattern, timeZone, data };
+  return { ...checkScheduleName(queue, { name: record.name }), pattern, timeZone, data };
 }
 
-function dueIn({ delayMs, at }: SendOptions, now: number): number | undefined {
-  if (delayMs !== undefined && at !== undefined) {
-    throw new AyesError("invalid", "the job has both delayMs and at. Use only one of them");
-  }
-  if (delayMs !== undefined) return now + checkInteger(delayMs, "delayMs", 0, LIMITS.ttlMs);
-  if (at === undefined) return undefined;
-  return checkInteger(at instanceof Date ? at.getTime() : at, "at", 0, LAST_DATE);
+export function checkScheduleName(queue: string, options: unknown): ScheduleName {
+  // `queues.map(app.unschedule)` passes an index. A bare name must not remove the unnamed schedule.
+  const given = typeof options === "number" ? {} : (options ?? {});
+  const { name } = requireObject(given, "the options", ["name"]);
+  return { queue, name: name === undefined ? undefined : checkName(name, "schedule") };
 }
 
-export function checkWork(
-  queue: unknown,
-  handler: unknown,
-  options: unknown = {},
-): { queue: string; handler: JobHandler<Value, Store["transaction"]>; policy: Policy } {
+export function checkWork({ name, schema }: NamedQueue, handler: unknown, options: unknown = {}): Task {
   if (typeof handler !== "function") {
-    const usage = "The signature is work(queue, handler, options), and the handler receives one job at a time";
+    const usage =
+      "The signature is work(queue, handler, options) or queue.work(handler, options), and the handler receives one job at a time";
     throw new AyesError("invalid", `the handler must be a function, not ${describe(handler)}. ${usage}`);
   }
+  return { queue: name, schema, handler: handler as Handler, policy: checkPolicy(options) };
+}
+
+function checkPolicy(options: unknown): Policy {
   // The deprecated names are taken out first, so that the error about an unknown option never suggests them.
   const { atOnce, pauseMs, ...current } = requireObject(options, "the options");
-  requireFields(current, ["concurrency", "deadlineMs", "maxAttempts", "backoffMs"], "the options");
-  const {
-    concurrency = USUAL.atOnce,
-    deadlineMs = USUAL.deadlineMs,
-    maxAttempts = USUAL.maxAttempts,
-    backoffMs = USUAL.backoffMs,
-  } = current;
+  requireFields(current, WORK_FIELDS, "the options");
+  const { globalConcurrency, rateLimit, backoffMs = DEFAULT_POLICY.backoffMs } = current;
+  const integer = (name: Exclude<keyof Policy, "rateLimit" | "backoffMs">, least: number, most: number): number =>
+    checkInteger(current[name] === undefined ? DEFAULT_POLICY[name] : current[name], name, least, most);
   return {
-    queue: checkQueue(queue),
-    handler: handler as JobHandler<Value, Store["transaction"]>,
-    policy: {
-      atOnce:
-        atOnce === undefined
-          ? checkInteger(concurrency, "concurrency", 1, 1000)
-          : checkInteger(atOnce, "atOnce", 1, 1000),
-      deadlineMs: checkInteger(deadlineMs, "deadlineMs", 1, DAY_MS),
-      maxAttempts: checkInteger(maxAttempts, "maxAttempts", 1, 1_000_000),
-      backoffMs: pauseMs === undefined ? checkBackoff(backoffMs, "backoffMs") : checkBackoff(pauseMs, "pauseMs"),
-    },
+    concurrency: atOnce === undefined ? integer("concurrency", 1, 1000) : checkInteger(atOnce, "atOnce", 1, 1000),
+    globalConcurrency: globalConcurrency === undefined ? undefined : integer("globalConcurrency", 1, MILLION),
+    rateLimit: rateLimit === undefined ? undefined : checkRateLimit(rateLimit),
+    deadlineMs: integer("deadlineMs", 1, DAY_MS),
+    leaseMs: integer("leaseMs", MIN_LEASE_MS, DAY_MS),
+    keepMs: integer("keepMs", 0, LIMITS.ttlMs),
+    maxAttempts: integer("maxAttempts", 1, MILLION),
+    backoffMs: pauseMs === undefined ? checkBackoff(backoffMs, "backoffMs") : checkBackoff(pauseMs, "pauseMs"),
+  };
+}
+
+function checkRateLimit(rateLimit: unknown): RateLimit {
+  const { max, perMs } = requireObject(rateLimit, "rateLimit", ["max", "perMs"]);
+  return {
+    max: checkInteger(max, "rateLimit.max", 1, MILLION),
+    perMs: checkInteger(perMs, "rateLimit.perMs", 1, DAY_MS),
+  };
+}
+
+/** Returns the deadline of a `close()`. Any other argument is ignored, because applications pass `close` itself as a listener. */
+export function checkClose(options: unknown): number | undefined {
+  const { deadlineMs } = Object(options) as CloseOptions;
+  return deadlineMs === undefined ? undefined : checkInteger(deadlineMs, "deadlineMs", 0, DAY_MS);
+}
+
+export function checkJobQuery(query: unknown = {}): JobPage & { states: readonly JobState[] } {
+  const {
+    state,
+    limit = DEFAULT_ENTRIES,
+    offset = 0,
+  } = requireObject(query, "the query", ["state", "limit", "offset"]);
+  if (state === undefined && offset !== 0) {
+    throw new AyesError("invalid", "offset requires the option state, because jobs are listed state by state");
+  }
+  return {
+    states: state === undefined ? JOB_STATES : [checkChoice(state, JOB_STATES, "state")],
+    limit: checkInteger(limit, "limit", 1, LIMITS.pageEntries),
+    offset: checkInteger(offset, "offset", 0, Number.MAX_SAFE_INTEGER),
   };
 }

@@ -1,213 +1,233 @@
-/** Works the jobs of one queue: takes as many as it has room for, and finds those that other programs have lost. */
+/** A worker of one queue: claims jobs for its free slots and runs them, retries jobs whose lease has expired, and fires schedules. */
 
-import { setImmediate } from "node:timers/promises";
-import type { JobHandler } from "../api/jobs.js";
-import type { Value } from "../api/operations.js";
-import type { Store } from "../api/store.js";
-import { eachOf } from "../async/each-of.js";
+import { asAyesError } from "../api/errors.js";
+import type { Drained } from "../api/queues.js";
+import { deferred } from "../async/deferred.js";
 import type { Semaphore } from "../async/semaphore.js";
-import { Bell } from "../async/wake-up.js";
-import type { LoopHealth, Outages } from "../diagnostics/outages.js";
-import { Removal, TOGETHER } from "./batched-removal.js";
-import { fail } from "./completion.js";
-import { HandlerScope } from "./handler-scope.js";
-import { type Program, SIGN_MS } from "./heartbeat.js";
-import { Rescue } from "./lease-expiry.js";
-import type { Hearer } from "./notifications.js";
-import { Queue } from "./polling.js";
-import { type Completion, RunningJob } from "./running-job.js";
-import { dataOf, type Taken, take, type Waiting } from "./transitions.js";
-import type { Policy } from "./validation.js";
+import { isRefusal, type LoopHealth } from "../diagnostics/outages.js";
+import type { ClaimedJob, Ending, JobStore, KeyAccess } from "./job-store.js";
+import type { Leases } from "./leases.js";
+import { PollLoop } from "./poll-loop.js";
+import { type Recorded, Recorder } from "./recorder.js";
+import type { JobReports } from "./reports.js";
+import { crashOf } from "./retry-policy.js";
+import { RunningJob } from "./running-job.js";
+import { ScheduleTimer } from "./schedule-timer.js";
+import type { Task } from "./validation.js";
 
-/** The keys that a worker reads and writes. */
-export type Ground = Pick<Store, "transact" | "transaction" | "snapshot" | "read" | "scanAll" | "watch"> & {
-  /** The most keys of a commit that does not block all other commits. Absent: no limit. */
-  readonly maxLockedKeys?: number | undefined;
-};
-/** What the workers of one process share. `completing` is the store, with a limit on the concurrency of its calls. */
+/** What the workers of one store share. */
 export type Shared = {
-  store: Ground;
-  completing: Pick<Store, "transact" | "transaction">;
-  program: Program;
+  keys: KeyAccess;
+  store: JobStore;
+  leases: Leases;
+  reports: JobReports;
   polls: Semaphore;
-  outages: Outages;
+  writes: Semaphore;
+  /** Is called when the ending of an attempt has been written. */
+  onEnded(job: ClaimedJob): void;
 };
-export type Task = { queue: string; handler: JobHandler<Value, Store["transaction"]>; policy: Policy };
 
-/** How often an idle worker looks, if no news come. */
-const SLOW_MS = 30_000;
-const LOST = "the lease on the job expired: the worker crashed, stopped responding or did not finish in time";
-/** The longest pause after another worker was first. */
-const JOSTLE_MS = 20;
-const JOSTLED_MS = 1000;
-/** Jobs that it looks for at once: etcd goes through all that wait to find the first ones. */
-const AHEAD = 200;
-/** A worker stops claiming while this many of its jobs wait for their end to be written. */
+/** A worker stops claiming while this many of its jobs wait for their ending to be written. */
 const MAX_UNRECORDED = 1000;
-const UNRECORDED_PAUSE_MS = 50;
+/** How long `drain` retries while the engine is unavailable. */
+const DRAIN_PATIENCE_MS = 10_000;
+const NEVER = Number.POSITIVE_INFINITY;
 
-export class Worker implements Hearer {
-  readonly queue: string;
-  readonly #store: Ground;
-  readonly #program: Program;
-  readonly #task: Task;
-  readonly #waiting: Queue;
-  readonly #rescue: Rescue;
-  readonly #completion: Completion;
-  readonly #polls: Semaphore;
-  /** Rings when there may be something to take. */
-  readonly #bell = new Bell();
-  /** Rings when other programs may have jobs, which could get lost. */
-  readonly #alarm = new Bell();
-  /** Jobs that have not ended, and the number of those whose handler runs. */
-  readonly #running = new Map<Promise<void>, HandlerScope>();
+/** A crash ends the whole process, so all of its workers run only one suspect at a time. See `crashOf`. */
+const suspects = { isRunning: false, skippedBy: new Set<PollLoop>() };
+
+export class Worker {
+  readonly task: Task;
+  readonly #shared: Shared;
+  readonly #recorder: Recorder;
+  readonly #recording: LoopHealth;
+  readonly #schedule: ScheduleTimer;
+  readonly #claiming: PollLoop;
+  /** A draining worker has only the loop that claims. */
+  readonly #loops: PollLoop[];
+  readonly #unsubscribe: () => void;
+  /** The jobs whose ending is not recorded yet, and how many of them occupy a slot. */
+  readonly #jobs = new Map<RunningJob, Promise<void>>();
   #busy = 0;
-  /** The last rounds of its loops. */
-  readonly #loops: Promise<unknown>[];
-  /** Jobs that it has found, and has no room for yet: they have waited longer than all that come. */
-  #ahead: readonly Waiting[] = [];
-  /** When another worker was first. For a while it keeps none for later, and does not begin with the first. */
-  #jostledAt = Number.NEGATIVE_INFINITY;
-  /** Whether somebody has taken jobs since the last look for lost ones, and whether the next look is soon. */
-  #hasNews = false;
-  #isAlert = true;
-  #isClosed = false;
+  /** Whether a due job was left for lack of a slot, and whether one was withheld by a limit. */
+  #needsSlot = false;
+  #isWithheld = false;
+  #isHandingBack = false;
+  readonly #counts: Drained = { done: 0, failed: 0 };
+  readonly #drained = deferred<Drained>();
+  readonly #isDraining: boolean;
+  #hasCaughtUp = false;
 
-  constructor({ store, completing, program, polls, outages }: Shared, task: Task) {
-    this.#store = store;
-    this.#program = program;
-    this.#task = task;
-    this.queue = task.queue;
-    this.#waiting = new Queue(store, task.queue);
-    this.#polls = polls;
-    const health = outages.loop(
-      `the result of a job of queue ${task.queue} cannot be recorded, so the job may run again`,
+  constructor(shared: Shared, task: Task, isDraining: boolean) {
+    const { queue } = task;
+    const { polls, reports } = shared;
+    const loop = (consequence: string, poll: () => Promise<number>): PollLoop => {
+      const onFailure = (error: unknown, failingMs: number): void => this.#onFailure(error, failingMs);
+      return new PollLoop({ poll, polls, health: reports.outages.loop(consequence), onFailure });
+    };
+    this.task = task;
+    this.#shared = shared;
+    this.#isDraining = isDraining;
+    this.#recording = reports.outages.loop(
+      `the result of a job of queue ${queue} cannot be recorded, so the job may run again`,
     );
-    this.#completion = { store: completing, removal: new Removal(completing, health), health };
-    this.#rescue = new Rescue(store, program, task.queue);
-    this.#loops = [
-      this.#repeat(this.#bell, outages.loop(`jobs of queue ${task.queue} cannot be claimed`), () => this.#round()),
-      this.#repeat(this.#alarm, outages.loop(`abandoned jobs of queue ${task.queue} cannot be rescued`), () =>
-        this.#save(),
-      ),
-    ];
+    this.#recorder = new Recorder(shared.store, shared.writes, this.#recording);
+    this.#schedule = new ScheduleTimer(shared.keys, queue);
+    this.#claiming = loop(`jobs of queue ${queue} cannot be claimed`, () =>
+      isDraining ? this.#drain() : this.#claim(),
+    );
+    const [rescuing, scheduling] = isDraining
+      ? []
+      : [
+          loop(`abandoned jobs of queue ${queue} cannot be rescued`, () => this.#rescue()),
+          loop(`the schedules of queue ${queue} cannot send their jobs`, () => this.#schedule.fire()),
+        ];
+    this.#loops = [this.#claiming, rescuing, scheduling].filter((one) => one !== undefined);
+    this.#unsubscribe = shared.store.subscribe(queue, {
+      ready: () => this.#claiming.wake(),
+      leases: () => rescuing?.wake(),
+      cancelled: () => shared.leases.check(),
+      schedules: () => {
+        this.#schedule.invalidate();
+        scheduling?.wake();
+      },
+    });
   }
 
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    for (const bell of [this.#bell, this.#alarm]) bell.ring();
-    await Promise.all(this.#loops);
-    await Promise.all(this.#running.keys());
-    this.#completion.health.reset();
+  /** Resolves when a draining worker has nothing left to do, or is closed. */
+  get drained(): Promise<Drained> {
+    return this.#drained.promise;
+  }
+
+  /** It may be called again, with an earlier deadline. */
+  async close(deadlineMs?: number): Promise<void> {
+    const timer = deadlineMs === undefined ? undefined : setTimeout(() => this.#handBack(), deadlineMs);
+    for (const loop of this.#loops) loop.close();
+    await this.#loopsEnded();
+    await Promise.all(this.#jobs.values());
+    clearTimeout(timer);
+    suspects.skippedBy.delete(this.#claiming);
+    this.#unsubscribe();
+    this.#recording.reset();
+    this.#drained.resolve(this.#counts);
   }
 
   /** After `close`, resolves when each job has ended or its handler has called a `close()` itself. */
   async othersEnded(): Promise<void> {
-    await Promise.all(this.#loops);
-    await Promise.all([...this.#running].map(([ended, scope]) => Promise.race([ended, scope.closing])));
+    await this.#loopsEnded();
+    await Promise.all([...this.#jobs].map(([{ scope }, ended]) => Promise.race([ended, scope.closing])));
   }
 
-  /** Does this again and again: after the pause that it wants, or when the bell rings. After a failure it backs off. */
-  async #repeat(bell: Bell, health: LoopHealth, work: () => Promise<number>): Promise<void> {
-    while (!this.#isClosed) {
-      let startedAt = 0;
-      try {
-        const pauseMs = await this.#polls.run(async () => {
-          startedAt = performance.now();
-          return this.#isClosed ? 0 : work();
-        });
-        health.reset();
-        if (!this.#isClosed) await bell.wait(pauseMs);
-      } catch (error) {
-        const until = performance.now() + health.failed(error, startedAt);
-        // Notifications do not end the backoff: on a busy queue, each of them would cause another failing request.
-        while (!this.#isClosed && performance.now() < until) await bell.wait(until - performance.now());
-      }
-    }
-    health.reset();
+  #loopsEnded(): Promise<unknown> {
+    return Promise.all(this.#loops.map(({ ended }) => ended));
   }
 
-  come(first?: string): void {
-    this.#waiting.beginAt(first);
-    this.#bell.ring();
+  #handBack(): void {
+    this.#isHandingBack = true;
+    for (const job of this.#jobs.keys()) job.handBack();
   }
 
-  go(): void {
-    this.#hasNews = true;
-    if (!this.#isAlert) this.#alarm.ring();
+  #onFailure(error: unknown, failingMs: number): void {
+    const isFinal = isRefusal(asAyesError(error)) || failingMs >= DRAIN_PATIENCE_MS;
+    if (this.#isDraining && isFinal) this.#drained.reject(error);
   }
 
-  /** Has jobs tried again that others have lost. Returns when to look again. */
-  async #save(): Promise<number> {
-    const hasNews = this.#hasNews;
-    this.#hasNews = false;
-    this.#isAlert = true;
-    const { lost, isOver } = await this.#rescue.look();
-    // The loop retries a failed write, so that no poll of another queue waits for these retries.
-    await eachOf(lost, TOGETHER, (job) =>
-      fail(this.#completion.store, job, LOST, this.#task.policy, { patienceMs: 0 }),
-    );
-    this.#isAlert = hasNews || !isOver;
-    return this.#isAlert ? SIGN_MS : SLOW_MS;
+  /** Resolves with the time until the next claim. */
+  async #claim(): Promise<number> {
+    const { queue, policy } = this.task;
+    const { concurrency, leaseMs, globalConcurrency, rateLimit } = policy;
+    const limit = concurrency - this.#busy;
+    this.#needsSlot = limit === 0 || this.#jobs.size - this.#busy >= MAX_UNRECORDED;
+    if (this.#needsSlot) return NEVER;
+    const allowsSuspects = !suspects.isRunning;
+    if (!allowsSuspects) suspects.skippedBy.add(this.#claiming);
+    // A store can send the endings and the claim in one round trip.
+    this.#recorder.flush();
+    const claimedAt = performance.now();
+    const request = { queue, limit, leaseMs, isRenewed: true, allowsSuspects, globalConcurrency, rateLimit };
+    const { jobs, nextMs, isWithheld } = await this.#shared.store.claim(request);
+    this.#isWithheld = isWithheld;
+    const admitted = jobs.some(({ isSuspect }) => isSuspect) ? await this.#admit(jobs) : jobs;
+    for (const job of admitted) this.#start(new RunningJob(job, claimedAt, this.task, this.#shared));
+    return jobs.length === limit || admitted.length < jobs.length ? 0 : nextMs;
   }
 
-  /** Takes jobs that are due. Returns when to look again. */
-  async #round(): Promise<number> {
-    // Each job is two keys.
-    const most = Math.min(TOGETHER, (this.#store.maxLockedKeys ?? Number.POSITIVE_INFINITY) / 2);
-    const room = Math.min(most, this.#task.policy.atOnce - this.#busy);
-    if (room === 0) return SLOW_MS;
-    if (this.#running.size - this.#busy >= MAX_UNRECORDED) return UNRECORDED_PAUSE_MS;
-    const isJostled = performance.now() - this.#jostledAt < JOSTLED_MS;
-    if (isJostled || this.#ahead.length < room) {
-      const { due, nextAt } = await this.#waiting.look(isJostled ? 4 * room : AHEAD);
-      this.#ahead = due;
-      if (due.length === 0) return Math.max(0, Math.min(nextAt - Date.now(), SLOW_MS));
-    }
-    const first = isJostled ? room * Math.floor(Math.random() * Math.ceil(this.#ahead.length / room)) : 0;
-    const wanted = this.#ahead.slice(first, first + room);
-    const found = this.#ahead;
-    // After a failed claim, the next round starts with a new poll.
-    this.#ahead = [];
-    const taken = await take(this.#store, this.queue, wanted, { program: this.#program.name });
-    if (!isJostled && taken.length > 0) this.#ahead = found.slice(taken.length);
-    if (taken.length === 0) {
-      this.#jostledAt = performance.now();
-      return Math.random() * JOSTLE_MS;
-    }
-    const reading = dataOf(this.#store, taken);
-    this.#begin(taken, reading);
-    // The read counts as part of this poll. If it fails, the jobs fail with its error.
-    await reading.catch(() => undefined);
-    // Quick handlers end meanwhile. Else it would take the few for which there is room, while the room of all others stands empty.
-    await setImmediate();
-    return 0;
+  /** Keeps one suspect, and releases the others before any job starts that could kill the process. */
+  async #admit(jobs: readonly ClaimedJob[]): Promise<readonly ClaimedJob[]> {
+    const kept = suspects.isRunning ? undefined : jobs.find(({ isSuspect }) => isSuspect);
+    suspects.isRunning = true;
+    const others = jobs.filter((job) => job.isSuspect && job !== kept);
+    await Promise.all(others.map((job) => this.#recorder.record(this.#releaseOf(job))));
+    return jobs.filter((job) => !others.includes(job));
   }
 
-  #begin(taken: readonly Taken[], reading: Promise<(Value | undefined)[]>): void {
-    for (const [index, job] of taken.entries()) {
-      const name = job.version + job.id;
-      this.#program.begin(name);
-      const scope = new HandlerScope();
-      const running = this.#run(
-        job,
-        scope,
-        reading.then((found) => found[index]),
-      ).finally(() => {
-        this.#program.end(name);
-        this.#running.delete(running);
-      });
-      this.#running.set(running, scope);
-      this.#busy += 1;
-    }
+  #releaseOf(job: ClaimedJob): Ending {
+    return { kind: "released", job, keepMs: this.task.policy.keepMs, delayMs: 0 };
   }
 
-  async #run(job: Taken, scope: HandlerScope, reading: Promise<Value | undefined>): Promise<void> {
-    const { handler, policy } = this.#task;
-    const running = new RunningJob(this.#store, this.#completion, job, policy);
-    const flaw = await scope.run(() => running.work(handler, reading));
+  #start(job: RunningJob): void {
+    this.#busy += 1;
+    this.#shared.leases.add(job);
+    this.#jobs.set(job, this.#run(job));
+  }
+
+  async #run(job: RunningJob): Promise<void> {
+    const { claimed } = job;
+    // The claim was in flight when the deadline of `close` passed.
+    const ending = await (this.#isHandingBack ? this.#releaseOf(claimed) : job.run());
+    const recording = ending && this.#recorder.record(ending);
     this.#busy -= 1;
-    this.#bell.ring();
-    await running.end(flaw);
+    if (this.#needsSlot) this.#claiming.wake();
+    if (claimed.isSuspect) freeSuspectSlot();
+    if (ending && recording) this.#noteRecorded(job, ending, await recording);
+    else this.#counts.done += 1;
+    this.#jobs.delete(job);
+    this.#shared.leases.delete(job);
+    this.#shared.onEnded(claimed);
+    if (this.#needsSlot || this.#isWithheld || this.#isDraining) this.#claiming.wake();
   }
+
+  #noteRecorded(job: RunningJob, ending: Ending, recorded: Recorded): void {
+    if (recorded === "fenced") {
+      job.noteFenced();
+      return;
+    }
+    if (ending.kind === "done") this.#counts.done += recorded === "failed" ? 0 : 1;
+    else this.#claiming.wake(ending.kind === "failed" ? (ending.retryMs ?? NEVER) : ending.delayMs);
+    if (ending.kind !== "failed") return;
+    this.#counts.failed += 1;
+    this.#shared.reports.failed(ending, recorded !== "failed");
+  }
+
+  /** Counts the expired leases as failed attempts. Resolves with the time until the next check. */
+  async #rescue(): Promise<number> {
+    const { store, leases, reports } = this.#shared;
+    const { jobs, nextMs } = await store.expired(this.task.queue, (job) => leases.holds(job));
+    if (jobs.length === 0) return nextMs;
+    const failures = jobs.map((job) => crashOf(job, this.task.policy));
+    const recorded = await store.finish(failures);
+    for (const failure of failures.filter((_, index) => recorded[index])) {
+      reports.failed(failure, true);
+      this.#claiming.wake(failure.retryMs ?? NEVER);
+    }
+    return nextMs;
+  }
+
+  /** The queue is drained when a claim finds nothing, although all earlier jobs had been recorded before it. */
+  async #drain(): Promise<number> {
+    if (!this.#hasCaughtUp) await Promise.all([this.#rescue(), this.#schedule.fire()]);
+    this.#hasCaughtUp = true;
+    const wasIdle = this.#jobs.size === 0;
+    const nextMs = await this.#claim();
+    if (this.#jobs.size > 0 || this.#isWithheld) return nextMs;
+    if (!wasIdle || nextMs === 0) return 0;
+    this.#drained.resolve(this.#counts);
+    return NEVER;
+  }
+}
+
+function freeSuspectSlot(): void {
+  suspects.isRunning = false;
+  for (const loop of suspects.skippedBy) loop.wake();
+  suspects.skippedBy.clear();
 }

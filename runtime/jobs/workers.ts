@@ -1,69 +1,80 @@
-/** The workers of a program, which give signs of life together. */
+/** The workers of one store, and their graceful shutdown. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../api/errors.js";
-import type { JobHandler, JobWorker, WorkOptions } from "../api/jobs.js";
-import type { Value } from "../api/operations.js";
-import type { Store } from "../api/store.js";
-import { handled } from "../async/handled-promises.js";
+import type { CloseOptions, JobWorker } from "../api/jobs.js";
+import type { Drained } from "../api/queues.js";
+import { handedOut, handled } from "../async/handled-promises.js";
 import { Semaphore } from "../async/semaphore.js";
-import { Outages } from "../diagnostics/outages.js";
-import { warn } from "../diagnostics/warnings.js";
 import { HandlerScope } from "./handler-scope.js";
-import { Program } from "./heartbeat.js";
-import { News } from "./notifications.js";
-import { checkWork } from "./validation.js";
-import { type Ground, type Shared, Worker } from "./worker.js";
+import { Leases } from "./leases.js";
+import { checkClose, DEFAULT_POLICY, type Task } from "./validation.js";
+import { type Shared, Worker } from "./worker.js";
 
-/** How many polls all workers of a process run concurrently. It is below 10, the default size of most connection pools. */
+/** How many polls all workers of a store run concurrently. It is below 10, the default size of most connection pools. */
 const POLL_CONCURRENCY = 6;
 /** The same for the writes that end jobs. Heartbeats and the handlers' own transactions wait for neither limit. */
-const COMPLETION_CONCURRENCY = 32;
+const WRITE_CONCURRENCY = 32;
 /** A handler that is still running this long after its `close()` could have resolved is taken to be awaiting it. */
 const HANDLER_GRACE_MS = 1000;
 
-export class Jobs {
+export class Workers {
   readonly #shared: Shared;
-  readonly #news: News;
   readonly #workers = new Set<Worker>();
   #isClosed = false;
+  /** Whether the store has ever had a worker. */
+  hasStarted = false;
 
-  constructor(store: Ground) {
-    const outages = new Outages((message) => warn("AYES_JOB", message));
-    const completions = new Semaphore(COMPLETION_CONCURRENCY);
+  constructor(parts: Pick<Shared, "keys" | "store" | "reports" | "onEnded">) {
     this.#shared = {
-      store,
-      outages,
-      program: new Program(store, outages),
+      ...parts,
+      leases: new Leases(parts.store, parts.reports.outages),
       polls: new Semaphore(POLL_CONCURRENCY),
-      completing: {
-        transact: (operations, options) => completions.run(() => store.transact(operations, options)),
-        transaction: (work, options) => completions.run(() => store.transaction(work, options)),
-      },
+      writes: new Semaphore(WRITE_CONCURRENCY),
     };
-    this.#news = new News(store, outages);
   }
 
-  work(queue: string, handler: JobHandler<Value, Store["transaction"]>, options?: WorkOptions): JobWorker {
-    const task = checkWork(queue, handler, options);
-    if (this.#isClosed) throw new AyesError("closed");
-    const worker = new Worker(this.#shared, task);
-    this.#workers.add(worker);
-    this.#news.add(worker);
-    const close = (): Promise<void> => withoutDeadlock(this.#end(worker), [worker]);
-    return { close, [Symbol.asyncDispose]: close };
+  work(task: Task): JobWorker {
+    const worker = this.#start(task, false);
+    const close = async (options?: CloseOptions): Promise<void> =>
+      withoutDeadlock(this.#end(worker, checkClose(options)), [worker]);
+    return { close: (options?: CloseOptions) => handedOut(close(options)), [Symbol.asyncDispose]: close };
+  }
+
+  async drain(task: Task): Promise<Drained> {
+    const worker = this.#start(task, true);
+    try {
+      return await worker.drained;
+    } finally {
+      await this.#end(worker);
+    }
+  }
+
+  /** The `keepMs` of a worker of this queue, if the store has one. */
+  keepMsOf(queue: string): number {
+    for (const { task } of this.#workers) if (task.queue === queue) return task.policy.keepMs;
+    return DEFAULT_POLICY.keepMs;
   }
 
   /** Closes all workers, and calls `closeStore` when their jobs have ended. Without workers, it calls `closeStore` synchronously. */
-  close(closeStore: () => Promise<void>): Promise<void> {
+  close(deadlineMs: number | undefined, closeStore: () => Promise<void>): Promise<void> {
     this.#isClosed = true;
     const workers = [...this.#workers];
     if (workers.length === 0) return closeStore();
-    return withoutDeadlock(Promise.all(workers.map((worker) => this.#end(worker))).then(closeStore), workers);
+    const ended = Promise.all(workers.map((worker) => this.#end(worker, deadlineMs)));
+    return withoutDeadlock(ended.then(closeStore), workers);
   }
 
-  async #end(worker: Worker): Promise<void> {
-    await Promise.all([this.#news.remove(worker), worker.close()]);
+  #start(task: Task, isDraining: boolean): Worker {
+    if (this.#isClosed) throw new AyesError("closed");
+    const worker = new Worker(this.#shared, task, isDraining);
+    this.#workers.add(worker);
+    this.hasStarted = true;
+    return worker;
+  }
+
+  async #end(worker: Worker, deadlineMs?: number): Promise<void> {
+    await worker.close(deadlineMs);
     this.#workers.delete(worker);
   }
 }

@@ -28,7 +28,7 @@ import { facadeOf, handled, type Method } from "../async/handled-promises.js";
 import { shownKey } from "../encoding/user-keys.js";
 import { copyOf } from "../encoding/values.js";
 import { flawOf } from "../engines/retries.js";
-import { Sending } from "../jobs/sending.js";
+import { JobDraft } from "../jobs/job-draft.js";
 import { refusing } from "../participants/database/statement-gate.js";
 import { describe } from "../support/json-shape.js";
 import { checkKey } from "../validation/keys.js";
@@ -57,7 +57,7 @@ export class Attempt implements Transaction {
   readonly #look: Look;
   readonly #draft = new Draft();
   readonly #checks: Check[] = [];
-  readonly #sending = new Sending();
+  readonly jobDraft: JobDraft = new JobDraft();
   readonly #reads = new Reads();
   /**
    * Reads of the attempt before, which are asked for in one go, so that a function can succeed on keys that change all
@@ -189,14 +189,14 @@ export class Attempt implements Transaction {
     this.#draft.write(operation);
   }
 
-  send<T>(queue: string, data: Storable<T>, options?: SendOptions): string {
+  send(queue: unknown, data: unknown, options?: SendOptions): string {
     this.#requireOpen();
-    return this.#sending.add(queue, data, options);
+    return this.jobDraft.send(queue, data, options);
   }
 
-  /** Writes the jobs that it has sent. */
-  writeJobs(): Promise<void> | undefined {
-    return this.#sending.write(this);
+  cancel(queue: unknown, id: string): void {
+    this.#requireOpen();
+    this.jobDraft.cancel(queue, id);
   }
 
   check(check: Check): void {
@@ -293,7 +293,7 @@ export class Attempt implements Transaction {
 
   /** Whether the cluster has nothing to commit: it only read, and all its reads were true together. */
   get onlyReads(): boolean {
-    return this.#draft.size === 0 && this.#checks.length === 0;
+    return this.#draft.size === 0 && this.#checks.length === 0 && this.jobDraft.rows.length === 0;
   }
 
   /** All reads, also those that failed. */

@@ -15,7 +15,6 @@ import {
   type CollectionWatch,
   type Schema,
   type SchemaAnswer,
-  type SchemaIssue,
   type TransactionCollection,
 } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
@@ -27,6 +26,7 @@ import { facadeOf, handled } from "../async/handled-promises.js";
 import { describe } from "../support/json-shape.js";
 import { checkKey } from "../validation/keys.js";
 import { warnOfOptions } from "../validation/options.js";
+import { checkSchema, parsedBy } from "../validation/schemas.js";
 import { clear, clearIn } from "./clear.js";
 import { entriesOf } from "./scans.js";
 
@@ -49,14 +49,7 @@ class Layout<T, Input> {
     }
     this.#name = parts ?? last.replace(/\/$/, "");
     checkKey(this.#name);
-    const validate = (schema as Schema | undefined)?.["~standard"]?.validate;
-    if (schema !== undefined && typeof validate !== "function") {
-      throw new AyesError(
-        "invalid",
-        `the schema must implement Standard Schema (as Zod, Valibot and ArkType do), not ${describe(schema)}`,
-      );
-    }
-    this.#schema = schema as Schema<Input, T> | undefined;
+    this.#schema = checkSchema(schema);
   }
 
   key(id: CollectionId): Key {
@@ -121,10 +114,7 @@ class Layout<T, Input> {
   }
 
   #accept(answer: SchemaAnswer<T> | undefined, value: unknown, key: Key): T {
-    if (answer === undefined) return value as T;
-    if (answer.issues === undefined) return answer.value;
-    const says = answer.issues.slice(0, 3).map(issueText).join("; ");
-    throw new AyesError("invalid", `the value of ${JSON.stringify(key)} does not match the schema: ${says}`);
+    return answer === undefined ? (value as T) : parsedBy(answer, () => `the value of ${JSON.stringify(key)}`);
   }
 
   async read({ value, ...result }: ReadResult): Promise<ReadResult<T>> {
@@ -163,11 +153,6 @@ class Layout<T, Input> {
     });
     return { ...event, changes: await Promise.all(fitting) };
   }
-}
-
-function issueText({ message, path = [] }: SchemaIssue): string {
-  const names = path.map((part) => String(typeof part === "object" ? part.key : part));
-  return names.length > 0 ? `${names.join(".")}: ${message}` : message;
 }
 
 /** Calls of the cluster that a collection uses. */

@@ -35,10 +35,12 @@ export class AttemptCommit {
     const preparing = drafts.part({ txn: branches?.txn, protocol: options.protocol });
     const folders = preparing && (await preparing);
     const commitAlone = () => this.#commitAlone(folders);
-    if (!branches) return await (folders ? commitWithFolders(folders, commitAlone) : commitAlone());
-
     const { commitInBranch } = engine.capabilities;
-    if (commitInBranch) return await commitInBranch(branches, operations, options.checks, []);
+    const { rows: jobs } = this.#attempt.jobDraft;
+    if (commitInBranch && all && (branches || jobs.length > 0)) {
+      return await commitInBranch(all, operations, options.checks, jobs);
+    }
+    if (!branches) return await (folders ? commitWithFolders(folders, commitAlone) : commitAlone());
 
     const keys: AttemptKeys = {
       operations,

@@ -8,8 +8,8 @@ import type { Collection, CollectionName, Schema } from "../api/collections.js";
 import { AyesError, causeOf, sentences } from "../api/errors.js";
 import type { Files } from "../api/files.js";
 import type { Folders } from "../api/folders.js";
-import type { Job, JobHandler, WorkOptions } from "../api/jobs.js";
-import type { Result, Value } from "../api/operations.js";
+import type { CloseOptions, Job, JobHandler, WorkOptions } from "../api/jobs.js";
+import type { Result } from "../api/operations.js";
 import type { Store } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 import { facadeOf, handled, type Method, type Methods } from "../async/handled-promises.js";
@@ -49,6 +49,7 @@ const OF_COLLECTION: Record<CommitsOf<Collection<unknown>> | "update" | "clear",
   update: true,
   clear: true,
 };
+const OF_QUEUE = { send: true, schedule: true, unschedule: true } as const;
 const OF_FILES: Record<CommitsOf<Files>, true> = { write: true, delete: true, copy: true, rename: true };
 const OF_FOLDERS: Record<CommitsOf<Folders>, true> = { undo: true };
 
@@ -62,18 +63,23 @@ const CLUSTER_PARTS = ["traffic", "tracing", "decisions", "turns", "keeping", "n
 export async function publicStore(open: () => Promise<EngineStore>, aborts?: Aborts): Promise<Store> {
   const commits = new Commits(checkAborts(aborts));
   const store = await open();
-  const close = async (): Promise<void> => {
-    await store.close();
+  const close = async (options?: unknown): Promise<void> => {
+    await store.close(options as CloseOptions);
     commits.close();
   };
   const collection: Method = (name, schema) => {
     const made = store.collection(name as CollectionName, schema as Schema);
     return facadeOf(made, commits.of(made, OF_COLLECTION, `${name}.`));
   };
-  const work: Method = (queue, handler, options) => {
-    const handle = handler as JobHandler<Value, unknown>;
-    const reporting = (job: Job<Value, unknown>): unknown => handle(publicJob(job, commits));
-    return store.work(queue as string, typeof handler === "function" ? reporting : handle, options as WorkOptions);
+  const work: Method = (queue, handler, options) =>
+    store.work(queue as string, publicHandler(handler, commits), options as WorkOptions);
+  const queue: Method = (name, schema) => {
+    const made = store.queue(name as string, schema as Schema);
+    return facadeOf(made, {
+      ...commits.of(made, OF_QUEUE, `queue ${name}: `),
+      work: (handler, options) => made.work(publicHandler(handler, commits), options as WorkOptions),
+      drain: (handler, options) => made.drain(publicHandler(handler, commits), options as WorkOptions),
+    });
   };
   const isCluster = store instanceof ClusterStore;
   const writes = isCluster ? commits.of(store, OF_CLUSTER) : commits.of(store, OF_STORE);
@@ -83,17 +89,30 @@ export async function publicStore(open: () => Promise<EngineStore>, aborts?: Abo
     files: facadeOf(store.files, commits.of(store.files, OF_FILES, "files.")),
     folders: facadeOf(store.folders, commits.of(store.folders, OF_FOLDERS, "folders.")),
   };
-  return Object.assign(facadeOf(store, { ...writes, work, collection, close, [Symbol.asyncDispose]: close }), parts);
+  return Object.assign(
+    facadeOf(store, { ...writes, work, queue, collection, close, [Symbol.asyncDispose]: close }),
+    parts,
+  );
 }
 
-function publicJob(job: Job<Value, unknown>, commits: Commits): Job<Value, unknown> {
-  const { transaction } = commits.of(job, { transaction: true }, "job.") as { transaction: Method };
-  const { id, data, attempt } = job;
+/** Anything but a function is passed on, so that the worker refuses it. */
+function publicHandler(given: unknown, commits: Commits): JobHandler<unknown, unknown> {
+  const handler = given as JobHandler<unknown, unknown>;
+  return typeof given === "function" ? (job) => handler(publicJob(job, commits)) : handler;
+}
+
+function publicJob(job: Job<unknown, unknown>, commits: Commits): Job<unknown, unknown> {
+  const { id, data, attempt, retryAfter, fail } = job;
   return {
     id,
     data,
     attempt,
-    transaction: (...args: unknown[]) => handled(transaction(...args) as Promise<unknown>),
+    retryAfter,
+    fail,
+    transaction: (...args: unknown[]) => {
+      const { transaction } = commits.of(job, { transaction: true }, "job.") as { transaction: Method };
+      return handled(transaction(...args) as Promise<unknown>);
+    },
     get signal() {
       return job.signal;
     },
@@ -130,7 +149,8 @@ class Commits {
   }
 
   #hand(call: string, said: unknown, ending: Promise<Ended>): Promise<unknown> {
-    const about = () => `${call}${subjectIn(said)}`;
+    // The first argument of a queue's call is the data of a job, which a warning must not show.
+    const about = () => (call.startsWith("queue ") ? call : `${call}${subjectIn(said)}`);
     const read = (result: Ended) => this.#answerOf(result, about);
     const says = (error: unknown): string =>
       `${about()} failed, and its promise was never awaited: ${messageOf(error)}`;

@@ -13,6 +13,7 @@ import { shownKey } from "../encoding/user-keys.js";
 import type { Engine } from "../engines/engine.js";
 import { fileTrafficOf } from "../engines/engine.js";
 import { flawOf, mayPass, retryBackoffMs } from "../engines/retries.js";
+import type { JobSink } from "../jobs/job-draft.js";
 import { Branches } from "../participants/branches.js";
 import { FolderStagings } from "../participants/folder/staging.js";
 import { isReadOnly } from "../participants/read-only.js";
@@ -28,6 +29,7 @@ import { Deadline } from "./deadline.js";
 import { Enlisted } from "./enlisted.js";
 import { FolderDrafts } from "./files/folder-drafts.js";
 import { Stagings } from "./files/transaction-files.js";
+import { writeJobs } from "./job-transaction.js";
 import { requireOutside, Scope } from "./nesting.js";
 import { NOTHING, type Wanted } from "./read-set.js";
 
@@ -40,7 +42,7 @@ const DEFAULT_MS = 10_000;
 
 /** `key` is one that it will read and write for certain. */
 export async function runFunction<T>(
-  engine: Engine,
+  { engine, jobs }: Pick<Shared, "engine" | "jobs">,
   work: TransactionFunction<T>,
   options?: FunctionOptions,
   key?: Key,
@@ -63,7 +65,7 @@ export async function runFunction<T>(
     for (let attempts = 1; !last; attempts += 1) {
       branches = participants && new Branches(participants, participants.newTxn(), () => deadline.restMs, branches);
       const enlisted = new Enlisted(new FolderDrafts(folders, folderStagings), branches);
-      const run = new Run({ engine, settings, deadline, turns }, stagings, enlisted, expected);
+      const run = new Run({ engine, jobs, settings, deadline, turns }, stagings, enlisted, expected);
       const ended = await run.go(work);
       const pause = retryBackoffMs(attempts);
       const isTooLate = pause + Math.min(LEAST_MS, settings.deadlineMs / 10) >= deadline.leftMs;
@@ -85,7 +87,7 @@ export async function runFunction<T>(
 }
 
 /** What all attempts of a function share. */
-export type Shared = { engine: Engine; settings: Settings; deadline: Deadline; turns: TurnTaking };
+export type Shared = { engine: Engine; jobs: JobSink; settings: Settings; deadline: Deadline; turns: TurnTaking };
 
 class Run {
   readonly #shared: Shared;
@@ -123,6 +125,7 @@ class Run {
     } catch (thrown) {
       ended = { thrown };
     } finally {
+      this.#attempt.jobDraft.end();
       const ending = this.#enlisted.branches?.end();
       if (ending) await ending;
     }
@@ -171,7 +174,7 @@ class Run {
       value = await this.#shared.deadline.during(
         scope.run(async () => {
           const worked = await work(attempt);
-          const writing = attempt.writeJobs();
+          const writing = writeJobs(attempt, this.#shared, this.#enlisted.branches?.isOpen ?? false);
           if (writing) await writing;
           return worked;
         }),

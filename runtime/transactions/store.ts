@@ -5,7 +5,16 @@ import type { Collection, CollectionName, Schema } from "../api/collections.js";
 import type { Files, FileTraffic } from "../api/files.js";
 import type { Folders } from "../api/folders.js";
 import type { Doubts } from "../api/in-doubt.js";
-import type { JobHandler, JobWorker, ScheduleOptions, SendOptions, WorkOptions } from "../api/jobs.js";
+import type {
+  CloseOptions,
+  JobHandler,
+  JobWorker,
+  ScheduleOptions,
+  SendOptions,
+  UnscheduleOptions,
+  WorkOptions,
+} from "../api/jobs.js";
+import type { Log } from "../api/log.js";
 import type {
   DelOptions,
   Key,
@@ -31,9 +40,8 @@ import { readUnlessAborted } from "../async/abort-signals.js";
 import { newId } from "../encoding/ids.js";
 import type { Capabilities, Engine } from "../engines/engine.js";
 import { fileTrafficOf, missingCapability } from "../engines/engine.js";
-import { Bursts } from "../jobs/sending.js";
-import { checkSchedule } from "../jobs/validation.js";
-import { Jobs } from "../jobs/workers.js";
+import { Jobs } from "../jobs/jobs.js";
+import { checkClose } from "../jobs/validation.js";
 import { compact } from "../support/defined-properties.js";
 import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
 import { checkWatcher } from "../validation/watches.js";
@@ -42,7 +50,7 @@ import { ClusterCollection } from "./collections.js";
 import { WriteOrder } from "./contention/write-order.js";
 import { ClusterFiles } from "./files/files.js";
 import { Answers } from "./idempotent-functions.js";
-import { requireOutside } from "./nesting.js";
+import { JobQueue, type StoreQueue, send } from "./queue.js";
 import { ReadMethods } from "./read-methods.js";
 import { runFunction } from "./retry-loop.js";
 import { Watcher } from "./watch.js";
@@ -54,22 +62,23 @@ const DEL_FIELDS = [...OPTION_FIELDS, "existed"];
 export type StoreOptions = {
   /** Whether writes without checks to one key commit in the order of their calls. Applications get this, and servers do not. */
   ordersWrites?: boolean;
+  log?: Log | undefined;
 };
 
 export class EngineStore extends ReadMethods implements Store {
   readonly #engine: Engine;
   readonly #writeOrder: WriteOrder | undefined;
   readonly #answers = new Answers();
-  readonly #bursts = new Bursts(this);
-  readonly #jobs = new Jobs(this);
+  readonly jobs: Jobs;
   readonly doubt: Doubts;
   readonly files: Files = new ClusterFiles(this);
   readonly traffic: FileTraffic;
   readonly folders: Folders;
   readonly count: Capabilities["count"];
   readonly maxLockedKeys: number | undefined;
+  readonly expiresByClientClocks: boolean | undefined;
 
-  constructor(engine: Engine, { ordersWrites = false }: StoreOptions = {}) {
+  constructor(engine: Engine, { ordersWrites = false, log }: StoreOptions = {}) {
     super();
     const { count, maxLockedKeys } = engine.capabilities;
     this.#engine = engine;
@@ -79,6 +88,8 @@ export class EngineStore extends ReadMethods implements Store {
     this.folders = missingCapability("attached folders", engine);
     this.count = count && ((prefix, options) => readUnlessAborted(options, (how) => count(prefix, how)));
     this.maxLockedKeys = maxLockedKeys;
+    this.expiresByClientClocks = engine.capabilities.expiresByClientClocks;
+    this.jobs = new Jobs(this, engine.capabilities.jobStore, log);
   }
 
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
@@ -102,8 +113,8 @@ export class EngineStore extends ReadMethods implements Store {
     return this.#engine.outcome(txn);
   }
 
-  close(): Promise<void> {
-    return this.#jobs.close(() => this.#engine.close());
+  async close(options?: CloseOptions): Promise<void> {
+    return this.jobs.close(checkClose(options), () => this.#engine.close());
   }
 
   /** `await using cluster = await open(...)` closes it, however its block is left. */
@@ -160,28 +171,37 @@ export class EngineStore extends ReadMethods implements Store {
       t.put<New>(key, changed);
       return changed as New;
     };
-    return this.#answers.run((once, how) => runFunction(this.#engine, once, how, key), work, options);
+    return this.#answers.run(
+      (once, how) => runFunction({ engine: this.#engine, jobs: this.jobs }, once, how, key),
+      work,
+      options,
+    );
   }
 
-  async send<T>(queue: string, data: Storable<T>, options?: SendOptions): Promise<FunctionResult<string>> {
-    requireOutside();
-    return this.#bursts.send(queue, data, options);
+  queue<T, Input = T>(name: string, schema?: Schema<Input, T>): StoreQueue<T, Input, Cluster["transaction"]> {
+    const queue = new JobQueue<T, Input, Cluster["transaction"]>(this.jobs, name, schema);
+    this.jobs.store.prepare();
+    return queue;
   }
 
-  async schedule<T>(queue: string, pattern: string, options?: ScheduleOptions<Storable<T>>) {
-    const checked = checkSchedule(queue, pattern, options);
-    // The library is loaded when it is needed.
-    const { schedule } = await import("../jobs/schedule.js");
-    return this.transaction((t) => schedule(t, checked));
+  send<T>(queue: string, data: Storable<T>, options?: SendOptions): Promise<FunctionResult<string>> {
+    return send(this.jobs, queue, data, options);
   }
 
-  async unschedule(queue: string): Promise<FunctionResult<boolean>> {
-    const { unschedule } = await import("../jobs/schedule.js");
-    return this.transaction((t) => unschedule(t, queue));
+  async schedule<T>(
+    queue: string,
+    pattern: string,
+    options?: ScheduleOptions<Storable<T>>,
+  ): Promise<FunctionResult<Date>> {
+    return new JobQueue(this.jobs, queue).schedule(pattern, options);
+  }
+
+  async unschedule(queue: string, options?: UnscheduleOptions): Promise<FunctionResult<boolean>> {
+    return new JobQueue(this.jobs, queue).unschedule(options);
   }
 
   work<T = Value>(queue: string, handler: JobHandler<T, Cluster["transaction"]>, options?: WorkOptions): JobWorker {
-    return this.#jobs.work(queue, handler as JobHandler<unknown, Store["transaction"]>, options);
+    return new JobQueue(this.jobs, queue).work(handler, options);
   }
 
   collection<T, Input = T>(name: CollectionName, schema?: Schema<Input, T>): Collection<T, Input> {
@@ -189,6 +209,10 @@ export class EngineStore extends ReadMethods implements Store {
   }
 
   transaction<T>(work: TransactionFunction<T>, options?: FunctionOptions): Promise<FunctionResult<T>> {
-    return this.#answers.run((once, how) => runFunction(this.#engine, once, how), work, options);
+    return this.#answers.run(
+      (once, how) => runFunction({ engine: this.#engine, jobs: this.jobs }, once, how),
+      work,
+      options,
+    );
   }
 }

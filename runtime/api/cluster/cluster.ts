@@ -7,7 +7,7 @@ import type { Decisions } from "../decisions.js";
 import type { Files, FileTraffic } from "../files.js";
 import type { Folders } from "../folders.js";
 import type { Doubts } from "../in-doubt.js";
-import type { JobHandler, JobWorker, WorkOptions } from "../jobs.js";
+import type { CloseOptions, JobHandler, JobWorker, WorkOptions } from "../jobs.js";
 import type {
   DelOptions,
   Operation,
@@ -20,6 +20,7 @@ import type {
   Value,
 } from "../operations.js";
 import type { NoStores } from "../participants.js";
+import type { Queue } from "../queues.js";
 import type {
   ClearQuery,
   Entry,
@@ -47,6 +48,14 @@ import type { Stepping } from "./stepping.js";
 import type { Tracing } from "./tracing.js";
 import type { Turns } from "./turns.js";
 
+type ClusterQueue<T, Input, Joined> = Queue<
+  T,
+  Input,
+  Run<Joined>,
+  FunctionResult<string>,
+  FunctionResult<Date>,
+  FunctionResult<boolean>
+>;
 /** The `transaction` of a cluster. */
 type Run<Joined> = <T>(work: TransactionFunction<T, Joined>, options?: FunctionOptions) => Promise<FunctionResult<T>>;
 
@@ -122,6 +131,10 @@ export interface Cluster<Joined = NoStores>
    * Returns a typed view of the keys that start with `name`. The schema validates every value that is written or read.
    */
   collection<T, Input>(name: CollectionName, schema: Schema<Input, T>): Collection<T, Input>;
+  /** Returns a typed queue. The type is not checked at run time. A queue name has 1 to 64 letters, digits, `.`, `_` or `-`. */
+  queue<T = Value>(name: string): ClusterQueue<T, Storable<T>, Joined>;
+  /** Returns a typed queue. The schema validates the data of each job when it is sent, and parses it for the handler. */
+  queue<T, Input>(name: string, schema: Schema<Input, T>): ClusterQueue<T, Input, Joined>;
   /**
    * Starts a worker that claims jobs from a queue and runs `handler` for each. Any number of workers in any number of
    * processes can share a queue. Delivery is at least once: a job is retried if the handler throws, times out or
@@ -183,6 +196,8 @@ export interface Cluster<Joined = NoStores>
   repair(node: string, options?: RepairOptions): Promise<Repaired>;
   /** Checks every row and file of every node, and compares the replicas. The cluster keeps serving. */
   verify(): Promise<Verification>;
+  /** Like `close()`, but hands back the jobs that are still running at the deadline. */
+  close(options: CloseOptions): Promise<void>;
   /**
    * Waits for running jobs, then shuts down an embedded cluster or closes the connection to a remote one. Pools that
    * you passed in `stores` stay open.

@@ -3,9 +3,9 @@
 import type { CollectionName, Schema } from "../collections.js";
 import type { Files } from "../files.js";
 import type { Folders } from "../folders.js";
-import type { Working } from "../jobs.js";
 import type { Key, PutOptions, Storable, Value } from "../operations.js";
 import type { NoStores } from "../participants.js";
+import type { Working } from "../queues.js";
 import type { ClearQuery } from "../reads.js";
 import type { Committed, Throwing, ThrowingCollection } from "../throwing.js";
 import type { ClearOptions, FunctionOptions, TransactionFunction } from "../transactions.js";
@@ -20,6 +20,8 @@ type Retyped =
   | "put"
   | "clear"
   | "update"
+  | "queue"
+  | "close"
   | "send"
   | "work"
   | "schedule"
@@ -31,6 +33,7 @@ type Retyped =
  */
 export interface ThrowingCluster<Joined = NoStores>
   extends Throwing<Omit<Cluster, Retyped>>,
+    Pick<Cluster, "close">,
     Working<Run<Joined>, string, Date, boolean> {
   /** Files that are stored in the cluster and replicated with its keys. */
   readonly files: Throwing<Files>;

@@ -9,12 +9,14 @@ import { blockedJobs } from "./inspection.js";
 import { allOf, idIn, type JobRow, type ReplacementRow, rangeOf, SCHEDULE } from "./layout.js";
 import { countOf, entriesOf } from "./requests.js";
 
+type Counting = Pick<KeyAccess, "snapshot" | "count">;
+
 /** How many queues are counted concurrently. */
 const CONCURRENCY = 4;
 /** One request reads this many keys of each range, so a small queue needs no other request. */
 const FIRST_PAGE = 100;
 
-export async function queueStatuses(keys: KeyAccess): Promise<QueueStatus[]> {
+export async function queueStatuses(keys: Counting): Promise<QueueStatus[]> {
   const names = await Promise.all(["waiting", "running", "failed"].map((kind) => queuesUnder(keys, kind)));
   const statuses: QueueStatus[] = [];
   await eachOf([...[...new Set(names.flat())].sort().entries()], CONCURRENCY, async ([index, queue]) => {
@@ -24,7 +26,7 @@ export async function queueStatuses(keys: KeyAccess): Promise<QueueStatus[]> {
 }
 
 /** Skips to the next queue after each page, so the cost does not grow with a backlog. */
-async function queuesUnder(keys: KeyAccess, kind: string): Promise<string[]> {
+async function queuesUnder(keys: Counting, kind: string): Promise<string[]> {
   const names: string[] = [];
   const all = rangeOf(hiddenKey([kind]));
   for (let { start } = all; ; ) {
@@ -37,7 +39,7 @@ async function queuesUnder(keys: KeyAccess, kind: string): Promise<string[]> {
   }
 }
 
-async function statusOf(keys: KeyAccess, queue: string): Promise<QueueStatus> {
+async function statusOf(keys: Counting, queue: string): Promise<QueueStatus> {
   const counted = [
     ...(["waiting", "line", "group", "failed"] as const).map((kind) => allOf(kind, queue)),
     allOf("waiting", queue, "schedule"),
@@ -70,7 +72,7 @@ async function statusOf(keys: KeyAccess, queue: string): Promise<QueueStatus> {
 }
 
 async function countRows(
-  keys: KeyAccess,
+  keys: Counting,
   first: ScanPage | undefined,
   counts: (row: ReplacementRow) => boolean,
 ): Promise<number> {

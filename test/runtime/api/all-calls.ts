@@ -4,6 +4,7 @@ import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Collection, TransactionCollection } from "../../../runtime/api/collections.js";
 import type { FileReading } from "../../../runtime/api/files.js";
 import type { Value } from "../../../runtime/api/operations.js";
+import type { Queue } from "../../../runtime/api/queues.js";
 import type { Transaction } from "../../../runtime/api/transactions.js";
 import { attach } from "../../../runtime/client.js";
 
@@ -40,6 +41,7 @@ const OF_CLUSTER: Omit<Calls<Cluster>, "close"> = {
       await t.get("c");
       for (const call of callsOf(t, dir)) call();
     }),
+  queue: (c) => Object.values(OF_QUEUE).map((call) => call(c.queue("bills"), "")),
   send: (c) => c.send("mails", { to: "ann" }),
   schedule: (c) => c.schedule("nightly", "0 3 * * *"),
   unschedule: (c) => c.unschedule("nightly"),
@@ -186,6 +188,20 @@ const OF_DRAFT: Calls<TransactionCollection<Value>> = {
   scanAll: (orders) => iterate(orders.scanAll()),
 };
 
+const OF_QUEUE: Calls<Queue> = {
+  send: (bills) => bills.send(1, { id: "a" }),
+  work: (bills) => bills.work(() => undefined).close({ deadlineMs: -1 }),
+  drain: (bills) => bills.drain(() => undefined),
+  get: (bills) => bills.get("a"),
+  list: (bills) => bills.list(),
+  counts: (bills) => bills.counts(),
+  result: (bills) => bills.result("none"),
+  cancel: (bills) => bills.cancel("a"),
+  retry: (bills) => bills.retry("a"),
+  schedule: (bills) => bills.schedule("0 3 * * *"),
+  unschedule: (bills) => bills.unschedule(),
+};
+
 const OF_TRANSACTION: Calls<Transaction> = {
   collection: (t) => Object.values(OF_DRAFT).map((call) => call(t.collection("orders"), "")),
   get: (t) => t.get("b"),
@@ -200,6 +216,7 @@ const OF_TRANSACTION: Calls<Transaction> = {
   keys: (t) => t.keys(),
   add: (t) => t.add("e", 1),
   send: (t) => t.send("mails", 1, { id: "a", group: "b" }),
+  cancel: (t) => t.cancel("mails", "a"),
   check: (t) => t.check({ key: "never", is: "absent" }),
   afterCommit: (t) => t.afterCommit(() => t.get("a")),
   abort: (t) => t.abort("no"),

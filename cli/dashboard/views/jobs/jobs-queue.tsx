@@ -16,7 +16,14 @@ import { Alert, Lines, Text } from "../../parts/text.js";
 const EVERY_MS = 2000;
 /** Of each kind. */
 const SHOWN_MOST = 100;
-const TONES = { failed: "bad", running: "good", waiting: "faint", scheduled: "faint" } as const;
+const TONES = {
+  failed: "bad",
+  running: "good",
+  waiting: "faint",
+  scheduled: "faint",
+  done: "good",
+  cancelled: "faint",
+} as const;
 const COLUMNS = ["State", "Attempts", "Group", "Due"];
 
 type Listed = { jobs: JobStatus[] };

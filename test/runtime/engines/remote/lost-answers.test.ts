@@ -7,7 +7,7 @@ import { openCluster } from "../../../../runtime/engines/cluster/open.js";
 import type { Engine } from "../../../../runtime/engines/engine.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
-import { runFunction } from "../../../../runtime/transactions/retry-loop.js";
+import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { hasNoticed, linkedThroughProxy, passing } from "./link-session.js";
 
 const embedded = await openCluster({ temporary: true, replicas: 2 });
@@ -30,7 +30,7 @@ function losing(count: number): { engine: Engine; ids: string[] } {
 
 t.test("a commit of which nothing was heard is asked for under its id", async (t) => {
   const { engine, ids } = losing(3);
-  const result = await runFunction(engine, (t) => t.add("counter", 1));
+  const result = await new EngineStore(engine).transaction((t) => t.add("counter", 1));
   t.match(result, { outcome: "committed", attempts: 1 });
   t.equal(ids.length, 4, "the answer was lost three times");
   t.equal(new Set(ids).size, 1, "each time it was the same transaction");
@@ -43,7 +43,7 @@ t.test(
     await cluster.put("read", 1);
     const { engine, ids } = losing(2);
     let runs = 0;
-    const result = await runFunction(engine, async (t) => {
+    const result = await new EngineStore(engine).transaction(async (t) => {
       runs += 1;
       await t.get("read");
       if (runs === 1) await cluster.put("read", 2);

@@ -1,0 +1,116 @@
+/** The calls that send, run and inspect jobs. */
+
+import type { Schema } from "./collections.js";
+import type {
+  JobCounts,
+  JobHandler,
+  JobInfo,
+  JobState,
+  JobTransactionCall,
+  JobWorker,
+  ScheduleOptions,
+  SendOptions,
+  UnscheduleOptions,
+  WorkOptions,
+} from "./jobs.js";
+import type { Storable, Value } from "./operations.js";
+
+/** Selects jobs for `queue.list()`. */
+export type JobQuery = {
+  /** Default: all states, in the order failed, running, waiting, cancelled, done. */
+  state?: JobState | undefined;
+  /** The most jobs to return: 1 to 10,000. Default: 100. */
+  limit?: number | undefined;
+  /** The number of jobs to skip. It requires `state`. Default: 0. */
+  offset?: number | undefined;
+};
+
+/** Options of `queue.result()`. */
+export type ResultOptions = {
+  /** How long to wait, in milliseconds: 1 to 86,400,000. Default: 30,000. */
+  deadlineMs?: number | undefined;
+};
+
+/** What `queue.drain()` has done. */
+export type Drained = {
+  /** The number of jobs that were completed. */
+  done: number;
+  /** The number of attempts that failed, whether or not their jobs will be retried. */
+  failed: number;
+};
+
+/** Any queue that accepts `Input`, as `t.send()` and `t.cancel()` take it. */
+export type AnyQueue<Input = never> = { readonly name: string; readonly send: (data: Input) => unknown };
+
+/**
+ * A typed job queue. Handlers receive `T`, and `send()` takes `Input`. The other type arguments depend on the store, and their
+ * defaults fit every store.
+ */
+export interface Queue<
+  T = Value,
+  Input = T,
+  Run = JobTransactionCall,
+  Sent = unknown,
+  Planned = unknown,
+  Ended = unknown,
+> {
+  readonly name: string;
+  /** Enqueues a job in its own transaction, or in yours with the option `transaction`. The value of the result is the job's id. */
+  send(data: Input, options?: SendOptions): Promise<Sent>;
+  /**
+   * Starts a worker that claims jobs and runs `handler` for each. Any number of workers in any number of processes can share a queue.
+   * Delivery is at least once: a job is retried if the handler throws, times out or crashes.
+   */
+  work(handler: JobHandler<T, Run>, options?: WorkOptions): JobWorker;
+  /** Runs the jobs that are due, including those that become due meanwhile, and resolves when none is left. */
+  drain(handler: JobHandler<T, Run>, options?: WorkOptions): Promise<Drained>;
+  /** Looks up a job. Resolves with undefined if the id is unknown, or if the job has finished and its `keepMs` has passed. */
+  get(id: string): Promise<JobInfo<T> | undefined>;
+  /** Lists jobs. Waiting jobs come roughly in the order in which they will run, and finished jobs roughly newest first. */
+  list(query?: JobQuery): Promise<JobInfo<T>[]>;
+  /** Counts the jobs in each state. */
+  counts(): Promise<JobCounts>;
+  /**
+   * Waits until a job is done, in whatever process, and resolves with its handler's value. After `job.transaction()`, that is the
+   * value of the transaction function. Rejects with `job-failed`, `job-cancelled`, `not-found` or `timeout`.
+   */
+  result<Result = Value | undefined>(id: string, options?: ResultOptions): Promise<Result>;
+  /**
+   * Cancels a waiting, running or failed job, and resolves with whether there was one. The `signal` of a running job is aborted, and
+   * its `job.transaction()` can no longer commit.
+   */
+  cancel(id: string): Promise<boolean>;
+  /** Runs a failed (dead-lettered) job again, from its first attempt. Resolves with whether there was one. */
+  retry(id: string): Promise<boolean>;
+  /** Enqueues a job at each time that matches a cron pattern. The value of the result is the next time. See the store's `schedule()`. */
+  schedule(pattern: string, options?: ScheduleOptions<Input>): Promise<Planned>;
+  /** Removes a schedule. The value of the result says whether there was one. Enqueued jobs are kept. */
+  unschedule(options?: UnscheduleOptions): Promise<Ended>;
+}
+
+/** The methods of a store for job queues. */
+export interface Working<Run, Sent, Planned, Ended> {
+  /** Returns a typed queue. The type is not checked at run time. A queue name has 1 to 64 letters, digits, `.`, `_` or `-`. */
+  queue<T = Value>(name: string): Queue<T, Storable<T>, Run, Sent, Planned, Ended>;
+  /** Returns a typed queue. The schema validates the data of each job when it is sent, and parses it for the handler. */
+  queue<T, Input>(name: string, schema: Schema<Input, T>): Queue<T, Input, Run, Sent, Planned, Ended>;
+  /**
+   * Enqueues a job in its own transaction. The value of the result is the job's id. To enqueue a job atomically with other writes,
+   * use the option `transaction`, or `t.send()`.
+   */
+  send<T>(queue: string, data: Storable<T>, options?: SendOptions): Promise<Sent>;
+  /**
+   * Starts a worker that claims jobs from a queue and runs `handler` for each. Any number of workers in any number of
+   * processes can share a queue. Delivery is at least once: a job is retried if the handler throws, times out or
+   * crashes.
+   */
+  work<T = Value>(queue: string, handler: JobHandler<T, Run>, options?: WorkOptions): JobWorker;
+  /**
+   * Enqueues a job at each time that matches a cron pattern, such as `0 3 * * *` for 03:00 every day. The value of the result is the
+   * next time. The call replaces the queue's schedule of the same `name`, so every instance can call it at startup. Times that were
+   * missed while no worker was running produce one job in total.
+   */
+  schedule<T>(queue: string, pattern: string, options?: ScheduleOptions<Storable<T>>): Promise<Planned>;
+  /** Removes a schedule of a queue. The value of the result says whether there was one. Enqueued jobs are kept. */
+  unschedule(queue: string, options?: UnscheduleOptions): Promise<Ended>;
+}

@@ -1,0 +1,86 @@
+/** The jobs that one attempt of a transaction function sends, cancels or completes. They are written when the function has returned. */
+
+import { AyesError } from "../api/errors.js";
+import type { SendOptions } from "../api/jobs.js";
+import type { StoreTransaction } from "../api/store.js";
+import type { JobChange, JobStore, JobTransaction } from "./job-store.js";
+import { checkJobId, checkNewJob, namedQueue, requireValidData } from "./validation.js";
+
+/** What a transaction function needs of the jobs of its store. */
+export type JobSink = {
+  readonly store: JobStore;
+  /** How long a job of this queue is kept after it is cancelled. */
+  keepMsOf(queue: string): number;
+};
+
+export class JobDraft {
+  /** A cancellation has no `keepMs` until it is written. */
+  readonly #changes: JobChange[] = [];
+  readonly #validations: Promise<unknown>[] = [];
+  #rows: readonly JobChange[] = [];
+  /** Undefined after the end of the attempt. */
+  #onEnd: (() => void)[] | undefined = [];
+
+  get isEmpty(): boolean {
+    return this.#changes.length === 0;
+  }
+
+  /** The changes that the engine must commit as rows. */
+  get rows(): readonly JobChange[] {
+    return this.#rows;
+  }
+
+  send(queue: unknown, data: unknown, options: SendOptions | undefined): string {
+    if (options?.transaction !== undefined) {
+      throw new AyesError("invalid", "t.send() does not take the option transaction, because the job commits with `t`");
+    }
+    const named = namedQueue(queue);
+    const validation = requireValidData(named, data);
+    const job = checkNewJob(named.name, data, options);
+    if (validation) this.#validations.push(validation);
+    this.#changes.push({ kind: "send", job });
+    return job.id;
+  }
+
+  cancel(queue: unknown, id: unknown): void {
+    this.#changes.push({ kind: "cancel", queue: namedQueue(queue).name, id: checkJobId(id), keepMs: 0 });
+  }
+
+  add(change: JobChange): void {
+    this.#changes.push(change);
+  }
+
+  /** A completion comes before the other changes, so that a job can send its own replacement. */
+  addFirst(change: JobChange): void {
+    this.#changes.unshift(change);
+  }
+
+  addRows(rows: readonly JobChange[]): void {
+    this.#rows = [...this.#rows, ...rows];
+  }
+
+  /** Calls `callback` when the attempt has committed or failed. An attempt that has timed out is over before its jobs are written. */
+  onEnd(callback: () => void): void {
+    if (this.#onEnd) this.#onEnd.push(callback);
+    else callback();
+  }
+
+  end(): void {
+    for (const callback of this.#onEnd ?? []) callback();
+    this.#onEnd = undefined;
+  }
+
+  /** Returns undefined if there is nothing to wait for. */
+  write(sink: JobSink, t: JobTransaction): Promise<void> | undefined {
+    const changes = this.#changes.map((change) =>
+      change.kind === "cancel" ? { ...change, keepMs: sink.keepMsOf(change.queue) } : change,
+    );
+    if (this.#validations.length === 0) return sink.store.write(t, changes);
+    return Promise.all(this.#validations).then(() => sink.store.write(t, changes));
+  }
+}
+
+/** The draft of a transaction function's argument. The public type of `t` does not show it. */
+export function draftOf(t: StoreTransaction): JobDraft {
+  return (t as StoreTransaction & { readonly jobDraft: JobDraft }).jobDraft;
+}

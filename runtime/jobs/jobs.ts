@@ -1,0 +1,49 @@
+/** The jobs of one store: its job store, its workers, and the callers that wait for results. */
+
+import type { Log } from "../api/log.js";
+import type { Store } from "../api/store.js";
+import type { Outages } from "../diagnostics/outages.js";
+import type { JobSink } from "./job-draft.js";
+import type { JobStore, KeyAccess } from "./job-store.js";
+import { KeyJobStore } from "./keys/key-job-store.js";
+import { JobReports } from "./reports.js";
+import { Results } from "./results.js";
+import { Workers } from "./workers.js";
+
+type OpenJobStore = (keys: KeyAccess, outages: Outages) => JobStore;
+
+export class Jobs implements JobSink {
+  readonly keys: KeyAccess;
+  readonly store: JobStore;
+  readonly workers: Workers;
+  readonly results: Results;
+
+  /** Without `open`, jobs are hidden keys. */
+  constructor(keys: KeyAccess, open: OpenJobStore | undefined, log: Log | undefined) {
+    const reports = new JobReports(log);
+    const store = open?.(keys, reports.outages) ?? new KeyJobStore(keys, reports.outages);
+    this.keys = keys;
+    this.store = store;
+    this.results = new Results(store);
+    this.workers = new Workers({ keys, store, reports, onEnded: ({ queue }) => this.results.noteEnded(queue) });
+  }
+
+  keepMsOf(queue: string): number {
+    return this.workers.keepMsOf(queue);
+  }
+
+  close(deadlineMs: number | undefined, closeEngine: () => Promise<void>): Promise<void> {
+    return this.workers.close(deadlineMs, async () => {
+      this.results.close();
+      const closing = this.store.close();
+      // Without workers nothing is left to write, and the engine refuses further calls from this moment on.
+      if (this.workers.hasStarted) await closing;
+      await Promise.all([closing, closeEngine()]);
+    });
+  }
+}
+
+/** The jobs of a store, for commands and servers. The public type of a store does not show them. */
+export function jobsIn(store: Pick<Store, "queue">): Jobs {
+  return (store as typeof store & { readonly jobs: Jobs }).jobs;
+}

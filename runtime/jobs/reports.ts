@@ -1,0 +1,56 @@
+/** Tells the application about failed attempts, lost leases and failing background loops of its workers. */
+
+import type { Log } from "../api/log.js";
+import { Outages } from "../diagnostics/outages.js";
+import { printable, warn } from "../diagnostics/warnings.js";
+import type { ClaimedJob, Ending } from "./job-store.js";
+
+export class JobReports {
+  readonly outages: Outages = new Outages((says) => this.#report("background-failed", says));
+  readonly #log: Log | undefined;
+
+  constructor(log: Log | undefined) {
+    this.#log = log;
+  }
+
+  failed({ job, error, retryMs, crash }: Ending & { kind: "failed" }, isRecorded: boolean): void {
+    const fate = isRecorded
+      ? fateAfter(retryMs)
+      : "stays claimed until its lease expires, because the failure could not be recorded";
+    const says = `${nameOf(job)} failed on attempt ${job.attempt} and ${fate}: ${error}`;
+    this.#report(crash ? "job-lease-expired" : "job-failed", says, job);
+  }
+
+  failedAfterCommit(job: ClaimedJob, error: string): void {
+    const says = `${nameOf(job)} was completed by job.transaction(), but its handler failed afterwards: ${error}`;
+    this.#report("job-failed", says, job);
+  }
+
+  lostLease(job: ClaimedJob): void {
+    const says = `this worker lost its lease on ${nameOf(job)} during attempt ${job.attempt}, so its outcome is not recorded and another worker may run the job. If the handler blocks the event loop or exhausts the connection pool for longer than ${job.leaseMs} ms, raise leaseMs`;
+    this.#report("job-lease-lost", says, job);
+  }
+
+  /** Released handlers return anything, so this is no warning. */
+  droppedResult(job: ClaimedJob, reason: string): void {
+    const says = `${nameOf(job)} is done without a result, because the value of its handler cannot be stored: ${reason}`;
+    this.#log?.({ level: "debug", event: "job-result-dropped", says, queue: job.queue, job: job.id });
+  }
+
+  /** The process warning is emitted with a `log` too, because released applications listen for it. */
+  #report(event: string, says: string, job?: ClaimedJob): void {
+    warn("AYES_JOB", says);
+    const about = job && { queue: job.queue, job: job.id, attempt: job.attempt };
+    this.#log?.({ level: "warn", event, says: printable(says), ...about });
+  }
+}
+
+export function nameOf({ id, queue }: Pick<ClaimedJob, "id" | "queue">): string {
+  return `job ${id} of queue ${queue}`;
+}
+
+function fateAfter(retryMs: number | undefined): string {
+  return retryMs === undefined
+    ? "was dead-lettered"
+    : `will be retried at ${new Date(Date.now() + retryMs).toISOString()}`;
+}

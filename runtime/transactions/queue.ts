@@ -1,0 +1,149 @@
+/** Implements `Queue`: checks the arguments of each call, and passes it to the job store, the workers or the schedules. */
+
+import type { Schema } from "../api/collections.js";
+import { AyesError } from "../api/errors.js";
+import type { JobCounts, JobInfo, JobWorker, SendOptions } from "../api/jobs.js";
+import type { Drained, Queue } from "../api/queues.js";
+import type { Store } from "../api/store.js";
+import type { FunctionResult } from "../api/transactions.js";
+import { infoOf, listJobs } from "../jobs/inspection.js";
+import type { JobRecord, JobStore, NewJob } from "../jobs/job-store.js";
+import type { Jobs } from "../jobs/jobs.js";
+import {
+  checkJobId,
+  checkNewJob,
+  checkQueue,
+  checkSchedule,
+  checkScheduleName,
+  checkWork,
+  DAY_MS,
+  namedQueue,
+  requireValidData,
+} from "../jobs/validation.js";
+import { checkInteger } from "../validation/numbers.js";
+import { checkSchema } from "../validation/schemas.js";
+import { requireObject } from "../validation/transactions.js";
+import { requireOutside } from "./nesting.js";
+
+const RESULT_MS = 30_000;
+
+export type StoreQueue<T, Input, Run = Store["transaction"]> = Queue<
+  T,
+  Input,
+  Run,
+  FunctionResult<string>,
+  FunctionResult<Date>,
+  FunctionResult<boolean>
+>;
+
+export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
+  readonly name: string;
+  readonly schema: Schema<unknown, T> | undefined;
+  readonly #jobs: Jobs;
+
+  constructor(jobs: Jobs, name: unknown, schema?: unknown) {
+    this.name = checkQueue(name);
+    this.schema = checkSchema(schema);
+    this.#jobs = jobs;
+  }
+
+  send(data: unknown, options?: SendOptions): Promise<FunctionResult<string>> {
+    return send(this.#jobs, this, data, options);
+  }
+
+  work(handler: unknown, options?: unknown): JobWorker {
+    return this.#jobs.workers.work(checkWork(this, handler, options));
+  }
+
+  async drain(handler: unknown, options?: unknown): Promise<Drained> {
+    requireOutside();
+    return this.#jobs.workers.drain(checkWork(this, handler, options));
+  }
+
+  async get(id: string): Promise<JobInfo<T> | undefined> {
+    const [job] = await this.#jobs.store.get(this.name, [checkJobId(id)]);
+    return job && this.#parsed(job);
+  }
+
+  async list(query?: unknown): Promise<JobInfo<T>[]> {
+    const jobs = await listJobs(this.#jobs.store, this.name, query);
+    return Promise.all(jobs.map((job) => this.#parsed(job)));
+  }
+
+  /** Data that the schema refuses is shown as it is stored, because such jobs are the ones that people need to look at. */
+  async #parsed(job: JobRecord): Promise<JobInfo<T>> {
+    const info = infoOf(job);
+    const answer = await this.schema?.["~standard"].validate(info.data);
+    return { ...info, data: answer && answer.issues === undefined ? answer.value : (info.data as T) };
+  }
+
+  counts(): Promise<JobCounts> {
+    return this.#jobs.store.counts(this.name);
+  }
+
+  async result<Result>(id: string, options: unknown = {}): Promise<Result> {
+    const { deadlineMs = RESULT_MS } = requireObject(options, "the options", ["deadlineMs"]);
+    const waitMs = checkInteger(deadlineMs, "deadlineMs", 1, DAY_MS);
+    return (await this.#jobs.results.wait(this.name, checkJobId(id), waitMs)) as Result;
+  }
+
+  async cancel(id: string): Promise<boolean> {
+    requireOutside();
+    return this.#jobs.store.cancel(this.name, checkJobId(id), this.#jobs.keepMsOf(this.name));
+  }
+
+  async retry(id: string): Promise<boolean> {
+    requireOutside();
+    return (await this.#jobs.store.retry(this.name, checkJobId(id))) > 0;
+  }
+
+  async schedule(pattern: string, options?: unknown): Promise<FunctionResult<Date>> {
+    const request = checkSchedule(this.name, pattern, options);
+    await requireValidData(this, request.data);
+    // The cron library is loaded when it is needed.
+    const { schedule } = await import("../jobs/schedule.js");
+    return this.#jobs.keys.transaction((t) => schedule(t, request));
+  }
+
+  async unschedule(options?: unknown): Promise<FunctionResult<boolean>> {
+    const which = checkScheduleName(this.name, options);
+    const { unschedule } = await import("../jobs/schedule.js");
+    return this.#jobs.keys.transaction((t) => unschedule(t, which));
+  }
+}
+
+/**
+ * Sends a job to a queue or its name. The callback of a synchronous SQLite transaction cannot await, and commits unless it throws. So
+ * there the job is inserted before this returns, and an error is thrown instead of being returned in a promise.
+ */
+export function send(
+  { store }: Jobs,
+  queue: unknown,
+  data: unknown,
+  options?: SendOptions,
+): Promise<FunctionResult<string>> {
+  const transaction = options?.transaction;
+  try {
+    if (transaction === undefined) requireOutside();
+    const named = namedQueue(queue);
+    const validation = requireValidData(named, data);
+    const job = checkNewJob(named.name, data, options);
+    if (!validation) return write(store, job, transaction);
+    if (store.isSynchronous?.(transaction)) {
+      const detail = `the schema of queue ${named.name} validates asynchronously, but this SQLite transaction is synchronous`;
+      throw new AyesError("invalid", detail, { next: "use a schema without asynchronous checks, or t.send()" });
+    }
+    return validation.then(() => write(store, job, transaction));
+  } catch (error) {
+    if (store.isSynchronous?.(transaction)) throw error;
+    return Promise.reject(error);
+  }
+}
+
+function write(store: JobStore, job: NewJob, transaction: object | undefined): Promise<FunctionResult<string>> {
+  const value = job.id;
+  if (transaction === undefined) {
+    return store.send(job).then((ended) => (ended.outcome === "committed" ? { ...ended, value } : { ...ended }));
+  }
+  return Promise.resolve(store.sendIn(transaction, job)).then(() => ({ outcome: "committed", value, attempts: 1 }));
+}
