@@ -4,8 +4,8 @@ import type { Value } from "./operations.js";
 import type { Signal } from "./signal.js";
 import type { StoreFunction, StoreFunctionOptions } from "./store.js";
 
-/** Options of `t.send()`, which `send()` has too. */
-export type JobOptions = {
+/** Options of `send()`. */
+export type SendOptions = {
   /**
    * An idempotency key of 1 to 128 characters, which becomes the job's id. Sending the same id to the queue again has
    * no effect within a day, or while the job is not yet completed. Default: a new ULID.
@@ -29,16 +29,15 @@ export type JobOptions = {
    * by a new job with the same id. Use it to debounce or to reschedule. Default: false.
    */
   replace?: boolean | undefined;
-};
-
-/** Options of `send()`. */
-export type SendOptions = JobOptions & {
   /**
    * With `join()`: an open transaction of your driver or ORM, in the database that holds the jobs. The job exists exactly if that
    * transaction commits. If the job cannot be inserted, the call rejects, whatever the option `aborts` says.
    */
   transaction?: object | undefined;
 };
+
+/** Options of `t.send()`. */
+export type JobOptions = Omit<SendOptions, "transaction">;
 
 /** Options of `schedule()`. */
 export type ScheduleOptions<T> = {

@@ -20,8 +20,6 @@ export interface JobStore {
    * Where the driver is synchronous, it inserts the job or throws before it returns, because the transaction may end right after.
    */
   sendIn(transaction: unknown, job: NewJob): Promise<void> | undefined;
-  /** Whether this object belongs to a synchronous driver, whose caller cannot await an error. It never throws. */
-  isSynchronous?(transaction: unknown): boolean;
 
   /** Leases jobs that are due: higher priorities first, then those that have been due longest. Each claim counts as an attempt. */
   claim(request: ClaimRequest): Promise<Claim>;

@@ -20,6 +20,7 @@ import {
   namedQueue,
   requireValidData,
 } from "../jobs/validation.js";
+import { isSynchronous } from "../participants/database/application-transaction.js";
 import { checkInteger } from "../validation/numbers.js";
 import { checkSchema } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
@@ -129,13 +130,13 @@ export function send(
     const validation = requireValidData(named, data);
     const job = checkNewJob(named.name, data, options);
     if (!validation) return write(store, job, transaction);
-    if (store.isSynchronous?.(transaction)) {
+    if (isSynchronous(transaction)) {
       const detail = `the schema of queue ${named.name} validates asynchronously, but this SQLite transaction is synchronous`;
       throw new AyesError("invalid", detail, { next: "use a schema without asynchronous checks, or t.send()" });
     }
     return validation.then(() => write(store, job, transaction));
   } catch (error) {
-    if (store.isSynchronous?.(transaction)) throw error;
+    if (isSynchronous(transaction)) throw error;
     return Promise.reject(error);
   }
 }

@@ -33,6 +33,8 @@ const OPTIONS = {
   "Option of `schedule`": ["ScheduleOptions"],
   "Option of `work`": ["WorkOptions"],
   "Field of `job`": ["Job"],
+  "Field of a stored job": ["JobInfo"],
+  "Option of `list`": ["JobQuery"],
   "Option of `watch`": ["WatchOptions"],
   "Option of `files.write`": ["WriteFileOptions"],
   "Field of a plan": ["CrashPlan"],
@@ -69,8 +71,9 @@ t.test("each call has a section, with an example that uses the call", async (t) 
   const direct = membersOf("Cluster").filter((name) => !(name in PARTS) && !INNER.includes(name));
   const parts = Object.entries(PARTS).flatMap(([part, type]) => membersOf(type).map((name) => `${part}.${name}`));
   const inFunction = membersOf("Transaction").map((name) => `t.${name}`);
+  const ofQueue = membersOf("Queue").flatMap((name) => (name === "name" ? [] : `queue.${name}`));
   const documented = sections.flatMap(({ calls }) => calls).filter((name) => !/^[A-Z]/.test(name));
-  t.same(documented.sort(), [...functions, ...direct, ...parts, ...inFunction].sort());
+  t.same(documented.sort(), [...functions, ...direct, ...parts, ...inFunction, ...ofQueue].sort());
   for (const { text, calls } of sections) {
     const examples = text.match(/^```.*?^```/gms)?.join("") ?? "";
     for (const call of calls.filter((name) => documented.includes(name))) {

@@ -118,6 +118,12 @@ export function libraryNameOf(given: object): LibraryName | undefined {
   return names.find((name) => hasAll(given, LIBRARIES[name].shape) && (name !== "TypeORM" || dataSourceOf(given)));
 }
 
+/** Whether this is a connection of a synchronous SQLite driver, or Drizzle on such a connection. */
+export function isSynchronous(given: unknown): boolean {
+  const name = libraryNameOf(Object(given));
+  return (name === "Drizzle" ? libraryNameOf(Object(objectAt(given, "session", "client"))) : name) === "SQLite";
+}
+
 /** For a pool, and for the root object of an ORM. */
 export function notATransaction(name: LibraryName): AyesError {
   return refusal(`is the pool or the root object of ${name}, not a transaction`, adviceFor(name));
