@@ -32,7 +32,7 @@ const KINDS: Record<string, Kind> = {
     },
   },
   etcd: {
-    has: ["export", "requireFit"],
+    has: ["expiresByClientClocks", "export", "requireFit"],
     skip: NO_ETCD,
     async open(t) {
       const server = await EtcdServer.start();

@@ -82,6 +82,7 @@ export class EtcdEngine implements Engine {
     this.doubt = doubtsOf(participants, parts.judge);
     this.capabilities = {
       participants,
+      expiresByClientClocks: true,
       export: { scope: async () => parts.scope, entries: () => entriesOf(parts.etcd) },
       requireFit(operations, checks) {
         if (operations.length + checks.length > 0) requireFit(checkTransaction(operations, { checks }));

@@ -2,13 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { poll } from "../../../cli/terminal/polling.js";
-import {
-  type ClaimedJob,
-  type Ending,
-  type JobStore,
-  type KeyAccess,
-  LEASE_LOST,
-} from "../../../runtime/jobs/job-store.js";
+import { type ClaimedJob, type Ending, type JobStore, LEASE_LOST } from "../../../runtime/jobs/job-store.js";
 import { dataOf, HOUR_MS, KEEP_MS, numbers, PATIENCE_MS, type Rules, type Scene } from "./scene.js";
 
 const LEASE_MS = 400;
@@ -186,7 +180,7 @@ export const LEASE_RULES: Rules = {
     await sleep(150);
     const store = s.fresh();
     // etcd has no clock that all processes can read, so a process must watch the heartbeat.
-    const jobs = (s.keys as KeyAccess).expiresByClientClocks
+    const jobs = s.keys.expiresByClientClocks
       ? await awaitExpired(s, store)
       : (await store.expired(s.queue, () => false)).jobs;
     t.match(jobs, [{ id }]);

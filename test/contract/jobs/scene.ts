@@ -8,6 +8,7 @@ import type { FunctionResult } from "../../../runtime/api/transactions.js";
 import { Outages } from "../../../runtime/diagnostics/outages.js";
 import { newId } from "../../../runtime/encoding/ids.js";
 import type { Engine } from "../../../runtime/engines/engine.js";
+import { draftOf } from "../../../runtime/jobs/job-draft.js";
 import type {
   Claim,
   ClaimedJob,
@@ -15,7 +16,6 @@ import type {
   JobChange,
   JobRecord,
   JobStore,
-  JobTransaction,
   NewJob,
 } from "../../../runtime/jobs/job-store.js";
 import { KeyJobStore } from "../../../runtime/jobs/keys/key-job-store.js";
@@ -39,14 +39,14 @@ export class Processes {
     const outages = new Outages((message) => this.warnings.push(message));
     this.hasOwnStore = engines[0]?.capabilities.jobStore !== undefined;
     this.all = engines.map((engine) => {
-      const keys = new EngineStore(engine);
+      if (usesKeys) delete engine.capabilities.jobStore;
+      const keys = new EngineStore(engine, { log: ({ says }) => void this.warnings.push(says) });
       const open = (): JobStore => {
-        const own = usesKeys ? undefined : engine.capabilities.jobStore?.(keys, outages);
-        const store = own ?? new KeyJobStore(keys, outages);
+        const store = engine.capabilities.jobStore?.(keys, outages) ?? new KeyJobStore(keys, outages);
         this.#stores.push(store);
         return store;
       };
-      return { keys, store: open(), open };
+      return { keys, store: keys.jobs.store, open };
     });
   }
 
@@ -98,10 +98,10 @@ export class Scene {
     work?: (t: StoreTransaction) => unknown,
     process: 0 | 1 = 0,
   ): Promise<FunctionResult<void>> {
-    const { keys, store } = this.#processes[process];
+    const { keys } = this.#processes[process];
     const run = async (t: StoreTransaction): Promise<void> => {
       await work?.(t);
-      await store.write(t as StoreTransaction & JobTransaction, changes);
+      for (const change of changes) draftOf(t).add(change);
     };
     return keys.transaction(run, { deadlineMs: 60_000 });
   }
