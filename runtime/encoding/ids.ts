@@ -14,6 +14,11 @@ export function newId(): string {
   return next();
 }
 
+/** A new id that sorts as if it had been made at this time. */
+export function idAt(time: number): string {
+  return ulid(Math.max(1, Math.floor(time)), () => randomInt(LETTERS) / LETTERS);
+}
+
 /** Ids that this program has made and not sent yet, the latest of them. */
 const unused = new TransactionMap<true>();
 const UNUSED_MOST = 10_000;

@@ -6,7 +6,7 @@ import { eachOf } from "../../async/each-of.js";
 import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
 import type { KeyAccess, QueueStatus } from "../job-store.js";
 import { blockedJobs } from "./inspection.js";
-import { allOf, idIn, type JobRow, type ReplacementRow, rangeOf, SCHEDULE } from "./layout.js";
+import { allOf, idIn, type JobRow, type ReplacementRow, rangeOf, SCHEDULE, WAITING_RANGES } from "./layout.js";
 import { countOf, entriesOf } from "./requests.js";
 
 type Counting = Pick<KeyAccess, "snapshot" | "count">;
@@ -44,9 +44,7 @@ async function statusOf(keys: Counting, queue: string): Promise<QueueStatus> {
     ...(["waiting", "line", "group", "failed"] as const).map((kind) => allOf(kind, queue)),
     allOf("waiting", queue, "schedule"),
   ];
-  const heads = [["now"], ["then"], ["priority", "now"], ["priority", "then"]].map((parts) =>
-    allOf("waiting", queue, ...parts),
-  );
+  const heads = WAITING_RANGES.map((parts) => allOf("waiting", queue, ...parts));
   const { entries, pages } = await keys.snapshot({
     keys: [allOf("schedule", queue)],
     scans: [

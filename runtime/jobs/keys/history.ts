@@ -19,16 +19,17 @@ export type FinishedRow = {
 };
 
 export type Outcome = { state: FinishedState; keepMs: number; data: Encoded; result?: Encoded | undefined };
+type Stamp = { serial: string; finishedAt: number; keptUntil: number };
 export type Finished = { state: FinishedState; serial: string; finished: FinishedRow };
 
 /** Records a job that has ended, and points its index entry to the record. With a `keepMs` of zero it only deletes that entry. */
-export function historyWrites(job: StoredJob, outcome: Outcome, finishedAt: number = Date.now()): KeyOperation[] {
+export function historyWrites(job: StoredJob, outcome: Outcome, stamp?: Stamp): KeyOperation[] {
   const { queue, id } = job;
   const { state, keepMs } = outcome;
   const { data, error: _, ...row } = plainRow(job.row);
   const isIndexed = row.isIndexed || data === undefined;
   if (keepMs === 0) return isIndexed ? [del(indexKey(queue, id))] : [];
-  const serial = isIndexed ? newId() : id;
+  const { serial, ...times } = stamp ?? stampNow(isIndexed ? newId() : id, keepMs);
   const writes = isIndexed ? [put(indexKey(queue, id), { state, serial } satisfies IndexEntry, keepMs)] : [];
   const store = (part: "data" | "result", value: Encoded): string | true => {
     if (isSmall(value)) return value;
@@ -36,9 +37,13 @@ export function historyWrites(job: StoredJob, outcome: Outcome, finishedAt: numb
     return true;
   };
   const result = outcome.result === undefined ? undefined : store("result", outcome.result);
-  const times = { finishedAt, keptUntil: Date.now() + keepMs };
   const finished: FinishedRow = { id, row, ...times, data: store("data", outcome.data), result };
   return [put(finishedKey(queue, state, serial), finished, keepMs), ...writes];
+}
+
+function stampNow(serial: string, keepMs: number): Stamp {
+  const finishedAt = Date.now();
+  return { serial, finishedAt, keptUntil: finishedAt + keepMs };
 }
 
 export function forgettingWrites(queue: string, { state, serial, finished }: Finished): KeyOperation[] {

@@ -17,6 +17,7 @@ import {
   type Placed,
   replacementDataKey,
   SCHEDULE,
+  WAITING_RANGES,
 } from "./layout.js";
 import { JobLookup, keysOfId } from "./lookup.js";
 import { byUrgency } from "./polling.js";
@@ -161,9 +162,8 @@ async function listFinished(
 
 /** Due jobs come first, then delayed jobs, and then the jobs that wait for other jobs. */
 async function firstWaiting(keys: KeyAccess, queue: string, count: number): Promise<ListedJob[]> {
-  const ranges = [["now"], ["then"], ["priority", "now"], ["priority", "then"]];
   const found = await Promise.all(
-    ranges.map((parts) => take(rowsUnder(keys, allOf("waiting", queue, ...parts), count), count)),
+    WAITING_RANGES.map((parts) => take(rowsUnder(keys, allOf("waiting", queue, ...parts), count), count)),
   );
   const now = Date.now();
   const dueIn = ({ row: { dueAt = now } }: ListedJob): number => Math.max(0, dueAt - now);

@@ -77,6 +77,14 @@ export const SCHEDULE = "";
 /** Data and results of up to this many characters of JSON are stored in the row of their job. */
 export const INLINE_CHARACTERS = 1000;
 
+/** The parts after the queue's name that begin the ranges of waiting jobs. */
+export const WAITING_RANGES: readonly (readonly string[])[] = [
+  ["now"],
+  ["then"],
+  ["priority", "now"],
+  ["priority", "then"],
+];
+
 const GENERATED_ID = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/;
 
 /** The time in an id that may have been generated. A plain job is sent at this time, so its key follows from its id. */

@@ -1,0 +1,161 @@
+/** Converts between the keys of jobs and the records that all stores share: for adoption into tables, and for export from them. */
+
+import type { WritableValue } from "../../api/operations.js";
+import type { KeyOperation } from "../../api/store.js";
+import { idAt } from "../../encoding/ids.js";
+import { decodeValue } from "../../encoding/values.js";
+import { DEDUPLICATION_MS, type JobRecord, type KeyAccess } from "../job-store.js";
+import { type KeyTransaction, leaveGroup } from "./groups.js";
+import { historyWrites } from "./history.js";
+import {
+  allOf,
+  dataKey,
+  type FailedRow,
+  failedKey,
+  groupKey,
+  idIn,
+  indexKey,
+  type JobRow,
+  lineKey,
+  type Placed,
+  SCHEDULE,
+  sentKey,
+  WAITING_RANGES,
+  waitingKey,
+} from "./layout.js";
+import { readEncoded } from "./requests.js";
+import { indexed, indexWrites, inlineData, isInline, put, putEncoded, recordOf } from "./rows.js";
+
+type Taken = { id: string; state: "waiting" | "failed"; row: JobRow };
+
+/** The keys of up to `limit` waiting or failed jobs that do not wait for another job, and whether the queue has running jobs. */
+export async function findMovable(
+  keys: Pick<KeyAccess, "snapshot">,
+  queue: string,
+  limit: number,
+): Promise<{ movable: string[]; hasRunning: boolean }> {
+  const prefixes = [...WAITING_RANGES.map((parts) => allOf("waiting", queue, ...parts)), allOf("failed", queue)];
+  // The placeholder of a schedule may take one entry.
+  const scans = prefixes.map((prefix) => ({ prefix, limit: limit + 1, values: false }));
+  const { pages } = await keys.snapshot({
+    scans: [{ prefix: allOf("running", queue), limit: 1, values: false }, ...scans],
+  });
+  const [running = [], ...others] = pages.map(({ entries }) => entries.map(({ key }) => String(key)));
+  const movable = others.flat().filter((key) => idIn(key) !== SCHEDULE);
+  return { movable: movable.slice(0, limit), hasRunning: running.length > 0 };
+}
+
+/**
+ * Deletes the jobs at these keys with the jobs behind them in their groups, `limit` in all, and returns them in their order. The keys
+ * by which ids deduplicate stay until they expire, because earlier releases read only those.
+ */
+export async function takeJobs(
+  t: KeyTransaction,
+  queue: string,
+  keys: readonly string[],
+  limit: number,
+): Promise<JobRecord[]> {
+  const taken: Taken[] = [];
+  const found = (await t.read(keys)).filter(({ value }) => value !== undefined);
+  await t.read(found.flatMap(({ value }) => groupKeysOf(queue, value as JobRow)));
+  for (const { key, value } of found) {
+    if (taken.length >= limit) break;
+    const state = String(key).startsWith(allOf("failed", queue)) ? "failed" : "waiting";
+    t.del(key);
+    taken.push({ id: idIn(key), state, row: value as JobRow });
+    taken.push(...(await takeFollowers(t, queue, value as JobRow, limit - taken.length)));
+  }
+  const apart = taken.filter(({ row }) => row.data === undefined);
+  const [data, sent] = await Promise.all([
+    readEncoded(
+      t,
+      apart.map(({ id }) => dataKey(queue, id)),
+    ),
+    t.read(apart.map(({ id }) => sentKey(queue, id))),
+  ]);
+  return taken.map((job) => {
+    const { id, row, state } = job;
+    const index = apart.indexOf(job);
+    if (index >= 0) t.del(dataKey(queue, id));
+    if (row.isIndexed) t.del(indexKey(queue, id));
+    const sentAt = sent[index]?.value;
+    const deduplicatesUntil = typeof sentAt === "number" ? sentAt + DEDUPLICATION_MS : undefined;
+    return { ...recordOf({ queue, id, row }, state, inlineData(row) ?? data[index] ?? "null"), deduplicatesUntil };
+  });
+}
+
+function groupKeysOf(queue: string, { group }: JobRow): string[] {
+  return group === undefined ? [] : [groupKey(queue, group)];
+}
+
+/** Removes the first job of a group and up to `limit` jobs that follow it without a gap. The next job then waits in its place. */
+async function takeFollowers(t: KeyTransaction, queue: string, first: JobRow, limit: number): Promise<Taken[]> {
+  const { group, place } = first;
+  if (group === undefined || place === undefined) return [];
+  const last = (await t.get<number>(groupKey(queue, group))).value ?? place;
+  const places = Array.from({ length: Math.min(limit, last - place) }, (_, index) => place + index + 1);
+  const taken: Taken[] = [];
+  let previous = first;
+  for (const { value } of await t.read(places.map((one) => lineKey(queue, group, one)))) {
+    const next = value as Placed | undefined;
+    if (!next || next.isReplacement) break;
+    await leaveGroup(t, queue, previous, false);
+    taken.push({ id: next.id, state: "waiting", row: next.row });
+    previous = next.row;
+  }
+  await leaveGroup(t, queue, previous, true);
+  return taken;
+}
+
+/** `expiresAt` is in milliseconds since 1970. */
+export type JobEntry = { key: string; value: WritableValue; expiresAt?: number };
+
+/**
+ * The keys of an unfinished job. A running job becomes a waiting job, and its claim does not count as an attempt. `place` is its
+ * sequence number if it has a group. `own` is the key by which a worker finds the job. Only the first job of a group has it.
+ */
+export function unfinishedEntries(job: JobRecord, place: number | undefined): { own: JobEntry; others: JobEntry[] } {
+  const { queue, id, group, data, state } = job;
+  const hasInlineData = isInline({ ...job, isNamed: job.deduplicatesUntil !== undefined });
+  const attempt = state === "running" ? job.attempt - 1 : job.attempt;
+  const row = indexed(id, { ...rowOf(job), attempt, place, ...(hasInlineData && { data: decodeValue(data) }) });
+  const others = [...indexWrites({ queue, id, row }), ...(hasInlineData ? [] : [putEncoded(dataKey(queue, id), data)])];
+  if (group !== undefined && place !== undefined)
+    others.push(put(lineKey(queue, group, place), { id, row } satisfies Placed));
+  const failed: FailedRow = { ...row, failedAt: job.finishedAt ?? job.sentAt };
+  const own =
+    state === "failed" ? { key: failedKey(queue, id), value: failed } : { key: waitingKey(queue, id, row), value: row };
+  return { own, others: entriesOf(others) };
+}
+
+/** The keys of a done or cancelled job. Only the newest job with an id is found by that id. */
+export function finishedEntries(job: JobRecord, isNewest: boolean): JobEntry[] {
+  const { queue, id, data, result, finishedAt = job.sentAt, keptUntil = 0 } = job;
+  const state = job.state === "done" ? "done" : "cancelled";
+  const stamp = { finishedAt, keptUntil, serial: idAt(finishedAt) };
+  const writes = historyWrites({ queue, id, row: rowOf(job) }, { state, keepMs: 1, data, result }, stamp);
+  return entriesOf(writes)
+    .filter(({ key }) => isNewest || key !== indexKey(queue, id))
+    .map((entry) => ({ ...entry, expiresAt: keptUntil }));
+}
+
+export function sentEntry(queue: string, id: string, deduplicatesUntil: number): JobEntry {
+  return { key: sentKey(queue, id), value: deduplicatesUntil - DEDUPLICATION_MS, expiresAt: deduplicatesUntil };
+}
+
+function rowOf({ attempt, sentAt, dueAt, priority, group, startedAt, errors }: JobRecord): JobRow {
+  const error = errors.at(-1)?.error;
+  return {
+    attempt,
+    sentAt,
+    dueAt,
+    priority: priority || undefined,
+    group,
+    startedAt,
+    ...(error !== undefined && { error, errors }),
+  };
+}
+
+function entriesOf(writes: readonly KeyOperation[]): JobEntry[] {
+  return writes.flatMap((write) => (write.op === "put" ? { key: String(write.key), value: write.value } : []));
+}
