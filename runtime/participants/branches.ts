@@ -63,6 +63,11 @@ export class Branches {
     this.txn = txn;
   }
 
+  /** How long the transaction may still take. */
+  get leftMs(): number {
+    return this.#leftMs();
+  }
+
   /** Whether the function has joined a participant. */
   get isUsed(): boolean {
     return this.#joined.size > 0;

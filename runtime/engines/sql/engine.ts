@@ -20,6 +20,9 @@ import { checkChanges } from "../../validation/watches.js";
 import type { Capabilities, Engine } from "../engine.js";
 import { checkWithoutProtocol } from "../engine.js";
 import { withFunctionRecord } from "../idempotency.js";
+import { JobCommits } from "./jobs/commits.js";
+import { JobDatabase } from "./jobs/job-database.js";
+import { TableJobStore } from "./jobs/table-job-store.js";
 import { KeyHomes } from "./key-database.js";
 import { SqlKeys } from "./keys.js";
 import { placeOf } from "./positions.js";
@@ -52,7 +55,8 @@ export class SqlEngine implements Engine {
   #isClosed = false;
 
   constructor(participants: Coordinator, homes: KeyHomes, onClose: SqlOptions["onClose"]) {
-    const keys = new SqlKeys(participants, homes);
+    const jobs = new JobCommits(new JobDatabase(participants, homes, () => this.#requireOpen()));
+    const keys = new SqlKeys(participants, homes, jobs);
     this.#keys = keys;
     this.#onClose = onClose;
     this.doubt = doubtsOf(participants);
@@ -60,7 +64,8 @@ export class SqlEngine implements Engine {
       participants,
       export: keys,
       maxLockedKeys: LOCKS_MOST,
-      commitInBranch: (branches, operations, checks) => keys.commitWith(branches, operations, checks),
+      commitInBranch: (branches, operations, checks, changes) => keys.commitWith(branches, operations, checks, changes),
+      jobStore: (access, outages) => new TableJobStore(jobs, access, outages),
       count: (...args) => this.#count(...args),
       // Opening does not wait for a slow database, so the tables may not have been found yet.
       hasTables: async () => (homes.found ?? (await homes.findExisting())) !== undefined,

@@ -22,8 +22,6 @@ export class KeyHomes {
   /** Whether nothing is added to existing tables. */
   readonly #isLazy: boolean;
   #found: KeyHome | undefined;
-  /** Why the last search has found nothing. */
-  #failure: unknown;
   readonly #finding = new Lazy(() => this.#find());
 
   constructor(coordinator: Coordinator, isLazy: boolean) {
@@ -36,16 +34,14 @@ export class KeyHomes {
     return this.#found;
   }
 
-  /** The same for a function that holds connections, which the search may need. It throws instead of waiting, and the function is retried. */
-  requireReady(): KeyHome {
-    if (this.#found) return this.#found;
-    const failure = this.#failure;
-    this.#failure = undefined;
-    if (failure) throw failure;
-    this.find().catch((error: unknown) => {
-      this.#failure = error;
+  /** The database that holds the keys, or else the one in which their tables would be created. */
+  get expected(): Able {
+    const [able, decider] = [this.#able, this.#coordinator.defaultDecider];
+    const keeping = this.#found ?? able.find(({ member }) => member === decider) ?? able[0];
+    if (keeping) return keeping;
+    throw new AyesError("invalid", "none of the participants passed to join() can hold keys or jobs", {
+      next: `add ${ADAPTERS.calls}`,
     });
-    throw new AyesError("conflict", "the tables for keys and jobs were not ready yet");
   }
 
   /** Prepares the tables if they exist. An application that uses no keys needs none, unless it has given them a schema. */
@@ -66,15 +62,7 @@ export class KeyHomes {
   }
 
   async #find(): Promise<KeyHome> {
-    const decider = this.#coordinator.defaultDecider;
-    const able = this.#able;
-    const keeping = (await this.#having()) ?? able.find(({ member }) => member === decider) ?? able[0];
-    if (!keeping) {
-      throw new AyesError("invalid", "none of the participants passed to join() can hold keys or jobs", {
-        next: `add ${ADAPTERS.calls}`,
-      });
-    }
-    const { member, tables } = keeping;
+    const { member, tables } = (await this.#having()) ?? this.expected;
     await member.makeScope();
     const report = (error: unknown) => this.#coordinator.noteTask(member.name, "checking the change feed", error);
     const place = await tables.make().catch((error: unknown) => {

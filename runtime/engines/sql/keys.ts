@@ -8,10 +8,11 @@ import type { ChangesPage } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { Lazy } from "../../async/lazy.js";
+import type { JobChange } from "../../jobs/job-store.js";
 import type { KeysInBranch } from "../../participants/branches.js";
 import { Branches } from "../../participants/branches.js";
 import type { Coordinator } from "../../participants/coordinator.js";
-import { keyBranchOf } from "../../participants/database/adapter.js";
+import { type KeyBranch, keyBranchOf } from "../../participants/database/adapter.js";
 import { CHANGES_TABLE } from "../../participants/database/key-tables.js";
 import { namedError } from "../../participants/error-labels.js";
 import { isReadOnly, isStandby } from "../../participants/read-only.js";
@@ -27,10 +28,12 @@ import { retryBackoffMs } from "../retries.js";
 import { KeyChanges } from "./change-feed.js";
 import { KeyMaintenance } from "./expiry.js";
 import { entriesIn } from "./export.js";
+import { FirstUse } from "./first-use.js";
+import type { JobCommits } from "./jobs/commits.js";
 import type { KeyHome, KeyHomes } from "./key-database.js";
 import { type Moment, markOf, textOf } from "./positions.js";
 import { type Found, KeyReader, type Question } from "./reads.js";
-import { type KeyPart, KeyWriter, requireKeys } from "./writes.js";
+import { type KeyPart, KeyWriter, type RowsPart, requireKeys } from "./writes.js";
 
 const PAUSE_MS = 20;
 /** The backoff after a standby has answered. Each attempt opens a new connection. */
@@ -41,11 +44,18 @@ const COPY_MS = 24 * 60 * 60 * 1000;
 type Home = KeyHome & { reader: KeyReader; writer: KeyWriter; changes: KeyChanges; maintenance: KeyMaintenance };
 /** `committed` must be called after the commit. It returns the position of the change, if that is known. */
 type KeyCommit = KeysInBranch & { committed(): string | undefined };
+/** Prepares the job changes of a commit in its branch. */
+type JobsIn = (branch: KeyBranch) => Promise<RowsPart> | RowsPart;
 type Seen = Found & { moment: Moment; scope: string; store: string };
 
 export class SqlKeys {
   readonly #coordinator: Coordinator;
   readonly #homes: KeyHomes;
+  readonly #jobs: JobCommits;
+  readonly #firstUse = {
+    keys: new FirstUse(() => this.#homes.find()),
+    jobs: new FirstUse(() => this.#jobs.database.open()),
+  };
   /** Set up on the first use of a key, so that an application without keys needs no tables for them. */
   readonly #home = new Lazy(() => this.#find());
   /** The same once it is ready, so that most commits need not await it. */
@@ -55,14 +65,18 @@ export class SqlKeys {
   /** The attempts whose outcome is unknown, by the same ids. */
   readonly #unknown = new Map<string, string[]>();
 
-  constructor(coordinator: Coordinator, homes: KeyHomes) {
+  constructor(coordinator: Coordinator, homes: KeyHomes, jobs: JobCommits) {
+    this.#jobs = jobs;
     this.#coordinator = coordinator;
     this.#homes = homes;
   }
 
   /** Outside of a transaction, a read is retried while the database is unavailable. */
   async read(question: Question, withinMs: number, branches?: Branches): Promise<Seen> {
-    const branch = branches?.isOpen ? branches.keyBranchIn(this.#homes.requireReady().member.name) : undefined;
+    const homes = this.#homes;
+    if (branches?.isOpen && !homes.found)
+      await this.#firstUse.keys.beforeRead(branches, !homes.expected.tables.isSingle);
+    const branch = branches?.isOpen ? branches.keyBranchIn(homes.expected.member.name) : undefined;
     const read = async ({ reader, member }: Home) => {
       const ask = branch && ((texts: readonly string[]) => branch.ask(texts));
       return { ...(await reader.read(question, ask)), scope: member.scope ?? "", store: member.name };
@@ -136,26 +150,38 @@ export class SqlKeys {
     return this.#unknown.get(txn)?.includes(txn) === true && (await this.outcome(txn)).outcome === "committed";
   }
 
-  /** Commits the keys of a transaction function together with the rows of its branches. */
-  async commitWith(branches: Branches, operations: readonly Operation[], checks: readonly Check[]): Promise<Result> {
+  /** Commits the keys and the jobs of a transaction function together with the rows of its branches. */
+  async commitWith(
+    branches: Branches,
+    operations: readonly Operation[],
+    checks: readonly Check[],
+    changes: readonly JobChange[],
+  ): Promise<Result> {
     const { txn } = branches;
-    if (operations.length + checks.length === 0) return await commitDecidedByDatabase(branches);
+    const [hasKeys, hasJobs, jobs] = [operations.length + checks.length > 0, changes.length > 0, this.#jobs];
+    if (!hasKeys && !hasJobs) return await commitDecidedByDatabase(branches);
     try {
-      // The branches hold connections that a search for the tables may need, so the function is retried instead of waiting here.
-      this.#homes.requireReady();
+      if (hasJobs) jobs.database.requireOpen();
+      if (hasJobs && !jobs.database.home) await this.#firstUse.jobs.beforeCommit(branches);
+      if (!this.#homes.found) await this.#firstUse.keys.beforeCommit(branches);
     } catch (error) {
       const { kind, why } = asAyesError(error);
       if (kind === "request") throw error;
       return { outcome: "aborted", txn, why };
     }
-    const found = this.#keysOf({ txn, ...checkTransaction(operations, { checks }) });
+    const part = hasKeys ? checkTransaction(operations, { checks }) : { operations: [], checks: [] };
+    const found = this.#keysOf({ txn, ...part }, hasJobs ? (branch) => jobs.rowsOf(branch, changes) : undefined);
     const keys = "then" in found ? await found : found;
-    return withPosition(await commitDecidedByDatabase(branches, keys), keys);
+    const result = await commitDecidedByDatabase(branches, keys);
+    if (hasJobs && result.outcome === "committed") jobs.committed(changes);
+    return withPosition(result, keys);
   }
 
-  #keysOf(part: KeyPart): KeyCommit | Promise<KeyCommit> {
+  #keysOf(part: KeyPart, jobsIn?: JobsIn): KeyCommit | Promise<KeyCommit> {
     requireKeys(part.operations);
-    return this.#found ? commitIn(this.#found, part) : this.#during(async (home) => commitIn(home, part));
+    return this.#found
+      ? commitIn(this.#found, part, jobsIn)
+      : this.#during(async (home) => commitIn(home, part, jobsIn));
   }
 
   async changes(query: CheckedChanges): Promise<ChangesPage> {
@@ -276,14 +302,18 @@ function backoffAfter({ outcome, why }: Exclude<Result, { outcome: "committed" }
   return outcome === "aborted" && isStandby(why) ? STANDBY_MS : Number.POSITIVE_INFINITY;
 }
 
-function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart): KeyCommit {
+function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart, jobsIn?: JobsIn): KeyCommit {
   let numbered: number | undefined;
+  const enter = (branch: KeyBranch, rows?: RowsPart) =>
+    writer.enter(branch, rows ? { ...part, rows } : part, (number) => {
+      numbered = number;
+    });
   return {
     store: member.name,
-    write: (branch) =>
-      writer.enter(branch, part, (number) => {
-        numbered = number;
-      }),
+    write: (branch) => {
+      const rows = jobsIn?.(branch);
+      return rows && "then" in rows ? rows.then((found) => enter(branch, found)) : enter(branch, rows);
+    },
     committed: () => {
       if (part.operations.length > 0) changes.news.note();
       for (const operation of part.operations) if ("ttlMs" in operation) maintenance.wake(operation.ttlMs ?? 0);

@@ -9,7 +9,14 @@ import { addTo } from "../../../actors/data/value.js";
 import type { Check, ClientOperation, Key, Stored } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
 import { refusal, shownKey } from "../../encoding/user-keys.js";
-import type { KeyBranch, KeyTables, Locks, PacketLimit, WrittenKey } from "../../participants/database/adapter.js";
+import type {
+  Closing,
+  KeyBranch,
+  KeyTables,
+  Locks,
+  PacketLimit,
+  WrittenKey,
+} from "../../participants/database/adapter.js";
 import { CHANGES_TABLE, KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
 import type { KeyReader } from "./reads.js";
 
@@ -26,7 +33,11 @@ export type KeyPart = {
   operations: readonly ClientOperation[];
   checks: readonly Check[];
   once?: { key: Key; value: string };
+  rows?: RowsPart;
 };
+
+/** Statements on other tables, which select nothing. They run after the writes of the keys, and under the locks of `locked`. */
+export type RowsPart = { locked: readonly Key[]; statements: readonly string[] };
 
 /** Keys as they are under their locks. */
 type Seen = ReadonlyMap<Key, Stored | undefined>;
@@ -50,21 +61,37 @@ export class KeyWriter {
    */
   enter(branch: KeyBranch, part: KeyPart, numbered: (number: number) => void): Promise<void> | undefined {
     const { operations, checks, once } = part;
+    const rows = part.rows?.statements ?? [];
     branch.seal();
     const locks = locksOf(part);
     const { write: stored } = this.#tables;
     const write = locks.isAlone ? undefined : stored;
     const added = write ? [] : operations.flatMap(({ op, key }) => (op === "add" ? [key] : []));
     const append = (seen?: Seen) => {
-      if (operations.length === 0) return;
-      const written = operations.map(writtenBy);
       const needed = seen ? undefined : locks;
-      const last = write ? write(part.txn, written, needed) : this.#statements(part.txn, summed(written, seen), needed);
-      branch.append(last, (rows) => numbered(Number(rows[0]?.[0])));
+      if (operations.length === 0) return this.#appendRows(branch, rows, needed);
+      const written = operations.map(writtenBy);
+      const closing = write?.(part.txn, written, needed);
+      const last: Closing | string[] = closing
+        ? (decision) => [...closing(decision), ...rows]
+        : this.#fitting([...this.#statements(part.txn, summed(written, seen), needed), ...rows]);
+      branch.append(last, ([first]) => numbered(Number(first?.[0])));
     };
     if (added.length + checks.length > 0 || once) return this.#read(branch, part, added, locks).then(append);
     append();
     return undefined;
+  }
+
+  #appendRows(branch: KeyBranch, statements: readonly string[], locks: Locks | undefined): void {
+    if (statements.length === 0) return;
+    const taken = locks?.written.length ? this.#tables.dialect.lock(locks, this.#place) : [];
+    branch.append(this.#fitting([...taken, ...statements]), () => undefined);
+  }
+
+  #fitting(statements: string[]): string[] {
+    const { packetLimit } = this.#tables;
+    if (packetLimit) requireRoom(statements, packetLimit);
+    return statements;
   }
 
   /** Takes the locks and reads these keys. Throws what the checks and an earlier transaction under its id refuse. */
@@ -98,12 +125,10 @@ export class KeyWriter {
 
   #statements(txn: string, written: readonly WrittenKey[], locks: Locks | undefined): string[] {
     const place = this.#place;
-    const { dialect, packetLimit } = this.#tables;
+    const { dialect } = this.#tables;
     const change = dialect.insertChange(place + CHANGES_TABLE, txn, changesText(written));
     const taken = locks ? dialect.lock(locks, place) : [];
-    const all = [...taken, ...this.#steps(place + KEYS_TABLE, txn, written), ...change];
-    if (packetLimit) requireRoom(all, packetLimit);
-    return all;
+    return [...taken, ...this.#steps(place + KEYS_TABLE, txn, written), ...change];
   }
 
   #steps(table: string, txn: string, written: readonly WrittenKey[]): string[] {
@@ -142,8 +167,9 @@ export function requireKeys(operations: readonly ClientOperation[]): void {
   throw new AyesError("invalid", "files are not supported with join(). Use a cluster, with open() or `ayes up`");
 }
 
-function locksOf({ operations, checks }: KeyPart): Locks {
+function locksOf({ operations, checks, rows }: KeyPart): Locks {
   const written = new Set(operations.map(({ key }) => key));
+  for (const key of rows?.locked ?? []) written.add(key);
   const read = new Set(checks.flatMap((check) => ("key" in check && !written.has(check.key) ? [check.key] : [])));
   const isAlone = checks.some(({ is }) => is === "rangeUnchanged") || written.size + read.size > LOCKS_MOST;
   return { written: [...written], read: [...read], isAlone };

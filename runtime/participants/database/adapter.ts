@@ -15,11 +15,13 @@ import type {
   Ending,
 } from "../../api/participants.js";
 import type { Connections } from "./connections.js";
+import type { JobTables } from "./jobs/job-tables.js";
 import type { Layout } from "./layout.js";
 
 /** A database that decides (last-resource commit). Every adapter has one. Each group of tables that Ayes keeps there is a property. */
 export interface DecidingAdapter<Handle> extends Decider<Handle> {
   readonly keys: KeyTables;
+  readonly jobs: JobTables;
   readonly connections: Connections;
   readonly layout: Layout;
   begin(txn: string, options: BranchOptions): Promise<DecidingBranch<Handle> & KeyBranch>;
@@ -173,7 +175,7 @@ export type WrittenKey = {
   ttlMs?: number | undefined;
   expiresAt?: number | undefined;
 };
-/** Builds the last statement of a transaction, which also writes its decision if there is one. It fails beyond an age of `oldestS`. */
-export type Closing = (decision?: { txn: string; said: string; oldestS: number }) => string;
+/** Builds the last statements of a transaction, which also write its decision if there is one. They fail beyond an age of `oldestS`. */
+export type Closing = (decision?: { txn: string; said: string; oldestS: number }) => readonly string[];
 /** Takes the locks if there are any, writes the keys and their change, and selects the number of the change. */
 export type WriteKeys = (txn: string, written: readonly WrittenKey[], locks: Locks | undefined) => Closing;

@@ -58,6 +58,6 @@ export abstract class PreparingBranch<Handle> extends AdapterBranch<Handle, KeyS
   protected async writeKeys(): Promise<void> {
     if (!this.appended) return;
     const { last, take } = this.appended;
-    take(await this.ask(typeof last === "function" ? [last()] : last));
+    take(await this.ask(typeof last === "function" ? last() : last));
   }
 }

@@ -21,6 +21,7 @@ import { type Connection, limit, ON_PRIMARY, type Server, unlimit } from "./conn
 import { MysqlConnections } from "./connections.js";
 import { MysqlDecidingBranch } from "./deciding-branch.js";
 import { explain } from "./errors.js";
+import { MysqlJobs } from "./jobs/job-tables.js";
 import { MysqlKeys } from "./key-tables.js";
 import { MysqlLayout } from "./layout.js";
 import { end } from "./prepared-transactions.js";
@@ -37,6 +38,7 @@ export class MysqlDecider implements DecidingAdapter<object> {
   readonly decides = true;
   readonly explain = (error: unknown): Why | undefined => this.keys.explain(error) ?? explain(error);
   readonly keys: MysqlKeys;
+  readonly jobs: MysqlJobs;
   readonly connections: MysqlConnections;
   readonly layout: MysqlLayout;
   readonly #server: Server;
@@ -47,6 +49,7 @@ export class MysqlDecider implements DecidingAdapter<object> {
     this.connections = new MysqlConnections(server, (connection, statements) =>
       this.keys.askOver(connection, statements),
     );
+    this.jobs = new MysqlJobs(server);
     this.layout = new MysqlLayout(server);
     this.keys = new MysqlKeys(server, async () => (await this.#log.get()).table.slice(0, -DECISIONS_TABLE.length));
   }

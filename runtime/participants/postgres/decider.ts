@@ -22,6 +22,7 @@ import { beginIn, type Database, endIdle, FLUSHED, inTransaction, onPrimary } fr
 import { PostgresConnections } from "./connections.js";
 import { decisionOf, PostgresDecidingBranch } from "./deciding-branch.js";
 import { explain, stateOf } from "./errors.js";
+import { PostgresJobs } from "./jobs/job-tables.js";
 import { PostgresKeys } from "./key-tables.js";
 import { createDecisionTable, findDecisionTable } from "./layout/creation.js";
 import { PostgresLayout } from "./layout/layout.js";
@@ -36,6 +37,7 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
   readonly decides = true;
   readonly explain = (error: unknown): Why | undefined => this.keys.explain(error) ?? explain(error);
   readonly keys: PostgresKeys;
+  readonly jobs: PostgresJobs;
   readonly connections: PostgresConnections;
   readonly layout: PostgresLayout;
   readonly #database: Database<Handle>;
@@ -48,10 +50,9 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
     this.connections = new PostgresConnections(database);
     this.#oldestS = oldestS;
     this.layout = new PostgresLayout(database, schema);
-    this.keys = new PostgresKeys(database, this.layout, async () => {
-      const { table } = await this.#log.get();
-      return table.slice(0, -DECISIONS_TABLE.length);
-    });
+    const place = async () => (await this.#log.get()).table.slice(0, -DECISIONS_TABLE.length);
+    this.keys = new PostgresKeys(database, this.layout, place);
+    this.jobs = new PostgresJobs(database, this.keys.dialect, place);
   }
 
   async scope(): Promise<string> {

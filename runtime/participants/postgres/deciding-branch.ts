@@ -113,7 +113,7 @@ export class PostgresDecidingBranch<Handle>
     const { txn, oldestS } = this.#parts;
     const last = this.appended?.last ?? [];
     if (typeof last !== "function") return stores ? [this.#decision(stores), ...last] : last;
-    return [last(stores && { txn, oldestS, said: committedText(stores) })];
+    return last(stores && { txn, oldestS, said: committedText(stores) });
   }
 
   async #hasWritten(): Promise<boolean> {

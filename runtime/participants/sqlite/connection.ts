@@ -20,6 +20,7 @@ const PATIENCE_MS = 5000;
 const REST_EVERY_MS = 1000;
 const REST_MS = 100;
 
+export const MAIN_FILE = "select file from pragma_database_list where name = 'main'";
 const WAL = "pragma journal_mode = wal";
 const SETTINGS = "pragma synchronous = full; pragma fullfsync = 1; pragma checkpoint_fullfsync = 1";
 
@@ -27,6 +28,8 @@ const SETTINGS = "pragma synchronous = full; pragma fullfsync = 1; pragma checkp
 export type Held = { db: SqliteDatabase; leave(): void };
 
 export class SqliteFile {
+  /** The path of the file as SQLite reports it. It is empty until the first connection has been opened. */
+  path = "";
   readonly #opener: Opener;
   #writer: SqliteDatabase | undefined;
   readonly #reader = new Lazy(() => this.#connect(SETTINGS));
@@ -56,15 +59,22 @@ export class SqliteFile {
   }
 
   /** Begins a transaction, after those that came before. Until it ends, nobody else writes to the file. */
-  async begin(withinMs: number = PATIENCE_MS): Promise<Held> {
+  begin(withinMs: number = PATIENCE_MS): Promise<Held> {
+    return this.#begin(withinMs, (held) => held);
+  }
+
+  /** Calls `use` as soon as it has the lock. Code of the application that ran in between would block on that lock. */
+  async #begin<Answer>(withinMs: number, use: (held: Held) => Answer): Promise<Answer> {
     const until = performance.now() + withinMs;
     const leave = await this.#enter();
     try {
       await this.#rest();
       this.#writer ??= await this.#connect(`${WAL}; ${SETTINGS}`);
       const db = this.#writer;
-      await patiently(until, withinMs, () => db.exec("begin immediate"));
-      return { db, leave: () => this.#giveBack(db, leave) };
+      return await patiently(until, withinMs, () => {
+        db.exec("begin immediate");
+        return use({ db, leave: () => this.#giveBack(db, leave) });
+      });
     } catch (error) {
       leave();
       throw error;
@@ -86,17 +96,20 @@ export class SqliteFile {
 
   /** Writes in a transaction of its own. */
   async write<Answer>(work: (db: SqliteDatabase) => Answer): Promise<Answer> {
-    const { db, leave } = await this.begin();
-    try {
-      const answer = work(db);
-      db.exec("commit");
-      return answer;
-    } catch (error) {
-      rollBack(db);
-      throw error;
-    } finally {
-      leave();
-    }
+    const ended = await this.#begin(PATIENCE_MS, ({ db, leave }) => {
+      try {
+        const answer = work(db);
+        db.exec("commit");
+        return { answer };
+      } catch (error) {
+        rollBack(db);
+        return { error };
+      } finally {
+        leave();
+      }
+    });
+    if ("error" in ended) throw ended.error;
+    return ended.answer;
   }
 
   /** Reads what is committed, also while a transaction is under way. */
@@ -141,6 +154,7 @@ export class SqliteFile {
     try {
       db.exec("pragma busy_timeout = 0");
       await patiently(performance.now() + PATIENCE_MS, PATIENCE_MS, () => db.exec(settings));
+      this.path ||= String(rowsOf(db, [MAIN_FILE])[0]?.[0]);
       return db;
     } catch (error) {
       db.close();

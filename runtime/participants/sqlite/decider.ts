@@ -18,6 +18,7 @@ import { SQLITE_CONNECTIONS } from "./connections.js";
 import { SqliteDecidingBranch } from "./deciding-branch.js";
 import type { SqliteDatabase } from "./drivers/opener.js";
 import { explain } from "./errors.js";
+import { SqliteJobs } from "./jobs/job-tables.js";
 import { SqliteKeys } from "./key-tables.js";
 import { SqliteLayout } from "./layout.js";
 import { CREATE_DECISIONS, DECISIONS } from "./schema.js";
@@ -28,6 +29,7 @@ export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
   readonly decides = true;
   readonly explain: typeof explain = explain;
   readonly keys: SqliteKeys;
+  readonly jobs: SqliteJobs;
   readonly connections: Connections = SQLITE_CONNECTIONS;
   readonly layout: SqliteLayout;
   readonly #file: SqliteFile;
@@ -36,6 +38,7 @@ export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
 
   constructor(file: SqliteFile, lay: (db: object) => Handle) {
     this.#file = file;
+    this.jobs = new SqliteJobs(file);
     this.layout = new SqliteLayout(file);
     this.keys = new SqliteKeys(file);
     this.#lay = lay;

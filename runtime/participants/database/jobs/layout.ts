@@ -27,7 +27,7 @@ export const JOBS_LAYOUT = 2;
 export const STAGE = {
   /** A claim can take the job. `sort_rank` is its negated priority, and `sort_at` its due time. */
   ready: 1,
-  /** A claim must settle the row at `sort_at`: when the job becomes due, or at once because it may block or unblock others. */
+  /** A claim must settle the row at `sort_at`: when the job becomes due, or at once after an end that may unblock others. */
   pending: 2,
   /** The job waits for an earlier job of its group, or for the job that it replaces. */
   blocked: 3,

@@ -110,7 +110,7 @@ function insertionIn(place: string): string {
   insert into ${place}${JOBS_TABLE} (${COLUMNS}, group_name, turn, deduplicates_until)
     select job_queue, job_id, 'waiting', 0, job_priority, job_data, sent, coalesce(due, sent),
       case when ${isReady} then ${STAGE.ready} else ${STAGE.pending} end, case when ${isReady} then -job_priority::bigint else 0 end,
-      case when job_group is null then coalesce(due, sent) else 0 end, ${OWNER},
+      coalesce(due, sent), ${OWNER},
       job_group, case when job_group is not null then ${TURN.sent} end, case when is_named then sent + ${DEDUPLICATION_MS} end
     where not (is_named and exists (select from ${place}${JOBS_TABLE} where ${owner})) on conflict do nothing;`;
 }

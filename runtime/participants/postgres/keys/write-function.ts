@@ -31,7 +31,7 @@ export async function findWriteFunction(
     const rest = `${literalOf(escapeForeign(txn, facts))}, '{${numbers}}', ${literalOf(parts)}`;
     return (decision) => {
       const decided = decision ? `'${decision.txn}', '${decision.said}', '${decision.oldestS} s'` : "null, null, null";
-      return `select ${name}(${decided}, ${rest})::text as number`;
+      return [`select ${name}(${decided}, ${rest})::text as number`];
     };
   };
 }

@@ -1,0 +1,136 @@
+/** Inserts jobs in transactions that the application has begun. The statements take no lock that other sends need. */
+
+import { AyesError } from "../../../api/errors.js";
+import { TIMED_OUT, within } from "../../../async/deadline.js";
+import type { NewJob } from "../../../jobs/job-store.js";
+import type { ApplicationTransaction } from "../../../participants/database/connections.js";
+import type { Creation, JobTables } from "../../../participants/database/jobs/job-tables.js";
+import { runScript, type Script } from "../../../participants/database/jobs/script.js";
+import { insertStatements } from "./inserts.js";
+import type { JobDatabase, JobHome } from "./job-database.js";
+import { amongKeys, keysHolding } from "./key-jobs.js";
+import { columns, sqlOf } from "./sql.js";
+
+/** How long a send waits for another connection, which the application's transaction may keep from it. */
+const OTHER_CONNECTION_MS = 5000;
+
+/** `creation` is present while the tables may be missing. */
+type Setting = { home: JobHome; scope: string; hasKeyIds: boolean; creation?: Creation };
+
+export class ApplicationSends {
+  readonly #database: JobDatabase;
+  /** The scope of the decision log, if that was replaced since the member has read it. */
+  #newScope: { replaces: string | undefined; scope: string } | undefined;
+
+  constructor(database: JobDatabase) {
+    this.#database = database;
+  }
+
+  send(given: unknown, job: NewJob): Promise<void> | undefined {
+    const { home } = this.#database;
+    const transaction = (home ?? this.#database.expected).adapter.connections.transactionOf(given);
+    return home ? this.#insert(transaction, job, home) : this.#sendFirst(transaction, job);
+  }
+
+  #sendFirst(transaction: ApplicationTransaction, job: NewJob): Promise<void> | undefined {
+    const { member, adapter } = this.#database.expected;
+    const create = (creation: Creation) => {
+      const sql = sqlOf(adapter.keys.dialect, adapter.jobs.dialect, creation.place);
+      return this.#insert(transaction, job, { member, adapter, sql, place: creation.place }, creation);
+    };
+    const opening = this.#database.open();
+    // Only a send that waits for the tables reports this failure. The next use meets it again.
+    opening.catch(() => undefined);
+    const creation = adapter.jobs.creationIn?.(transaction);
+    if (creation && "place" in creation) return create(creation);
+    return (async () => {
+      const found = await within(
+        OTHER_CONNECTION_MS,
+        Promise.resolve(creation).then<Creation | JobHome>((own) => own ?? opening),
+      );
+      if (found === TIMED_OUT) throw notReady(member.label);
+      await ("statements" in found ? create(found) : this.#insert(transaction, job, found));
+    })();
+  }
+
+  #insert(
+    transaction: ApplicationTransaction,
+    job: NewJob,
+    home: JobHome,
+    creation?: Creation,
+  ): Promise<void> | undefined {
+    const { member, adapter } = home;
+    const scope = (this.#newScope?.replaces === member.scope ? this.#newScope?.scope : undefined) ?? member.scope ?? "";
+    const hasKeyIds =
+      job.isNamed && !job.replace && (creation ? this.#database.expected.hasKeyTables : this.#database.hasKeyIds);
+    const refuse = (error: unknown): never => {
+      throw adapter.jobs.isMissing(error) ? elsewhere(member.label, error) : error;
+    };
+    let sent: Promise<boolean> | boolean = false;
+    try {
+      sent = runScript(inserting(job, { home, scope, hasKeyIds, ...(creation && { creation }) }), (texts) =>
+        transaction.ask(texts),
+      );
+    } catch (error) {
+      refuse(error);
+    }
+    if (sent === true) return undefined;
+    if (sent === false) throw elsewhere(member.label);
+    return sent.then((isSent) => (isSent ? undefined : this.#retry(transaction, job, home, scope)), refuse);
+  }
+
+  /** Tests empty all tables, and then another process may give the decision log a new scope. */
+  async #retry(transaction: ApplicationTransaction, job: NewJob, home: JobHome, stale: string): Promise<void> {
+    const { member, adapter } = home;
+    const scope = adapter.jobs.isLocal
+      ? undefined
+      : await within(OTHER_CONNECTION_MS, adapter.formerScope()).catch(() => undefined);
+    if (typeof scope !== "string" || scope === stale) throw elsewhere(member.label);
+    this.#newScope = { replaces: member.scope, scope };
+    await this.#insert(transaction, job, home);
+  }
+}
+
+/** Returns false, and writes nothing, if the transaction belongs to another database. */
+function* inserting(job: NewJob, { home, scope, hasKeyIds, creation }: Setting): Script<boolean> {
+  const { sql, place, adapter } = home;
+  const shortcut = creation ? undefined : shortcutFor(adapter.jobs, job, scope, hasKeyIds);
+  if (shortcut !== undefined) return (yield [shortcut])[0]?.[0] === "true";
+  const flag = (condition: string) => `case when ${condition} then 1 else 0 end`;
+  const isDuplicate = hasKeyIds ? flag(`exists (select 1 ${amongKeys(sql, keysHolding(job))})`) : 0;
+  const check = `select ${columns(flag(adapter.jobs.isElsewhere(place, scope)), isDuplicate)}`;
+  const [[isElsewhere, isHeld] = []] = yield sql.beginWriting && !creation
+    ? [sql.beginWriting(sql.jobs), check]
+    : [check];
+  if (Number(isElsewhere) !== 0) return false;
+  if (Number(isHeld) === 0) yield [...(creation?.statements ?? []), ...insertStatements(sql, [job])];
+  return true;
+}
+
+function shortcutFor({ shortcuts }: JobTables, job: NewJob, scope: string, hasKeyIds: boolean): string | undefined {
+  const { data, isNamed, replace } = job;
+  if (replace || typeof data !== "string") return undefined;
+  return shortcuts?.insert?.(
+    { ...job, data, heldKeys: isNamed ? (hasKeyIds ? keysHolding(job) : []) : undefined },
+    scope,
+  );
+}
+
+function elsewhere(label: string, cause?: unknown): AyesError {
+  const where = cause === undefined ? "another database" : "a database without the tables for jobs";
+  const error = new AyesError(
+    "invalid",
+    `the option "transaction" belongs to ${where}, but the jobs are stored in ${label}. The job was not sent`,
+    {
+      next: `pass a transaction on ${label}${cause === undefined ? "" : ". If the tables were dropped there, run `ayes migrate`"}`,
+    },
+  );
+  return cause === undefined ? error : Object.assign(error, { cause });
+}
+
+function notReady(label: string): AyesError {
+  const detail = `the tables for jobs in ${label} were not ready within ${OTHER_CONNECTION_MS} ms. Preparing them needs a connection besides that of the transaction. The job was not sent`;
+  return new AyesError("store-away", detail, {
+    next: "try again, call app.queue() earlier at startup, or make the pool larger",
+  });
+}

@@ -1,0 +1,221 @@
+/** Implements `JobStore` on the tables of `participants/database/jobs/layout.ts`, in the database that holds the keys. */
+
+import type { JobCounts, JobState } from "../../../api/jobs.js";
+import type { FunctionResult } from "../../../api/transactions.js";
+import type { Outages } from "../../../diagnostics/outages.js";
+import type {
+  Claim,
+  ClaimedJob,
+  ClaimRequest,
+  Ending,
+  Expired,
+  JobChange,
+  JobPage,
+  JobRecord,
+  JobStore,
+  JobTransaction,
+  KeyAccess,
+  LeaseState,
+  NewJob,
+  QueueListener,
+  QueueStatus,
+} from "../../../jobs/job-store.js";
+import { isSynchronous } from "../../../participants/database/application-transaction.js";
+import { runScript, type Script } from "../../../participants/database/jobs/script.js";
+import { ApplicationSends } from "./application-sends.js";
+import { Cleanup } from "./cleanup.js";
+import type { JobCommits } from "./commits.js";
+import { Exchange } from "./exchange.js";
+import { counting, getting, listing, listingQueues, NO_JOBS } from "./inspection.js";
+import type { JobDatabase } from "./job-database.js";
+import { TableLeases } from "./leases.js";
+import { cancelling, removing, retryingBatch, retryingOne } from "./operations.js";
+import { Reserve } from "./reserve.js";
+import { SendBatches } from "./send-batches.js";
+import { groupBy, type Sql } from "./sql.js";
+import { Subscriptions } from "./subscriptions.js";
+
+export class TableJobStore implements JobStore {
+  /** Finds or creates the tables. */
+  readonly database: JobDatabase;
+  readonly #commits: JobCommits;
+  readonly #batches: SendBatches;
+  readonly #applicationSends: ApplicationSends;
+  readonly #exchange: Exchange;
+  readonly #reserve: Reserve;
+  readonly #leases: TableLeases;
+  readonly #cleanup: Cleanup;
+  readonly #subscriptions: Subscriptions;
+  /** The queues whose last claim here had a `globalConcurrency`. Other processes may be waiting for a lease to end. */
+  readonly #limited = new Set<string>();
+
+  constructor(commits: JobCommits, keys: KeyAccess, outages: Outages) {
+    const { database } = commits;
+    const reserve = new Reserve(database);
+    const leases = new TableLeases(database, reserve);
+    const cleanup = new Cleanup(database, outages.loop("finished jobs cannot be deleted"));
+    this.database = database;
+    this.#commits = commits;
+    this.#batches = new SendBatches(keys);
+    this.#applicationSends = new ApplicationSends(database);
+    this.#exchange = new Exchange(database);
+    this.#reserve = reserve;
+    this.#leases = leases;
+    this.#cleanup = cleanup;
+    this.#subscriptions = new Subscriptions({ database, reserve, leases, cleanup, outages });
+    commits.listeners.add(this.#onCommit);
+  }
+
+  /** Has each poll call `listener` for the subscribed queues that have jobs as hidden keys. */
+  onKeyJobs(listener: (queue: string) => void): void {
+    this.#subscriptions.onKeyJobs = listener;
+  }
+
+  write(t: JobTransaction, changes: readonly JobChange[]): undefined {
+    t.commitAsRows(changes);
+  }
+
+  send(job: NewJob): Promise<FunctionResult<void>> {
+    return this.#batches.send(job);
+  }
+
+  sendIn(transaction: unknown, job: NewJob): Promise<void> | undefined {
+    this.database.requireOpen();
+    const announce = (): undefined => void this.#subscriptions.notifications.announceLater(job.queue);
+    const sending = this.#applicationSends.send(transaction, job);
+    return sending ? sending.then(announce) : announce();
+  }
+
+  isSynchronous(transaction: unknown): boolean {
+    return isSynchronous(transaction);
+  }
+
+  async claim(request: ClaimRequest): Promise<Claim> {
+    const { queue, globalConcurrency, isRenewed, limit } = request;
+    if (globalConcurrency === undefined) this.#limited.delete(queue);
+    else this.#limited.add(queue);
+    const { hasPromoted, ...claim } = await this.#exchange.claim(request);
+    if (isRenewed) this.#reserve.add(claim.jobs);
+    if (claim.jobs.length > 0) this.#subscriptions.noteActivity();
+    if (hasPromoted && claim.jobs.length === limit) this.#subscriptions.notifications.announce("ready", queue);
+    return claim;
+  }
+
+  async finish(endings: readonly Ending[]): Promise<boolean[]> {
+    const results = await this.#exchange.finish(endings);
+    for (const { job } of endings) this.#reserve.delete(job);
+    for (const [queue, some] of groupBy(endings, ({ job }) => job.queue)) {
+      this.#noteEnded(
+        queue,
+        some.some(({ kind }) => kind !== "done"),
+      );
+    }
+    return results;
+  }
+
+  renew(jobs: readonly ClaimedJob[]): Promise<LeaseState[]> {
+    return this.#leases.renew(jobs);
+  }
+
+  expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
+    return this.#leases.expired(queue, isHeld);
+  }
+
+  leased(queue: string, id: string, lease: string): Promise<ClaimedJob | undefined> {
+    return this.#leases.leased(queue, id, lease);
+  }
+
+  subscribe(queue: string, listener: QueueListener): () => void {
+    return this.#subscriptions.add(queue, listener);
+  }
+
+  async get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
+    return (await this.#read((sql) => getting(sql, queue, ids))) ?? ids.map(() => undefined);
+  }
+
+  async list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]> {
+    return (await this.#read((sql) => listing(sql, queue, state, page))) ?? [];
+  }
+
+  async counts(queue: string): Promise<JobCounts> {
+    return (await this.#read((sql) => counting(sql, queue))) ?? { ...NO_JOBS };
+  }
+
+  async queues(): Promise<QueueStatus[]> {
+    return (await this.#read(listingQueues)) ?? [];
+  }
+
+  cancel(queue: string, id: string, keepMs: number): Promise<boolean> {
+    return this.#cancel(queue, (sql) => cancelling(sql, queue, id, keepMs));
+  }
+
+  remove(queue: string, id: string): Promise<boolean> {
+    return this.#cancel(queue, (sql) => removing(sql, queue, id));
+  }
+
+  async retry(queue: string, id?: string): Promise<number> {
+    const { database } = this;
+    if (!(await database.findExisting())) return 0;
+    let total = 0;
+    for (let until: number | undefined, isDone = false; !isDone; isDone = until === undefined) {
+      const batch: { count: number; until?: number | undefined } =
+        id === undefined
+          ? await database.transaction((sql) => retryingBatch(sql, queue, until))
+          : { count: await database.transaction((sql) => retryingOne(sql, queue, id)) };
+      if (batch.count > 0) this.#subscriptions.notifications.announce("ready", queue);
+      total += batch.count;
+      until = batch.until;
+    }
+    return total;
+  }
+
+  prepare(): void {
+    // The first use reports a failure.
+    this.database.open().catch(() => undefined);
+  }
+
+  async close(): Promise<void> {
+    this.#commits.listeners.delete(this.#onCommit);
+    await Promise.all([this.#subscriptions.close(), this.#cleanup.close()]);
+    this.#reserve.close();
+  }
+
+  /** Resolves with undefined if there are no tables: a read does not create them. */
+  async #read<Result>(script: (sql: Sql) => Script<Result>): Promise<Result | undefined> {
+    if (!(await this.database.findExisting())) return undefined;
+    return this.database.use(async ({ adapter, sql }) =>
+      runScript(script(sql), (statements) => adapter.keys.ask(statements)),
+    );
+  }
+
+  async #cancel(queue: string, script: (sql: Sql) => Script<boolean>): Promise<boolean> {
+    const hasChanged = (await this.database.findExisting()) !== undefined && (await this.database.transaction(script));
+    if (hasChanged) this.#noteCancelled(queue);
+    return hasChanged;
+  }
+
+  readonly #onCommit = (changes: readonly JobChange[]): void => {
+    const ready = new Set<string>();
+    for (const change of changes) {
+      if (change.kind === "cancel") this.#noteCancelled(change.queue);
+      else if (change.kind !== "complete") ready.add(change.job.queue);
+      else {
+        this.#reserve.delete(change.job);
+        this.#noteEnded(change.job.queue, false);
+      }
+    }
+    for (const queue of ready) this.#subscriptions.notifications.announce("ready", queue);
+  };
+
+  /** The cancelled job may have blocked its group. */
+  #noteCancelled(queue: string): void {
+    this.#subscriptions.notifications.announce("cancelled", queue);
+    this.#noteEnded(queue, true);
+  }
+
+  /** `mayBeReady` says that a job has become ready, or has a new due time. */
+  #noteEnded(queue: string, mayBeReady: boolean): void {
+    if (mayBeReady || this.#limited.has(queue)) this.#subscriptions.notifications.announce("ready", queue);
+    this.#cleanup.request(queue);
+  }
+}

@@ -1,0 +1,93 @@
+/** The job tables of MariaDB and MySQL. */
+
+import { AyesError } from "../../../api/errors.js";
+import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
+import { type JobDialect, type JobTables, TRANSACTION_MS } from "../../database/jobs/job-tables.js";
+import { JOB_TABLES, JOBS_TABLE } from "../../database/jobs/layout.js";
+import { runScript, type Script } from "../../database/jobs/script.js";
+import { insert } from "../../database/statements.js";
+import { limit, ON_PRIMARY, type Server, unlimit } from "../connection.js";
+import { DIALECT, NOW } from "../dialect.js";
+import { numberOf } from "../errors.js";
+import { mayBeMissing } from "../schema.js";
+import { jobTablesIn } from "./schema.js";
+
+const SYNTAX_ERROR = 1064;
+/** No such database, and no such table. */
+const MISSING: readonly unknown[] = [1049, 1146];
+
+const JOB_DIALECT: JobDialect = {
+  now: NOW,
+  forUpdate: "for update",
+  skipLocked: "for update skip locked",
+  using: (index) => `force index (${index === "primary" ? index : `${JOBS_TABLE}_${index}`})`,
+  // Only the form for several tables takes a hint.
+  deleteFrom: (table, where) => `delete ${table} from ${table} force index (primary) where ${where}`,
+  // INSERT IGNORE would also ignore other errors.
+  upsert: (table, columns, rows, _key, assignments = `${columns[0]} = ${columns[0]}`) =>
+    `${insert(table, columns, rows)} on duplicate key update ${assignments}`,
+  proposed: (column) => `values(${column})`,
+  // A subquery cannot use a range of an index if the bounds come from the outer query.
+  forEach: (rows, columns) => rows.map((row) => `select ${columns(row)}`).join(" union all "),
+};
+
+export class MysqlJobs implements JobTables {
+  readonly dialect: JobDialect = JOB_DIALECT;
+  readonly #server: Server;
+
+  constructor(server: Server) {
+    this.#server = server;
+  }
+
+  find(place: string): Promise<boolean> {
+    const probes = JOB_TABLES.map((table) => `(select 1 from ${place}${table} where false)`);
+    return this.#server.use(async (connection) => {
+      try {
+        await connection.send([
+          "rollback",
+          ON_PRIMARY,
+          `select ${probes.join(", ")} for update skip locked`,
+          "rollback",
+        ]);
+        return true;
+      } catch (error) {
+        if (mayBeMissing(error) || numberOf(error) === SYNTAX_ERROR) return false;
+        throw error;
+      }
+    });
+  }
+
+  create(place: string): Promise<void> {
+    return this.#server.use(async (connection) => {
+      await connection.send([ON_PRIMARY, "select 1 for update skip locked"]).catch((error: unknown) => {
+        if (numberOf(error) !== SYNTAX_ERROR) throw error;
+        throw new AyesError("invalid", "the database cannot hold jobs in tables, because it lacks SKIP LOCKED", {
+          next: "upgrade to MariaDB 10.6 or MySQL 8.0",
+        });
+      });
+      for (const statement of jobTablesIn(place)) await connection.ask(statement);
+      await connection.send(["commit"]);
+    });
+  }
+
+  /** A plain read would start the snapshot of the application's transaction earlier than the application expects. */
+  isElsewhere(place: string, scope: string): string {
+    const row = `txn = '${SCOPE_ROW}' and said <> ${DIALECT.text(scope)}`;
+    return `exists (select 1 from ${place}${DECISIONS_TABLE} where ${row} lock in share mode)`;
+  }
+
+  isMissing(error: unknown): boolean {
+    return MISSING.includes(numberOf(error));
+  }
+
+  /** After a failure the connection is closed, which rolls the transaction back. */
+  transaction<Result>(script: () => Script<Result>): Promise<Result> {
+    return this.#server.use(async (connection) => {
+      const isolation = "set transaction isolation level read committed";
+      const opening = ["rollback", ON_PRIMARY, limit(connection, TRANSACTION_MS), isolation, "start transaction"];
+      const result = await runScript(script(), (statements) => connection.send([...opening.splice(0), ...statements]));
+      if (opening.length === 0) await connection.send(["commit", unlimit(connection)]);
+      return result;
+    });
+  }
+}

@@ -1,0 +1,56 @@
+/** The job tables of SQLite. A writer holds the lock of the file, so it needs no locks on rows. */
+
+import { messageOf } from "../../../support/thrown-values.js";
+import { type Creation, type JobDialect, type JobTables, STANDARD_SQL } from "../../database/jobs/job-tables.js";
+import { JOB_TABLES, JOBS_TABLE } from "../../database/jobs/layout.js";
+import { runScript, type Script } from "../../database/jobs/script.js";
+import { MAIN_FILE, rowsOf, type SqliteFile } from "../connection.js";
+import { DIALECT, NOW } from "../dialect.js";
+import { PLACE } from "../schema.js";
+import { jobTablesIn } from "./schema.js";
+
+const FIND = `select 1 from ${PLACE}sqlite_master where type = 'table' and name in ('${JOB_TABLES.join("', '")}')`;
+
+export class SqliteJobs implements JobTables {
+  readonly isLocal = true;
+  readonly dialect: JobDialect = {
+    ...STANDARD_SQL,
+    now: NOW,
+    forUpdate: "",
+    skipLocked: "",
+    // The statistics of an ANALYZE on an almost empty table would favor a full scan.
+    using: (index) => (index === "stage" || index === "id" ? `indexed by ${JOBS_TABLE}_${index}` : ""),
+    // A deferred transaction that has read cannot wait for the write lock: it fails at once.
+    beginWriting: (table) => `delete from ${table} where 0`,
+  };
+  readonly #file: SqliteFile;
+
+  constructor(file: SqliteFile) {
+    this.#file = file;
+  }
+
+  async find(): Promise<boolean> {
+    return (await this.#file.read((db) => rowsOf(db, [FIND]))).length === JOB_TABLES.length;
+  }
+
+  async create(place: string): Promise<void> {
+    await this.#file.write((db) => rowsOf(db, jobTablesIn(place)));
+  }
+
+  creationIn(): Creation {
+    return { place: PLACE, statements: jobTablesIn(PLACE) };
+  }
+
+  /** A copy of the file has the same scope, and the path is known without waiting. */
+  isElsewhere(): string {
+    return `(${MAIN_FILE}) <> ${DIALECT.text(this.#file.path)}`;
+  }
+
+  isMissing(error: unknown): boolean {
+    return /no such table: (?:main\.)?ayes_/.test(messageOf(error));
+  }
+
+  transaction<Result>(script: () => Script<Result>): Promise<Result> {
+    return this.#file.write((db) => runScript(script(), (statements) => rowsOf(db, statements)) as Result);
+  }
+}
