@@ -2,16 +2,17 @@
 
 import { AyesError } from "../api/errors.js";
 import type { JobInfo, JobState } from "../api/jobs.js";
-import { LIMITS } from "../api/limits.js";
+import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { Store } from "../api/store.js";
 import { decodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
+import { checkChoice } from "../validation/expectations.js";
 import { checkInteger } from "../validation/numbers.js";
 import type { JobRecord, JobStore, QueueStatus } from "./job-store.js";
 import { jobsIn } from "./jobs.js";
 import { readSchedules, type StoredSchedule } from "./schedule-keys.js";
-import { checkJobId, checkJobQuery, checkQueue } from "./validation.js";
+import { checkJobId, checkJobQuery, checkQueue, JOB_STATES } from "./validation.js";
 
 export type { QueueStatus } from "./job-store.js";
 
@@ -19,6 +20,11 @@ export type { QueueStatus } from "./job-store.js";
 export type JobStatus = Pick<JobInfo, "id" | "attempt" | "sentAt" | "dueAt" | "group" | "error"> & {
   state: JobState | "scheduled";
 };
+
+export type ScheduleStatus = { queue: string; name?: string; pattern: string; timeZone: string; dueAt: number };
+
+/** The parameters of a listing, not yet validated. `state` is the state of a job, or `all`. */
+export type Selection = { state?: unknown; limit?: unknown; offset?: unknown };
 
 type Inspected = Pick<Store, "queue">;
 
@@ -53,35 +59,81 @@ export async function queuesOf(inspected: Inspected): Promise<QueueStatus[]> {
   return withSchedules(store.queues(), keys);
 }
 
-/** Adds the queues that have only a schedule. */
+/** Adds the queues that have only a schedule. An overdue schedule counts for `oldestMs`, because only a worker can send its job. */
 export async function withSchedules(
   counting: Promise<QueueStatus[]>,
   keys: Pick<Store, "snapshot">,
 ): Promise<QueueStatus[]> {
   const [queues, schedules] = await Promise.all([counting, readSchedules(keys)]);
-  const idle = schedules.map(({ queue }) => ({ queue, waiting: 0, running: 0, failed: 0, oldestMs: 0 }));
-  const byName = new Map([...idle, ...queues].map((status) => [status.queue, status]));
-  return [...byName.values()].sort((one, other) => (one.queue < other.queue ? -1 : 1));
+  const byName = new Map(queues.map((status) => [status.queue, status]));
+  for (const { queue, plan } of schedules) {
+    const status = byName.get(queue) ?? { queue, waiting: 0, running: 0, failed: 0, oldestMs: 0 };
+    byName.set(queue, { ...status, oldestMs: Math.max(status.oldestMs, Date.now() - plan.dueAt) });
+  }
+  return [...byName.values()].sort((one, other) => compare(one.queue, other.queue));
 }
 
-/** The failed, running and waiting jobs of a queue, at most `most` of each, and then its schedules. */
+/** Without a state, summaries of the unfinished jobs and the schedules. With a state, everything that is stored about each job. */
+export async function listing(
+  inspected: Inspected,
+  queue: unknown,
+  { state, limit = DEFAULT_ENTRIES, offset = 0 }: Selection,
+): Promise<JobStatus[] | JobInfo[]> {
+  const states = statesOf(state);
+  if (offset !== 0 && states.length > 1) {
+    throw new AyesError("invalid", "an offset requires a single state, because jobs are listed state by state");
+  }
+  if (state === undefined) return jobsOf(inspected, queue, limit);
+  const query = { state: states.length > 1 ? undefined : state, limit, offset };
+  return (await listJobs(jobsIn(inspected).store, checkQueue(queue), query)).map(infoOf);
+}
+
+/** Finished jobs are included only on request. */
+function statesOf(state: unknown): readonly JobState[] {
+  if (state === undefined) return UNFINISHED;
+  const chosen = checkChoice(state, [...JOB_STATES, "all" as const], "state");
+  return chosen === "all" ? JOB_STATES : [chosen];
+}
+
+/** The failed, running and waiting jobs of a queue, at most `most` of each, and its schedules. The order is the same in every engine. */
 export async function jobsOf(inspected: Inspected, queue: unknown, most: unknown): Promise<JobStatus[]> {
   const { store, keys } = jobsIn(inspected);
   const name = checkQueue(queue);
   const page = { limit: checkInteger(most, "limit", 1, LIMITS.pageEntries), offset: 0 };
-  const [schedules, ...lists] = await Promise.all([
+  const [schedules, failed = [], running = [], waiting = []] = await Promise.all([
     readSchedules(keys, name),
-    ...UNFINISHED.map((state) => store.list(name, state, page)),
+    ...UNFINISHED.map(async (state) => (await store.list(name, state, page)).map(statusOf)),
   ]);
-  return [...lists.flat().map(statusOf), ...schedules.map(scheduleStatusOf)];
+  const started = [failed, running].flatMap((jobs) => jobs.sort((one, other) => compare(one.id, other.id)));
+  const groups = new Set(started.map(({ group }) => group));
+  const unblocked: JobStatus[] = schedules.map(scheduleStatusOf);
+  const blocked: JobStatus[] = [];
+  for (const job of waiting) {
+    (job.group !== undefined && groups.has(job.group) ? blocked : unblocked).push(job);
+    groups.add(job.group);
+  }
+  return [
+    ...started,
+    ...unblocked.sort((one, other) => (one.dueAt ?? 0) - (other.dueAt ?? 0)),
+    ...blocked.sort((one, other) => compare(one.group ?? "", other.group ?? "")),
+  ];
 }
 
-/** One unfinished job, with its data. */
-export async function jobOf(inspected: Inspected, queue: unknown, id: unknown): Promise<JobStatus & { data: Value }> {
-  const [name, wanted] = [checkQueue(queue), checkJobId(id)];
+function compare(one: string, other: string): number {
+  return Number(one > other) - Number(one < other);
+}
+
+/** Without a state, the summary and the data of an unfinished job. With a state, everything that is stored about the job. */
+export async function jobOf(
+  inspected: Inspected,
+  queue: unknown,
+  id: unknown,
+  state?: unknown,
+): Promise<JobStatus & Pick<JobInfo, "data" | "result">> {
+  const [name, wanted, states] = [checkQueue(queue), checkJobId(id), statesOf(state)];
   const [job] = await jobsIn(inspected).store.get(name, [wanted]);
-  if (!job || !UNFINISHED.includes(job.state)) throw missing(name, wanted);
-  return { ...statusOf(job), data: decodeValue(job.data) };
+  if (!job || !states.includes(job.state)) throw missing(name, wanted, states, job);
+  return state === undefined ? { ...statusOf(job), data: decodeValue(job.data) } : infoOf(job);
 }
 
 function statusOf({ id, state, attempt, sentAt, dueAt, group, errors }: JobRecord): JobStatus {
@@ -92,29 +144,99 @@ function scheduleStatusOf({ name = "", plan: { dueAt } }: StoredSchedule): JobSt
   return { id: SCHEDULE_ID + name, state: "scheduled", attempt: 0, sentAt: dueAt, dueAt };
 }
 
+/** The JSON form that commands and the HTTP API share. Binary data is base64 in `bytes`, and a binary result in `resultBytes`. */
+export function jobBody({ data, result, ...fields }: { id: string; data?: Value; result?: Value | undefined }): object {
+  return {
+    ...fields,
+    ...(data instanceof Uint8Array ? { bytes: Buffer.from(data).toString("base64") } : { data }),
+    ...(result instanceof Uint8Array ? { resultBytes: Buffer.from(result).toString("base64") } : { result }),
+  };
+}
+
+/** The schedules of one queue or of all queues, sorted by queue and name. */
+export async function schedulesOf(inspected: Inspected, queue?: unknown): Promise<ScheduleStatus[]> {
+  const stored = await readSchedules(jobsIn(inspected).keys, queue === undefined ? undefined : checkQueue(queue));
+  return stored
+    .map(({ queue, name, plan: { pattern, timeZone, dueAt } }) => {
+      return { queue, ...compact({ name }), pattern, timeZone: timeZone || "UTC", dueAt };
+    })
+    .sort((one, other) => compare(one.queue, other.queue));
+}
+
+/** Waits for the result of a job. `advice` says how the caller can inspect and retry a job that has failed. */
+export async function awaitResult(
+  inspected: Inspected,
+  queue: unknown,
+  id: unknown,
+  { deadlineMs, advice, signal }: { deadlineMs: number; advice: string; signal?: AbortSignal },
+): Promise<Value | undefined> {
+  try {
+    return await jobsIn(inspected).results.wait(checkQueue(queue), checkJobId(id), deadlineMs, signal);
+  } catch (error) {
+    if (!(error instanceof AyesError) || error.code !== "job-failed") throw error;
+    throw new AyesError(error.code, error.why.detail, { next: advice });
+  }
+}
+
 /** Retries one failed job, or all failed jobs of a queue, from the first attempt. Resolves with their number. */
 export async function retry(inspected: Inspected, queue: unknown, id?: unknown): Promise<number> {
   const [name, wanted] = [checkQueue(queue), id === undefined ? undefined : checkJobId(id)];
-  const count = await jobsIn(inspected).store.retry(name, wanted);
-  if (count === 0 && wanted !== undefined)
-    throw new AyesError("not-found", `queue ${name} has no failed job ${wanted}`);
-  return count;
+  const { store } = jobsIn(inspected);
+  const count = await store.retry(name, wanted);
+  if (count > 0 || wanted === undefined) return count;
+  throw missing(name, wanted, ["failed"], (await store.get(name, [wanted]))[0]);
 }
 
-/** Removes an unfinished job, or else a schedule. The `job.transaction()` of a running job is refused from then on. */
-export async function remove(inspected: Inspected, queue: unknown, id: unknown): Promise<void> {
-  const { store, keys } = jobsIn(inspected);
+export async function cancel(inspected: Inspected, queue: unknown, id: unknown): Promise<void> {
   const [name, wanted] = [checkQueue(queue), checkJobId(id)];
-  const [job] = await store.get(name, [wanted]);
-  if (job && UNFINISHED.includes(job.state) && (await store.remove(name, wanted))) return;
-  const schedule = (await readSchedules(keys, name)).find((one) => scheduleStatusOf(one).id === wanted);
-  if (!schedule) throw missing(name, wanted);
-  // The cron library is loaded when it is needed.
-  const { unschedule } = await import("./schedule.js");
-  const ended = await keys.transaction((t) => unschedule(t, schedule));
-  if (ended.outcome !== "committed") throw new AyesError(ended.why.code, ended.why.detail);
+  if (await inspected.queue(name).cancel(wanted)) return;
+  throw missing(name, wanted, UNFINISHED, (await jobsIn(inspected).store.get(name, [wanted]))[0]);
 }
 
-function missing(queue: string, id: string): AyesError {
-  return new AyesError("not-found", `queue ${queue} has no waiting, running or failed job ${id}`);
+/** Removes a job, or else a schedule. The `job.transaction()` of a running job is refused from then on. */
+export async function remove(
+  inspected: Inspected,
+  queue: unknown,
+  id: unknown,
+  state?: unknown,
+): Promise<"job" | "schedule"> {
+  const { store, keys } = jobsIn(inspected);
+  const [name, wanted, states] = [checkQueue(queue), checkJobId(id), statesOf(state)];
+  const [job] = await store.get(name, [wanted]);
+  const isSelected = job !== undefined && states.includes(job.state);
+  if (isSelected && (await store.remove(name, wanted))) return "job";
+  const schedules = state === undefined ? await readSchedules(keys, name) : [];
+  const schedule = schedules.find((one) => scheduleStatusOf(one).id === wanted);
+  if (!schedule) throw missing(name, wanted, states, isSelected ? undefined : job);
+  await removeSchedule(inspected, name, schedule.name);
+  return "schedule";
+}
+
+export async function setSchedule(
+  inspected: Inspected,
+  queue: unknown,
+  pattern: unknown,
+  options: object,
+): Promise<{ dueAt: number }> {
+  const ended = await inspected.queue(checkQueue(queue)).schedule(pattern as string, options);
+  if (ended.outcome !== "committed") throw AyesError.ofResult(ended);
+  return { dueAt: ended.value.getTime() };
+}
+
+/** Resolves with the id that the schedule had in listings. */
+export async function removeSchedule(inspected: Inspected, queue: unknown, name: string | undefined): Promise<string> {
+  const ended = await inspected.queue(checkQueue(queue)).unschedule({ name });
+  if (ended.outcome !== "committed") throw AyesError.ofResult(ended);
+  if (ended.value) return SCHEDULE_ID + (name ?? "");
+  const which = name === undefined ? "without a name" : `with the name ${name}`;
+  throw new AyesError("not-found", `queue ${queue} has no schedule ${which}`);
+}
+
+function missing(queue: string, id: string, states: readonly JobState[], found: JobRecord | undefined): AyesError {
+  if (!found) {
+    const next = "check the queue and the id. A done or cancelled job is deleted when its keepMs has passed";
+    return new AyesError("not-found", `queue ${queue} has no job ${id}`, { next });
+  }
+  const expected = new Intl.ListFormat("en-GB", { type: "disjunction" }).format(states);
+  return new AyesError("not-found", `queue ${queue} has no ${expected} job ${id}. Its state is ${found.state}`);
 }

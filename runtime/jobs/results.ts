@@ -11,6 +11,7 @@ import { decodeValue } from "../encoding/values.js";
 import type { JobRecord, JobStore } from "./job-store.js";
 import { nameOf } from "./reports.js";
 
+export const DEFAULT_RESULT_MS = 30_000;
 const POLL_BACKOFF: Backoff = { firstMs: 5, maxMs: 250 };
 const IDS_PER_POLL = 100;
 
@@ -26,8 +27,12 @@ export class Results {
     this.#store = store;
   }
 
-  async wait(queue: string, id: string, deadlineMs: number): Promise<Value | undefined> {
+  /** `signal` ends the wait early, for a server whose client has left. */
+  async wait(queue: string, id: string, deadlineMs: number, signal?: AbortSignal): Promise<Value | undefined> {
     const waiter: Waiter = { ...deferred<JobRecord | undefined>(), id };
+    const leave = (): void => waiter.reject(new AyesError("closed", "the caller has stopped waiting for the result"));
+    if (signal?.aborted) leave();
+    signal?.addEventListener("abort", leave);
     const known = this.#queues.get(queue);
     const watched = known ?? { waiters: new Set(), bell: new Bell(), polls: 0 };
     watched.waiters.add(waiter);

@@ -4,36 +4,44 @@
  */
 
 import { AyesError } from "../api/errors.js";
+import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { Store } from "../api/store.js";
 import { Bell } from "../async/wake-up.js";
-import { decodeValue } from "../encoding/values.js";
+import { decodeValue, encodeValue } from "../encoding/values.js";
 import { checkInteger } from "../validation/numbers.js";
 import { requireObject } from "../validation/transactions.js";
 import type { Claim, ClaimedJob, ClaimRequest, Ending, JobStore } from "./job-store.js";
 import { type Jobs, jobsIn } from "./jobs.js";
 import { crashOf, failureOf } from "./retry-policy.js";
 import { ScheduleTimer } from "./schedule-timer.js";
-import { checkQueue, DAY_MS, DEFAULT_POLICY } from "./validation.js";
+import { checkPolicy, checkQueue, DAY_MS, DEFAULT_POLICY } from "./validation.js";
 
 export type TicketedJob = { ticket: string; id: string; attempt: number; data: Value };
+type Completion = { result?: unknown; keepMs?: unknown };
 type Served = Pick<Store, "queue">;
 
 const MAX_JOBS = 100;
-const MAX_WAIT_MS = 60_000;
+export const MAX_WAIT_MS = 60_000;
 /** No queue name and no lease has this character. */
 const SEPARATOR = "~";
-const FIELDS = ["queue", "limit", "deadlineMs", "waitMs"];
+const FIELDS = ["queue", "limit", "deadlineMs", "waitMs", "globalConcurrency", "rateLimit"];
 
 /** Claims jobs that are due, and waits for one if there is none. `gone` is aborted when the caller has left. */
 export async function takeTickets(served: Served, asked: unknown, gone: AbortSignal): Promise<TicketedJob[]> {
   const record = requireObject(asked, "the body", FIELDS);
+  const { globalConcurrency, rateLimit } = checkPolicy({
+    globalConcurrency: record.globalConcurrency ?? undefined,
+    rateLimit: record.rateLimit ?? undefined,
+  });
   const request: ClaimRequest = {
     queue: checkQueue(record.queue),
     limit: checkInteger(record.limit ?? 1, "limit", 1, MAX_JOBS),
     leaseMs: checkInteger(record.deadlineMs ?? DEFAULT_POLICY.deadlineMs, "deadlineMs", 1, DAY_MS),
     isRenewed: false,
     allowsSuspects: true,
+    globalConcurrency,
+    rateLimit,
   };
   const until = performance.now() + checkInteger(record.waitMs ?? 0, "waitMs", 0, MAX_WAIT_MS);
   const jobs = jobsIn(served);
@@ -74,25 +82,43 @@ async function poll(
   if (crashes.length > 0) await store.finish(crashes);
   if (gone.aborted) return { jobs: [], nextMs: 0 };
   const { jobs, nextMs } = await store.claim(request);
-  return { jobs, nextMs: Math.min(nextMs, expired.nextMs, scheduleMs) };
+  if (!gone.aborted) return { jobs, nextMs: Math.min(nextMs, expired.nextMs, scheduleMs) };
+  // Nobody would receive these tickets, and the jobs would wait for their leases to expire.
+  if (jobs.length > 0) await store.finish(jobs.map((job) => releaseOf(job, 0)));
+  return { jobs: [], nextMs: 0 };
 }
 
-export async function finishTicket(served: Served, ticket: string): Promise<void> {
+export async function finishTicket(served: Served, ticket: string, completion: Completion = {}): Promise<void> {
   const { store } = jobsIn(served);
-  await end(store, {
-    kind: "done",
-    job: await leasedBy(store, ticket),
-    keepMs: DEFAULT_POLICY.keepMs,
-    result: undefined,
-  });
+  const { keepMs } = checkPolicy({ keepMs: completion.keepMs ?? undefined });
+  const result = completion.result === undefined ? undefined : encodeValue(completion.result, "the result");
+  await end(store, { kind: "done", job: await leasedBy(store, ticket), keepMs, result });
 }
 
 /** Resolves with when the job is retried, or with undefined if it was dead-lettered. */
-export async function failTicket(served: Served, ticket: string, error: string): Promise<number | undefined> {
+export async function failTicket(
+  served: Served,
+  ticket: string,
+  error: string,
+  mayRetry: boolean,
+): Promise<number | undefined> {
   const { store } = jobsIn(served);
-  const failure = failureOf(await leasedBy(store, ticket), error, DEFAULT_POLICY);
+  const policy = mayRetry ? DEFAULT_POLICY : { ...DEFAULT_POLICY, maxAttempts: 1 };
+  const failure = failureOf(await leasedBy(store, ticket), error, policy);
   await end(store, failure);
   return failure.retryMs === undefined ? undefined : Date.now() + failure.retryMs;
+}
+
+/** Hands a job back without using an attempt. Resolves with when it is due again. */
+export async function postponeTicket(served: Served, ticket: string, retryAfterMs: unknown): Promise<number> {
+  const { store } = jobsIn(served);
+  const delayMs = checkInteger(retryAfterMs, "retryAfterMs", 0, LIMITS.ttlMs);
+  await end(store, releaseOf(await leasedBy(store, ticket), delayMs));
+  return Date.now() + delayMs;
+}
+
+function releaseOf(job: ClaimedJob, delayMs: number): Ending {
+  return { kind: "released", job, keepMs: DEFAULT_POLICY.keepMs, delayMs };
 }
 
 async function end(store: JobStore, ending: Ending): Promise<void> {
@@ -118,6 +144,7 @@ async function leasedBy(store: JobStore, ticket: string): Promise<ClaimedJob> {
 function lost(): AyesError {
   return new AyesError(
     "not-found",
-    "the job ticket is no longer valid, because the job has ended or its lease has expired",
+    "the job ticket is no longer valid, because the job has ended, was cancelled or removed, or its lease has expired",
+    { next: "stop working on this job. Nothing was recorded" },
   );
 }

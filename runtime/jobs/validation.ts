@@ -147,7 +147,7 @@ export function checkWork({ name, schema }: NamedQueue, handler: unknown, option
   return { queue: name, schema, handler: handler as Handler, policy: checkPolicy(options) };
 }
 
-function checkPolicy(options: unknown): Policy {
+export function checkPolicy(options: unknown): Policy {
   // The deprecated names are taken out first, so that the error about an unknown option never suggests them.
   const { atOnce, pauseMs, ...current } = requireObject(options, "the options");
   requireFields(current, WORK_FIELDS, "the options");

@@ -9,6 +9,7 @@ import type { FunctionResult } from "../api/transactions.js";
 import { infoOf, listJobs } from "../jobs/inspection.js";
 import type { JobRecord, JobStore, NewJob } from "../jobs/job-store.js";
 import type { Jobs } from "../jobs/jobs.js";
+import { DEFAULT_RESULT_MS } from "../jobs/results.js";
 import {
   checkJobId,
   checkNewJob,
@@ -25,8 +26,6 @@ import { checkInteger } from "../validation/numbers.js";
 import { checkSchema } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
 import { requireOutside } from "./nesting.js";
-
-const RESULT_MS = 30_000;
 
 export type StoreQueue<T, Input, Run = Store["transaction"]> = Queue<
   T,
@@ -83,7 +82,7 @@ export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
   }
 
   async result<Result>(id: string, options: unknown = {}): Promise<Result> {
-    const { deadlineMs = RESULT_MS } = requireObject(options, "the options", ["deadlineMs"]);
+    const { deadlineMs = DEFAULT_RESULT_MS } = requireObject(options, "the options", ["deadlineMs"]);
     const waitMs = checkInteger(deadlineMs, "deadlineMs", 1, DAY_MS);
     return (await this.#jobs.results.wait(this.name, checkJobId(id), waitMs)) as Result;
   }

@@ -14,7 +14,9 @@ import { doubtRoutes } from "./routes/doubt.js";
 import { type Extra, extraRoute } from "./routes/extra.js";
 import { faultRoutes } from "./routes/faults.js";
 import { fileRoutes } from "./routes/files.js";
-import { jobRoutes } from "./routes/jobs.js";
+import { jobRoutes } from "./routes/jobs/jobs.js";
+import { scheduleRoutes } from "./routes/jobs/schedules.js";
+import { ticketRoutes } from "./routes/jobs/tickets.js";
 import { keyRoutes } from "./routes/keys.js";
 import { metricRoutes } from "./routes/metrics.js";
 import { nodeRoutes } from "./routes/nodes.js";
@@ -60,6 +62,8 @@ const ROUTES: readonly Route[] = [
   ...fileRoutes,
   ...transactionRoutes,
   ...jobRoutes,
+  ...scheduleRoutes,
+  ...ticketRoutes,
   ...statusRoutes,
   ...watchRoutes,
   ...validatorRoutes,

@@ -67,7 +67,7 @@ export function QueueView({ queue }: { queue: string }) {
             </thead>
             <tbody>
               {jobs.map((job) => (
-                <Job key={job.id} queue={queue} job={job} again={again} />
+                <Job key={`${job.state} ${job.id}`} queue={queue} job={job} again={again} />
               ))}
             </tbody>
           </table>
@@ -155,10 +155,10 @@ function whenText(at: number): string {
   return at > now.value ? new Date(at).toLocaleString("en-GB") : agoText(at, now.value);
 }
 
-/** It never changes. */
+/** The data changes when the job is sent again with `replace`. */
 function Data({ queue, id }: { queue: string; id: string }) {
   const read = () => ask<{ jobs: { data?: unknown; bytes?: string }[] }>(`v1/jobs/${part(queue)}`, { id });
-  const { answer, problem } = usePolled(read, `${queue} ${id}`, 60 * 60_000);
+  const { answer, problem } = usePolled(read, `${queue} ${id}`, EVERY_MS);
   const [job] = answer?.jobs ?? [];
   return (
     <>

@@ -89,7 +89,7 @@ function withValue({ bytes, ...entry }: { op?: unknown; bytes: unknown }, name: 
   return { ...entry, [field]: decodeBase64(bytes, `${name}.bytes`) };
 }
 
-function decodeBase64(text: unknown, name: string): Uint8Array {
+export function decodeBase64(text: unknown, name: string): Uint8Array {
   if (typeof text !== "string") throw new AyesError("invalid", `${name} must be a base64 string`);
   const bytes = Buffer.from(text, "base64");
   // Node skips what is not base64; only what comes back as it was sent has been understood.

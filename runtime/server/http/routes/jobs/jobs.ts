@@ -1,0 +1,201 @@
+/** Routes that send jobs, inspect them, wait for their results, and cancel, retry or remove them. */
+
+import { z } from "@hono/zod-openapi";
+import { AyesError } from "../../../../api/errors.js";
+import type { SendOptions } from "../../../../api/jobs.js";
+import { LIMITS } from "../../../../api/limits.js";
+import { awaitResult, cancel, jobBody, jobOf, listing, queuesOf, remove, retry } from "../../../../jobs/inspection.js";
+import { DEFAULT_RESULT_MS } from "../../../../jobs/results.js";
+import { MAX_WAIT_MS } from "../../../../jobs/tickets.js";
+import { JOB_STATES } from "../../../../jobs/validation.js";
+import { checkInteger } from "../../../../validation/numbers.js";
+import { answerToResult, ok } from "../../protocol/answers.js";
+import { BODY_BYTES } from "../../protocol/body.js";
+import { numberOf, queryOf, readObject } from "../../protocol/request.js";
+import { fromBody, fromQuery, type Route } from "../../route.js";
+import { BAD, Bytes, DOWN, Id, Json, json, LARGE, LATE, Limit, Problem, WRITTEN } from "../../schemas.js";
+import { disconnectOf, JobId, Queue, QueuePath, Time, valueIn } from "./requests.js";
+
+const Sent = z
+  .object({
+    data: Json,
+    bytes: Bytes,
+    id: Id.describe(
+      "An idempotency key. The same id creates no second job within a day, or while the first job is unfinished.",
+    ),
+    delayMs: z.int().min(0).max(LIMITS.ttlMs),
+    at: z.int().describe("When the job is due, in milliseconds since the Unix epoch. An alternative to delayMs."),
+    group: z.string().describe("Jobs in the same group run one at a time, in order."),
+    priority: z.int32().describe("Jobs with a higher priority are claimed first. Default: 0."),
+    replace: z
+      .boolean()
+      .describe(
+        "Requires `id`. A waiting or failed job with that id gets the new data, time and priority. " +
+          "A running or finished job is followed by a new job.",
+      ),
+  })
+  .partial()
+  .openapi("SentJob");
+const Result = z.object({ result: Json, resultBytes: Bytes }).partial();
+const Job = z
+  .object({
+    id: JobId,
+    state: z.enum([...JOB_STATES, "scheduled"]),
+    attempt: z.int().describe("The number of attempts that have started."),
+    sentAt: Time,
+    dueAt: Time.optional(),
+    group: z.string().optional(),
+    error: z.string().optional().describe("The error of the latest failed attempt."),
+    data: Json.optional(),
+    bytes: Bytes.optional(),
+    queue: Queue.optional(),
+    priority: z.int().optional(),
+    errors: z.array(z.object({ attempt: z.int(), at: Time, error: z.string() })).optional(),
+    startedAt: Time.optional(),
+    finishedAt: Time.optional(),
+    ...Result.shape,
+  })
+  .openapi("Job");
+const QueueStatus = z.object({
+  queue: Queue,
+  waiting: z.int(),
+  running: z.int(),
+  failed: z.int(),
+  oldestMs: z.number().describe("How long the oldest ready job has been waiting for a worker."),
+});
+const Counts = z.object({
+  ...Object.fromEntries(JOB_STATES.map((state) => [state, z.int()])),
+  ready: z.int().describe("Waiting jobs that are due."),
+  delayed: z.int().describe("Waiting jobs that are not due yet, and have used no attempt."),
+  retrying: z.int().describe("Waiting jobs that are not due yet, and have used an attempt."),
+});
+const State = z.enum([...JOB_STATES, "all"]).describe("Default: failed, running and waiting jobs.");
+const Offset = z.int().min(0).describe("The number of jobs to skip. It requires a single `state`.");
+const Wait = z.int().min(1).max(MAX_WAIT_MS).describe(`How long to wait. Default: ${DEFAULT_RESULT_MS}.`);
+
+const MISSING = { 404: json(Problem, "The job does not exist, or is in another state.") };
+const READ = { ...BAD, ...DOWN, ...LATE };
+const CHANGED = { ...MISSING, 409: json(Problem, "Aborted. The job was not changed."), ...READ };
+const SENT_FIELDS = Object.keys(Sent.shape);
+const ADVICE = "read its errors with GET /v1/jobs/{queue}?id=ID&state=all, and retry it with POST /v1/retries";
+
+export const jobRoutes: readonly Route[] = [
+  {
+    operationId: "readQueues",
+    method: "get",
+    path: "/v1/jobs",
+    summary: "List job queues",
+    responses: {
+      200: json(z.object({ queues: z.array(QueueStatus) }), "The queues that have unfinished jobs or a schedule."),
+      ...READ,
+    },
+    answer: fromQuery([], async (_, { cluster }) => ({ queues: await queuesOf(cluster) })),
+  },
+  {
+    operationId: "readJobs",
+    method: "get",
+    path: "/v1/jobs/{queue}",
+    summary: "List the jobs in a queue, or get one job",
+    description:
+      "Without `state`, the response has summaries of the unfinished jobs, up to `limit` of each state, and the schedules. " +
+      "With `state`, it has everything that is stored about each job, including its data, result and errors.",
+    request: {
+      params: QueuePath,
+      query: z.object({ limit: Limit, id: JobId, state: State, offset: Offset }).partial(),
+    },
+    responses: {
+      200: json(z.object({ jobs: z.array(Job) }), "The jobs, failed ones first. With `id`, that job with its data."),
+      ...MISSING,
+      ...READ,
+    },
+    answer: fromQuery(["limit", "id", "state", "offset"], async ({ limit, id, state, offset }, { cluster }, queue) => {
+      if (id === undefined) {
+        const jobs = await listing(cluster, queue, { state, limit: numberOf(limit), offset: numberOf(offset) });
+        return { jobs: jobs.map(jobBody) };
+      }
+      if (offset !== undefined) throw new AyesError("invalid", "the parameters id and offset cannot be used together");
+      return { jobs: [jobBody(await jobOf(cluster, queue, id, state))] };
+    }),
+  },
+  {
+    operationId: "sendJob",
+    method: "post",
+    path: "/v1/jobs/{queue}",
+    summary: "Send a job",
+    request: { params: QueuePath, body: json(Sent, "The job's data and options.") },
+    responses: { ...WRITTEN, ...BAD, ...LARGE },
+    async answer(request, { cluster }, queue) {
+      const { data, bytes, ...options } = await readObject(request, SENT_FIELDS, BODY_BYTES.value);
+      const value = valueIn({ data, bytes }, "data", "bytes") ?? null;
+      const { attempts: _, ...sent } = await cluster.send(queue, value, options as SendOptions);
+      if (sent.outcome !== "committed") return answerToResult(sent as never);
+      return ok({ outcome: sent.outcome, txn: sent.txn, id: sent.value });
+    },
+  },
+  {
+    operationId: "removeJob",
+    method: "delete",
+    path: "/v1/jobs/{queue}",
+    summary: "Remove a job",
+    request: { params: QueuePath, query: z.object({ id: JobId, state: State.optional() }) },
+    responses: { 200: json(z.object({ removed: JobId }), "The job was removed without a record."), ...CHANGED },
+    answer: fromQuery(["id", "state"], async ({ id, state }, { cluster }, queue) => {
+      await remove(cluster, queue, id, state);
+      return { removed: id };
+    }),
+  },
+  {
+    operationId: "countJobs",
+    method: "get",
+    path: "/v1/counts/{queue}",
+    summary: "Count the jobs in a queue by state",
+    request: { params: QueuePath },
+    responses: { 200: json(Counts, "`waiting` is the sum of `ready`, `delayed` and `retrying`."), ...READ },
+    answer: fromQuery([], (_, { cluster }, queue) => cluster.queue(queue).counts()),
+  },
+  {
+    operationId: "readJobResult",
+    method: "get",
+    path: "/v1/results/{queue}",
+    summary: "Wait for the result of a job",
+    request: { params: QueuePath, query: z.object({ id: JobId, deadlineMs: Wait.optional() }) },
+    responses: {
+      200: json(Result.extend({ id: JobId }), "The job is done. `result` is absent if the job has no result."),
+      404: json(Problem, "The job does not exist, or its `keepMs` has passed."),
+      409: json(Problem, "The job was dead-lettered (`job-failed`) or cancelled (`job-cancelled`)."),
+      ...READ,
+      504: json(Problem, "The job has not finished in time. It is not cancelled, and the request can be repeated."),
+    },
+    async answer(request, { cluster }, queue) {
+      const { id = "", deadlineMs: given } = queryOf(request, ["id", "deadlineMs"]);
+      const deadlineMs = checkInteger(numberOf(given) ?? DEFAULT_RESULT_MS, "deadlineMs", 1, MAX_WAIT_MS);
+      const waiting = { deadlineMs, advice: ADVICE, signal: disconnectOf(request) };
+      return ok(jobBody({ id, result: await awaitResult(cluster, queue, id, waiting) }));
+    },
+  },
+  {
+    operationId: "cancelJob",
+    method: "post",
+    path: "/v1/cancellations",
+    summary: "Cancel a waiting, running or failed job",
+    request: { body: json(z.object({ queue: Queue, id: JobId }), "The job.") },
+    responses: { 200: json(z.object({ cancelled: JobId }), "The job was cancelled."), ...CHANGED },
+    answer: fromBody(["queue", "id"], async ({ queue, id }, { cluster }) => {
+      await cancel(cluster, queue, id);
+      return { cancelled: id };
+    }),
+  },
+  {
+    operationId: "retryJobs",
+    method: "post",
+    path: "/v1/retries",
+    summary: "Retry failed (dead-lettered) jobs",
+    request: {
+      body: json(z.object({ queue: Queue, id: JobId.optional() }), "The queue. With `id`, only that job is retried."),
+    },
+    responses: { 200: json(z.object({ retried: z.int() }), "The number of jobs that will be retried."), ...CHANGED },
+    answer: fromBody(["queue", "id"], async ({ queue, id }, { cluster }) => ({
+      retried: await retry(cluster, queue, id),
+    })),
+  },
+];
