@@ -14,7 +14,7 @@ import { addFolder } from "./commands/folder.js";
 import { addGrade } from "./commands/grade/grade.js";
 import { addHelp } from "./commands/help.js";
 import { addImport } from "./commands/import/import.js";
-import { addJobs } from "./commands/jobs.js";
+import { addJobs } from "./commands/jobs/jobs.js";
 import { addLab } from "./commands/lab.js";
 import { addBackup } from "./commands/maintenance/backup.js";
 import { addCompact } from "./commands/maintenance/compact.js";

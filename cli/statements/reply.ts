@@ -1,5 +1,6 @@
 /** All replies to statements, by family, with their output and exit codes. */
 
+import type { Value } from "../../runtime/api/operations.js";
 import { EXIT, exitCodeOf, type Failure } from "../terminal/exit.js";
 import { harmless, paint, type Shown, type View } from "../terminal/view.js";
 import { failureFacts, failureText } from "./failure.js";
@@ -15,6 +16,7 @@ import { TRACE, type TraceReply } from "./families/trace.js";
 import { TRANSACTION, type TransactionReply } from "./families/transaction.js";
 import { WATCH, type WatchReply } from "./families/watch.js";
 import type { Output, Outputs } from "./statement-family.js";
+import { raw, readable } from "./value-text.js";
 
 export type Reply =
   | ReadReply
@@ -36,6 +38,8 @@ type AnyReply =
   | { kind: "done"; text: string; facts: object }
   /** A listing from `harmlessTable`, whose cells are escaped already and whose header may have colours. */
   | { kind: "table"; text: string; facts: object }
+  /** A value that belongs to no key. Without a value, there is no text. */
+  | { kind: "value"; value: Value | undefined; facts: object }
   /** A change of the session alone. */
   | { kind: "note"; text: string; facts: object }
   | { kind: "failed"; error: Failure };
@@ -54,6 +58,10 @@ const OUTPUTS: Outputs<Reply> = {
   ...HELP.outputs,
   done: { text: (_, { text }) => ({ result: harmless(text) }), json: ({ facts }) => [facts] },
   table: { text: (_, { text }) => ({ result: text }), json: ({ facts }) => [facts] },
+  value: {
+    text: (view, { value }) => (value === undefined ? {} : { result: view.terminal ? readable(value) : raw(value) }),
+    json: ({ facts }) => [facts],
+  },
   note: { text: (view, { text }) => ({ remark: paint(view, "dim", text) }), json: ({ facts }) => [facts] },
   failed: {
     text: (view, { error }) => ({ remark: failureText(view, error) }),

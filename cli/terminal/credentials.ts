@@ -22,7 +22,9 @@ export function withCredentials(command: Command): Command {
       "--cert <folder>",
       "client certificate folder from `ayes cert`, if the server requires one (or set AYES_CERT, or `cert` in .ayesrc)",
     )
-    .hook("preAction", (_, acting) => {
+    .hook("preAction", (hooked, acting) => {
+      // A subcommand has this hook too, and a token in a pipe can be read only once.
+      if (hooked !== acting) return;
       const { tokenFile, ca, cert } = acting.opts<{ tokenFile?: string; ca?: string; cert?: string }>();
       if (tokenFile !== undefined)
         process.env.AYES_TOKEN = tokenIn(readTextFile("the token file", tokenFile), tokenFile);

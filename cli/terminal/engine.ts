@@ -49,16 +49,20 @@ export async function urlOf(folder: string): Promise<string | undefined> {
 
 type UseStore<T> = (store: EngineStore, engine: UrlEngine) => Promise<T>;
 
-/** Runs something on keys in etcd or a database. With `mustExist`, it creates nothing and refuses a database without keys. */
-export async function withStore<T>(url: string, use: UseStore<T>, mustExist = false): Promise<T> {
+/** When missing tables are created. With `never`, a database without keys is refused. */
+type Creation = "on-open" | "on-write" | "never";
+
+/** Runs something on keys in etcd or a database. */
+export async function withStore<T>(url: string, use: UseStore<T>, creation: Creation = "on-open"): Promise<T> {
   const { openEngine, requireTables } = await import("../../runtime/open-url.js");
   const stores = await import("../../runtime/transactions/store.js");
-  const engine = await openEngine(url, optionsFor(url), mustExist);
+  const engine = await openEngine(url, optionsFor(url), creation !== "on-open");
+  const store = new stores.EngineStore(engine);
   try {
-    if (mustExist) await requireTables(engine);
-    return await use(new stores.EngineStore(engine), engine);
+    if (creation === "never") await requireTables(engine);
+    return await use(store, engine);
   } finally {
-    await engine.close();
+    await store.close();
   }
 }
 

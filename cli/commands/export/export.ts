@@ -60,7 +60,7 @@ async function exportLines(place: string | undefined, flags: ExportFlags): Promi
         "--csv does not work with etcd or a database. Export without --csv, import the result into a cluster, and " +
           "export from there",
       );
-    return withStore(source, (_, { capabilities }) => writeAll(exportedFrom(capabilities.export)), true);
+    return withStore(source, (_, { capabilities }) => writeAll(exportedFrom(capabilities.export)), "never");
   }
   if (isFile(place)) return pour(createReadStream(place));
   return withCluster(source, (cluster) => pour(cluster.backup()), flags);

@@ -1,0 +1,95 @@
+/** The subcommands of `ayes jobs` that only read. */
+
+import type { JobInfo } from "../../../runtime/api/jobs.js";
+import { DEFAULT_ENTRIES } from "../../../runtime/api/limits.js";
+import { count, none } from "../../terminal/options.js";
+import { Problem } from "../../terminal/problem.js";
+import { countsText, jobsText, jobText, queuesText, schedulesText } from "./output.js";
+import { duration, inspection, STATES, type Subcommand } from "./subcommand.js";
+
+const DAY_MS = 86_400_000;
+
+const list: Subcommand = {
+  summary: "list the queues, or the jobs in a queue",
+  about:
+    "Without QUEUE, it shows how many jobs are waiting, running and failed in each queue, and how long the oldest ready " +
+    "job has waited. With QUEUE, it shows the failed, running and waiting jobs, up to the limit for each state, and the " +
+    "schedules. Done and cancelled jobs appear only with --state. Then --json also has the data, result and errors of each job.",
+  words: ["[QUEUE]"],
+  options: (command) =>
+    command
+      .choice("--state <state>", "list the jobs in this state", STATES)
+      .option("--limit <n>", `the most jobs to list (default: ${DEFAULT_ENTRIES})`, count)
+      .option("--offset <n>", "skip this many jobs. It requires a single --state", none),
+  examples: ["ayes jobs list mails", "ayes jobs list mails --state done --limit 20 --offset 20"],
+  async run(store, [queue], { state, limit, offset }, view) {
+    const { jobBody, listing, queuesOf } = await inspection();
+    if (queue !== undefined) {
+      const jobs = await listing(store, queue, { state, limit, offset });
+      return { kind: "table", text: jobsText(view, jobs, state), facts: { jobs: jobs.map(jobBody) } };
+    }
+    if ((state ?? limit ?? offset) !== undefined) {
+      throw new Problem("--state, --limit and --offset select jobs, so they require a queue: ayes jobs list QUEUE");
+    }
+    const queues = await queuesOf(store);
+    return { kind: "table", text: queuesText(view, queues), facts: { queues } };
+  },
+};
+
+const get: Subcommand = {
+  summary: "show a job with its data, result, errors and times",
+  about: "A done or cancelled job can be shown until its keepMs has passed, which is one day by default.",
+  words: ["QUEUE", "ID"],
+  examples: ["ayes jobs get mails order-7", "ayes jobs get mails order-7 --json | jq .errors"],
+  async run(store, [queue, id], _, view) {
+    const { jobBody, jobOf } = await inspection();
+    const job = (await jobOf(store, queue, id, "all")) as JobInfo;
+    return { kind: "table", text: jobText(view, job), facts: jobBody(job) };
+  },
+};
+
+const counts: Subcommand = {
+  summary: "count the jobs in a queue by state",
+  about:
+    "A waiting job is ready if it is due. Otherwise it is retrying if it has used an attempt, and delayed if it has not.",
+  words: ["QUEUE"],
+  examples: ["ayes jobs counts mails"],
+  async run(store, [queue = ""], _, view) {
+    const facts = await store.queue(queue).counts();
+    return { kind: "table", text: countsText(view, facts), facts };
+  },
+};
+
+const result: Subcommand = {
+  summary: "wait until a job is done, and print its result",
+  about: "The result is what the job's handler has returned. If the job has no result, nothing is printed.",
+  words: ["QUEUE", "ID"],
+  options: (command) =>
+    command.option("--deadline <time>", "how long to wait, such as 90s or 10m (default: 30s)", duration),
+  examples: ["ayes jobs result mails order-7", 'ayes jobs result reports "$(ayes jobs send reports)" --deadline 10m'],
+  exitCodes:
+    "0 the job is done   1 the job has failed, was cancelled or is unknown   2 invalid usage or input   " +
+    "3 cluster unreachable   4 the job has not finished by the deadline",
+  async run(store, [queue, id = ""], { deadline }) {
+    const { awaitResult, jobBody } = await inspection();
+    const { DEFAULT_RESULT_MS } = await import("../../../runtime/jobs/results.js");
+    const deadlineMs = deadline ?? DEFAULT_RESULT_MS;
+    if (deadlineMs < 1 || deadlineMs > DAY_MS) throw new Problem("--deadline must be between 1ms and 1d");
+    const advice = "read its errors with `ayes jobs get QUEUE ID`, and retry it with `ayes jobs retry QUEUE ID`";
+    const value = await awaitResult(store, queue, id, { deadlineMs, advice });
+    return { kind: "value", value, facts: jobBody({ id, result: value }) };
+  },
+};
+
+const schedules: Subcommand = {
+  summary: "list the schedules of a queue, or of all queues",
+  about: "A worker sends the job of a schedule. So a next time in the past means that the queue has no worker.",
+  words: ["[QUEUE]"],
+  examples: ["ayes jobs schedules", "ayes jobs schedules reports"],
+  async run(store, [queue], _, view) {
+    const found = await (await inspection()).schedulesOf(store, queue);
+    return { kind: "table", text: schedulesText(view, found), facts: { schedules: found } };
+  },
+};
+
+export const QUERIES: Readonly<Record<string, Subcommand>> = { list, get, counts, result, schedules };

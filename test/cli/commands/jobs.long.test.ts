@@ -1,0 +1,169 @@
+/** Every subcommand of `ayes jobs`, in every engine. */
+
+import { mkdirSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import t, { type Test } from "tap";
+import { join, type Store, sqlite } from "../../../runtime/client.js";
+import { inCluster, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
+import { NO_ETCD } from "../../servers/etcd-server.js";
+import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
+import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
+import { temporaryFolder } from "../../storage/folder.js";
+import { runAyes } from "../ayes.js";
+
+// Failed attempts are reported as warnings.
+process.removeAllListeners("warning");
+
+const folder = temporaryFolder(t);
+mkdirSync(`${folder}/node_modules`);
+// It has the same calls, and needs no compiler.
+const driver = JSON.stringify(createRequire(import.meta.url).resolve("libsql"));
+writeFileSync(`${folder}/node_modules/better-sqlite3.js`, `module.exports = require(${driver});`);
+
+type Answer = { code: number | null; jobs?: { id: string }[] } & Record<string, unknown>;
+type Ayes = (line: string, ...more: string[]) => Promise<Answer>;
+/** `readOnlyUrl` is that of a role which may only select. */
+type Place = { url: string; open(): Promise<Store>; readOnlyUrl?(): Promise<string> };
+
+function ayesAt(url: string): Ayes {
+  return async (line, ...more) => {
+    const { code, out, err } = await runAyes(folder, ["jobs", ...line.split(" "), ...more, "--url", url, "--json"]);
+    return { code, ...JSON.parse(out || err) };
+  };
+}
+
+async function idsOf(answer: Promise<Answer>): Promise<string[] | undefined> {
+  return (await answer).jobs?.map(({ id }) => id);
+}
+
+async function sendAndInspect(t: Test, ayes: Ayes, open: Place["open"]): Promise<Store> {
+  t.match(await ayes("send mails --id ann --group eu", '{"to": "ann"}'), { code: 0, outcome: "committed", id: "ann" });
+  const app = await open();
+  const mails = app.queue("mails");
+  await ayes("send mails old --id late --at 2100-01-01T01:00+01:00 --priority -3");
+  t.match(await mails.get("late"), { dueAt: Date.UTC(2100, 0), priority: -3 });
+  await ayes("send mails new --id late --replace --delay 1d");
+  t.match(await mails.get("late"), { data: "new", dueAt: /^1/ });
+  for (const id of ["bad", "flaky"]) await mails.send(null, { id });
+  await mails.drain(
+    (job) => {
+      if (job.id === "bad") job.fail("no such address");
+      if (job.id === "flaky") throw new Error("try later");
+      return [job.data];
+    },
+    { backoffMs: 1e9 },
+  );
+  await mails.send(1, { id: "next" });
+  const waiting = { waiting: 3, ready: 1, delayed: 1, retrying: 1 };
+  t.same(await ayes("counts mails"), { code: 0, ...waiting, running: 0, failed: 1, done: 1, cancelled: 0 });
+  t.same(await ayes("get mails ann"), { code: 0, ...(await mails.get("ann")) });
+  t.same(await idsOf(ayes("list mails")), ["bad", "next", "late", "flaky"], "done jobs are not listed unasked");
+  t.same(await idsOf(ayes("list mails --state all")), ["bad", "next", "late", "flaky", "ann"]);
+  t.same(await idsOf(ayes("list mails --state waiting --limit 1 --offset 1")), ["late"]);
+  t.same(await ayes("result mails ann"), { code: 0, id: "ann", result: [{ to: "ann" }] });
+  t.match(await ayes("result mails bad"), { code: 1, error: { code: "job-failed", next: /ayes jobs retry/ } });
+  t.match(await ayes("result mails late --deadline 100ms"), { code: 4, error: { code: "timeout" } });
+  return app;
+}
+
+async function change(t: Test, ayes: Ayes, app: Store): Promise<void> {
+  const mails = app.queue("mails");
+  t.same(await ayes("cancel mails late"), { code: 0, cancelled: "late" });
+  t.match(await ayes("cancel mails late"), { code: 1, error: { message: /Its state is cancelled/ } });
+  t.same(await ayes("retry mails"), { code: 0, retried: 1 });
+  t.same(await ayes("remove mails flaky"), { code: 0, removed: "flaky" });
+  t.match(await ayes("remove mails ann"), { code: 1, error: { code: "not-found" } });
+  t.same(await ayes("remove mails ann --state done"), { code: 0, removed: "ann" });
+  t.same(await mails.drain(() => undefined), { done: 2, failed: 0 });
+  t.match(await mails.counts(), { waiting: 0, done: 2, cancelled: 1 });
+  t.same(await ayes("list"), { code: 0, queues: [] }, "a queue with only finished jobs is not listed");
+
+  const { dueAt } = await ayes("schedule reports --name eu --time-zone Europe/Berlin", "0 3 1 1 *", "[7]");
+  t.equal(new Date(dueAt as number).getUTCHours(), 2);
+  const schedule = { queue: "reports", name: "eu", pattern: "0 3 1 1 *", timeZone: "Europe/Berlin", dueAt };
+  t.same(await ayes("schedules"), { code: 0, schedules: [schedule] });
+  t.match(await ayes("unschedule reports"), { code: 1, error: { code: "not-found" } });
+  t.match(await ayes("unschedule reports --name eu"), { code: 0 });
+}
+
+async function everySubcommand(t: Test, { url, open, readOnlyUrl }: Place): Promise<void> {
+  await using app = await sendAndInspect(t, ayesAt(url), open);
+  if (readOnlyUrl) {
+    const reader = ayesAt(await readOnlyUrl());
+    t.match(await reader("list"), { code: 0, queues: [{ queue: "mails", waiting: 3, failed: 1 }] });
+    for (const line of ["list mails", "get mails bad", "counts mails", "result mails ann"]) {
+      t.match(await reader(line), { code: 0 }, `a read-only role can ${line}`);
+    }
+    t.match(await reader("cancel mails late"), { error: { message: /denied/ } });
+  }
+  await change(t, ayesAt(url), app);
+}
+
+async function placeOf(t: Test, starting: Promise<Shop>): Promise<Place> {
+  const { programs, url, close } = await starting;
+  t.teardown(close);
+  return { url, open: async () => programs[1] };
+}
+
+t.test("in a cluster", async (t) => everySubcommand(t, await placeOf(t, inCluster())));
+
+t.test("in etcd", { skip: NO_ETCD }, async (t) => everySubcommand(t, await placeOf(t, inEtcd())));
+
+t.test("in SQLite", { skip: NO_SQLITE }, (t) =>
+  everySubcommand(t, {
+    url: "sqlite://shop.db",
+    open: () => join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) }),
+  }),
+);
+
+const GRANTS = {
+  PostgreSQL: "create role reader login; grant select on all tables in schema public to reader",
+  MySQL: "create user reader@localhost; grant select on shop1.* to reader@localhost",
+};
+
+for (const kind of ["PostgreSQL", "MySQL"] as const) {
+  t.test(`in ${kind}`, { skip: SKIP[kind] }, async (t) => {
+    const { url, store, query } = await (await startSqlServer(t, kind)).database();
+    t.match(await ayesAt(url)("get mails ann"), { code: 2, error: { message: /holds no Ayes keys or jobs/ } });
+    t.match(await ayesAt(url)("send", "a b"), { code: 2 });
+    const tables = await query("select table_name from information_schema.tables where table_name like 'ayes%'");
+    t.same(tables, [], "neither a read nor a mistake creates tables");
+    const readOnlyUrl = () => query(GRANTS[kind]).then(() => url.replace(/\/\/\w+@/, "//reader@"));
+    await everySubcommand(t, { url, open: () => join({ db: store() }), readOnlyUrl });
+  });
+}
+
+t.test("text, files and mistakes", async (t) => {
+  const { url, open } = await placeOf(t, inCluster());
+  const mails = (await open()).queue("mails");
+  const type = (...words: string[]) => runAyes(folder, ["jobs", ...words], { AYES_URL: url });
+  writeFileSync(`${folder}/photo`, Uint8Array.of(0xff, 0));
+  const id = (await type("send", "mails", "@photo")).out.trim();
+  await mails.drain(() => "sent");
+  t.match(await ayesAt(url)(`get mails ${id}`), { bytes: "/wA=", data: undefined, result: "sent" });
+  t.same(await type("result", "mails", id), { code: 0, out: "sent\n", err: "" });
+
+  const hostile = "\u001b]0;title\u0007\u009b2J\r\u202e\nstate\tdone";
+  await mails.send({ [hostile]: hostile }, { id: "a" });
+  await mails.drain((job) => job.fail(hostile));
+  for (const line of ["get mails a", "get mails a --json", "list mails --state all", "result mails a"]) {
+    const { out, err } = await type(...line.split(" "));
+    t.match(out + err, /\\u001b\]0;title/, line);
+    t.notMatch(out + err, /[^\t\n -~]|^state\tdone/m, line);
+  }
+
+  const before = await runAyes(folder, ["jobs", "--json", "--url", url, "counts", "mails"]);
+  t.match(before, { code: 0, out: /"failed":1/ }, "options may stand before the subcommand");
+  const mistakes: Record<string, RegExp> = {
+    "cancle mails a": /Did you mean cancel/,
+    "get mails": /usage: ayes jobs get QUEUE ID/,
+    "list --state done": /require a queue/,
+    "list mails --offset 1": /requires a single state/,
+    "send mails --at 2030-02-30T00:00Z": /with its zone/,
+    "send mails --at 2030-01-01T00:00": /with its zone/,
+    "send mails --at 1900000000": /milliseconds since 1970/,
+    "send mails --replace": /requires --id/,
+    "schedule mails never": /cron pattern/,
+  };
+  for (const [line, err] of Object.entries(mistakes)) t.match(await type(...line.split(" ")), { code: 2, err }, line);
+});
