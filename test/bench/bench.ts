@@ -1,7 +1,7 @@
 /**
  * `npm run bench`: the engine beside the raw disk and the raw thread, and what programs build on beside what that is made
  * of, interleaved in one run, as ratios of medians. `--part orders`, `alone`, `applications`, `files`, `seeing`, `databases`,
- * `jobs` or `engine` measures one of them. Others are measured only when they are named:
+ * `jobs`, `jobs-stress`, `jobs-cluster` or `engine` measures one of them. Others are measured only when they are named:
  * - `memory` sends a file of 2 GiB through a cluster, which takes minutes
  * - `floods` looks how others fare while a server is flooded
  * - `commits` measures the commit path, with `--beside FOLDER` beside the build in another checkout, and with `--peers` beside
@@ -24,7 +24,8 @@ import { orderRows } from "./databases/orders.js";
 import { storeRows } from "./databases/stores.js";
 import { echoRate } from "./echo.js";
 import { fileRows } from "./files.js";
-import { jobRows } from "./jobs/jobs.js";
+import { clusterJobRows } from "./jobs/cluster-jobs.js";
+import { jobRows, stressRows } from "./jobs/jobs.js";
 import { waitingRows } from "./jobs/jobs-waiting.js";
 import { machineRows } from "./machines.js";
 import { median } from "./median.js";
@@ -140,6 +141,8 @@ const USUAL: Record<string, () => Promise<Row[]>> = {
   seeing: () => seeingRows(ROUNDS, FOR_MS),
   databases: async () => [...(await besideRows(ROUNDS, FOR_MS)), ...(await storeRows(ROUNDS, FOR_MS))],
   jobs: () => jobRows(ROUNDS),
+  "jobs-stress": () => stressRows(ROUNDS),
+  "jobs-cluster": () => clusterJobRows(ROUNDS),
 };
 const NAMED: typeof USUAL = {
   waiting: waitingRows,

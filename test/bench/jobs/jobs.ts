@@ -1,129 +1,167 @@
-/**
- * Jobs from `send` to the end of their handler, beside libraries for that, in turn in one run: with an order in one PostgreSQL, and
- * in a cluster beside Redis. All of them flush.
- */
+/** Jobs in one PostgreSQL with default settings, in turn with pg-boss, Graphile Worker and a hand-written outbox. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import { join, open, postgres } from "../../../runtime/client.js";
+import { join, postgres } from "../../../runtime/client.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
-import { NO_REDIS, RedisServer } from "../../servers/redis-server.js";
-import { type Row, ratio } from "../applications.js";
+import { atMost, type Row, ratio } from "../applications.js";
 import { median } from "../median.js";
-import { bullMq, graphileWorker, type Jobs, type Others, others, pgBoss } from "./jobs-others.js";
+import { Fleet } from "./fleet.js";
+import { inTransaction, PROJECTS, requirePeer } from "./libraries.js";
 
-const INSERT = "insert into orders (number) values ($1)";
-/** Clients that send one job after the other, and connections of each to PostgreSQL. */
-const MANY = 32;
-const MANY_WITHOUT = 64;
-/** Jobs in a turn of each, and before the first one: code that runs once for many jobs is compiled late. */
-const COUNT = 5000;
-const WARM_UP = 25_000;
+const NAMES = ["Ayes", "pg-boss", "Graphile Worker"] as const;
+const WORKERS = [1, 4, 8];
+const BACKLOG = 20_000;
+const LATENCY_SAMPLES = 200;
+const ORDER_CLIENTS = 8;
+const SLICE_MS = 300;
+const IDLE_SECONDS = 60;
+const MILLION = 1_000_000;
+const HELD_MS = 120_000;
 
-/** Runs the jobs of one library, and counts those that are done. */
-class Course {
-  readonly name: string;
-  readonly rates: number[] = [];
-  #jobs: Jobs | undefined;
-  #left = 0;
-  #ended: () => void = () => undefined;
+async function startServer(): Promise<PostgresServer> {
+  // The idle pools of all worker processes need more than the default of 100 connections.
+  const server = await PostgresServer.start({ fsync: "on", max_prepared_transactions: 0, max_connections: 300 });
+  const pool = new Pool(server.options);
+  await pool.query("create table orders (id serial primary key, number int)");
+  await pool.end();
+  return server;
+}
 
-  private constructor(name: string) {
-    this.name = name;
+function hasPeers(): boolean {
+  try {
+    if (Number.parseInt(process.versions.node, 10) >= 22) return Boolean(requirePeer.resolve("pg-boss"));
+  } catch {
+    // The message below says what to install.
   }
-
-  static async begin(name: string, start: (done: () => void) => Promise<Jobs>): Promise<Course> {
-    const course = new Course(name);
-    course.#jobs = await start(() => {
-      course.#left -= 1;
-      if (course.#left === 0) course.#ended();
-    });
-    return course;
-  }
-
-  /** Jobs per second, from the first that is sent to the last that is done. */
-  async run(clients: number, count: number): Promise<number> {
-    this.#left = count;
-    const ended = new Promise<void>((resolve) => {
-      this.#ended = resolve;
-    });
-    const start = performance.now();
-    let sent = 0;
-    const client = async () => {
-      while (sent < count) {
-        sent += 1;
-        await this.#jobs?.send(sent);
-      }
-    };
-    await Promise.all(Array.from({ length: clients }, client));
-    await ended;
-    return (count * 1000) / (performance.now() - start);
-  }
-
-  async close(): Promise<void> {
-    await this.#jobs?.close();
-  }
+  console.error(`The comparison with pg-boss and Graphile Worker needs Node 22.18 or newer, and npm ci --prefix ${PROJECTS}`);
+  return false;
 }
 
 export async function jobRows(rounds: number): Promise<Row[]> {
-  const libraries = others();
-  if (!libraries) return [];
-  return [...(await inPostgres(libraries, rounds)), ...(await inCluster(libraries, rounds))];
-}
-
-async function inPostgres(libraries: Others, rounds: number): Promise<Row[]> {
   if (NO_POSTGRES) return [];
-  const server = await PostgresServer.start({ fsync: "on", max_prepared_transactions: 0 });
-  const { options } = server;
-  const pool = new Pool({ ...options, max: MANY });
-  const place = { pool, options, insert: INSERT };
-  await pool.query("create table orders (id serial primary key, number int)");
-  const courses = [
-    await Course.begin("ours", async (done) => {
-      const shop = await join({ orders: postgres(pool) }, { aborts: "throw" });
-      shop.work("mails", done, { concurrency: 64 });
-      const send = (number: number) =>
-        shop.transaction(async (t) => {
-          await (await t.join("orders")).query(INSERT, [number]);
-          t.send("mails", { order: number });
-        });
-      return { send, close: () => shop.close() };
-    }),
-    await Course.begin("pg-boss", (done) => pgBoss(libraries, place, done)),
-    await Course.begin("Graphile Worker", (done) => graphileWorker(libraries, place, done)),
-  ];
-  const rows = await compare("an order with a job that is worked", courses, MANY, rounds);
-  await pool.end();
+  const server = await startServer();
+  const rows = [...(hasPeers() ? await peerRows(server, rounds) : []), await outboxRow(server, rounds)];
   await server.stop();
   return rows;
 }
 
-async function inCluster(libraries: Others, rounds: number): Promise<Row[]> {
-  if (NO_REDIS) return [];
-  const server = await RedisServer.start();
+async function peerRows({ options }: PostgresServer, rounds: number): Promise<Row[]> {
+  const fleets: Fleet[] = [];
+  for (const name of NAMES) fleets.push(await Fleet.start(name, options, Math.max(...WORKERS)));
+  const inTurn = async (times: number, measure: (fleet: Fleet) => Promise<number>) => {
+    const samples = fleets.map((): number[] => []);
+    for (let time = 0; time < times; time += 1) {
+      for (const [index, fleet] of fleets.entries()) samples[index]?.push(await measure(fleet));
+    }
+    const [ours = 0, ...theirs] = samples.map(median);
+    const of = (digits: number) => NAMES.map((name, at) => `${name} ${[ours, ...theirs][at]?.toFixed(digits)}`).join(", ");
+    return { ours, theirs, of };
+  };
   const rows: Row[] = [];
-  // Redis keeps one copy.
-  for (const [name, replicas] of Object.entries({ "one replica": 1, "three replicas": 3 })) {
-    const courses = [
-      await Course.begin("ours", async (done) => {
-        const shop = await open({ temporary: true, aborts: "throw", replicas });
-        shop.work("mails", done, { concurrency: 64 });
-        return { send: (number) => shop.send("mails", { order: number }), close: () => shop.close() };
-      }),
-      await Course.begin("BullMQ", (done) => bullMq(libraries, server, done)),
-    ];
-    rows.push(...(await compare(`jobs with ${name}`, courses, MANY_WITHOUT, rounds)));
+  await inTurn(1, (fleet) => fleet.turn(Math.max(...WORKERS), 2 * BACKLOG));
+  for (const workers of WORKERS) {
+    const { ours, theirs, of } = await inTurn(rounds, (fleet) => fleet.turn(workers, BACKLOG));
+    rows.push({ ...ratio(`a backlog, workers: ${workers} / the faster peer`, ours, Math.max(...theirs), 1), of: `${of(0)} jobs/s` });
   }
-  await server.stop();
+  for (const fleet of fleets) await fleet.command({ is: "start" }, 1);
+  await sleep(2000);
+  const { ours, theirs, of } = await inTurn(LATENCY_SAMPLES, (fleet) => fleet.latency());
+  rows.push({ ...atMost("commit to handler, p50 / the faster peer", ours, Math.min(...theirs), 1.1), of: `${of(2)} ms` });
+  for (const fleet of fleets) await fleet.close();
   return rows;
 }
 
-/** The first one beside each other. */
-async function compare(what: string, courses: readonly Course[], clients: number, rounds: number): Promise<Row[]> {
-  for (const course of courses) await course.run(clients, WARM_UP);
-  for (let round = 0; round < rounds; round += 1) {
-    for (const course of courses) course.rates.push(await course.run(clients, COUNT));
+/** Short alternating slices, because the rate of a disk that flushes drifts within seconds. */
+async function outboxRow({ options }: PostgresServer, rounds: number): Promise<Row> {
+  const pool = new Pool(options);
+  await pool.query("create table outbox (id bigserial primary key, queue text, data jsonb, sent_at timestamptz default now())");
+  const app = await join({ db: postgres(pool, { schema: "ayes" }) }, { aborts: "throw" });
+  const receipts = app.queue("receipts");
+  const insert = "insert into outbox (queue, data) values ($1, $2)";
+  const [ours, byHand]: [number[], number[]] = [[], []];
+  for (let slice = 0; slice < 15 * rounds; slice += 1) {
+    ours.push(await rateOf(() => inTransaction(pool, (transaction) => receipts.send({ order: 7 }, { transaction }))));
+    byHand.push(await rateOf(() => inTransaction(pool, (client) => client.query(insert, ["receipts", { order: 7 }]))));
   }
-  for (const course of courses) await course.close();
-  const [ours, ...theirs] = courses;
-  return theirs.map(({ name, rates }) => ratio(`${what} / ${name}`, median(ours?.rates ?? []), median(rates), 1));
+  await app.close();
+  await pool.end();
+  return ratio("an order with { transaction } / an outbox row", median(ours), median(byHand), 0.9);
+}
+
+async function rateOf(order: () => Promise<unknown>): Promise<number> {
+  const startedAt = performance.now();
+  let count = 0;
+  const client = async () => {
+    for (; performance.now() - startedAt < SLICE_MS; count += 1) await order();
+  };
+  await Promise.all(Array.from({ length: ORDER_CLIENTS }, client));
+  return (1000 * count) / (performance.now() - startedAt);
+}
+
+/** What must not slow a queue down, and what an idle one costs. It takes about six minutes. */
+export async function stressRows(rounds: number): Promise<Row[]> {
+  if (NO_POSTGRES) return [];
+  return [...(await compared((pair) => millionRows(pair, rounds))), ...(await compared(heldRows)), await idleRow()];
+}
+
+type Pair = { usual: Fleet; stressed: Fleet; server: PostgresServer };
+
+/** Two servers, because an open transaction affects every database of its server. */
+async function compared(measure: (pair: Pair) => Promise<Row[]>): Promise<Row[]> {
+  const [other, server] = [await startServer(), await startServer()];
+  const [usual, stressed] = [await Fleet.start("Ayes", other.options, 1), await Fleet.start("Ayes", server.options, 1)];
+  for (const fleet of [usual, stressed]) await fleet.turn(1, BACKLOG);
+  const rows = await measure({ usual, stressed, server });
+  await Promise.all([usual.close(), stressed.close()]);
+  await Promise.all([other.stop(), server.stop()]);
+  return rows;
+}
+
+async function millionRows({ usual, stressed }: Pair, rounds: number): Promise<Row[]> {
+  await stressed.library.fill(MILLION);
+  const [few, many]: [number[], number[]] = [[], []];
+  for (let round = 0; round < rounds; round += 1) {
+    few.push(await usual.turn(1, BACKLOG));
+    many.push(await stressed.turn(1, BACKLOG));
+  }
+  const [heap = 0, usualHeap = 0] = [stressed, usual].map(({ heapBytes }) => heapBytes / 2 ** 20);
+  return [
+    ratio("a backlog of a million / the usual rate", median(many), median(few), 0.8),
+    { ...atMost("the worker's heap / the usual heap", heap, usualHeap, 1.2), of: `${heap.toFixed(1)} of ${usualHeap.toFixed(1)} MiB` },
+  ];
+}
+
+/** The queue is busy the whole time. Only the last turns count, when the most dead rows have piled up. */
+async function heldRows({ usual, stressed, server }: Pair): Promise<Row[]> {
+  const pool = new Pool(server.options);
+  const [free, held]: [number[], number[]] = [[], []];
+  await inTransaction(pool, async () => {
+    for (const until = performance.now() + HELD_MS; performance.now() < until; ) {
+      free.push(await usual.turn(1, BACKLOG));
+      held.push(await stressed.turn(1, BACKLOG));
+    }
+  });
+  await pool.end();
+  return [ratio("a transaction is open for 2 min / the usual rate", median(held.slice(-5)), median(free.slice(-5)), 0.7)];
+}
+
+async function idleRow(): Promise<Row> {
+  const server = await startServer();
+  const fleet = await Fleet.start("Ayes", server.options, 4);
+  await fleet.library.close();
+  await fleet.command({ is: "start", queues: Array.from({ length: 30 }, (_, index) => `queue-${index}`) }, 4);
+  const pool = new Pool({ ...server.options, database: "template1" });
+  const count = async () => {
+    const query = "select xact_commit + xact_rollback as count from pg_stat_database where datname = $1";
+    return Number((await pool.query(query, [server.options.database])).rows[0].count);
+  };
+  // An idle backend reports its statistics up to ten seconds late.
+  await sleep(15_000);
+  const before = await count();
+  await sleep(1000 * IDLE_SECONDS);
+  const value = ((await count()) - before) / IDLE_SECONDS;
+  await Promise.all([pool.end(), fleet.stopWorkers()]);
+  await server.stop();
+  return { name: "4 idle workers with 30 queues, transactions/s", value, bound: "< 5", holds: value < 5, of: "" };
 }

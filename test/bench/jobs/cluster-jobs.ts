@@ -1,0 +1,111 @@
+/** Jobs in a cluster: from `send` to the handler compared with BullMQ on Redis, and eight workers over `connect` compared with one. */
+
+import { open } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { NO_REDIS, RedisServer } from "../../servers/redis-server.js";
+import { type Row, ratio } from "../applications.js";
+import { median } from "../median.js";
+import { Fleet } from "./fleet.js";
+import { PROJECTS, requirePeer } from "./libraries.js";
+
+/** The clients that send, and the concurrency of the worker. */
+const CLIENTS = 64;
+/** The jobs of a turn, and of the warm-up: code that runs once for many jobs is compiled late. */
+const COUNT = 5000;
+const WARM_UP = 25_000;
+
+type Contender = { send(order: number): Promise<unknown>; close(): Promise<unknown> };
+/** `onHandled` is called for each job. */
+type Running = Contender & { counter: { onHandled(): void } };
+
+export async function clusterJobRows(rounds: number): Promise<Row[]> {
+  return [...(await bullRows(rounds)), await connectRow(rounds)];
+}
+
+async function connectRow(rounds: number): Promise<Row> {
+  const cluster = await open({ temporary: true });
+  const serving = await serve(cluster, { port: 0, chaos: false });
+  const fleet = await Fleet.start("cluster", { host: serving.url }, 8);
+  await fleet.turn(8, COUNT);
+  const [one, eight]: [number[], number[]] = [[], []];
+  for (let round = 0; round < rounds; round += 1) {
+    one.push(await fleet.turn(1, COUNT));
+    eight.push(await fleet.turn(8, COUNT));
+  }
+  await fleet.close();
+  await serving.close();
+  await cluster.close();
+  return { ...ratio("a backlog over connect, 8 workers / 1", median(eight), median(one), 0), bound: "" };
+}
+
+async function bullRows(rounds: number): Promise<Row[]> {
+  if (NO_REDIS || !hasBull()) return [];
+  const server = await RedisServer.start();
+  const rows: Row[] = [];
+  // Redis keeps one copy.
+  for (const [name, replicas] of Object.entries({ "one replica": 1, "three replicas": 3 })) {
+    const both = [await begin((handler) => ayes(replicas, handler)), await begin((handler) => bull(server, handler))];
+    const [ours, theirs]: [number[], number[]] = [[], []];
+    for (const one of both) await rateOf(one, WARM_UP);
+    for (let round = 0; round < rounds; round += 1) {
+      for (const [index, one] of both.entries()) (index === 0 ? ours : theirs).push(await rateOf(one, COUNT));
+    }
+    for (const one of both) await one.close();
+    rows.push(ratio(`jobs with ${name} / BullMQ`, median(ours), median(theirs), 1));
+  }
+  await server.stop();
+  return rows;
+}
+
+function hasBull(): boolean {
+  try {
+    return Boolean(requirePeer.resolve("bullmq"));
+  } catch {
+    console.error(`The comparison with BullMQ needs npm ci --prefix ${PROJECTS}`);
+    return false;
+  }
+}
+
+async function begin(start: (handler: () => void) => Promise<Contender>): Promise<Running> {
+  const counter = { onHandled: (): void => undefined };
+  return { ...(await start(() => counter.onHandled())), counter };
+}
+
+/** Jobs per second, from the first send to the last handler. */
+async function rateOf({ send, counter }: Running, count: number): Promise<number> {
+  let [sent, handled] = [0, 0];
+  const ended = new Promise<void>((resolve) => {
+    counter.onHandled = () => {
+      handled += 1;
+      if (handled === count) resolve();
+    };
+  });
+  const startedAt = performance.now();
+  const client = async () => {
+    while (sent < count) {
+      sent += 1;
+      await send(sent);
+    }
+  };
+  await Promise.all([ended, ...Array.from({ length: CLIENTS }, client)]);
+  return (count * 1000) / (performance.now() - startedAt);
+}
+
+/** Neither side keeps its finished jobs. */
+async function ayes(replicas: number, handler: () => void): Promise<Contender> {
+  const app = await open({ temporary: true, aborts: "throw", replicas });
+  app.work("mails", handler, { concurrency: CLIENTS, keepMs: 0 });
+  return { send: (order) => app.send("mails", { order }), close: () => app.close() };
+}
+
+async function bull({ port }: RedisServer, handler: () => void): Promise<Contender> {
+  const { Queue, Worker } = requirePeer("bullmq");
+  const connection = { host: "127.0.0.1", port, maxRetriesPerRequest: null };
+  const queue = new Queue("mails", { connection });
+  const worker = new Worker("mails", async () => handler(), { connection, concurrency: CLIENTS });
+  await worker.waitUntilReady();
+  return {
+    send: (order) => queue.add("mail", { order }, { removeOnComplete: true }),
+    close: () => worker.close().then(() => queue.close()),
+  };
+}
