@@ -95,7 +95,7 @@ export class ApplicationSends {
 function* inserting(job: NewJob, { home, scope, hasKeyIds, creation }: Setting): Script<boolean> {
   const { sql, place, adapter } = home;
   const shortcut = creation ? undefined : shortcutFor(adapter.jobs, job, scope, hasKeyIds);
-  if (shortcut !== undefined) return (yield [shortcut])[0]?.[0] === "true";
+  if (shortcut) return yield* shortcut;
   const flag = (condition: string) => `case when ${condition} then 1 else 0 end`;
   const isDuplicate = hasKeyIds ? flag(`exists (select 1 ${amongKeys(sql, keysHolding(job))})`) : 0;
   const check = `select ${columns(flag(adapter.jobs.isElsewhere(place, scope)), isDuplicate)}`;
@@ -107,13 +107,15 @@ function* inserting(job: NewJob, { home, scope, hasKeyIds, creation }: Setting):
   return true;
 }
 
-function shortcutFor({ shortcuts }: JobTables, job: NewJob, scope: string, hasKeyIds: boolean): string | undefined {
+function shortcutFor(
+  { shortcuts }: JobTables,
+  job: NewJob,
+  scope: string,
+  hasKeyIds: boolean,
+): Script<boolean> | undefined {
   const { data, isNamed, replace } = job;
-  if (replace || typeof data !== "string") return undefined;
-  return shortcuts?.insert?.(
-    { ...job, data, heldKeys: isNamed ? (hasKeyIds ? keysHolding(job) : []) : undefined },
-    scope,
-  );
+  if (!shortcuts?.canInsert || replace || typeof data !== "string") return undefined;
+  return shortcuts.insert({ ...job, data, heldKeys: isNamed ? (hasKeyIds ? keysHolding(job) : []) : undefined }, scope);
 }
 
 function elsewhere(label: string, cause?: unknown): AyesError {

@@ -78,8 +78,9 @@ export interface JobShortcuts {
   ): Promise<(Taken & { completed: ReadonlySet<number> }) | undefined>;
   /** Claims within a transaction that has settled the queue at `now`. `hasPromoted` says that older jobs may have become ready. */
   take(wanted: Wanted, now: number, hasPromoted: boolean): Script<Taken>;
-  /** A query that inserts the job, and selects "false" instead if the database has another scope. */
-  insert?: ((job: Insertion, scope: string) => string) | undefined;
+  readonly canInsert: boolean;
+  /** Inserts a job in a transaction of the application. Returns false instead if the database has another scope. */
+  insert(job: Insertion, scope: string): Script<boolean>;
 }
 
 /** Results are JSON texts. */

@@ -1,4 +1,4 @@
-/** The functions that insert one job: `ayes_send` for triggers and other languages, and the one behind `{ transaction }`. */
+/** What inserts one job: the function `ayes_send` for triggers and other languages, and the procedure behind `{ transaction }`. */
 
 import { LIMITS } from "../../../api/limits.js";
 import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
@@ -8,7 +8,7 @@ import { NOW } from "../dialect.js";
 import { internalFunction, type StoredFunction, storedFunction } from "./stored-function.js";
 
 export const SEND_FUNCTION = "ayes_send";
-/** How the name of the function behind `{ transaction }` begins. */
+/** How the name of the procedure behind `{ transaction }` begins. */
 export const INSERT_FUNCTION = "ayes_insert_";
 
 const COLUMNS = "queue, id, state, attempt, priority, data, sent_at, due_at, stage, sort_rank, sort_at, reserved";
@@ -56,40 +56,47 @@ end`;
 }
 
 /**
- * Returns false, and inserts nothing, in a database with another scope. `held_keys` is null for a generated id. Otherwise it lists
- * the hidden keys whose existence makes the job a duplicate.
+ * A procedure, because a CALL needs no planning. `server` names a running server and a database that are known to have `own_scope`,
+ * which saves reading the scope. It comes back as the name to pass next time, or as null if the database has another scope and nothing
+ * was inserted. `held_keys` is null for a generated id. Otherwise it lists the hidden keys whose existence makes the job a duplicate.
  */
 export function insertFunctionIn(place: string): StoredFunction {
-  const optional = [
-    "job_priority integer default 0",
-    "job_group text default null",
-    "delay_ms bigint default null",
-    "at_ms bigint default null",
-    "held_keys bytea[] default null",
-  ];
+  const ofJob = ["job_queue text", "job_id text", "job_data text", "job_priority integer", "job_group text"];
+  const server = "concat(date_part('epoch', pg_postmaster_start_time()), ' ', current_database())";
   return internalFunction(place + INSERT_FUNCTION, {
-    parameters: ["own_scope text", "job_queue text", "job_id text", "job_data text", ...optional],
-    returns: "boolean",
+    parameters: [
+      "inout server text",
+      "own_scope text",
+      ...ofJob,
+      "delay_ms bigint",
+      "at_ms bigint",
+      "held_keys bytea[]",
+    ],
     body: `
 declare
-  sent bigint := ${NOW}; due bigint; is_named boolean;
+  sent bigint := ${NOW}; due bigint; is_named boolean; scope text;
 begin
+  if server <> ${server} then
+    select said into scope from ${place}${DECISIONS_TABLE} where txn = '${SCOPE_ROW}';
+    server := case when scope is null then '' when scope = own_scope then ${server} end;
+    if server is null then
+      return;
+    end if;
+  end if;
   if held_keys is null and job_group is null and delay_ms is null and at_ms is null then
     insert into ${place}${JOBS_TABLE} (${COLUMNS})
-      select job_queue, job_id, 'waiting', 0, job_priority, job_data, sent, sent, ${STAGE.ready}, -job_priority::bigint, sent, ${OWNER}
-      where not ${hasOtherScope(place, "own_scope")};
-    return found;
-  end if;
-  if ${hasOtherScope(place, "own_scope")} then
-    return false;
+      values (job_queue, job_id, 'waiting', 0, job_priority, job_data, sent, sent, ${STAGE.ready}, -job_priority::bigint, sent, ${OWNER});
+    return;
   end if;
   due := coalesce(at_ms, sent + delay_ms);
   is_named := held_keys is not null;
-  if is_named and exists (select from ${place}${KEYS_TABLE} where encoded = any(held_keys) and (expires is null or expires > sent)) then
-    return true;
+  if cardinality(held_keys) > 0 then
+    perform from ${place}${KEYS_TABLE} where encoded = any(held_keys) and (expires is null or expires > sent);
+    if found then
+      return;
+    end if;
   end if;
 ${insertionIn(place)}
-  return true;
 end`,
   });
 }

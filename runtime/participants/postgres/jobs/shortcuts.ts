@@ -25,15 +25,14 @@ type Exchanged = Taken & { completed: ReadonlySet<number> };
 type Call = { query: string; read(rows: readonly Row[]): Exchanged };
 
 export class PostgresShortcuts implements JobShortcuts {
-  readonly insert: JobShortcuts["insert"];
   readonly #parts: Parts;
   readonly #cursors = new Map<string, ScanCursor>();
   #missingUntil = 0;
+  /** Where the last insert has found our scope. */
+  #server = "";
 
   constructor(parts: Parts) {
-    const { insert, dialect } = parts;
     this.#parts = parts;
-    this.insert = insert === undefined ? undefined : (job, scope) => insertCall(insert, dialect, job, scope);
   }
 
   get isUsable(): boolean {
@@ -54,6 +53,20 @@ export class PostgresShortcuts implements JobShortcuts {
   *take(wanted: Wanted, now: number, hasPromoted: boolean): Script<Taken> {
     const { query, read } = this.#call(undefined, wanted, now, hasPromoted);
     return read(yield [query]);
+  }
+
+  get canInsert(): boolean {
+    return this.#parts.insert !== undefined;
+  }
+
+  *insert(job: Insertion, scope: string): Script<boolean> {
+    const { insert, dialect } = this.#parts;
+    const [[server] = []] = yield [
+      `call ${insert}(${dialect.text(this.#server)}, ${dialect.text(scope)}, ${insertionValues(dialect, job)})`,
+    ];
+    if (server === null) return false;
+    this.#server = String(server);
+    return true;
   }
 
   #call(done: Completions | undefined, wanted: Wanted | undefined, settledAt?: number, isFromFront = false): Call {
@@ -131,9 +144,8 @@ function inIndexOrder(one: Position, other: Position): number {
   return one.rank - other.rank || one.dueAt - other.dueAt || one.number - other.number;
 }
 
-function insertCall(name: string, { text, bytes }: Dialect, job: Insertion, scope: string): string {
+function insertionValues({ text, bytes }: Dialect, job: Insertion): string {
   const { queue, id, data, priority, group, delayMs = null, at = null, heldKeys } = job;
   const held = heldKeys ? `array[${heldKeys.map((key) => bytes(Buffer.from(key)))}]::bytea[]` : null;
-  const rest = `${priority}, ${group === undefined ? null : text(group)}, ${delayMs}, ${at}, ${held}`;
-  return `select ${name}(${text(scope)}, '${queue}', ${text(id)}, ${text(data)}, ${rest})::text as sent`;
+  return `'${queue}', ${text(id)}, ${text(data)}, ${priority}, ${group === undefined ? null : text(group)}, ${delayMs}, ${at}, ${held}`;
 }

@@ -107,7 +107,7 @@ function moving({ home, from }: Plan): string {
     for item in select p.oid::regprocedure::text from pg_proc p join pg_namespace n on n.oid = pronamespace
       where nspname = source and ${IS_OUR_FUNCTION}
     loop
-      execute 'drop function ' || item;
+      execute 'drop routine ' || item;
     end loop;
     comment on table ${home.place}${DECISIONS_TABLE} is '${EXPLICIT_NOTE}';
   end loop`;
@@ -126,7 +126,7 @@ function granting({ home, decisions, decisionsOnly }: Plan, role: string): strin
     ...onTables,
     `for item in select 'usage, update on sequence ' || c.oid::regclass from pg_class c join pg_namespace n on n.oid = relnamespace
       where nspname = ${schema} and relkind = 'S' and starts_with(relname, 'ayes_')
-    union all select 'execute on function ' || p.oid::regprocedure from pg_proc p join pg_namespace n on n.oid = pronamespace
+    union all select 'execute on routine ' || p.oid::regprocedure from pg_proc p join pg_namespace n on n.oid = pronamespace
       where nspname = ${schema} and ${IS_OUR_FUNCTION}
         and not has_function_privilege('public', p.oid, 'execute')
   loop
