@@ -62,7 +62,8 @@ export class Sender {
     let batch = this.#open.get(name);
     if (!batch || batch.jobs.length === BATCH_SIZE) {
       const jobs: NewJob[] = [];
-      const results = setImmediate().then(() => {
+      // The batches of a group commit in the order of the calls, even if one of them is retried.
+      const results = Promise.all([setImmediate(), job.group !== undefined && batch?.results]).then(() => {
         if (this.#open.get(name)?.jobs === jobs) this.#open.delete(name);
         return this.#commitAll(jobs);
       });
