@@ -73,12 +73,12 @@ export type KeyAccess = Pick<Store, "transact" | "transaction" | "snapshot" | "r
 
 /** An attempt of a transaction function, as a job store sees it. */
 export type JobTransaction = Pick<StoreTransaction, "get" | "read" | "scan" | "put" | "del" | "abort"> & {
-  /** Whether the function holds a connection, so that waiting for another one could deadlock. */
-  readonly holdsConnections: boolean;
   /** Passes changes to the engine's `commitInBranch`, which writes them as rows. */
   commitAsRows(changes: readonly JobChange[]): void;
   /** Whether the transaction would still be within the limits of the engine with these writes. */
   hasRoomFor?(writes: readonly KeyOperation[]): boolean;
+  /** Reads through the function's own connection, if it holds one. The commit does not check what this has read. */
+  readonly snapshot?: KeyAccess["snapshot"];
   /** Calls `callback` when this attempt has ended, whether it has committed or not. */
   afterAttempt?(callback: () => void): void;
 };

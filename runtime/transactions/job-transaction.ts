@@ -4,6 +4,7 @@ import { LIMITS } from "../api/limits.js";
 import type { KeyOperation } from "../api/store.js";
 import type { Engine } from "../engines/engine.js";
 import type { JobSink } from "../jobs/job-draft.js";
+import type { Branches } from "../participants/branches.js";
 import { tryOr } from "../support/thrown-values.js";
 import { checkOperations } from "../validation/transactions.js";
 import type { Attempt } from "./attempt.js";
@@ -14,7 +15,7 @@ type Setting = { engine: Engine; jobs: JobSink };
 export function writeJobs(
   attempt: Attempt,
   { engine, jobs }: Setting,
-  holdsConnections: boolean,
+  branches: Branches | undefined,
 ): Promise<void> | undefined {
   const draft = attempt.jobDraft;
   if (draft.isEmpty) return undefined;
@@ -25,7 +26,7 @@ export function writeJobs(
     put: attempt.put.bind(attempt),
     del: attempt.del.bind(attempt),
     abort: attempt.abort.bind(attempt),
-    holdsConnections,
+    snapshot: (query) => engine.snapshot(query, undefined, branches),
     commitAsRows: (rows) => draft.addRows(rows),
     afterAttempt: (callback) => draft.onEnd(callback),
     hasRoomFor: (writes) => hasRoomFor(attempt, engine, writes),

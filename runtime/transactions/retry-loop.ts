@@ -174,7 +174,7 @@ class Run {
       value = await this.#shared.deadline.during(
         scope.run(async () => {
           const worked = await work(attempt);
-          const writing = writeJobs(attempt, this.#shared, this.#enlisted.branches?.isOpen ?? false);
+          const writing = writeJobs(attempt, this.#shared, this.#enlisted.branches);
           if (writing) await writing;
           return worked;
         }),

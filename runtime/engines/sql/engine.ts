@@ -22,7 +22,7 @@ import { checkWithoutProtocol } from "../engine.js";
 import { withFunctionRecord } from "../idempotency.js";
 import { JobCommits } from "./jobs/commits.js";
 import { JobDatabase } from "./jobs/job-database.js";
-import { TableJobStore } from "./jobs/table-job-store.js";
+import { SqlJobStore } from "./jobs/upgrade/sql-job-store.js";
 import { KeyHomes } from "./key-database.js";
 import { SqlKeys } from "./keys.js";
 import { placeOf } from "./positions.js";
@@ -65,7 +65,7 @@ export class SqlEngine implements Engine {
       export: keys,
       maxLockedKeys: LOCKS_MOST,
       commitInBranch: (branches, operations, checks, changes) => keys.commitWith(branches, operations, checks, changes),
-      jobStore: (access, outages) => new TableJobStore(jobs, access, outages),
+      jobStore: (access, outages) => new SqlJobStore(jobs, access, outages),
       count: (...args) => this.#count(...args),
       // Opening does not wait for a slow database, so the tables may not have been found yet.
       hasTables: async () => (homes.found ?? (await homes.findExisting())) !== undefined,

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Key, KeyRange } from "../../../actors/transaction.js";
-import { AyesError, asAyesError } from "../../api/errors.js";
+import { AyesError, asAyesError, type Why } from "../../api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../api/operations.js";
 import type { ChangesPage } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
@@ -30,6 +30,7 @@ import { KeyMaintenance } from "./expiry.js";
 import { entriesIn } from "./export.js";
 import { FirstUse } from "./first-use.js";
 import type { JobCommits } from "./jobs/commits.js";
+import { jobEntries } from "./jobs/upgrade/export.js";
 import type { KeyHome, KeyHomes } from "./key-database.js";
 import { type Moment, markOf, textOf } from "./positions.js";
 import { type Found, KeyReader, type Question } from "./reads.js";
@@ -40,6 +41,7 @@ const PAUSE_MS = 20;
 const STANDBY_MS = 100;
 const EXPIRE_MS = 5000;
 const COPY_MS = 24 * 60 * 60 * 1000;
+const NO_JOB_TABLE: Why = { code: "conflict", detail: "the database turned out to have no table for jobs" };
 
 type Home = KeyHome & { reader: KeyReader; writer: KeyWriter; changes: KeyChanges; maintenance: KeyMaintenance };
 /** `committed` must be called after the commit. It returns the position of the change, if that is known. */
@@ -165,9 +167,7 @@ export class SqlKeys {
       if (hasJobs && !jobs.database.home) await this.#firstUse.jobs.beforeCommit(branches);
       if (!this.#homes.found) await this.#firstUse.keys.beforeCommit(branches);
     } catch (error) {
-      const { kind, why } = asAyesError(error);
-      if (kind === "request") throw error;
-      return { outcome: "aborted", txn, why };
+      return { outcome: "aborted", txn, why: this.#whyNotReady(error) };
     }
     const part = hasKeys ? checkTransaction(operations, { checks }) : { operations: [], checks: [] };
     const found = this.#keysOf({ txn, ...part }, hasJobs ? (branch) => jobs.rowsOf(branch, changes) : undefined);
@@ -175,6 +175,15 @@ export class SqlKeys {
     const result = await commitDecidedByDatabase(branches, keys);
     if (hasJobs && result.outcome === "committed") jobs.committed(changes);
     return withPosition(result, keys);
+  }
+
+  /** Throws an error that a retry cannot help with. */
+  #whyNotReady(error: unknown): Why {
+    const { kind, why } = asAyesError(error);
+    // The next attempt writes its jobs as keys.
+    if (this.#jobs.database.isRefused && why.code === "invalid") return NO_JOB_TABLE;
+    if (kind === "request") throw error;
+    return why;
   }
 
   #keysOf(part: KeyPart, jobsIn?: JobsIn): KeyCommit | Promise<KeyCommit> {
@@ -215,13 +224,16 @@ export class SqlKeys {
     return (await this.#home.get()).member.scope ?? "";
   }
 
-  /** All keys as they were at one moment. */
+  /** All keys as they were at one moment, and the jobs of that moment as hidden keys. */
   async *entries(): AsyncGenerator<CopiedEntry> {
     const { tables, member } = await this.#home.get();
+    const jobs = await this.#jobs.database.findExisting();
     const options = { deadlineMs: COPY_MS, isolation: "repeatable read" } as const;
     const branch = await member.asDecider.begin(this.#coordinator.newTxn(), options);
     try {
-      yield* entriesIn(tables, keyBranchOf(branch));
+      const snapshot = keyBranchOf(branch);
+      yield* entriesIn(tables, snapshot);
+      if (jobs) yield* jobEntries(jobs.sql, (statements) => snapshot.ask(statements));
     } finally {
       await branch.end();
     }

@@ -16,7 +16,7 @@ import {
   waitingKey,
 } from "./layout.js";
 
-export type KeyTransaction = Pick<JobTransaction, "get" | "read" | "scan" | "put" | "del" | "hasRoomFor">;
+export type KeyTransaction = Pick<JobTransaction, "get" | "read" | "scan" | "put" | "del" | "hasRoomFor" | "snapshot">;
 
 /** Appends a job to its group, if it has one. Returns its row with the sequence number, and whether no job is before it. */
 export async function enterGroup(

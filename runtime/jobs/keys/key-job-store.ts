@@ -29,10 +29,12 @@ import { Heartbeats } from "./heartbeat.js";
 import { getJobs, listJobs } from "./inspection.js";
 import { allOf, idIn, type RunningRow, runningKey } from "./layout.js";
 import { LeaseMonitor } from "./lease-expiry.js";
+import { JobLookup, scannerOf } from "./lookup.js";
 import { Notifications } from "./notifications.js";
 import { chunksOf, commit, entriesOf } from "./requests.js";
 import { leasedJob } from "./rows.js";
 import { Sender } from "./sending.js";
+import { findUnfinished } from "./transfer.js";
 import { Transitions } from "./transitions.js";
 
 /** The most claims and polls in progress, for all queues together. */
@@ -144,6 +146,24 @@ export class KeyJobStore implements JobStore {
       count += retried.filter(Boolean).length;
     }
     return count;
+  }
+
+  /** Whether the queue has waiting, running or failed jobs. The commit does not check it. */
+  async hasUnfinished(t: JobTransaction, queue: string): Promise<boolean> {
+    return (await findUnfinished(scannerOf(t, this.#keys), queue, 1, ["failed", "running"])).length > 0;
+  }
+
+  /** Whether an unfinished job has this id, so that a replacement belongs here. */
+  async isUnfinished(t: JobTransaction, { queue, id }: NewJob): Promise<boolean> {
+    const { queued, running, replacement } = await new JobLookup(t, scannerOf(t, this.#keys), queue, id).find(false);
+    return (queued ?? running ?? replacement) !== undefined;
+  }
+
+  /** False if the queue has no job in any state. It costs one request. */
+  async mayHaveJobs(queue: string): Promise<boolean> {
+    const states = ["waiting", "running", "failed", "done", "cancelled"] as const;
+    const scans = states.map((state) => ({ prefix: allOf(state, queue), limit: 1, values: false }));
+    return (await this.#keys.snapshot({ scans })).pages.some(({ entries, next }) => entries.length > 0 || next);
   }
 
   prepare(): void {

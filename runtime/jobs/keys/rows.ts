@@ -26,6 +26,10 @@ export type StoredJob = { queue: string; id: string; row: JobRow };
 /** A claimed job with its row, as it was at `version`. */
 export type LeasedJob = ClaimedJob & { readonly row: RunningRow; readonly version: string };
 
+export function isKeyJob(job: ClaimedJob): job is LeasedJob {
+  return "row" in job && "version" in job;
+}
+
 export function leasedJob(queue: string, id: string, row: RunningRow, version: string, data?: Encoded): LeasedJob {
   const { attempt, crashes = 0, isSuspect = false, limitMs: leaseMs = RELEASED_LEASE_MS } = row;
   const lease = (isClaimedByEarlierRelease(row) ? undefined : row.lease) ?? version;

@@ -1,6 +1,6 @@
 /** Converts between the keys of jobs and the records that all stores share: for adoption into tables, and for export from them. */
 
-import type { WritableValue } from "../../api/operations.js";
+import type { Value } from "../../api/operations.js";
 import type { KeyOperation } from "../../api/store.js";
 import { idAt } from "../../encoding/ids.js";
 import { decodeValue } from "../../encoding/values.js";
@@ -28,21 +28,23 @@ import { indexed, indexWrites, inlineData, isInline, put, putEncoded, recordOf }
 
 type Taken = { id: string; state: "waiting" | "failed"; row: JobRow };
 
-/** The keys of up to `limit` waiting or failed jobs that do not wait for another job, and whether the queue has running jobs. */
-export async function findMovable(
+/** The keys of up to `limit` jobs that wait for no other job, or are in one of the other states. */
+export async function findUnfinished(
   keys: Pick<KeyAccess, "snapshot">,
   queue: string,
   limit: number,
-): Promise<{ movable: string[]; hasRunning: boolean }> {
-  const prefixes = [...WAITING_RANGES.map((parts) => allOf("waiting", queue, ...parts)), allOf("failed", queue)];
+  others: readonly ("failed" | "running")[],
+): Promise<string[]> {
+  const prefixes = [
+    ...WAITING_RANGES.map((parts) => allOf("waiting", queue, ...parts)),
+    ...others.map((state) => allOf(state, queue)),
+  ];
   // The placeholder of a schedule may take one entry.
-  const scans = prefixes.map((prefix) => ({ prefix, limit: limit + 1, values: false }));
   const { pages } = await keys.snapshot({
-    scans: [{ prefix: allOf("running", queue), limit: 1, values: false }, ...scans],
+    scans: prefixes.map((prefix) => ({ prefix, limit: limit + 1, values: false })),
   });
-  const [running = [], ...others] = pages.map(({ entries }) => entries.map(({ key }) => String(key)));
-  const movable = others.flat().filter((key) => idIn(key) !== SCHEDULE);
-  return { movable: movable.slice(0, limit), hasRunning: running.length > 0 };
+  const found = pages.flatMap(({ entries }) => entries.map(({ key }) => String(key)));
+  return found.filter((key) => idIn(key) !== SCHEDULE).slice(0, limit);
 }
 
 /**
@@ -108,7 +110,7 @@ async function takeFollowers(t: KeyTransaction, queue: string, first: JobRow, li
 }
 
 /** `expiresAt` is in milliseconds since 1970. */
-export type JobEntry = { key: string; value: WritableValue; expiresAt?: number };
+export type JobEntry = { key: string; value: Value; expiresAt?: number };
 
 /**
  * The keys of an unfinished job. A running job becomes a waiting job, and its claim does not count as an attempt. `place` is its
@@ -123,9 +125,8 @@ export function unfinishedEntries(job: JobRecord, place: number | undefined): { 
   if (group !== undefined && place !== undefined)
     others.push(put(lineKey(queue, group, place), { id, row } satisfies Placed));
   const failed: FailedRow = { ...row, failedAt: job.finishedAt ?? job.sentAt };
-  const own =
-    state === "failed" ? { key: failedKey(queue, id), value: failed } : { key: waitingKey(queue, id, row), value: row };
-  return { own, others: entriesOf(others) };
+  const own = state === "failed" ? put(failedKey(queue, id), failed) : put(waitingKey(queue, id, row), row);
+  return { own: entriesOf([own])[0] as JobEntry, others: entriesOf(others) };
 }
 
 /** The keys of a done or cancelled job. Only the newest job with an id is found by that id. */
@@ -157,5 +158,5 @@ function rowOf({ attempt, sentAt, dueAt, priority, group, startedAt, errors }: J
 }
 
 function entriesOf(writes: readonly KeyOperation[]): JobEntry[] {
-  return writes.flatMap((write) => (write.op === "put" ? { key: String(write.key), value: write.value } : []));
+  return writes.flatMap((write) => (write.op === "put" ? { key: String(write.key), value: write.value as Value } : []));
 }

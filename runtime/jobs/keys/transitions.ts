@@ -21,7 +21,7 @@ import {
   sentKey,
   waitingKey,
 } from "./layout.js";
-import { type Found, JobLookup, type Queued } from "./lookup.js";
+import { type Found, JobLookup, type Queued, scannerOf } from "./lookup.js";
 import { readEncoded } from "./requests.js";
 import {
   indexed,
@@ -50,7 +50,7 @@ export class Transitions {
 
   constructor(t: KeyTransaction, keys: Pick<KeyAccess, "snapshot">) {
     this.#t = t;
-    this.#keys = keys;
+    this.#keys = scannerOf(t, keys);
   }
 
   /** Must be called last. It makes as many of the optional writes as `hasRoomFor` allows. */

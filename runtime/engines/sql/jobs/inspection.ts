@@ -77,15 +77,19 @@ export function* listing(sql: Sql, queue: string, state: JobState, { limit, offs
 }
 
 /**
- * Reads the next jobs of all queues after a number, in the order of their sends. It includes the rows that only deduplicate an id: their
+ * Reads the next jobs of all queues after a number, from a snapshot. It includes the rows that only deduplicate an id: their
  * `keptUntil` has passed. `last` is undefined after the last job.
  */
-export function* scanning(sql: Sql, after: number): Script<{ records: JobRecord[]; last: number | undefined }> {
+export function* scanning(sql: Sql, after: number, condition: string): Script<ScannedPage> {
   const sized = yield [
-    `select ${sizeColumns(sql)} from ${sql.jobs} where number > ${after} order by number limit ${SNAPSHOT_ROWS}`,
+    `select ${sizeColumns(sql)}, reserved from ${sql.jobs} where number > ${after} and ${condition} order by number limit ${SNAPSHOT_ROWS}`,
   ];
-  return yield* fetching(sql, sized.slice(0, numbersWithin(sized, FETCH_BYTES).length), "1 = 1");
+  const page = sized.slice(0, numbersWithin(sized, FETCH_BYTES).length);
+  const { records, last } = yield* fetching(sql, page, "1 = 1");
+  return { jobs: records.map((job, index) => ({ job, reserved: numberIn(page[index]?.[2]) })), last };
 }
+
+export type ScannedPage = { jobs: { job: JobRecord; reserved: number | undefined }[]; last: number | undefined };
 
 function sizeColumns(sql: Sql): string {
   return columns("number", `${sizeOf(sql, "data", "result")} + coalesce(${sql.size("errors")}, 0)`);

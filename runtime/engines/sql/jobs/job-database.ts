@@ -29,6 +29,7 @@ export class JobDatabase {
   readonly #homes: KeyHomes;
   readonly #opening = new Lazy(() => this.#open());
   #home: JobHome | undefined;
+  #isRefused = false;
   #hasKeyIds = false;
   #keyIdsCheckedAt = 0;
 
@@ -41,6 +42,11 @@ export class JobDatabase {
   /** Present once the tables are ready. */
   get home(): JobHome | undefined {
     return this.#home;
+  }
+
+  /** Whether this role or this server has turned out not to allow the tables. `findExisting` can still find them later. */
+  get isRefused(): boolean {
+    return this.#isRefused && !this.#home;
   }
 
   /** The database that holds the jobs or is going to, known without waiting. */
@@ -159,7 +165,9 @@ export class JobDatabase {
     // Another process may have been faster.
     const home = await this.#find(found);
     if (home) return home;
+    this.#isRefused ||= failure instanceof AyesError && failure.code === "invalid";
     if (failure instanceof AyesError || this.#coordinator.explain(member.name, failure)) throw failure;
+    this.#isRefused = true;
     const detail =
       failure === undefined
         ? "the database has tables for jobs, but this role may not use them"

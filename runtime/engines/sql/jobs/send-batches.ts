@@ -43,6 +43,8 @@ export class SendBatches {
   }
 
   #commit(changes: readonly JobChange[]): Promise<FunctionResult<void>> {
-    return this.#keys.transaction((t) => draftOf(t).addRows(changes));
+    return this.#keys.transaction((t) => {
+      for (const change of changes) draftOf(t).add(change);
+    });
   }
 }
