@@ -11,7 +11,7 @@ import "../warnings.js";
 
 /** `sharesJobs` is set where the workers of the release can claim the jobs that this checkout sends. */
 export type Releases = { old(): Promise<Store>; current(): Promise<Store>; sharesJobs: boolean };
-type Pair = { old: Store; shop: Store; sharesJobs: boolean };
+type Pair = Omit<Releases, "old"> & { old: Store; shop: Store };
 
 const HOUR_MS = 3_600_000;
 const PATIENT = { deadlineMs: 60_000 };
@@ -21,7 +21,7 @@ export async function testUpgrades(t: Test, releases: Releases): Promise<void> {
   await old.put("first", 1, PATIENT);
   const shop = await releases.current();
   try {
-    const pair = { old, shop, sharesJobs: releases.sharesJobs };
+    const pair = { ...releases, old, shop };
     // The cases that wait for a lease run at the same time.
     t.jobs = 4;
     await Promise.all(Object.entries(CASES).map(([name, test]) => t.test(name, (t) => test(t, pair))));
@@ -69,11 +69,13 @@ async function storeEveryState(old: Store, queue: string) {
 }
 
 const CASES: Record<string, (t: Test, pair: Pair) => Promise<void>> = {
-  async "stored jobs are found, changed and run, before and after a worker has started"(t, { old, shop }) {
+  async "stored jobs are found, changed and run, before and after a worker has started"(t, { old, current }) {
     for (const hasWorked of [false, true]) {
-      const queue = shop.queue<string>(`stored-${hasWorked}`);
-      const { failed, head, retrying, behind, waiting, delayed } = await storeEveryState(old, queue.name);
-      await old.schedule(queue.name, "0 0 1 1 *");
+      const name = `stored-${hasWorked}`;
+      const { failed, head, retrying, behind, waiting, delayed } = await storeEveryState(old, name);
+      await old.schedule(name, "0 0 1 1 *");
+      await using shop = await current();
+      const queue = shop.queue<string>(name);
       const seen: string[] = [];
       const drain = () => queue.drain(({ data }) => void seen.push(data.slice(0, 8)), { concurrency: 1 });
       for (const id of ["done", "named"]) await queue.send("duplicate", { id });
