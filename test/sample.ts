@@ -3,7 +3,7 @@
 /** In the environment of a test file: any value takes all. */
 export const TAKE_ALL = "AYES_TEST_ALL";
 
-const takesAll = process.env[TAKE_ALL] !== undefined;
+export const takesAll: boolean = process.env[TAKE_ALL] !== undefined;
 
 /** Every second one, or every `stride`th. Whoever tries the same cases in another way begins with another one. */
 export function sample<T>(cases: readonly T[], { stride = 2, first = 0 } = {}): T[] {

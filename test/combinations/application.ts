@@ -1,6 +1,7 @@
 /** Starts the application of a configuration, together with a second instance of Ayes that observes the keys and competes for them. */
 
 import { connect, join, open, type Store, type Stores } from "../../runtime/client.js";
+import { layoutOf } from "../../runtime/participants/database/layout.js";
 import { serve } from "../../runtime/server/http/server.js";
 import { PgBouncerServer } from "../servers/pgbouncer-server.js";
 import type { PostgresServer } from "../servers/postgres-server.js";
@@ -13,7 +14,7 @@ import type { Servers } from "./servers.js";
 import * as forSqlite from "./sqlite-clients.js";
 
 export type Shop = Store<Stores>;
-export type Part = { database: OwnedDatabase; client: Client; connections: number };
+export type Part = { database: OwnedDatabase; client: Client; connections: number; user: string };
 export type Application = {
   configuration: Configuration;
   shop: Shop;
@@ -66,7 +67,10 @@ export async function startApplication(
   if (keys !== "outside") {
     // The keys stay in the database that has their tables, which an earlier release of the application has made there.
     await makeKeyTables(keys, parts[keys].client);
-    const own = await kept("the pool of the observer", ownersClient(parts[keys].database));
+    // As the owner, the observer would create the job tables.
+    const { database, user } = parts[keys];
+    const login = configuration.privileges === "documented without job tables" ? user : database.address.user;
+    const own = await kept("the pool of the observer", plainClient(database, login));
     const observer = await kept("the observer", join({ [keys]: own.store() }));
     return { configuration, parts, observer, shop: await kept("the shop", join(stores)) };
   }
@@ -98,7 +102,7 @@ async function startFirst(configuration: Configuration, servers: Servers, defer:
   const database = await createDatabase(servers, { side: "first", ...settings });
   defer("the first database", () => database.close());
   let { address } = database;
-  if (privileges === "documented") address = { ...address, user: await migrate(configuration, database) };
+  if (privileges !== "owner") address = { ...address, user: await migrate(configuration, database) };
   if (pool === "PgBouncer") address = await behindPgBouncer(address, defer);
   const connections = library === "PGlite" ? 1 : CONNECTIONS[pool];
   const options: ClientOptions = {
@@ -111,7 +115,7 @@ async function startFirst(configuration: Configuration, servers: Servers, defer:
   };
   const client = (await (library === "PGlite" ? database.driver : LIBRARIES[library])(options)) as Client;
   defer("the first pool", () => client.close());
-  return { database, client, connections };
+  return { database, client, connections, user: address.user };
 }
 
 async function startSecond(configuration: Configuration, servers: Servers, defer: Defer): Promise<Part> {
@@ -129,18 +133,19 @@ async function startSecond(configuration: Configuration, servers: Servers, defer
     decides: role === "decides",
   })) as Client;
   defer("the second pool", () => client.close());
-  return { database, client, connections };
+  return { database, client, connections, user: database.address.user };
 }
 
-async function ownersClient({ driver, address }: OwnedDatabase): Promise<Client> {
-  return (await driver({ address, decides: true, connections: 3 })) as Client;
+async function plainClient({ driver, address }: OwnedDatabase, user = address.user): Promise<Client> {
+  return (await driver({ address: { ...address, user }, decides: true, connections: 3 })) as Client;
 }
 
 /** The owner makes the tables that the application will need, and then a role that may only use them. */
-async function migrate({ entry, keys, role }: Configuration, database: OwnedDatabase): Promise<string> {
-  const owner = await ownersClient(database);
+async function migrate({ entry, keys, role, privileges }: Configuration, database: OwnedDatabase): Promise<string> {
+  const owner = await plainClient(database);
   try {
-    if (keys === "first") await makeKeyTables("first", owner);
+    if (keys === "first" && privileges === "documented") await layoutOf(owner.store())?.migrate({});
+    else if (keys === "first") await makeKeyTables("first", owner);
     else if (entry === "join" || role !== "prepares") await (await join({ first: owner.store() })).close();
   } finally {
     await owner.close();

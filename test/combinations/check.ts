@@ -4,10 +4,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { until } from "../../cli/terminal/polling.js";
 import { type Application, type Defer, startApplication } from "./application.js";
-import type { Configuration } from "./configurations.js";
+import { nameOf } from "./configurations.js";
+import type { Plan } from "./covering.js";
 import { JobCaller } from "./job-caller.js";
 import { type Expected, expectedOf, type State } from "./model.js";
 import { Play } from "./play.js";
+import { playQueueScenario } from "./queues/scene.js";
 import { type Scenario, titleOf } from "./scenarios.js";
 import type { Servers } from "./servers.js";
 import { readKeys, readState, writeInitialState } from "./state.js";
@@ -15,6 +17,9 @@ import { readKeys, readState, writeInitialState } from "./state.js";
 /** A broken configuration can wait for a deadline in every scenario. After this much time in failed scenarios it is given up. */
 const FAILING_MS_MOST = 45_000;
 const CLOSE_MS = 20_000;
+
+/** `play` resolves with the differences from the model. */
+type Turn = [title: string, play: () => Promise<string[]>];
 
 /** Many scenarios fail a job on purpose. Every other warning is printed as Node prints it, which fails the test file. */
 export function ignoreWarningsOfJobs(): void {
@@ -27,8 +32,7 @@ export function ignoreWarningsOfJobs(): void {
 }
 
 export async function differencesIn(
-  configuration: Configuration,
-  scenarios: readonly Scenario[],
+  { configuration, scenarios, queueScenarios }: Plan,
   servers: Servers,
 ): Promise<string[]> {
   const closers: Parameters<Defer>[] = [];
@@ -38,7 +42,14 @@ export async function differencesIn(
     const jobs = new JobCaller(application);
     closers.unshift(["the worker", () => jobs.close()]);
     await writeInitialState(application, scenarios);
-    differences.push(...(await playAll(application, jobs, scenarios)));
+    const functions = scenarios.map((one): Turn => [titleOf(one), () => playOne(application, jobs, one)]);
+    const turnsOf = (isLast: boolean) =>
+      queueScenarios
+        .filter(({ closesShop = false }) => closesShop === isLast)
+        .map((one): Turn => [one.title, () => playQueueScenario(application, one)]);
+    // The first use of jobs finds or creates their tables. In half of the configurations, that use is in the application's transaction.
+    const turns = nameOf(configuration).length % 2 === 0 ? [turnsOf(false), functions] : [functions, turnsOf(false)];
+    differences.push(...(await playAll([...turns.flat(), ...turnsOf(true)])));
     await requireNoOpenTransaction(application);
   } catch (error) {
     differences.push(`outside of a scenario: ${error}`);
@@ -64,13 +75,13 @@ async function requireNoOpenTransaction({ parts }: Application): Promise<void> {
   }
 }
 
-async function playAll(application: Application, jobs: JobCaller, scenarios: readonly Scenario[]): Promise<string[]> {
+async function playAll(turns: readonly Turn[]): Promise<string[]> {
   const differences: string[] = [];
   let failingMs = 0;
-  for (const scenario of scenarios) {
+  for (const [title, play] of turns) {
     const began = performance.now();
-    const found = await playOne(application, jobs, scenario).catch((error: unknown) => [String(error)]);
-    differences.push(...found.map((difference) => `${titleOf(scenario)}: ${difference}`));
+    const found = await play().catch((error: unknown) => [String(error)]);
+    differences.push(...found.map((difference) => `${title}: ${difference}`));
     if (found.length > 0) failingMs += performance.now() - began;
     if (failingMs > FAILING_MS_MOST) return [...differences, "the remaining scenarios were not run"];
   }

@@ -19,6 +19,7 @@ export type ClientOptions = {
 };
 
 export type Row = { id: string; item: string };
+export type Step = (transaction: object) => unknown;
 
 /** `Tx` is what `t.join` returns. Inserts and updates use the library's query builder, which wraps errors in its own way. */
 export type Client<Tx = unknown> = {
@@ -27,10 +28,17 @@ export type Client<Tx = unknown> = {
   insert(tx: Tx, row: Row): unknown;
   update(tx: Tx, row: Row): unknown;
   run(tx: Tx, text: string): unknown;
+  /**
+   * Inserts the row and takes the steps in a transaction that the library begins without Ayes. A step that throws rolls it back. A
+   * synchronous transaction does not wait for the steps.
+   */
+  transact(row: Row, steps: readonly Step[]): unknown;
   /** Holds one connection of the pool, without Ayes, until `work` has ended. */
   occupy(work: () => Promise<void>): PromiseLike<unknown>;
   close(): unknown;
 };
+
+export type Statements<Tx> = Pick<Client<Tx>, "insert" | "update" | "run">;
 
 export type Library = (options: ClientOptions) => Client<never> | Promise<Client<never>>;
 
@@ -41,6 +49,35 @@ export const HAS_LIBRARIES = BUILT.every((path) => existsSync(new URL(`node_modu
 
 /** The compiler must not need these libraries, so callers declare the few methods that they use. */
 export const load: <Module>(name: string) => Module = createRequire(fileURLToPath(new URL("package.json", PROJECTS)));
+
+/** Adds `transact` to the statements of a library whose own transactions are objects of the kind that `t.join` returns. */
+export function withTransact<Tx extends object>(
+  begin: (work: (tx: Tx) => Promise<void>) => unknown,
+  statements: Statements<Tx>,
+): Statements<Tx> & Pick<Client, "transact"> {
+  const transact = (row: Row, steps: readonly Step[]) =>
+    begin(async (tx) => {
+      await statements.insert(tx, row);
+      for (const step of steps) await step(tx);
+    });
+  return { ...statements, transact };
+}
+
+/** Runs work between BEGIN and COMMIT, for drivers that have no call for that. */
+export async function byHand(
+  run: (text: string) => unknown,
+  work: () => Promise<void>,
+  begin = "begin",
+): Promise<void> {
+  await run(begin);
+  try {
+    await work();
+  } catch (error) {
+    await run("rollback");
+    throw error;
+  }
+  await run("commit");
+}
 
 /** The overloads of `postgres`, `mysql` and `pglite` take only a literal for `decides`, and only the types of the real libraries. */
 export function storeOf(make: (db: never, options: never) => unknown, db: unknown, decides: boolean): Stores[string] {

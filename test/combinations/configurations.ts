@@ -43,7 +43,8 @@ export const DIMENSIONS = {
     "serializable by default",
   ],
   charset: ["UTF-8", "latin1 database", "utf8mb3 pool"],
-  privileges: ["owner", "documented"],
+  // A role with the documented privileges cannot create the job tables that an earlier release did not have.
+  privileges: ["owner", "documented", "documented without job tables"],
   pool: ["default", "one connection", "exhausted", "PgBouncer"],
   second: [
     "none",
@@ -100,7 +101,11 @@ const RULES: readonly Rule[] = [
   },
   {
     reason: "embedded databases have no roles to log in with",
-    excludes: { database: ["PGlite", "SQLite"], privileges: ["documented"] },
+    excludes: { database: ["PGlite", "SQLite"], privileges: ["documented", "documented without job tables"] },
+  },
+  {
+    reason: "only the database that keeps the keys has job tables",
+    excludes: { keys: ["outside", "second"], privileges: ["documented without job tables"] },
   },
   { reason: "SQLite has no pool", excludes: { database: ["SQLite"], pool: ["one connection", "exhausted"] } },
   { reason: "PGlite always has one connection", excludes: { database: ["PGlite"], pool: ["default"] } },

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import t from "tap";
 import { type Configuration, DIMENSIONS, type Dimension, ruleAgainst } from "./configurations.js";
 import { isFullySupported, PAIRS, plansOfCi } from "./covering.js";
+import { QUEUE_SCENARIOS, queueScenariosOf } from "./queues/scenarios.js";
 import { CALLERS, ENDINGS, type Scenario, scenariosOf, TOUCHES, titleOf } from "./scenarios.js";
 import { SHARDS } from "./shards.js";
 
@@ -83,6 +84,26 @@ t.test("every scenario runs with every entry point that can stage it", async (t)
     [],
   );
 });
+
+t.test(
+  "every scenario of queues runs in every engine, and with jobs in every library, database and pool",
+  async (t) => {
+    const names = ["library", "database", "role", "isolation", "charset", "privileges", "pool"] as const;
+    const wanted = [
+      ...productOf(["entry"]),
+      ...names.flatMap((name) => productOf([name])).map((values) => ({ ...values, keys: "first" })),
+    ];
+    for (const scenario of QUEUE_SCENARIOS) {
+      const running = plans
+        .filter(({ queueScenarios }) => queueScenarios.includes(scenario))
+        .map(({ configuration }) => configuration);
+      const possible = wanted.filter((values) =>
+        chosen.some((one) => has(one, values) && queueScenariosOf(one).includes(scenario)),
+      );
+      t.same(missingAmong(running, possible), [], `${scenario.title}: ${running.length} configurations`);
+    }
+  },
+);
 
 t.test("the combinations that have hidden defects before occur, and no refusal masks them", async (t) => {
   const keysIn = (values: Values, ...names: Dimension[]) =>

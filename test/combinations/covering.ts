@@ -1,8 +1,10 @@
 /** Chooses the configurations that CI runs: a covering array of all pairs, and of the triples in which defects are likely. */
 
-import { sample } from "../sample.js";
+import { sample, takesAll } from "../sample.js";
 import { allConfigurations, type Configuration, DIMENSIONS, type Dimension } from "./configurations.js";
 import { refusalOf } from "./model.js";
+import { queueScenariosOf } from "./queues/scenarios.js";
+import type { QueueScenario } from "./queues/scene.js";
 import { type Scenario, scenariosOf } from "./scenarios.js";
 
 const NAMES = Object.keys(DIMENSIONS) as Dimension[];
@@ -49,7 +51,7 @@ export function coveringArray(): Configuration[] {
   );
 }
 
-export type Plan = { configuration: Configuration; scenarios: Scenario[] };
+export type Plan = { configuration: Configuration; scenarios: Scenario[]; queueScenarios: QueueScenario[] };
 
 /**
  * Lists what CI runs. A scenario in a job takes three more transactions, so the configurations take turns at those that do not touch
@@ -65,8 +67,28 @@ export function plansOfCi(): Plan[] {
     );
     for (const scenario of all) staged.add(labelOf(scenario));
     const own = sample(shared, { stride: TURNS, first: place % TURNS });
-    return { configuration, scenarios: all.filter((one) => !shared.includes(one) || own.includes(one)) };
+    const scenarios = all.filter((one) => !shared.includes(one) || own.includes(one));
+    return { configuration, scenarios, queueScenarios: queueScenariosFor(configuration, staged) };
   });
+}
+
+/**
+ * A scenario of queues that writes rows runs everywhere. Any other depends only on where the jobs are, so it runs in the first
+ * configuration that keeps them with an engine, a library or a setting, and a scenario that does not wait also with a pair of these.
+ */
+function queueScenariosFor(configuration: Configuration, staged: Set<string>): QueueScenario[] {
+  const { entry, keys, second, database, library, pool } = configuration;
+  const settings = NAMES.filter((name) => name !== "second").map((name) => `${name}=${configuration[name]}`);
+  const elsewhere = [keys === "second" ? second : entry];
+  const labels = keys === "first" ? [...settings, `${database} ${pool}`] : elsewhere;
+  const pairs = keys === "first" ? [...settings.map((one) => `${database} ${one}`), `${library} ${pool}`] : [];
+  const all = queueScenariosOf(configuration);
+  const needed = all.filter(({ title, writesRows, waits }) => {
+    const before = staged.size;
+    for (const label of waits ? labels : [...labels, ...pairs]) staged.add(`${title} ${label}`);
+    return staged.size > before || (writesRows && !waits);
+  });
+  return takesAll ? all : needed;
 }
 
 type Candidate = { configuration: Configuration; tuples: number[] };

@@ -1,11 +1,23 @@
 /** The client libraries for MariaDB and MySQL. Drizzle and Kysely are laid over the connection that `t.join` returns. */
 
 import { createPool as createMariadbPool, type PoolConnection as MariadbConnection } from "mariadb";
-import { type PoolConnection as CallbackConnection, createPool as createCallbackPool } from "mysql2";
+import {
+  type PoolConnection as CallbackConnection,
+  type Pool as CallbackPool,
+  createPool as createCallbackPool,
+} from "mysql2";
 import { createPool, type PoolConnection } from "mysql2/promise";
 import { mysql } from "../../runtime/client.js";
-import { type Client, type ClientOptions, storeOf } from "./client.js";
-import { drizzleOver, drizzleStatements, kyselyOver, kyselyStatements, plainStatements } from "./query-builders.js";
+import { byHand, type Client, type ClientOptions, storeOf, withTransact } from "./client.js";
+import {
+  type Drizzle,
+  drizzleOver,
+  drizzleStatements,
+  type Kysely,
+  kyselyOver,
+  kyselyStatements,
+  plainStatements,
+} from "./query-builders.js";
 
 type Pool = { getConnection(): Promise<{ release(): unknown }>; end(): Promise<void> };
 
@@ -17,23 +29,48 @@ function partsOf(given: object, pool: Pool, { decides }: ClientOptions): Pick<Cl
   };
 }
 
+/** `txOf` returns the object that the application uses for a connection of the pool. */
+function beginIn<Connection extends { query(text: string): unknown; release(): unknown }, Tx>(
+  pool: { getConnection(): Promise<Connection> },
+  txOf: (connection: Connection) => Tx,
+): (work: (tx: Tx) => Promise<void>) => Promise<void> {
+  return async (work) => {
+    const connection = await pool.getConnection();
+    await byHand(
+      (text) => connection.query(text),
+      () => work(txOf(connection)),
+    ).finally(() => connection.release());
+  };
+}
+
 function mysql2Options({ address, connections, charset, resets = false }: ClientOptions) {
   return { ...address, connectionLimit: connections, resetOnRelease: resets, ...(charset && { charset }) };
 }
 
-export function mysql2Client(options: ClientOptions): Client<PoolConnection> {
-  const pool = createPool(mysql2Options(options));
+export function mysql2Client(
+  options: ClientOptions,
+  pool = createPool(mysql2Options(options)),
+): Client<PoolConnection> {
   return {
     ...partsOf(pool, pool, options),
-    ...plainStatements<PoolConnection>("question marks", (tx, text, values) => tx.execute(text, values)),
+    ...withTransact(
+      beginIn(pool, (connection: PoolConnection) => connection),
+      plainStatements<PoolConnection>("question marks", (tx, text, values) => tx.execute(text, values)),
+    ),
   };
 }
 
-export function mysql2CallbackClient(options: ClientOptions): Client<CallbackConnection> {
-  const pool = createCallbackPool(mysql2Options(options));
+export function mysql2CallbackClient(
+  options: ClientOptions,
+  pool: CallbackPool = createCallbackPool(mysql2Options(options)),
+): Client<CallbackConnection> {
   const query = (tx: CallbackConnection, text: string, values: string[]) =>
     new Promise((resolve, reject) => tx.query(text, values, (error, rows) => (error ? reject(error) : resolve(rows))));
-  return { ...partsOf(pool, pool.promise(), options), ...plainStatements("question marks", query) };
+  const begin = beginIn(pool.promise(), ({ connection }: PoolConnection) => connection as object as CallbackConnection);
+  return {
+    ...partsOf(pool, pool.promise(), options),
+    ...withTransact(begin, plainStatements("question marks", query)),
+  };
 }
 
 export function mariadbClient(options: ClientOptions): Client<MariadbConnection> {
@@ -48,12 +85,25 @@ export function mariadbClient(options: ClientOptions): Client<MariadbConnection>
   });
   return {
     ...partsOf(pool, pool, options),
-    ...plainStatements<MariadbConnection>("question marks", (tx, text, values) => tx.query(text, values)),
+    ...withTransact(
+      beginIn(pool, (connection: MariadbConnection) => connection),
+      plainStatements<MariadbConnection>("question marks", (tx, text, values) => tx.query(text, values)),
+    ),
   };
 }
 
 export function drizzleOverMysql2Client(options: ClientOptions): Client<PoolConnection> {
-  return { ...mysql2Client(options), ...drizzleStatements<PoolConnection>("mysql", (tx) => drizzleOver("mysql2", tx)) };
+  const pool = createPool(mysql2Options(options));
+  const db = drizzleOver("mysql2", pool);
+  const { transact } = withTransact(
+    (work) => db.transaction(work),
+    drizzleStatements<Drizzle>("mysql", (tx) => tx),
+  );
+  return {
+    ...mysql2Client(options, pool),
+    ...drizzleStatements<PoolConnection>("mysql", (tx) => drizzleOver("mysql2", tx)),
+    transact,
+  };
 }
 
 export function kyselyOverMysql2Client(options: ClientOptions): Client<CallbackConnection> {
@@ -61,5 +111,11 @@ export function kyselyOverMysql2Client(options: ClientOptions): Client<CallbackC
     kyselyOver("MysqlDialect", {
       getConnection: (take: (error: undefined, connection: object) => void) => take(undefined, tx),
     });
-  return { ...mysql2CallbackClient(options), ...kyselyStatements(over) };
+  const pool = createCallbackPool(mysql2Options(options));
+  const db = kyselyOver("MysqlDialect", pool);
+  const { transact } = withTransact(
+    (work) => db.transaction().execute(work),
+    kyselyStatements<Kysely>((tx) => tx),
+  );
+  return { ...mysql2CallbackClient(options, pool), ...kyselyStatements(over), transact };
 }

@@ -3,7 +3,7 @@
 import type { PGlite, Transaction } from "@electric-sql/pglite";
 import { Pool, type PoolClient } from "pg";
 import { pglite, postgres } from "../../runtime/client.js";
-import { type Client, type ClientOptions, load, type Row, storeOf } from "./client.js";
+import { byHand, type Client, type ClientOptions, load, type Row, storeOf, withTransact } from "./client.js";
 import {
   type Drizzle,
   drizzleOver,
@@ -14,23 +14,23 @@ import {
   plainStatements,
 } from "./query-builders.js";
 
-type Work = () => Promise<void>;
+type Work<Tx> = (tx: Tx) => Promise<void>;
 
 type PostgresJs = {
   unsafe(text: string, values: string[]): unknown;
-  begin(work: Work): Promise<void>;
+  begin(work: Work<PostgresJs>): Promise<void>;
   end(options: object): Promise<void>;
 };
 type Knex = {
   (table: string): { insert(row: Row): unknown; where(row: Partial<Row>): { update(row: Partial<Row>): unknown } };
   raw(text: string): unknown;
-  transaction(work: Work): Promise<void>;
+  transaction(work: Work<Knex>): Promise<void>;
   destroy(): Promise<void>;
 };
 type Typeorm = {
   getRepository(entity: object): { insert(row: Row): unknown; update(id: string, row: Partial<Row>): unknown };
   query(text: string): unknown;
-  transaction(work: Work): Promise<void>;
+  transaction(work: Work<Typeorm>): Promise<void>;
   destroy(): Promise<void>;
 };
 type TypeormModule = {
@@ -40,7 +40,7 @@ type TypeormModule = {
 type Prisma = {
   orders: { create(query: object): unknown; update(query: object): unknown };
   $executeRawUnsafe(text: string): unknown;
-  $transaction(work: Work, options: object): Promise<void>;
+  $transaction(work: Work<Prisma>, options: object): Promise<void>;
   $disconnect(): Promise<void>;
 };
 
@@ -58,8 +58,18 @@ function postgresJsOf({ address, connections, isBehindPooler }: ClientOptions): 
 
 export function pgClient(options: ClientOptions): Client<PoolClient> {
   const pool = poolOf(options);
+  const begin = async (work: Work<PoolClient>) => {
+    const client = await pool.connect();
+    await byHand(
+      (text) => client.query(text),
+      () => work(client),
+    ).finally(() => client.release());
+  };
   return {
-    ...plainStatements<PoolClient>("numbered", (tx, text, values) => tx.query(text, values)),
+    ...withTransact(
+      begin,
+      plainStatements<PoolClient>("numbered", (tx, text, values) => tx.query(text, values)),
+    ),
     store: () => storeOf(postgres, pool, options.decides),
     occupy: (work) => pool.connect().then((client) => work().finally(() => client.release())),
     close: () => pool.end(),
@@ -69,7 +79,10 @@ export function pgClient(options: ClientOptions): Client<PoolClient> {
 export function postgresJsClient(options: ClientOptions): Client<PostgresJs> {
   const db = postgresJsOf(options);
   return {
-    ...plainStatements<PostgresJs>("numbered", (tx, text, values) => tx.unsafe(text, values)),
+    ...withTransact(
+      (work) => db.begin(work),
+      plainStatements<PostgresJs>("numbered", (tx, text, values) => tx.unsafe(text, values)),
+    ),
     store: () => storeOf(postgres, db, options.decides),
     occupy: (work) => db.begin(work),
     close: () => db.end({ timeout: 1 }),
@@ -78,7 +91,10 @@ export function postgresJsClient(options: ClientOptions): Client<PostgresJs> {
 
 function drizzleClient(db: Drizzle, { decides }: ClientOptions, close: () => unknown): Client<Drizzle> {
   return {
-    ...drizzleStatements<Drizzle>("pg", (tx) => tx),
+    ...withTransact(
+      (work) => db.transaction(work),
+      drizzleStatements<Drizzle>("pg", (tx) => tx),
+    ),
     store: () => storeOf(postgres, db, decides),
     occupy: (work) => db.transaction(work),
     close,
@@ -103,7 +119,10 @@ export function kyselyClient(options: ClientOptions): Client<Kysely> {
     pool.on("error", () => undefined),
   );
   return {
-    ...kyselyStatements<Kysely>((tx) => tx),
+    ...withTransact(
+      (work) => db.transaction().execute(work),
+      kyselyStatements<Kysely>((tx) => tx),
+    ),
     store: () => storeOf(postgres, db, options.decides),
     occupy: (work) => db.transaction().execute(work),
     close: () => db.destroy(),
@@ -118,9 +137,11 @@ export function knexClient({ address, connections, decides }: ClientOptions): Cl
   });
   return {
     store: () => storeOf(postgres, db, decides),
-    insert: (tx, row) => tx("orders").insert(row),
-    update: (tx, { id, item }) => tx("orders").where({ id }).update({ item }),
-    run: (tx, text) => tx.raw(text),
+    ...withTransact<Knex>((work) => db.transaction(work), {
+      insert: (tx, row) => tx("orders").insert(row),
+      update: (tx, { id, item }) => tx("orders").where({ id }).update({ item }),
+      run: (tx, text) => tx.raw(text),
+    }),
     occupy: (work) => db.transaction(work),
     close: () => db.destroy(),
   };
@@ -135,9 +156,11 @@ export async function typeormClient({ address, connections, decides }: ClientOpt
   const db = await source.initialize();
   return {
     store: () => storeOf(postgres, db, decides),
-    insert: (tx, row) => tx.getRepository(orders).insert(row),
-    update: (tx, { id, item }) => tx.getRepository(orders).update(id, { item }),
-    run: (tx, text) => tx.query(text),
+    ...withTransact<Typeorm>((work) => db.transaction(work), {
+      insert: (tx, row) => tx.getRepository(orders).insert(row),
+      update: (tx, { id, item }) => tx.getRepository(orders).update(id, { item }),
+      run: (tx, text) => tx.query(text),
+    }),
     occupy: (work) => db.transaction(work),
     close: () => db.destroy(),
   };
@@ -149,9 +172,11 @@ export function prismaClient({ address, connections, decides }: ClientOptions): 
   const db = new PrismaClient({ adapter: new PrismaPg({ ...address, max: connections }) });
   return {
     store: () => storeOf(postgres, db, decides),
-    insert: (tx, data) => tx.orders.create({ data }),
-    update: (tx, { id, item }) => tx.orders.update({ where: { id }, data: { item } }),
-    run: (tx, text) => tx.$executeRawUnsafe(text),
+    ...withTransact<Prisma>((work) => db.$transaction(work, PRISMA_PATIENCE), {
+      insert: (tx, data) => tx.orders.create({ data }),
+      update: (tx, { id, item }) => tx.orders.update({ where: { id }, data: { item } }),
+      run: (tx, text) => tx.$executeRawUnsafe(text),
+    }),
     occupy: (work) => db.$transaction(work, PRISMA_PATIENCE),
     close: () => db.$disconnect(),
   };
@@ -160,7 +185,10 @@ export function prismaClient({ address, connections, decides }: ClientOptions): 
 /** The database is not the client's to close, because the observer reads through the same object. */
 export function pgliteClient(db: PGlite, { decides }: ClientOptions): Client<Transaction> {
   return {
-    ...plainStatements<Transaction>("numbered", (tx, text, values) => tx.query(text, values)),
+    ...withTransact(
+      (work) => db.transaction(work),
+      plainStatements<Transaction>("numbered", (tx, text, values) => tx.query(text, values)),
+    ),
     store: () => storeOf(pglite, db, decides),
     occupy: (work) => db.transaction(work),
     close: () => undefined,

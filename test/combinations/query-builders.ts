@@ -1,8 +1,6 @@
 /** The statements of the scenarios in Drizzle and in Kysely, which are the same for every kind of database. */
 
-import { type Client, load, type Row } from "./client.js";
-
-type Statements<Tx> = Pick<Client<Tx>, "insert" | "update" | "run">;
+import { load, type Row, type Statements } from "./client.js";
 
 type Executable = { execute(): unknown };
 export type Drizzle = {
@@ -10,12 +8,12 @@ export type Drizzle = {
   update(table: object): { set(row: Partial<Row>): { where(condition: unknown): unknown } };
   execute?(statement: unknown): unknown;
   run?(statement: unknown): unknown;
-  transaction(work: () => Promise<void>): Promise<void>;
+  transaction(work: (tx: Drizzle) => unknown): Promise<void>;
 };
 export type Kysely = {
   insertInto(table: string): { values(row: Row): Executable };
   updateTable(table: string): { set(row: Partial<Row>): { where(...condition: string[]): Executable } };
-  transaction(): { execute(work: () => Promise<void>): Promise<void> };
+  transaction(): { execute(work: (tx: Kysely) => Promise<void>): Promise<void> };
   destroy(): Promise<void>;
 };
 

@@ -4,6 +4,7 @@ import { parseArgs } from "node:util";
 import { differencesIn, ignoreWarningsOfJobs } from "./check.js";
 import { allConfigurations, type Configuration, DIMENSIONS, type Dimension, nameOf } from "./configurations.js";
 import { coveringArray } from "./covering.js";
+import { queueScenariosOf } from "./queues/scenarios.js";
 import { scenariosOf, titleOf } from "./scenarios.js";
 import { reasonToSkip, Servers } from "./servers.js";
 
@@ -12,7 +13,7 @@ const USAGE = `usage: npm run combinations -- [DIMENSION=VALUE,...] [--covering]
   DIMENSION=VALUE,...  only configurations with these values; the name of a failed test selects its configuration
   --covering           only the configurations that CI runs
   --slice K/N          every Nth configuration, beginning with the Kth
-  --scenario PATTERN   only scenarios whose title matches this regular expression
+  --scenario PATTERN   only scenarios whose title matches this regular expression; "^queue" selects the calls of queues
   --list               prints the configurations and runs nothing
 
 ${Object.entries(DIMENSIONS)
@@ -41,16 +42,18 @@ function selected(): Configuration[] {
 async function runOne(configuration: Configuration, servers: Servers): Promise<"passed" | "failed" | "skipped"> {
   const pattern = new RegExp(options.scenario);
   const scenarios = scenariosOf(configuration).filter((scenario) => pattern.test(titleOf(scenario)));
-  const skip = reasonToSkip(configuration) || (scenarios.length === 0 && "no scenario matches");
+  const queueScenarios = queueScenariosOf(configuration).filter(({ title }) => pattern.test(title));
+  const count = scenarios.length + queueScenarios.length;
+  const skip = reasonToSkip(configuration) || (count === 0 && "no scenario matches");
   if (skip) {
     console.log(`skipped '${nameOf(configuration)}' (${skip})`);
     return "skipped";
   }
   const began = performance.now();
-  const differences = await differencesIn(configuration, scenarios, servers);
+  const differences = await differencesIn({ configuration, scenarios, queueScenarios }, servers);
   const verdict = differences.length > 0 ? "failed" : "passed";
   const tookMs = Math.round(performance.now() - began);
-  console.log(`${verdict} '${nameOf(configuration)}' (${scenarios.length} scenarios, ${tookMs} ms)`);
+  console.log(`${verdict} '${nameOf(configuration)}' (${count} scenarios, ${tookMs} ms)`);
   for (const difference of differences) console.log(`  ${difference}`);
   return verdict;
 }

@@ -17,11 +17,13 @@ export function testShard(t: Test, database: Database, shard: number): void {
   const plans = plansOfCi()
     .filter(({ configuration }) => configuration.database === database)
     .filter((_, place) => place % SHARDS[database] === shard - 1);
-  for (const { configuration, scenarios } of plans) {
+  for (const plan of plans) {
+    const { configuration, scenarios, queueScenarios } = plan;
+    const count = scenarios.length + queueScenarios.length;
     const name = nameOf(configuration);
     t.test(name, { skip: reasonToSkip(configuration) }, async (t) => {
-      const differences = await differencesIn(configuration, scenarios, servers);
-      t.same(differences, [], `${scenarios.length} scenarios agree with the model: npm run combinations -- '${name}'`);
+      const differences = await differencesIn(plan, servers);
+      t.same(differences, [], `${count} scenarios agree with the model: npm run combinations -- '${name}'`);
     });
   }
 }

@@ -1,41 +1,52 @@
-/** The client libraries for SQLite. Ayes opens connections of its own by the function that it is given. */
+/** The client libraries for SQLite. Ayes opens connections of its own by the function that it is given, and the application has one more. */
 
 import { type SqliteDatabase, sqlite } from "../../runtime/client.js";
-import { type Client, type ClientOptions, load } from "./client.js";
+import { byHand, type Client, type ClientOptions, load, type Row, type Step, withTransact } from "./client.js";
 import { type Drizzle, drizzleOver, drizzleStatements, plainStatements } from "./query-builders.js";
 
-type Opens = new (file: string) => SqliteDatabase;
+type BetterSqlite = SqliteDatabase & { transaction(work: () => void): () => void };
+type Opens<Db> = new (file: string) => Db;
 
-const WITHOUT_POOL = {
-  occupy: () => Promise.reject(new Error("SQLite has no pool to exhaust")),
-  close: () => undefined,
-};
+const occupy = () => Promise.reject(new Error("SQLite has no pool to exhaust"));
+const PLAIN = plainStatements<SqliteDatabase>("question marks", (tx, text, values) => tx.prepare(text).run(...values));
 
-export function openBetterSqlite(file: string): SqliteDatabase {
-  return new (load<Opens>("better-sqlite3"))(file);
-}
-
-function plainClient(open: () => SqliteDatabase): Client<SqliteDatabase> {
-  return {
-    ...WITHOUT_POOL,
-    ...plainStatements<SqliteDatabase>("question marks", (tx, text, values) => tx.prepare(text).run(...values)),
-    store: () => sqlite(open),
-  };
+export function openBetterSqlite(file: string): BetterSqlite {
+  return new (load<Opens<BetterSqlite>>("better-sqlite3"))(file);
 }
 
 export function betterSqliteClient({ address }: ClientOptions): Client<SqliteDatabase> {
-  return plainClient(() => openBetterSqlite(address.database));
+  const open = () => openBetterSqlite(address.database);
+  const db = open();
+  const transact = (row: Row, steps: readonly Step[]) =>
+    db.transaction(() => {
+      PLAIN.insert(db, row);
+      for (const step of steps) step(db);
+    })();
+  return { ...PLAIN, transact, occupy, store: () => sqlite(open), close: () => db.close() };
 }
 
 export function nodeSqliteClient({ address }: ClientOptions): Client<SqliteDatabase> {
-  return plainClient(() => new (load<{ DatabaseSync: Opens }>("node:sqlite").DatabaseSync)(address.database));
+  const open = () => new (load<{ DatabaseSync: Opens<SqliteDatabase> }>("node:sqlite").DatabaseSync)(address.database);
+  const db = open();
+  db.exec("pragma busy_timeout = 5000");
+  const begin = (work: (tx: SqliteDatabase) => Promise<void>) =>
+    byHand(
+      (text) => db.exec(text),
+      () => work(db),
+      "begin immediate",
+    );
+  return { ...withTransact(begin, PLAIN), occupy, store: () => sqlite(open), close: () => db.close() };
 }
 
 export function drizzleOverSqliteClient({ address }: ClientOptions): Client<Drizzle> {
   const open = () => openBetterSqlite(address.database);
-  return {
-    ...WITHOUT_POOL,
-    ...drizzleStatements<Drizzle>("sqlite", (tx) => tx),
-    store: () => sqlite(open, (db) => drizzleOver("better-sqlite3", db)),
-  };
+  const db = open();
+  const statements = drizzleStatements<Drizzle>("sqlite", (tx) => tx);
+  const transact = (row: Row, steps: readonly Step[]) =>
+    drizzleOver("better-sqlite3", db).transaction((tx) => {
+      (statements.insert(tx, row) as { run(): unknown }).run();
+      for (const step of steps) step(tx);
+    });
+  const store = () => sqlite(open, (opened) => drizzleOver("better-sqlite3", opened));
+  return { ...statements, transact, occupy, store, close: () => db.close() };
 }

@@ -16,6 +16,7 @@ const OPERATIONS_MOST = 100;
 export async function writeInitialState(application: Application, scenarios: readonly Scenario[]): Promise<void> {
   const { configuration, observer, parts } = application;
   const states = scenarios.map((scenario) => initialState(configuration, scenario));
+  if (states.length === 0) return;
   for (const side of sidesOf(configuration)) {
     const rows = states.flatMap(({ rows }) => Object.entries(rows[side] ?? {}));
     await parts[side].database.query(`insert into orders values ${rows.map(([id, item]) => `('${id}', '${item}')`)}`);
@@ -43,7 +44,7 @@ export async function readState({ configuration, observer, parts }: Application,
 }
 
 /** A worker renews its lease in transactions of its own, so while a worker runs only those count that stay prepared. */
-async function preparedIn(database: OwnedDatabase, { caller }: Scenario): Promise<string[]> {
+export async function preparedIn(database: OwnedDatabase, { caller }: Pick<Scenario, "caller">): Promise<string[]> {
   let left = await database.prepared();
   if (caller === "transaction" || left.length === 0) return left;
   const haveEnded = async () => {
