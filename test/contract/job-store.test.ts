@@ -14,6 +14,7 @@ import { CHANGE_RULES } from "./jobs/changes.js";
 import { CLAIM_RULES } from "./jobs/claims.js";
 import { LEASE_RULES } from "./jobs/leases.js";
 import { Processes, Scene } from "./jobs/scene.js";
+import { SEQUENCE_RULES } from "./jobs/sequences.js";
 
 /** `start` resolves with a function that opens the engine for one more process. */
 type Kind = { start(t: Test): Promise<() => Promise<Engine>>; skip?: string | false; usesKeys?: boolean };
@@ -67,7 +68,12 @@ for (const [name, { start, skip = false, usesKeys = false }] of Object.entries(K
     const processes = new Processes([await openEngine(), await openEngine()], usesKeys);
     try {
       if (name.startsWith("tables") && !processes.hasOwnStore) return;
-      for (const [rule, test] of Object.entries({ ...CLAIM_RULES, ...LEASE_RULES, ...CHANGE_RULES })) {
+      for (const [rule, test] of Object.entries({
+        ...CLAIM_RULES,
+        ...LEASE_RULES,
+        ...CHANGE_RULES,
+        ...SEQUENCE_RULES,
+      })) {
         await t.test(rule, (t) => test(t, new Scene(processes)));
       }
       t.strictSame(processes.warnings, [], "no background work has failed");
