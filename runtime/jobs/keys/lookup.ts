@@ -84,8 +84,8 @@ export class JobLookup {
   async find(isThorough: boolean): Promise<Found> {
     const keys = keysOfId(this.#queue, this.#id);
     const [leased, replacement, failed, index, data, plain, ...records] = await this.#reader.read(keys);
-    const running =
-      leased?.version === undefined ? undefined : this.#leased(leased.value as RunningRow, leased.version);
+    // A row that the reader's own transaction has written has no version, but names its lease.
+    const running = leased?.value ? this.#leased(leased.value as RunningRow, leased.version ?? "") : undefined;
     const found: Found = { running, replacement: replacement?.value as ReplacementRow | undefined };
     if (running && !running.row.isCancelled) return found;
     if (failed?.value)

@@ -56,6 +56,17 @@ export const CHANGE_RULES: Rules = {
     t.strictSame(await s.drain(), ["new"]);
   },
 
+  "one transaction can change a running job twice": async (t, s) => {
+    await s.send(1, REPLACE);
+    const job = await s.claimOne();
+    const cancel = { kind: "cancel", queue: s.queue, id: job.id, keepMs: KEEP_MS } as const;
+    await s.write([s.sending(2, REPLACE), cancel, s.sending(3, REPLACE)]);
+    t.strictSame(await s.store.renew([job]), ["cancelled"]);
+    t.strictSame(await s.claim(), [], "the replacement waits for the lease");
+    t.strictSame(await s.complete(job), [false]);
+    t.strictSame(await s.drain(), [3]);
+  },
+
   "a cancelled job keeps its lease, but cannot complete": async (t, s) => {
     const id = await s.send("a", { group: "g" });
     await s.send("b", { group: "g" });
