@@ -1,7 +1,7 @@
 /** Claims jobs within a transaction: settles the queue, applies the limits, and leases the first ready jobs. */
 
 import { randomInt } from "node:crypto";
-import type { Claim, ClaimRequest } from "../../../jobs/job-store.js";
+import type { Claim, ClaimedJob, ClaimRequest } from "../../../jobs/job-store.js";
 import type { JobShortcuts, Taken, Wanted } from "../../../participants/database/jobs/job-tables.js";
 import { STAGE } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
@@ -34,6 +34,11 @@ const FULL_MS = 250;
 /** `hasPromoted` says that other workers may find jobs, too. */
 export type Claimed = Claim & { hasPromoted: boolean };
 
+/** Whether the end of a job may let the next job of a group run. `leased` and `expired` do not tell, so their jobs may. */
+export function mayUnblock(job: ClaimedJob): boolean {
+  return !("hasGroup" in job) || job.hasGroup === true;
+}
+
 export function wantedBy({ queue, limit, leaseMs, allowsSuspects }: ClaimRequest): Wanted {
   return { queue, limit, leaseMs, allowsSuspects, bytes: CLAIM_BYTES, lease: randomInt(1, 2 ** 48) };
 }
@@ -51,8 +56,8 @@ export function claimOf({ queue, limit, lease, leaseMs }: Wanted, { jobs, pendin
   const mayHaveMore = jobs.length === limit || (isLeft && jobs.length > 0);
   const pendingWaitMs = pendingMs === undefined || pendingMs <= 0 ? IDLE_MS : pendingMs;
   return {
-    jobs: jobs.map(({ number, id, attempt, crashes, isSuspect, data }) => {
-      return { queue, id, lease: leaseText({ number, lease }), leaseMs, attempt, data, crashes, isSuspect };
+    jobs: jobs.map(({ number, id, attempt, crashes, isSuspect, hasGroup, data }) => {
+      return { queue, id, lease: leaseText({ number, lease }), leaseMs, attempt, data, crashes, isSuspect, hasGroup };
     }),
     nextMs: mayHaveMore ? 0 : Math.min(pendingWaitMs, isWithheld ? LOCKED_MS : IDLE_MS),
     isWithheld,
@@ -140,16 +145,18 @@ function* taking(sql: Sql, wanted: Wanted, now: number): Script<Taken> {
     "attempt",
     "crashes",
     "suspect",
+    "turn",
     ...selectEncoded(sql, "data"),
   );
   const rows =
     numbers.length > 0 ? yield [update(sql, numbers, leasing), `select ${selected} ${withNumbers(sql, numbers)}`] : [];
-  const jobs = inOrderOf(numbers, rows).map(([number, id, attempt, crashes, suspect, text, hex]) => ({
+  const jobs = inOrderOf(numbers, rows).map(([number, id, attempt, crashes, suspect, turn, text, hex]) => ({
     number: Number(number),
     id: sql.idIn(id),
     attempt: Number(attempt),
     crashes: Number(crashes),
     isSuspect: suspect !== null,
+    hasGroup: turn !== null,
     data: encodedIn(text, hex) ?? "null",
   }));
   if (jobs.length === limit) return { jobs, pendingMs: undefined, isLeft: false };

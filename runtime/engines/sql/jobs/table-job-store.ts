@@ -23,6 +23,7 @@ import type {
 import { isSynchronous } from "../../../participants/database/application-transaction.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import { ApplicationSends } from "./application-sends.js";
+import { mayUnblock } from "./claims.js";
 import { Cleanup } from "./cleanup.js";
 import type { JobCommits } from "./commits.js";
 import { Exchange } from "./exchange.js";
@@ -107,7 +108,7 @@ export class TableJobStore implements JobStore {
     for (const [queue, some] of groupBy(endings, ({ job }) => job.queue)) {
       this.#noteEnded(
         queue,
-        some.some(({ kind }) => kind !== "done"),
+        some.some(({ kind, job }) => kind !== "done" || mayUnblock(job)),
       );
     }
     return results;
@@ -201,7 +202,7 @@ export class TableJobStore implements JobStore {
       else if (change.kind !== "complete") ready.add(change.job.queue);
       else {
         this.#reserve.delete(change.job);
-        this.#noteEnded(change.job.queue, false);
+        this.#noteEnded(change.job.queue, mayUnblock(change.job));
       }
     }
     for (const queue of ready) this.#subscriptions.notifications.announce("ready", queue);

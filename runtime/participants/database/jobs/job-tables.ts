@@ -105,6 +105,7 @@ export type TakenJob = {
   attempt: number;
   crashes: number;
   isSuspect: boolean;
+  hasGroup: boolean;
   data: Value;
 };
 

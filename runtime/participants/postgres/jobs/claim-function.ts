@@ -113,6 +113,7 @@ function leasingIn(jobs: string): string {
     "attempt",
     "crashes",
     "suspect",
+    "turn",
     "priority",
     "due_at",
     "data",

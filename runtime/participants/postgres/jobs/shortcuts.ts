@@ -122,13 +122,14 @@ function completionValues({ jobs, keepMs }: Completions, { text }: Dialect): str
 }
 
 function jobIn(record: string, { idIn }: Dialect): TakenJob & Position {
-  const [number, id, attempt, crashes, suspect, priority, dueAt, text, hex = ""] = record.split(FIELD);
+  const [number, id, attempt, crashes, suspect, turn, priority, dueAt, text, hex = ""] = record.split(FIELD);
   return {
     number: Number(number),
     id: idIn(id),
     attempt: Number(attempt),
     crashes: Number(crashes),
     isSuspect: suspect !== "",
+    hasGroup: turn !== "",
     data: text || new Uint8Array(Buffer.from(hex, "hex")),
     rank: -Number(priority) || 0,
     dueAt: Number(dueAt),
