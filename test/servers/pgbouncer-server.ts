@@ -26,6 +26,8 @@ export class PgBouncerServer extends ServerProcess {
       auth_type: "trust",
       auth_file: join(pooler.folder, "users"),
       pool_mode: mode,
+      // Two default pools and their reserved connections.
+      default_pool_size: 22,
     };
     const lines = Object.entries(settings).map(([name, value]) => `${name} = ${value}`);
     const file = join(pooler.folder, "settings.ini");

@@ -90,27 +90,19 @@ function besidePrisma(adapter: object): Source | undefined {
 function spareClient(client: object, lose: () => void, isEnded: () => boolean): SpareConnection {
   const listeners = new Map<string, Set<(payload?: string) => void>>();
   // An idle connection must not keep the process alive, because nothing closes it if the application only ends its pool.
-  const keepAlive = (method: "ref" | "unref") => {
-    const socket = objectAt(client, "connection", "stream");
-    if (hasAll(socket, [method])) call(socket, method);
-  };
+  const socket = objectAt(client, "connection", "stream");
+  if (hasAll(socket, ["unref"])) call(socket, "unref");
   call(client, "on", "error", lose);
   call(client, "on", "end", lose);
   call(client, "on", "notification", ({ channel, payload }: Notification) => {
     for (const hear of listeners.get(channel) ?? []) hear(payload ?? "");
   });
-  keepAlive("unref");
   return {
     listeners,
     processId: propertyAt(client, "processID"),
     async run(text) {
       if (isEnded()) throw new Error("Cannot use a pool after calling end on the pool");
-      keepAlive("ref");
-      try {
-        return rowsIn(await call(client, "query", text));
-      } finally {
-        keepAlive("unref");
-      }
+      return rowsIn(await call(client, "query", text));
     },
     close() {
       end(client);
