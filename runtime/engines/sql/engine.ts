@@ -42,8 +42,13 @@ export async function openSqlEngine(stores: Stores, { log, isLazy = false, onClo
   const migration = (member: Member): Promise<string | undefined> => homes.migrationFor(member);
   const coordinator = new Coordinator({ stores, isAlone: false, log, isLazy, migration });
   const homes = new KeyHomes(coordinator, isLazy);
-  await coordinator.open(() => homes.look());
-  return new SqlEngine(coordinator, homes, onClose);
+  const engine = new SqlEngine(coordinator, homes, onClose);
+  await coordinator.open(async () => {
+    await homes.look();
+    // A send in the application's transaction could not find the tables later, if that transaction has the pool's last connection.
+    if (homes.found && !isLazy) await engine.findJobTables();
+  });
+  return engine;
 }
 
 export class SqlEngine implements Engine {
@@ -51,11 +56,13 @@ export class SqlEngine implements Engine {
   readonly capabilities: Capabilities & Required<Pick<Capabilities, "export">>;
   readonly doubt: Doubts;
   readonly #keys: SqlKeys;
+  readonly #jobDatabase: JobDatabase;
   readonly #onClose: SqlOptions["onClose"];
   #isClosed = false;
 
   constructor(participants: Coordinator, homes: KeyHomes, onClose: SqlOptions["onClose"]) {
-    const jobs = new JobCommits(new JobDatabase(participants, homes, () => this.#requireOpen()));
+    this.#jobDatabase = new JobDatabase(participants, homes, () => this.#requireOpen());
+    const jobs = new JobCommits(this.#jobDatabase);
     const keys = new SqlKeys(participants, homes, jobs);
     this.#keys = keys;
     this.#onClose = onClose;
@@ -70,6 +77,11 @@ export class SqlEngine implements Engine {
       // Opening does not wait for a slow database, so the tables may not have been found yet.
       hasTables: async () => (homes.found ?? (await homes.findExisting())) !== undefined,
     };
+  }
+
+  /** Creates no tables. The first use of jobs reports a failure. */
+  async findJobTables(): Promise<void> {
+    await this.#jobDatabase.findExisting().catch(() => undefined);
   }
 
   async snapshot(query: SnapshotQuery, options?: ReadOptions, branches?: Branches): Promise<Snapshot> {

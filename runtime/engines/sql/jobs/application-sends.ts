@@ -4,6 +4,7 @@ import { AyesError } from "../../../api/errors.js";
 import { TIMED_OUT, within } from "../../../async/deadline.js";
 import type { NewJob } from "../../../jobs/job-store.js";
 import type { ApplicationTransaction } from "../../../participants/database/connections.js";
+import { DECISIONS_TABLE } from "../../../participants/database/decision-rows.js";
 import type { Creation, JobTables } from "../../../participants/database/jobs/job-tables.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import { insertStatements } from "./inserts.js";
@@ -99,9 +100,9 @@ function* inserting(job: NewJob, { home, scope, hasKeyIds, creation }: Setting):
   const flag = (condition: string) => `case when ${condition} then 1 else 0 end`;
   const isDuplicate = hasKeyIds ? flag(`exists (select 1 ${amongKeys(sql, keysHolding(job))})`) : 0;
   const check = `select ${columns(flag(adapter.jobs.isElsewhere(place, scope)), isDuplicate)}`;
-  const [[isElsewhere, isHeld] = []] = yield sql.beginWriting && !creation
-    ? [sql.beginWriting(sql.jobs), check]
-    : [check];
+  // The decision log exists before the tables for jobs do.
+  const lock = sql.beginWriting?.(creation ? place + DECISIONS_TABLE : sql.jobs);
+  const [[isElsewhere, isHeld] = []] = yield lock ? [lock, check] : [check];
   if (Number(isElsewhere) !== 0) return false;
   if (Number(isHeld) === 0) yield [...(creation?.statements ?? []), ...insertStatements(sql, [job])];
   return true;
