@@ -3,14 +3,14 @@ import createKnex from "knex";
 
 const knex = createKnex({ client: "pg", connection: process.env.DATABASE_URL });
 const app = await join({ db: postgres(knex) }, { aborts: "throw" });
+const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();
-await app.transaction(async (t) => {
-  const db = await t.join("db");
-  await db("orders").insert({ id: orderId, item: "tea" });
-  t.send("emails", { orderId });
+await knex.transaction(async (trx) => {
+  await trx("orders").insert({ id: orderId, item: "tea" });
+  await emails.send({ orderId }, { transaction: trx });
 });
 
-app.work<{ orderId: string }>("emails", async (job) => {
+emails.work(async (job) => {
   console.log(`Confirming order ${job.data.orderId}`);
 });

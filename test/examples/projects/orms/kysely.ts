@@ -8,14 +8,14 @@ const pool = new Pool({ connectionString: process.env.DATABASE_URL });
 pool.on("error", console.error).on("connect", (client) => client.on("error", console.error));
 const kysely = new Kysely<Tables>({ dialect: new PostgresDialect({ pool }) });
 const app = await join({ db: postgres(kysely) }, { aborts: "throw" });
+const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();
-await app.transaction(async (t) => {
-  const db = await t.join("db");
-  await db.insertInto("orders").values({ id: orderId, item: "tea" }).execute();
-  t.send("emails", { orderId });
+await kysely.transaction().execute(async (trx) => {
+  await trx.insertInto("orders").values({ id: orderId, item: "tea" }).execute();
+  await emails.send({ orderId }, { transaction: trx });
 });
 
-app.work<{ orderId: string }>("emails", async (job) => {
+emails.work(async (job) => {
   console.log(`Confirming order ${job.data.orderId}`);
 });

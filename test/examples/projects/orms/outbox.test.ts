@@ -15,7 +15,7 @@ const REFUSE_AT_COMMIT = [
 describe.skipIf(NO_POSTGRES)("transactional outbox", { timeout: TIMEOUT_MS }, () => {
   const createDatabase = usePostgres();
 
-  test.for(["prisma", "drizzle", "kysely", "knex", "typeorm"])("%s", async (name) => {
+  test.for(["pg", "prisma", "drizzle", "kysely", "knex", "typeorm"])("%s", async (name) => {
     const database = await createDatabase(ORDERS, ...REFUSE_AT_COMMIT);
     const command = [process.execPath, compiled(`orms/${name}`)];
     const refused = await run(command, database.env);

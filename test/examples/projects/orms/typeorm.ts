@@ -7,14 +7,14 @@ const Order = new EntitySchema<{ id: string; item: string }>({
 });
 const source = new DataSource({ type: "postgres", url: process.env.DATABASE_URL, entities: [Order] });
 const app = await join({ db: postgres(await source.initialize()) }, { aborts: "throw" });
+const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();
-await app.transaction(async (t) => {
-  const db = await t.join("db");
-  await db.getRepository(Order).insert({ id: orderId, item: "tea" });
-  t.send("emails", { orderId });
+await source.transaction(async (manager) => {
+  await manager.getRepository(Order).insert({ id: orderId, item: "tea" });
+  await emails.send({ orderId }, { transaction: manager });
 });
 
-app.work<{ orderId: string }>("emails", async (job) => {
+emails.work(async (job) => {
   console.log(`Confirming order ${job.data.orderId}`);
 });
