@@ -40,6 +40,8 @@ export const LOCK: string = `pg_advisory_xact_lock(${ORDER_LOCKS}, 1)`;
 const IS_OUR_FUNCTION = `(proname ~ '^(${FUNCTION_NAME}|${CLAIM_FUNCTION}|${INSERT_FUNCTION})' or proname = '${SEND_FUNCTION}'
         or proname = '${SEND_ALIAS}' and strpos(prosrc, '${SEND_FUNCTION}') > 0)`;
 
+const GRANTEE = "case grantee when 0 then 'public' else grantee::regrole::text end";
+
 export function blockOf(plan: Plan): string {
   const { home, isExplicit, moves, decisionsOnly, grant } = plan;
   const schema = `select from pg_namespace where nspname = ${literalOf(home.schema)}`;
@@ -63,7 +65,10 @@ function keysAndJobs(plan: Plan): string[] {
   const jobTables = jobTablesIn(home.place).filter((statement) => !ofFunctions.includes(statement));
   return [
     when(lacksTable(home, KEYS_TABLE), keyTablesIn(home.place)),
-    when(JOB_TABLES.map((table) => lacksTable(home, table)).join("\n    or "), jobTables.slice(0, -1)),
+    when(JOB_TABLES.map((table) => lacksTable(home, table)).join("\n    or "), [
+      ...jobTables.slice(0, -1),
+      inheriting(home),
+    ]),
     ...[...functions].map(([name, statements]) => when(lacksFunction(home, name), statements)),
     // This records the version, also after a tool has emptied all tables.
     ...jobTables.slice(-1),
@@ -110,7 +115,27 @@ function moving({ home, from }: Plan): string {
       execute 'drop routine ' || item;
     end loop;
     comment on table ${home.place}${DECISIONS_TABLE} is '${EXPLICIT_NOTE}';
+    for item in select distinct ${GRANTEE} from ${privilegesOn(home, DECISIONS_TABLE)} loop
+      execute format('grant usage on schema %I to %s', ${schema}, item);
+    end loop;
   end loop`;
+}
+
+/** Whoever could use the jobs as keys can use them in their tables, also if another role has run the migration. */
+function inheriting(home: Schema): string {
+  const tables = JOB_TABLES.map((table) => home.place + table).join(", ");
+  return `for item in select format('grant %s on %s to %s', privilege_type, ${literalOf(tables)}, ${GRANTEE})
+      from ${privilegesOn(home, KEYS_TABLE)}
+    loop
+      execute item;
+    end loop`;
+}
+
+/** The privileges of other roles on the rows of a table, including those of its owner. */
+function privilegesOn({ place }: Schema, table: string): string {
+  return `pg_class c, aclexplode(coalesce(relacl, acldefault('r', relowner)))
+      where c.oid = to_regclass(${literalOf(place + table)}) and privilege_type in ('SELECT', 'INSERT', 'UPDATE', 'DELETE')
+        and pg_get_userbyid(grantee) <> current_user`;
 }
 
 function granting({ home, decisions, decisionsOnly }: Plan, role: string): string[] {

@@ -89,6 +89,21 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
     t.equal((await (await db.join("ayes", clerk)).get("a")).value, 1);
   });
 
+  await t.test("the roles that could use the old tables can use the new schema and the new tables", async (t) => {
+    const db = await create(t);
+    const running = await old.join({ db: old.postgres(db.pool) }, { log: quiet });
+    await running.put("a", 1);
+    await running.close();
+    await db.query("grant all on all tables in schema public to clerk; grant all on ayes_changes_number_seq to clerk");
+    const AYES_URL = db.url.replace("//owner@", "//ayes@");
+    t.match(await db.ayes("migrate --schema ayes", { AYES_URL }), { code: 0 }, "an administrator migrates");
+    for (const user of ["owner", "clerk"]) {
+      const app = await db.join("ayes", { user });
+      await db.poolOf({ user }).query(`select ayes.send('${user}', '7')`);
+      t.equal(await firstJob(app, user), 7);
+    }
+  });
+
   await t.test("a database that only decides gets no tables for keys", async (t) => {
     const db = await create(t);
     await postgres(db.pool, { decides: true }).scope();
