@@ -4,6 +4,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Pool } from "pg";
 import t, { type Test } from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import { freePorts } from "../contract/ports.js";
@@ -83,8 +84,11 @@ async function follow(t: Test, path: string, variables: NodeJS.ProcessEnv): Prom
 t.test("an order and its mail", { skip: NO_TERMINAL || NO_POSTGRES }, async (t) => {
   const postgres = await PostgresServer.start({ max_prepared_transactions: 0 });
   t.teardown(() => postgres.stop());
-  const { host, user, database } = postgres.options;
-  await follow(t, "docs/start/tutorial.md", { DATABASE_URL: `postgres://${user}@localhost/${database}?host=${host}` });
+  // The server's own role is named like the tutorial's schema, which would put that schema first on its search path.
+  const admin = new Pool(postgres.options);
+  await admin.query("create role postgres login superuser").finally(() => admin.end());
+  const DATABASE_URL = `postgres://postgres@localhost/postgres?host=${postgres.options.host}`;
+  await follow(t, "docs/start/tutorial.md", { DATABASE_URL });
 });
 
 t.test("two-phase commit", { skip: NO_TERMINAL }, async (t) => {

@@ -37,7 +37,7 @@ type Queries = { query(text: string): Promise<unknown> };
 
 const ignore = () => undefined;
 
-function closing<Db>(db: Db, close: (db: Db) => unknown): Db {
+export function closing<Db>(db: Db, close: (db: Db) => unknown): Db {
   onTestFinished(async () => void (await close(db)));
   return db;
 }

@@ -5,15 +5,16 @@ import { Pool } from "pg";
 
 const orders = pgTable("orders", { id: text().primaryKey(), item: text().notNull() });
 const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.error);
-const app = await join({ db: postgres(drizzle(pool)) }, { aborts: "throw" });
+const db = drizzle(pool);
+const app = await join({ db: postgres(db, { schema: "ayes" }) }, { aborts: "throw" });
+const emails = app.queue<{ orderId: string }>("emails");
 
 const orderId = crypto.randomUUID();
-await app.transaction(async (t) => {
-  const db = await t.join("db");
-  await db.insert(orders).values({ id: orderId, item: "tea" });
-  t.send("emails", { orderId });
+await db.transaction(async (tx) => {
+  await tx.insert(orders).values({ id: orderId, item: "tea" });
+  await emails.send({ orderId }, { transaction: tx });
 });
 
-app.work<{ orderId: string }>("emails", async (job) => {
+emails.work(async (job) => {
   console.log(`Confirming order ${job.data.orderId}`);
 });

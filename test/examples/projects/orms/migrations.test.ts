@@ -2,6 +2,8 @@
 
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { join as joinDatabases, type LogEntry, postgres } from "ayes";
+import { Pool } from "pg";
 import { DataSource, EntitySchema } from "typeorm";
 import { describe, expect, test } from "vitest";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
@@ -18,38 +20,48 @@ import {
   usePostgres,
 } from "../harness.js";
 
-const TABLES = ["ayes_changes", "ayes_decisions", "ayes_keys"];
+const IN_SYNC = { status: 0, output: expect.stringMatching(/Already in sync/) };
 const PRISMA_SCHEMA = readFileSync("postgres/schema.prisma", "utf8");
 const DRIZZLE_SCHEMA = `import { pgTable, text } from "drizzle-orm/pg-core";
 export const orders = pgTable("orders", { id: text().primaryKey(), item: text().notNull() });`;
 
 describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
   const createDatabase = usePostgres();
+  let shops = 0;
+
+  /** The server's own role is named like the schema `ayes`, which would put that schema first on its search path. */
+  async function createShop(): Promise<Database> {
+    const role = `shop${++shops}`;
+    const database = await createDatabase(`create role ${role} login superuser`);
+    const url = database.url.replace("//ayes@", `//${role}@`);
+    return { ...database, url, env: { DATABASE_URL: url } };
+  }
 
   test("Prisma wants to drop the tables in its schema, until they are moved", async () => {
-    const database = await createDatabase();
-    const { prisma } = projectOn(database);
+    const database = await createShop();
+    const { prisma, ayes } = projectOn(database);
     expect(await prisma("migrate", "dev", "--name", "first")).toMatchObject({ status: 0 });
-    await runRecipe("prisma", database);
+    expect(await useWithoutSchema(database)).toEqual([expect.stringMatching(/which Prisma manages/)]);
     expect((await prisma("migrate", "dev", "--name", "second")).output).toMatch(/Drift detected.*ayes_keys.*reset/s);
     expect((await prisma("db", "push")).output).toMatch(/about to drop the `ayes_keys` table/);
-    expect(await prisma("migrate", "deploy")).toMatchObject({ status: 0 });
-    expect(await tablesIn("public", database)).toEqual(TABLES);
 
-    await database.query("create schema ayes");
-    for (const table of TABLES) await database.query(`alter table ${table} set schema ayes`);
-    await createOwnSchema(database);
+    expect(await ayes("migrate", "--schema", "ayes")).toMatchObject({ status: 0 });
     await runRecipe("prisma", database);
-    expect(await prisma("migrate", "dev", "--name", "second")).toMatchObject({ status: 0 });
+    expect(await prisma("migrate", "dev", "--name", "second")).toMatchObject(IN_SYNC);
     await expectOwnSchema(database);
   });
 
-  test("Prisma ignores the tables in their own schema", async () => {
-    const database = await createDatabase();
-    const { prisma, write } = projectOn(database);
-    await createOwnSchema(database);
+  test("the five lines of the tutorial give a Prisma application its first job, and no drift", async () => {
+    const database = await createShop();
+    const { prisma, write, folder } = projectOn(database);
     expect(await prisma("migrate", "dev", "--name", "first")).toMatchObject({ status: 0 });
-    await runRecipe("prisma", database);
+    const [, diff = ""] = /^```diff\n(.*?)^```/ms.exec(readFileSync("../../../docs/start/tutorial.md", "utf8")) ?? [];
+    expect(diff.match(/^[+-]/gm)?.join("")).toBe("+++++");
+    write("shop.mjs", diff.replace(/^[+ ]/gm, ""));
+    const { output } = start([process.execPath, join(folder, "shop.mjs")], database.env);
+    await expect.poll(output, POLLING).toMatch(/^mailing \{ order: '[\w-]+', item: 'tea' \}\n$/);
+
+    expect(await prisma("migrate", "dev", "--name", "second")).toMatchObject(IN_SYNC);
     write("schema.prisma", `${PRISMA_SCHEMA}\nmodel customers {\n  id String @id\n}\n`);
     expect(await prisma("migrate", "dev", "--name", "second")).toMatchObject({ status: 0 });
     expect(await prisma("db", "push")).toMatchObject({ status: 0 });
@@ -57,32 +69,55 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
     await expectOwnSchema(database);
   });
 
-  test("drizzle-kit push wants to drop the tables in its schema, and their sequence despite tablesFilter", async () => {
-    const database = await createDatabase(ORDERS);
-    const { push } = projectOn(database);
-    await runRecipe("drizzle", database);
+  test("the printed script is a Prisma migration, also in the shadow database", async () => {
+    const database = await createShop();
+    const { prisma, followManual } = projectOn(database);
+    expect(await prisma("migrate", "dev", "--name", "first")).toMatchObject({ status: 0 });
+    expect(await followManual("Prisma")).toMatchObject({ status: 0 });
+    await expectOwnSchema(database);
+    await runRecipe("prisma", database);
+    expect(await prisma("migrate", "dev", "--name", "second")).toMatchObject(IN_SYNC);
+  });
+
+  test("drizzle-kit push wants to drop the tables in its schema, until they are moved", async () => {
+    const database = await createShop();
+    const { push, ayes } = projectOn(database);
+    await push();
+    await useWithoutSchema(database);
     expect((await push()).output).toMatch(/about to delete ayes_keys table/);
-    expect((await push({ tablesFilter: ["!ayes_*"] })).output).toMatch(/cannot drop sequence ayes_changes_number_seq/);
+    expect((await push({ tablesFilter: ["!ayes_*"] })).output).toMatch(/cannot drop sequence ayes_\w+_seq/);
+    expect(await ayes("migrate", "--schema", "ayes")).toMatchObject({ status: 0 });
+    expect((await push()).output).toMatch(/No changes detected/);
   });
 
   test("drizzle-kit push ignores the tables in their own schema", async () => {
-    const database = await createDatabase();
+    const database = await createShop();
     const { push } = projectOn(database);
-    await createOwnSchema(database);
     expect((await push()).output).toMatch(/Changes applied/);
     await runRecipe("drizzle", database);
     expect((await push()).output).toMatch(/No changes detected/);
     await expectOwnSchema(database);
   });
 
+  test("the printed script is a Drizzle migration", async () => {
+    const database = await createShop();
+    const { push, followManual } = projectOn(database);
+    await push();
+    expect(await followManual("Drizzle")).toMatchObject({ status: 0 });
+    await expectOwnSchema(database);
+    expect((await push()).output).toMatch(/No changes detected/);
+  });
+
   test("TypeORM's synchronize ignores the tables", async () => {
     const database = await createDatabase(ORDERS);
     await runRecipe("typeorm", database);
+    const tables = await tablesIn("public", database);
     const entities = [new EntitySchema({ name: "customers", columns: { id: { type: "text", primary: true } } })];
     const source = new DataSource({ type: "postgres", url: database.url, entities, synchronize: true });
     await (await source.initialize()).destroy();
     expect(await database.query("select * from customers")).toEqual([]);
-    expect(await tablesIn("public", database)).toEqual(TABLES);
+    expect(tables).toContain("ayes_jobs");
+    expect(await tablesIn("public", database)).toEqual(tables);
   });
 });
 
@@ -93,22 +128,36 @@ function projectOn({ url, env }: Database) {
   const tool = (name: string, args: string[]) => run([resolve("node_modules/.bin", name), ...args], env, folder);
   symlinkSync(resolve("node_modules"), join(folder, "node_modules"));
   write("schema.prisma", PRISMA_SCHEMA);
-  write("prisma.config.mjs", `export default ${JSON.stringify({ schema: "schema.prisma", datasource: { url } })};`);
+  const config = { schema: "schema.prisma", migrations: { path: "prisma/migrations" }, datasource: { url } };
+  write("prisma.config.mjs", `export default ${JSON.stringify(config)};`);
   write("schema.ts", DRIZZLE_SCHEMA);
   const push = (options = {}) => {
     const config = { dialect: "postgresql", schema: "schema.ts", dbCredentials: { url }, ...options };
     write("drizzle.config.json", JSON.stringify(config));
     return tool("drizzle-kit", ["push"]);
   };
-  return { write, push, prisma: (...args: string[]) => tool("prisma", args) };
+  /** Runs the shell commands that schema.md has for a tool, with this build of Ayes for `npx ayes`. */
+  const followManual = (name: string) => {
+    const text = readFileSync("../../../docs/operations/schema.md", "utf8");
+    const commands = text.split(`With ${name}:\n\n\`\`\`sh\n`)[1]?.split("```")[0];
+    const npx = `npx() { if [ $1 = ayes ]; then shift; "${process.execPath}" "${AYES}" "$@"; else node_modules/.bin/"$@"; fi; }`;
+    return run(["bash", "-ec", `${npx}\n${commands}`], env, folder);
+  };
+  const ayes = (...args: string[]) => run([process.execPath, AYES, ...args, "--url", url]);
+  return { folder, write, push, followManual, ayes, prisma: (...args: string[]) => tool("prisma", args) };
 }
 
-/** Runs the shell commands for a separate schema from the manual, with this build of Ayes for `npx ayes`. */
-async function createOwnSchema(database: Database): Promise<void> {
-  const text = readFileSync("../../../docs/operations/schema.md", "utf8");
-  const [, commands] = /^## A separate schema$.*?^```sh\n(.*?)^```/ms.exec(text) ?? [];
-  const script = `npx() { shift; "${process.execPath}" "${AYES}" "$@"; }\n${commands}`;
-  expect(await run(["bash", "-ec", script], database.env)).toMatchObject({ status: 0 });
+/** Resolves with the warnings of an application that lacks the option `schema`. */
+async function useWithoutSchema({ url }: Database): Promise<string[]> {
+  const pool = new Pool({ connectionString: url });
+  const warnings: string[] = [];
+  const log = ({ event, says }: LogEntry) => void (event === "store-schema" && warnings.push(says));
+  const app = await joinDatabases({ db: postgres(pool) }, { aborts: "throw", log });
+  await app.put("a", 1);
+  await app.send("reports", 1);
+  await app.close();
+  await pool.end();
+  return warnings;
 }
 
 async function runRecipe(name: string, { env }: Database): Promise<void> {
@@ -124,6 +173,7 @@ async function tablesIn(schema: string, { query }: Database): Promise<unknown[]>
 }
 
 async function expectOwnSchema(database: Database): Promise<void> {
-  expect([await tablesIn("ayes", database), await tablesIn("public", database)]).toEqual([TABLES, []]);
+  expect(await tablesIn("ayes", database)).toContain("ayes_jobs");
+  expect(await tablesIn("public", database)).toEqual([]);
   expect(await database.query("select from ayes.ayes_changes")).not.toEqual([]);
 }

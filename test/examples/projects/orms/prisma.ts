@@ -4,15 +4,14 @@ import { join, postgres } from "ayes";
 
 const adapter = new PrismaPg({ connectionString: process.env.DATABASE_URL });
 const prisma = new PrismaClient({ adapter });
-const app = await join({ db: postgres(prisma) }, { aborts: "throw" });
+const app = await join({ db: postgres(prisma, { schema: "ayes" }) }, { aborts: "throw" });
+const emails = app.queue<{ orderId: string }>("emails");
 
-const orderId = crypto.randomUUID();
-await app.transaction(async (t) => {
-  const db = await t.join("db");
-  await db.orders.create({ data: { id: orderId, item: "tea" } });
-  t.send("emails", { orderId });
+await prisma.$transaction(async (tx) => {
+  const order = await tx.orders.create({ data: { id: crypto.randomUUID(), item: "tea" } });
+  await emails.send({ orderId: order.id }, { transaction: tx });
 });
 
-app.work<{ orderId: string }>("emails", async (job) => {
+emails.work(async (job) => {
   console.log(`Confirming order ${job.data.orderId}`);
 });
