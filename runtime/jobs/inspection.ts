@@ -99,7 +99,7 @@ function statesOf(state: unknown): readonly JobState[] {
 export async function jobsOf(inspected: Inspected, queue: unknown, most: unknown): Promise<JobStatus[]> {
   const { store, keys } = jobsIn(inspected);
   const name = checkQueue(queue);
-  const page = { limit: checkInteger(most, "limit", 1, LIMITS.pageEntries), offset: 0 };
+  const page = { limit: checkInteger(most, "limit", 1, LIMITS.pageEntries), offset: 0, isSummary: true };
   const [schedules, failed = [], running = [], waiting = []] = await Promise.all([
     readSchedules(keys, name),
     ...UNFINISHED.map(async (state) => (await store.list(name, state, page)).map(statusOf)),
@@ -238,5 +238,11 @@ function missing(queue: string, id: string, states: readonly JobState[], found: 
     return new AyesError("not-found", `queue ${queue} has no job ${id}`, { next });
   }
   const expected = new Intl.ListFormat("en-GB", { type: "disjunction" }).format(states);
-  return new AyesError("not-found", `queue ${queue} has no ${expected} job ${id}. Its state is ${found.state}`);
+  return new AyesError(
+    "not-found",
+    `queue ${queue} has no ${expected} job ${id}, because its state is ${found.state}`,
+    {
+      next: "check the job's state before you repeat the request",
+    },
+  );
 }

@@ -180,7 +180,8 @@ export type QueueListener = {
   schedules(): void;
 };
 
-export type JobPage = { limit: number; offset: number };
+/** With `isSummary`, a store need not read the data and the results, and may return null in their place. */
+export type JobPage = { limit: number; offset: number; isSummary?: boolean };
 
 /** A job as it is stored, in a form that all stores share. */
 export type JobRecord = {

@@ -135,14 +135,17 @@ export async function listJobs(
   keys: KeyAccess,
   queue: string,
   state: JobState,
-  { limit, offset }: JobPage,
+  { limit, offset, isSummary }: JobPage,
 ): Promise<JobRecord[]> {
   const count = offset + limit;
   if (state === "done" || state === "cancelled") return listFinished(keys, queue, state, { limit, offset });
   const jobs = await (state === "waiting"
     ? firstWaiting(keys, queue, count)
     : take(rowsUnder(keys, allOf(state, queue), count), count));
-  return recordsOf(keys, queue, state, jobs.slice(offset, count));
+  const page = jobs.slice(offset, count);
+  return isSummary
+    ? page.map((job) => recordOf({ queue, ...job }, state, "null"))
+    : recordsOf(keys, queue, state, page);
 }
 
 async function listFinished(

@@ -69,7 +69,7 @@ async function sendAndInspect(t: Test, ayes: Ayes, open: Place["open"]): Promise
 async function change(t: Test, ayes: Ayes, app: Store): Promise<void> {
   const mails = app.queue("mails");
   t.same(await ayes("cancel mails late"), { code: 0, cancelled: "late" });
-  t.match(await ayes("cancel mails late"), { code: 1, error: { message: /Its state is cancelled/ } });
+  t.match(await ayes("cancel mails late"), { code: 1, error: { message: /its state is cancelled/ } });
   t.same(await ayes("retry mails"), { code: 0, retried: 1 });
   t.same(await ayes("remove mails flaky"), { code: 0, removed: "flaky" });
   t.match(await ayes("remove mails ann"), { code: 1, error: { code: "not-found" } });

@@ -196,6 +196,11 @@ export const CHANGE_RULES: Rules = {
     const waiting = await s.list("waiting");
     t.strictSame([...waiting].sort(), ["behind", "delayed", "ready", "retrying", "urgent"]);
     t.strictSame(waiting.slice(0, 2), ["urgent", "ready"]);
+    const page = { limit: 100, offset: 0 };
+    t.strictSame(
+      await s.other.list(s.queue, "waiting", { ...page, isSummary: true }),
+      (await s.other.list(s.queue, "waiting", page)).map((job) => ({ ...job, data: "null" })),
+    );
     t.strictSame(
       [...(await s.list("waiting", 2)), ...(await s.list("waiting", 2, 2)), ...(await s.list("waiting", 2, 4))],
       waiting,

@@ -59,12 +59,13 @@ export function* getting(sql: Sql, queue: string, ids: readonly string[]): Scrip
   return ids.map((id) => found.get(id));
 }
 
-export function* listing(sql: Sql, queue: string, state: JobState, { limit, offset }: JobPage): Script<JobRecord[]> {
+export function* listing(sql: Sql, queue: string, state: JobState, page: JobPage): Script<JobRecord[]> {
+  const { limit, offset, isSummary } = page;
   const direction = state === "done" || state === "cancelled" ? " desc" : "";
   const order = ["stage", "queue", "sort_rank", "sort_at", "number"].map((column) => column + direction).join(", ");
   const where = `${inStage(sql, STAGES[state], `'${queue}'`)} and state = '${state}' and ${isKept(sql)}`;
   const sized = yield sql.onPrimary(
-    `select ${sizeColumns(sql)} ${where} order by ${order} limit ${limit} offset ${offset}`,
+    `select ${sizeColumns(sql, isSummary)} ${where} order by ${order} limit ${limit} offset ${offset}`,
   );
   if (sized.reduce((sum, [, size]) => sum + Number(size), 0) > PAGE_BYTES) {
     throw new AyesError(
@@ -73,7 +74,7 @@ export function* listing(sql: Sql, queue: string, state: JobState, { limit, offs
       { next: "use a lower limit" },
     );
   }
-  return (yield* fetching(sql, sized, `state = '${state}' and ${isKept(sql)}`)).records;
+  return (yield* fetching(sql, sized, `state = '${state}' and ${isKept(sql)}`, isSummary)).records;
 }
 
 /**
@@ -91,28 +92,33 @@ export function* scanning(sql: Sql, after: number, condition: string): Script<Sc
 
 export type ScannedPage = { jobs: { job: JobRecord; reserved: number | undefined }[]; last: number | undefined };
 
-function sizeColumns(sql: Sql): string {
-  return columns("number", `${sizeOf(sql, "data", "result")} + coalesce(${sql.size("errors")}, 0)`);
+function sizeColumns(sql: Sql, isSummary = false): string {
+  return columns("number", `${isSummary ? 0 : sizeOf(sql, "data", "result")} + coalesce(${sql.size("errors")}, 0)`);
 }
 
 function* fetching(
   sql: Sql,
   sized: readonly Row[],
   condition: string,
+  isSummary = false,
 ): Script<{ records: JobRecord[]; last: number | undefined }> {
   const records: JobRecord[] = [];
   for (let rest = sized; rest.length > 0; ) {
     const numbers = numbersWithin(rest, FETCH_BYTES);
-    const rows = yield sql.onPrimary(`select ${recordColumns(sql)} ${withNumbers(sql, numbers)} and ${condition}`);
+    const rows = yield sql.onPrimary(
+      `select ${recordColumns(sql, isSummary)} ${withNumbers(sql, numbers)} and ${condition}`,
+    );
     for (const row of inOrderOf(numbers, rows)) records.push(recordIn(sql, row));
     rest = rest.slice(numbers.length);
   }
   return { records, last: numberIn(sized.at(-1)?.[0]) };
 }
 
-function recordColumns(sql: Sql): string {
+function recordColumns(sql: Sql, isSummary = false): string {
   const texts = ["id", "group_name", "errors"].map(sql.storedText);
-  const values = [...selectEncoded(sql, "data"), ...selectEncoded(sql, "result")];
+  const values = [...selectEncoded(sql, "data"), ...selectEncoded(sql, "result")].map((value) =>
+    isSummary ? "null" : value,
+  );
   const times = [
     "sent_at",
     "due_at",
