@@ -95,27 +95,28 @@ function statesOf(state: unknown): readonly JobState[] {
   return chosen === "all" ? JOB_STATES : [chosen];
 }
 
-/** The failed, running and waiting jobs of a queue, at most `most` of each, and its schedules. The order is the same in every engine. */
+/** The failed, running and waiting jobs of a queue, at most `most` of each, and its schedules. Released scripts rely on this order. */
 export async function jobsOf(inspected: Inspected, queue: unknown, most: unknown): Promise<JobStatus[]> {
   const { store, keys } = jobsIn(inspected);
   const name = checkQueue(queue);
   const page = { limit: checkInteger(most, "limit", 1, LIMITS.pageEntries), offset: 0, isSummary: true };
   const [schedules, failed = [], running = [], waiting = []] = await Promise.all([
     readSchedules(keys, name),
-    ...UNFINISHED.map(async (state) => (await store.list(name, state, page)).map(statusOf)),
+    ...UNFINISHED.map((state) => store.list(name, state, page)),
   ]);
   const started = [failed, running].flatMap((jobs) => jobs.sort((one, other) => compare(one.id, other.id)));
   const groups = new Set(started.map(({ group }) => group));
-  const unblocked: JobStatus[] = schedules.map(scheduleStatusOf);
-  const blocked: JobStatus[] = [];
+  const [unblocked, blocked]: [JobRecord[], JobRecord[]] = [[], []];
   for (const job of waiting) {
     (job.group !== undefined && groups.has(job.group) ? blocked : unblocked).push(job);
     groups.add(job.group);
   }
+  unblocked.sort((one, other) => other.priority - one.priority || one.sentAt - other.sentAt);
+  const upcoming = [...unblocked.map(statusOf), ...schedules.map(scheduleStatusOf)];
   return [
-    ...started,
-    ...unblocked.sort((one, other) => (one.dueAt ?? 0) - (other.dueAt ?? 0)),
-    ...blocked.sort((one, other) => compare(one.group ?? "", other.group ?? "")),
+    ...started.map(statusOf),
+    ...upcoming.sort((one, other) => (one.dueAt ?? 0) - (other.dueAt ?? 0)),
+    ...blocked.sort((one, other) => compare(one.group ?? "", other.group ?? "")).map(statusOf),
   ];
 }
 

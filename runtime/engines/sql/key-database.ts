@@ -20,13 +20,14 @@ export type KeyHome = Able & { order: CommitOrder };
 export class KeyHomes {
   readonly #coordinator: Coordinator;
   /** Whether nothing is added to existing tables. */
-  readonly #isLazy: boolean;
+  /** Whether the engine serves a command, which creates nothing before its first write. */
+  readonly isLazy: boolean;
   #found: KeyHome | undefined;
   readonly #finding = new Lazy(() => this.#find());
 
   constructor(coordinator: Coordinator, isLazy: boolean) {
     this.#coordinator = coordinator;
-    this.#isLazy = isLazy;
+    this.isLazy = isLazy;
   }
 
   /** The database that holds the keys, once its tables are ready. */
@@ -46,7 +47,7 @@ export class KeyHomes {
 
   /** Prepares the tables if they exist. An application that uses no keys needs none, unless it has given them a schema. */
   async look(): Promise<void> {
-    const isEager = !this.#isLazy && layoutOf(this.#coordinator.defaultDecider?.decider)?.schema !== undefined;
+    const isEager = !this.isLazy && layoutOf(this.#coordinator.defaultDecider?.decider)?.schema !== undefined;
     // The first use of a key reports a failure.
     await (isEager ? this.find() : this.findExisting()).catch(() => undefined);
   }
@@ -69,7 +70,7 @@ export class KeyHomes {
       throw namedError(member.label, error);
     });
     const order = new CommitOrder(tables, place, report);
-    if (!this.#isLazy) await Promise.all([tables.optimize?.(), within(START_MS, order.start().catch(report))]);
+    if (!this.isLazy) await Promise.all([tables.optimize?.(), within(START_MS, order.start().catch(report))]);
     this.#found = { member, tables, order };
     this.#coordinator.keyHolder = member;
     return this.#found;

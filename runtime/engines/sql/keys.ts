@@ -227,7 +227,7 @@ export class SqlKeys {
   /** All keys as they were at one moment, and the jobs of that moment as hidden keys. */
   async *entries(): AsyncGenerator<CopiedEntry> {
     const { tables, member } = await this.#home.get();
-    const jobs = await this.#jobs.database.findExisting();
+    const jobs = await this.#jobs.database.findReadable();
     const options = { deadlineMs: COPY_MS, isolation: "repeatable read" } as const;
     const branch = await member.asDecider.begin(this.#coordinator.newTxn(), options);
     try {

@@ -89,11 +89,14 @@ async function change(t: Test, ayes: Ayes, app: Store): Promise<void> {
 async function everySubcommand(t: Test, { url, open, readOnlyUrl }: Place): Promise<void> {
   await using app = await sendAndInspect(t, ayesAt(url), open);
   if (readOnlyUrl) {
-    const reader = ayesAt(await readOnlyUrl());
+    const readerUrl = await readOnlyUrl();
+    const reader = ayesAt(readerUrl);
     t.match(await reader("list"), { code: 0, queues: [{ queue: "mails", waiting: 3, failed: 1 }] });
     for (const line of ["list mails", "get mails bad", "counts mails", "result mails ann"]) {
       t.match(await reader(line), { code: 0 }, `a read-only role can ${line}`);
     }
+    const exported = await runAyes(folder, ["export", readerUrl]);
+    t.match(exported, { code: 0, out: /no such address/ }, "its export has the jobs");
     t.match(await reader("cancel mails late"), { error: { message: /denied/ } });
   }
   await change(t, ayesAt(url), app);
@@ -120,6 +123,12 @@ const GRANTS = {
   PostgreSQL: "create role reader login; grant select on all tables in schema public to reader",
   MySQL: "create user reader@localhost; grant select on shop1.* to reader@localhost",
 };
+const WITHOUT_JOBS = {
+  PostgreSQL: "revoke select on ayes_jobs from reader",
+  MySQL: `revoke select on shop1.* from reader@localhost; ${["keys", "changes", "decisions", "locks", "migrations"]
+    .map((table) => `grant select on shop1.ayes_${table} to reader@localhost`)
+    .join("; ")}`,
+};
 
 for (const kind of ["PostgreSQL", "MySQL"] as const) {
   t.test(`in ${kind}`, { skip: SKIP[kind] }, async (t) => {
@@ -130,6 +139,9 @@ for (const kind of ["PostgreSQL", "MySQL"] as const) {
     t.same(tables, [], "neither a read nor a mistake creates tables");
     const readOnlyUrl = () => query(GRANTS[kind]).then(() => url.replace(/\/\/\w+@/, "//reader@"));
     await everySubcommand(t, { url, open: () => join({ db: store() }), readOnlyUrl });
+    await query(WITHOUT_JOBS[kind]);
+    const partial = await runAyes(folder, ["jobs", "--url", url.replace(/\/\/\w+@/, "//reader@")]);
+    t.match(partial, { code: 0, err: /may not read the table ayes_jobs/ });
   });
 }
 

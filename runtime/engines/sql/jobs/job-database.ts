@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../../api/errors.js";
 import { Lazy } from "../../../async/lazy.js";
+import { warnOnce } from "../../../diagnostics/warnings.js";
 import { isPoolClosed, poolClosed, refusalOf } from "../../../participants/branch-errors.js";
 import type { Coordinator } from "../../../participants/coordinator.js";
 import type { Ask, DecidingAdapter, Row } from "../../../participants/database/adapter.js";
@@ -19,6 +20,8 @@ const ATTEMPTS = 4;
 const BACKOFF_MS = 20;
 /** How long the answer to whether ids are stored as keys is used before it is checked again. */
 const KEY_IDS_MS = 10_000;
+const UNREADABLE =
+  "this role may not read the table ayes_jobs, so any jobs in that table are left out. Grant it SELECT on ayes_jobs";
 
 export type JobHome = { member: Member; adapter: DecidingAdapter<unknown>; place: string; sql: Sql };
 
@@ -30,6 +33,7 @@ export class JobDatabase {
   readonly #opening = new Lazy(() => this.#open());
   #home: JobHome | undefined;
   #isRefused = false;
+  #readable: JobHome | undefined;
   #hasKeyIds = false;
   #keyIdsCheckedAt = 0;
 
@@ -78,9 +82,24 @@ export class JobDatabase {
     return found && this.#explaining(found.member, () => this.#find(found));
   }
 
+  /** Like `findExisting`, but also for a role that may only read the jobs. */
+  async findReadable(): Promise<JobHome | undefined> {
+    const home = (await this.findExisting()) ?? this.#readable;
+    const { found, isLazy } = this.#homes;
+    if (home || !found) return home;
+    return this.#explaining(found.member, async () => {
+      const candidate = await homeIn(found);
+      const access = await candidate.adapter.jobs.readAccess?.(candidate.place);
+      // An application with such a role keeps its jobs as keys. A command is expected to show the jobs of all applications.
+      if (access === "denied" && isLazy) warnOnce("AYES_SCHEMA", UNREADABLE);
+      if (access === "granted") this.#readable = candidate;
+      return this.#readable;
+    });
+  }
+
   /** Runs work in the database, and retries it after a conflict. */
-  async use<Result>(work: (home: JobHome) => Promise<Result>): Promise<Result> {
-    const home = this.#home ?? (await this.open());
+  async use<Result>(work: (home: JobHome) => Promise<Result>, known = this.#home): Promise<Result> {
+    const home = known ?? (await this.open());
     for (let attempt = 1; ; attempt += 1) {
       this.requireOpen();
       try {
@@ -146,12 +165,10 @@ export class JobDatabase {
     return this.#explaining(found.member, async () => (await this.#find(found)) ?? (await this.#create(found)));
   }
 
-  async #find({ member, tables }: KeyHome): Promise<JobHome | undefined> {
+  async #find(found: KeyHome): Promise<JobHome | undefined> {
     if (this.#home) return this.#home;
-    const adapter = adapterOf(member);
-    const place = await tables.make();
-    if (!(await adapter.jobs.find(place))) return undefined;
-    const home = { member, adapter, place, sql: sqlOf(tables.dialect, adapter.jobs.dialect, place) };
+    const home = await homeIn(found);
+    if (!(await home.adapter.jobs.find(home.place))) return undefined;
     await this.#checkKeyIds(home);
     this.#home ??= home;
     return this.#home;
@@ -181,6 +198,12 @@ export class JobDatabase {
     this.#keyIdsCheckedAt = performance.now();
     this.#hasKeyIds = (await adapter.keys.ask(sql.onPrimary(hasKeyIds(sql)))).length > 0;
   }
+}
+
+async function homeIn({ member, tables }: KeyHome): Promise<JobHome> {
+  const adapter = adapterOf(member);
+  const place = await tables.make();
+  return { member, adapter, place, sql: sqlOf(tables.dialect, adapter.jobs.dialect, place) };
 }
 
 /** A member that holds the keys has a built-in adapter. */

@@ -1,5 +1,6 @@
 /** Implements `JobStore` on the tables of `participants/database/jobs/layout.ts`, in the database that holds the keys. */
 
+import { AyesError } from "../../../api/errors.js";
 import type { JobCounts, JobState } from "../../../api/jobs.js";
 import type { FunctionResult } from "../../../api/transactions.js";
 import type { Outages } from "../../../diagnostics/outages.js";
@@ -147,16 +148,16 @@ export class TableJobStore implements JobStore {
   }
 
   cancel(queue: string, id: string, keepMs: number): Promise<boolean> {
-    return this.#cancel(queue, (sql) => cancelling(sql, queue, id, keepMs));
+    return this.#cancel(queue, id, (sql) => cancelling(sql, queue, id, keepMs));
   }
 
   remove(queue: string, id: string): Promise<boolean> {
-    return this.#cancel(queue, (sql) => removing(sql, queue, id));
+    return this.#cancel(queue, id, (sql) => removing(sql, queue, id));
   }
 
   async retry(queue: string, id?: string): Promise<number> {
     const { database } = this;
-    if (!(await database.findExisting())) return 0;
+    if (!(await this.#mayChange(queue, id))) return 0;
     let total = 0;
     for (let until: number | undefined, isDone = false; !isDone; isDone = until === undefined) {
       const batch: { count: number; until?: number | undefined } =
@@ -183,14 +184,28 @@ export class TableJobStore implements JobStore {
 
   /** Resolves with undefined if there are no tables: a read does not create them. */
   async #read<Result>(script: (sql: Sql) => Script<Result>): Promise<Result | undefined> {
-    if (!(await this.database.findExisting())) return undefined;
-    return this.database.use(async ({ adapter, sql }) =>
-      runScript(script(sql), (statements) => adapter.keys.ask(statements)),
+    const home = await this.database.findReadable();
+    if (!home) return undefined;
+    const { adapter, sql } = home;
+    return this.database.use(async () => runScript(script(sql), (statements) => adapter.keys.ask(statements)), home);
+  }
+
+  /** Resolves with false if there is nothing to change. A role that may only read must not be told that an existing job is missing. */
+  async #mayChange(queue: string, id: string | undefined): Promise<boolean> {
+    if (await this.database.findExisting()) return true;
+    const isThere = id === undefined ? (await this.counts(queue)).failed > 0 : (await this.get(queue, [id]))[0];
+    if (!isThere) return false;
+    throw new AyesError(
+      "invalid",
+      "permission denied: this role may only read the table ayes_jobs. Nothing was changed",
+      {
+        next: "use a role that may write the tables of Ayes",
+      },
     );
   }
 
-  async #cancel(queue: string, script: (sql: Sql) => Script<boolean>): Promise<boolean> {
-    const hasChanged = (await this.database.findExisting()) !== undefined && (await this.database.transaction(script));
+  async #cancel(queue: string, id: string, script: (sql: Sql) => Script<boolean>): Promise<boolean> {
+    const hasChanged = (await this.#mayChange(queue, id)) && (await this.database.transaction(script));
     if (hasChanged) this.#noteCancelled(queue);
     return hasChanged;
   }

@@ -13,6 +13,8 @@ export interface JobTables {
   readonly dialect: JobDialect;
   /** Whether the tables exist and this role may use them. Creates no table. */
   find(place: string): Promise<boolean>;
+  /** Whether a role for which `find` is false can at least read the jobs. Some databases also say `denied` for a missing table. */
+  readAccess?(place: string): Promise<ReadAccess>;
   /** Creates what is missing. Rejects with the driver's error, or with `invalid` for a server that is too old. */
   create(place: string): Promise<void>;
   /** Where an open transaction of the application excludes all other connections: what creates the tables inside it. */
@@ -28,6 +30,8 @@ export interface JobTables {
   /** Whether a poll is only a read of a local file. */
   readonly isLocal?: boolean;
 }
+
+export type ReadAccess = "granted" | "denied" | "missing";
 
 export type Creation = { place: string; statements: readonly string[] };
 

@@ -2,13 +2,13 @@
 
 import { AyesError } from "../../../api/errors.js";
 import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
-import { type JobDialect, type JobTables, TRANSACTION_MS } from "../../database/jobs/job-tables.js";
+import { type JobDialect, type JobTables, type ReadAccess, TRANSACTION_MS } from "../../database/jobs/job-tables.js";
 import { JOB_TABLES, JOBS_TABLE } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
 import { insert } from "../../database/statements.js";
 import { limit, ON_PRIMARY, type Server, unlimit } from "../connection.js";
 import { DIALECT, NOW } from "../dialect.js";
-import { numberOf } from "../errors.js";
+import { numberOf, SERVER_ERRORS } from "../errors.js";
 import { mayBeMissing } from "../schema.js";
 import { jobTablesIn } from "./schema.js";
 
@@ -53,6 +53,18 @@ export class MysqlJobs implements JobTables {
       } catch (error) {
         if (mayBeMissing(error) || numberOf(error) === SYNTAX_ERROR) return false;
         throw error;
+      }
+    });
+  }
+
+  readAccess(place: string): Promise<ReadAccess> {
+    return this.#server.use(async (connection) => {
+      try {
+        await connection.send([ON_PRIMARY, `select 1 from ${place}${JOBS_TABLE} where false`, "rollback"]);
+        return "granted";
+      } catch (error) {
+        if (!mayBeMissing(error)) throw error;
+        return numberOf(error) === SERVER_ERRORS.noSuchTable ? "missing" : "denied";
       }
     });
   }

@@ -7,6 +7,7 @@ import {
   type JobDialect,
   type JobShortcuts,
   type JobTables,
+  type ReadAccess,
   STANDARD_SQL,
   TRANSACTION_MS,
 } from "../../database/jobs/job-tables.js";
@@ -61,6 +62,12 @@ export class PostgresJobs implements JobTables {
     this.#decisions = await this.#findDecisions();
     await this.#findShortcuts(place);
     return true;
+  }
+
+  async readAccess(place: string): Promise<ReadAccess> {
+    const table = `to_regclass(${literalOf(place + JOBS_TABLE)})`;
+    if (!(await this.#holds([`${table} is not null`]))) return "missing";
+    return (await this.#holds([`has_table_privilege(${table}, 'select')`])) ? "granted" : "denied";
   }
 
   async create(place: string): Promise<void> {

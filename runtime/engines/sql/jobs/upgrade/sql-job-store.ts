@@ -192,7 +192,7 @@ export class SqlJobStore implements JobStore {
   }
 
   async list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]> {
-    const all = { limit: page.offset + page.limit, offset: 0 };
+    const all = { ...page, limit: page.offset + page.limit, offset: 0 };
     const inKeys = (await this.#hasKeysOf(queue)) ? await this.#keys.list(queue, state, all) : [];
     if (inKeys.length === 0) return this.#table.list(queue, state, page);
     return joinLists(state, inKeys, await this.#table.list(queue, state, all)).slice(page.offset, all.limit);
