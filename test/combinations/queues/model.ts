@@ -26,6 +26,13 @@ export function refusalOfTransaction({ keys, privileges }: Configuration, side: 
   return lacksTables ? /^threw invalid: .*ayes migrate/s : undefined;
 }
 
+/** Creating the job tables takes a connection. If the application's transaction has the only one, the very first send is refused. */
+export function isRefusedOnce({ keys, pool, database, privileges }: Configuration, side: Side, answer: string): boolean {
+  const mayLackTables = keys === "first" && side === "first" && privileges !== "documented";
+  const hasNoSpare = pool === "one connection" && database !== "PGlite";
+  return mayLackTables && hasNoSpare && /^threw store-away: .*needs a connection.*not sent\. Try again/s.test(answer);
+}
+
 /** Whether a function that has joined its databases keeps all others from changing jobs. */
 export function locksJobs(configuration: Configuration): boolean {
   const { keys } = configuration;

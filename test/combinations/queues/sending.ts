@@ -5,7 +5,7 @@ import type { SendOptions, Value } from "../../../runtime/client.js";
 import type { Step } from "../client.js";
 import type { Side } from "../configurations.js";
 import { LIMITS } from "../play.js";
-import { refusalOfFunction, refusalOfTransaction } from "./model.js";
+import { isRefusedOnce, refusalOfFunction, refusalOfTransaction } from "./model.js";
 import { HOUR_MS, OWN_ERROR, type QueueScenario, type Scene, TEA } from "./scene.js";
 
 type Sending = [data: Value, options: SendOptions];
@@ -45,7 +45,8 @@ async function playOwnTransaction(s: Scene, side: Side): Promise<void> {
   const throwing = () => {
     throw s.error;
   };
-  s.expect("the rollback", await sendInOwn(s, side, SENDINGS, throwing), refusal ?? OWN_ERROR);
+  const answer = await sendInOwn(s, side, SENDINGS, throwing);
+  if (!isRefusedOnce(s.configuration, side, answer)) s.expect("the rollback", answer, refusal ?? OWN_ERROR);
   await s.expectCounts({});
   if (refusal) return s.expectRows(undefined);
   await s.send("old", { id: REMINDER, delayMs: HOUR_MS });
