@@ -125,7 +125,7 @@ function elsewhere(label: string, cause?: unknown): AyesError {
     "invalid",
     `the option "transaction" belongs to ${where}, but the jobs are stored in ${label}. The job was not sent`,
     {
-      next: `pass a transaction on ${label}${cause === undefined ? "" : ". If the tables were dropped there, run `ayes migrate`"}`,
+      next: `pass a transaction on ${label}${cause === undefined ? "" : ". If the tables were dropped there, or the role may not use them, run `ayes migrate`"}`,
     },
   );
   return cause === undefined ? error : Object.assign(error, { cause });

@@ -6,6 +6,7 @@ import { type JobDialect, type JobTables, type ReadAccess, TRANSACTION_MS } from
 import { JOB_TABLES, JOBS_TABLE } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
 import { insert } from "../../database/statements.js";
+import { reasonIn } from "../../error-causes.js";
 import { limit, ON_PRIMARY, type Server, unlimit } from "../connection.js";
 import { DIALECT, NOW } from "../dialect.js";
 import { numberOf, SERVER_ERRORS } from "../errors.js";
@@ -88,8 +89,10 @@ export class MysqlJobs implements JobTables {
     return `exists (select 1 from ${place}${DECISIONS_TABLE} where ${row} lock in share mode)`;
   }
 
+  /** A user without privileges is denied a missing table. MySQL rejects the blocks that were meant for the tables in MariaDB. */
   isMissing(error: unknown): boolean {
-    return MISSING.includes(numberOf(error));
+    const isOtherProduct = numberOf(error) === SYNTAX_ERROR && reasonIn(error).includes("near 'not atomic");
+    return isOtherProduct || mayBeMissing(error) || MISSING.includes(numberOf(error));
   }
 
   /** After a failure the connection is closed, which rolls the transaction back. */
