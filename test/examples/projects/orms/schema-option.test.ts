@@ -3,7 +3,6 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join as pathOf } from "node:path";
 import { join, postgres } from "ayes";
-import Sqlite from "better-sqlite3";
 import { drizzle as drizzleOverSqlite } from "drizzle-orm/better-sqlite3";
 import { migrate as migrateSqlite } from "drizzle-orm/better-sqlite3/migrator";
 import { drizzle as drizzleOverMysql } from "drizzle-orm/mysql2";
@@ -19,7 +18,8 @@ import { closing, ON_POSTGRES } from "../libraries.js";
 describe.skipIf(NO_POSTGRES)("the option schema", { timeout: TIMEOUT_MS }, () => {
   const createDatabase = usePostgres();
 
-  test.for(Object.entries(ON_POSTGRES))("%s", async ([, open]) => {
+  // The root of this entry is an EntityManager. The entry for a QueryRunner has the DataSource.
+  test.for(Object.entries(ON_POSTGRES).filter(([name]) => name !== "TypeORM"))("%s", async ([, open]) => {
     const joinAt = async ({ url }: Database, schema: string) => {
       const { username: user, pathname, searchParams } = new URL(url);
       const { root } = await open({ user, database: pathname.slice(1), host: String(searchParams.get("host")) }, 10);
@@ -52,9 +52,9 @@ describe("the printed script as a Drizzle migration", { timeout: TIMEOUT_MS }, (
 
   test("SQLite", async () => {
     const file = pathOf(temporaryFolder(), "shop.db");
-    const db = new Sqlite(file);
-    migrateSqlite(drizzleOverSqlite(db), await migrationsFor(`sqlite://${file}`));
-    db.close();
+    const db = drizzleOverSqlite(file);
+    migrateSqlite(db, await migrationsFor(`sqlite://${file}`));
+    db.$client.close();
     await expectUpToDate(`sqlite://${file}`);
   });
 
