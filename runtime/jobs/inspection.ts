@@ -9,7 +9,7 @@ import { decodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { checkChoice } from "../validation/expectations.js";
 import { checkInteger } from "../validation/numbers.js";
-import type { JobRecord, JobStore, QueueStatus } from "./job-store.js";
+import type { JobPage, JobRecord, JobStore, QueueStatus } from "./job-store.js";
 import { jobsIn } from "./jobs.js";
 import { readSchedules, type StoredSchedule } from "./schedule-keys.js";
 import { checkJobId, checkJobQuery, checkQueue, JOB_STATES } from "./validation.js";
@@ -47,10 +47,15 @@ export async function listJobs(store: JobStore, queue: string, query: unknown): 
     if (found.size === limit) break;
     // A job that changes its state between two requests is listed once.
     for (const job of await store.list(queue, state, { limit: limit - found.size, offset })) {
-      found.set(`${job.sentAt} ${job.id}`, job);
+      found.set(identityOf(job), job);
     }
   }
   return [...found.values()];
+}
+
+/** A job and its replacement have the same id. */
+function identityOf({ sentAt, id }: JobRecord): string {
+  return `${sentAt} ${id}`;
 }
 
 /** The queues that have unfinished jobs or a schedule. */
@@ -95,15 +100,26 @@ function statesOf(state: unknown): readonly JobState[] {
   return chosen === "all" ? JOB_STATES : [chosen];
 }
 
+/** The reads share no snapshot. They follow the path of a job, so a job that changes its state meanwhile is still listed, and only once. */
+async function unfinishedJobs(store: JobStore, queue: string, page: JobPage): Promise<JobRecord[]> {
+  let found: JobRecord[] = [];
+  for (const state of ["waiting", "running", "failed", "waiting"] as const) {
+    const jobs = await store.list(queue, state, page);
+    const seen = new Set(jobs.map(identityOf));
+    found = [...found.filter((job) => !seen.has(identityOf(job))), ...jobs];
+  }
+  return found;
+}
+
 /** The failed, running and waiting jobs of a queue, at most `most` of each, and its schedules. Released scripts rely on this order. */
 export async function jobsOf(inspected: Inspected, queue: unknown, most: unknown): Promise<JobStatus[]> {
   const { store, keys } = jobsIn(inspected);
   const name = checkQueue(queue);
   const page = { limit: checkInteger(most, "limit", 1, LIMITS.pageEntries), offset: 0, isSummary: true };
-  const [schedules, failed = [], running = [], waiting = []] = await Promise.all([
-    readSchedules(keys, name),
-    ...UNFINISHED.map((state) => store.list(name, state, page)),
-  ]);
+  const [schedules, jobs] = await Promise.all([readSchedules(keys, name), unfinishedJobs(store, name, page)]);
+  const [failed = [], running = [], waiting = []] = UNFINISHED.map((state) =>
+    jobs.filter((job) => job.state === state).slice(0, page.limit),
+  );
   const started = [failed, running].flatMap((jobs) => jobs.sort((one, other) => compare(one.id, other.id)));
   const groups = new Set(started.map(({ group }) => group));
   const [unblocked, blocked]: [JobRecord[], JobRecord[]] = [[], []];

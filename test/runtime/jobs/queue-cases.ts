@@ -6,6 +6,7 @@ import { z } from "zod";
 import { until } from "../../../cli/terminal/polling.js";
 import { deferred } from "../../../runtime/async/deferred.js";
 import type { Job, Queue, Store } from "../../../runtime/client.js";
+import { jobsOf } from "../../../runtime/jobs/inspection.js";
 import { takeWarning, warningsWith } from "./warnings.js";
 
 type Scene = { app: Store; other: Store; queue: Queue; remote: Queue; name: string };
@@ -205,6 +206,18 @@ export const QUEUE_CASES: Record<string, Case> = {
     );
     t.equal((await queue.list({ limit: 2 })).length, 2);
     t.match(await queue.list({ state: "waiting", limit: 1, offset: 1 }), { length: 1, 0: { data: "ready-2" } });
+  },
+
+  async "the listing for operators has each job once while the jobs change their states"(t, { other, queue, name }) {
+    await Promise.all(Array.from({ length: 20 }, (_, index) => queue.send(index)));
+    let isDrained = false;
+    const draining = queue.drain((job) => job.fail("no"), { concurrency: 1 }).finally(() => {
+      isDrained = true;
+    });
+    const lengths = new Set<number>();
+    while (!isDrained) lengths.add((await sleep(1).then(() => jobsOf(other, name, 100))).length);
+    await draining;
+    t.same([...lengths], [20]);
   },
 
   async "keepMs of zero forgets a job, and its id still deduplicates"(t, { queue }) {
