@@ -27,7 +27,11 @@ export function refusalOfTransaction({ keys, privileges }: Configuration, side: 
 }
 
 /** Creating the job tables takes a connection. If the application's transaction has the only one, the very first send is refused. */
-export function isRefusedOnce({ keys, pool, database, privileges }: Configuration, side: Side, answer: string): boolean {
+export function isRefusedOnce(
+  { keys, pool, database, privileges }: Configuration,
+  side: Side,
+  answer: string,
+): boolean {
   const mayLackTables = keys === "first" && side === "first" && privileges !== "documented";
   const hasNoSpare = pool === "one connection" && database !== "PGlite";
   return mayLackTables && hasNoSpare && /^threw store-away: .*needs a connection.*not sent\. Try again/s.test(answer);

@@ -168,7 +168,6 @@ export const WORKING: readonly QueueScenario[] = [
   { title: "close of a worker", canBeStaged, play: (s) => playClose(s, false) },
   {
     title: "close of the application",
-    writesRows: true,
     closesShop: true,
     canBeStaged,
     play: (s) => playClose(s, true),

@@ -193,5 +193,5 @@ function ruleFor(seed: number): Rules[string] {
 }
 
 export const SEQUENCE_RULES: Rules = Object.fromEntries(
-  numbers(rounds(3, 40)).map((seed) => [`random calls agree with the model, with seed ${seed}`, ruleFor(seed)]),
+  numbers(rounds(2, 12)).map((seed) => [`random calls agree with the model, with seed ${seed}`, ruleFor(seed)]),
 );

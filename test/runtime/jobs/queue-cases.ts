@@ -211,9 +211,11 @@ export const QUEUE_CASES: Record<string, Case> = {
   async "the listing for operators has each job once while the jobs change their states"(t, { other, queue, name }) {
     await Promise.all(Array.from({ length: 20 }, (_, index) => queue.send(index)));
     let isDrained = false;
-    const draining = queue.drain((job) => job.fail("no"), { concurrency: 1 }).finally(() => {
-      isDrained = true;
-    });
+    const draining = queue
+      .drain((job) => job.fail("no"), { concurrency: 1 })
+      .finally(() => {
+        isDrained = true;
+      });
     const lengths = new Set<number>();
     while (!isDrained) lengths.add((await sleep(1).then(() => jobsOf(other, name, 100))).length);
     await draining;
