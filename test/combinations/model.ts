@@ -127,7 +127,7 @@ function answersOf(scenario: Scenario): (string | RegExp)[] {
 }
 
 function runsOf(configuration: Configuration, scenario: Scenario): Expected["runs"] {
-  const { joinsDeciderLast } = touchesOf(scenario);
+  const { joinsDeciderLast, sendsJob } = touchesOf(scenario);
   const { ending } = scenario;
   const hasSnapshot = joinedSides(configuration, scenario).includes("first") && usesSnapshots(configuration);
   // A function that gets no second connection is retried, because the application may return one.
@@ -139,7 +139,10 @@ function runsOf(configuration: Configuration, scenario: Scenario): Expected["run
     (ending === "row conflict" && hasSnapshot && contestedSide(configuration, scenario) === "first");
   // A blind write over a snapshot may be applied to the latest value or be retried.
   const mayBeStale = ending === "key conflict" && hasSnapshot && configuration.keys === "first";
-  return { least: isStale ? 2 : 1, most: (isStale || mayBeStale ? 2 : 1) + (joinsDeciderLast ? 1 : 0) };
+  // The first commit of a job finds out that this role cannot have job tables, and its function is retried to write keys.
+  const mayLackTables = sendsJob && configuration.privileges === "documented without job tables";
+  const retries = [isStale || mayBeStale, joinsDeciderLast, mayLackTables].filter(Boolean).length;
+  return { least: isStale ? 2 : 1, most: 1 + retries };
 }
 
 /** Returns the error for a function that Ayes does not support. The error must give the reason. */
