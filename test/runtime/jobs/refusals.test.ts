@@ -15,7 +15,7 @@ t.teardown(() => server?.stop());
 type Scene = { shop: Store; pool: Pool; admin: Pool };
 let databases = 0;
 
-/** Joins a new database as a role that owns it and is no superuser. */
+/** Joins a new database as a role that owns it and is no superuser. The role cannot create the job table, so its jobs are keys. */
 async function start(t: Test): Promise<Scene> {
   databases += 1;
   const name = `shop${databases}`;
@@ -27,6 +27,7 @@ async function start(t: Test): Promise<Scene> {
   const pool = new Pool({ ...server?.options, database: name, user: name });
   const shop = await join({ db: postgres(pool) });
   await shop.put("first", 1);
+  await admin.query("revoke create on schema public from pg_database_owner");
   t.teardown(async () => {
     await shop.close();
     await Promise.all([pool.end(), admin.end()]);
@@ -70,17 +71,21 @@ t.test("claims that are refused cause one warning, and back off", { skip: NO_POS
 
 t.test("a dropped table is reported", { skip: NO_POSTGRES }, async (t) => {
   const { shop, admin } = await start(t);
-  await admin.query("alter table ayes_keys rename to elsewhere; revoke create on schema public from pg_database_owner");
+  await admin.query("alter table ayes_keys rename to elsewhere");
   shop.work("mails", () => undefined);
   t.match(await takeWarning("ayes_keys"), /keeps retrying/);
 });
 
 t.test("a heartbeat that is refused is reported", { skip: NO_POSTGRES }, async (t) => {
   const { shop, admin } = await start(t);
-  await refuseRows(admin, "insert or update", "^[^{]*program", "no heartbeats");
   await shop.send("mails", 1);
-  shop.work("mails", () => undefined);
-  t.match(await takeWarning("no heartbeats"), /^the heartbeat of this process cannot be written/);
+  // The claim writes the first heartbeat, so the refusals begin after it.
+  shop.work("mails", async () => {
+    await refuseRows(admin, "insert or update", "^[^{]*program", "no heartbeats");
+    await until("the refusal is reported", () => warningsWith("no heartbeats").length > 0);
+  });
+  await until("the refusal is reported", () => warningsWith("no heartbeats").length > 0);
+  t.match(warningsWith("no heartbeats")[0], /^the heartbeat of this process cannot be written/);
 });
 
 t.test("a completion that is refused is reported and retried", { skip: NO_POSTGRES }, async (t) => {
