@@ -45,3 +45,5 @@ export const LIMITS = {
 export const DEFAULT_DEADLINE_MS = 5000;
 /** Entries of a page unless its caller says. */
 export const DEFAULT_ENTRIES = 100;
+/** A job id that the application has chosen deduplicates for this long after the send, and for as long as its job is unfinished. */
+export const DEDUPLICATION_MS: number = 24 * 60 * 60 * 1000;

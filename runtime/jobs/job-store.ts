@@ -94,9 +94,6 @@ export type JobChange =
 export const LEASE_LOST =
   "this worker no longer holds the lease on the job: the job timed out, was cancelled or removed, or its worker missed its heartbeats";
 
-/** An id that the application has chosen deduplicates for this long after the send, and for as long as its job is unfinished. */
-export const DEDUPLICATION_MS: number = 24 * 60 * 60 * 1000;
-
 export type NewJob = {
   queue: string;
   id: string;

@@ -6,12 +6,11 @@
 import { createHash } from "node:crypto";
 import { Cron } from "croner";
 import { AyesError } from "../api/errors.js";
-import { LIMITS } from "../api/limits.js";
+import { DEDUPLICATION_MS, LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { Store, StoreTransaction } from "../api/store.js";
 import { describe } from "../support/json-shape.js";
 import { messageOf } from "../support/thrown-values.js";
-import { DEDUPLICATION_MS } from "./job-store.js";
 import { sentKey } from "./keys/layout.js";
 import { type Plan, placeholderKey, planKey, type StoredSchedule, scheduleDataKey } from "./schedule-keys.js";
 import type { ScheduleName, ScheduleRequest } from "./validation.js";

@@ -1,10 +1,11 @@
 /** Converts between the keys of jobs and the records that all stores share: for adoption into tables, and for export from them. */
 
+import { DEDUPLICATION_MS } from "../../api/limits.js";
 import type { Value } from "../../api/operations.js";
 import type { KeyOperation } from "../../api/store.js";
 import { idAt } from "../../encoding/ids.js";
 import { decodeValue } from "../../encoding/values.js";
-import { DEDUPLICATION_MS, type JobRecord, type KeyAccess } from "../job-store.js";
+import type { JobRecord, KeyAccess } from "../job-store.js";
 import { type KeyTransaction, leaveGroup } from "./groups.js";
 import { historyWrites } from "./history.js";
 import {

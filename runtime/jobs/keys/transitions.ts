@@ -1,9 +1,10 @@
 /** Changes the state of jobs within one attempt of a transaction function. */
 
 import type { Value as Encoded } from "../../../actors/transaction.js";
+import { DEDUPLICATION_MS } from "../../api/limits.js";
 import type { KeyOperation } from "../../api/store.js";
 import { decodeValue } from "../../encoding/values.js";
-import { type ClaimedJob, DEDUPLICATION_MS, type Ending, type KeyAccess, type NewJob } from "../job-store.js";
+import type { ClaimedJob, Ending, KeyAccess, NewJob } from "../job-store.js";
 import { enterGroup, type KeyTransaction, leaveGroup, updateInGroup } from "./groups.js";
 import { forgettingWrites, historyWrites, type Outcome } from "./history.js";
 import {

@@ -65,7 +65,10 @@ export class ApplicationSends {
     const hasKeyIds =
       job.isNamed && !job.replace && (creation ? this.#database.expected.hasKeyTables : this.#database.hasKeyIds);
     const refuse = (error: unknown): never => {
-      throw adapter.jobs.isMissing(error) ? elsewhere(member.label, error) : error;
+      if (adapter.jobs.isTooNew?.(error)) throw tooNew(member.label);
+      if (!adapter.jobs.isMissing(error)) throw error;
+      adapter.jobs.noteMissing?.();
+      throw elsewhere(member.label, error);
     };
     let sent: Promise<boolean> | boolean = false;
     try {
@@ -129,6 +132,13 @@ function elsewhere(label: string, cause?: unknown): AyesError {
     },
   );
   return cause === undefined ? error : Object.assign(error, { cause });
+}
+
+function tooNew(label: string): AyesError {
+  const detail = `the tables for jobs in ${label} were created after this transaction had begun, so it cannot use them. The job was not sent`;
+  return new AyesError("conflict", detail, {
+    next: "retry the transaction. To avoid this, run `ayes migrate` before the first start",
+  });
 }
 
 function notReady(label: string): AyesError {

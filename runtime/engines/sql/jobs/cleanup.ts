@@ -26,7 +26,9 @@ export class Cleanup {
   readonly #rounds = new Rounds(() => this.#round());
   readonly #queues = new Set<string>();
   #notBefore = 0;
+  /** The first round sweeps, so that processes which only drain a queue do it, too. */
   #sweepAt = 0;
+  readonly #startedAt = performance.now();
 
   constructor(database: JobDatabase, health: LoopHealth) {
     this.#database = database;
@@ -42,8 +44,8 @@ export class Cleanup {
 
   /** Starts a round if the other queues have not been looked at for a while. */
   sweepIfDue(): void {
-    if (this.#sweepAt === 0) this.#sweepAt = performance.now() + SWEEP_MS / 2;
-    if (performance.now() >= this.#sweepAt) this.#rounds.wake(Math.max(0, this.#notBefore - performance.now()));
+    const now = performance.now();
+    if (now >= (this.#sweepAt || this.#startedAt + SWEEP_MS)) this.#rounds.wake(Math.max(0, this.#notBefore - now));
   }
 
   async close(): Promise<void> {

@@ -1,15 +1,8 @@
 /** The statements that add jobs. None of them fails for a duplicate id, because that would abort the application's transaction. */
 
+import { DEDUPLICATION_MS } from "../../../api/limits.js";
 import type { JobRecord, NewJob } from "../../../jobs/job-store.js";
-import {
-  DEDUPLICATION_MS,
-  INDEXED,
-  JOBS_TABLE,
-  OWNER,
-  REPLACED,
-  STAGE,
-  TURN,
-} from "../../../participants/database/jobs/layout.js";
+import { INDEXED, JOBS_TABLE, OWNER, REPLACED, STAGE, TURN } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
 import { insert } from "../../../participants/database/statements.js";
 import { errorColumns } from "./endings.js";
@@ -41,7 +34,8 @@ export function insertStatements(sql: Sql, jobs: readonly NewJob[]): string[] {
       INDEXED.id,
       assign(first.replace ? replacing(sql) : retiring(sql)),
     );
-    return [upsert, sql.upsert(sql.jobs, names, rows, INDEXED.id)];
+    const single = rows.length === 1 ? sql.insertAfterChange?.(sql.jobs, names, String(rows[0])) : undefined;
+    return [upsert, single ?? sql.upsert(sql.jobs, names, rows, INDEXED.id)];
   });
 }
 

@@ -9,7 +9,7 @@ import { columns, INDEX_ORDER, inStage, type Sql } from "./sql.js";
 
 /** What a partial poll covers besides the time since the poll before it. */
 const OVERLAP_MS = 2000;
-/** Full polls may take this share of the time, beyond what the fastest poll has taken. */
+/** Full polls may take this share of the time. They are timed by the database, because the process or the network may be slow. */
 const FULL_SHARE = 0.02;
 const MAX_PAUSE_MS = 30_000;
 
@@ -30,8 +30,7 @@ export type QueueState = {
  * only look at what has become due lately.
  */
 export class Poll {
-  #fastestMs = Number.POSITIVE_INFINITY;
-  #lastExtraMs = 0;
+  #lastTookMs = 0;
   #fullPollAt = 0;
   /** The time of the last poll, by the clock of the database. */
   #polledAt = 0;
@@ -41,12 +40,11 @@ export class Poll {
     queues: readonly string[],
     read: (query: string) => Promise<readonly Row[]>,
   ): Promise<QueueState[]> {
-    const startedAt = performance.now();
-    const since = startedAt >= this.#fullPollAt ? 0 : this.#polledAt - OVERLAP_MS;
+    const since = performance.now() >= this.#fullPollAt ? 0 : this.#polledAt - OVERLAP_MS;
     const literals = queues.map((queue, index) => [String(index), `'${queue}'`, ...keyLiteralsOf(sql, queue)]);
     const rows = await read(sql.forEach(literals, (values) => probesOf(sql, values, since)));
-    this.#note(performance.now() - startedAt, since === 0);
     this.#polledAt = Number(rows[0]?.[1]);
+    if (since === 0) this.#noteFullPoll(Number(rows.at(-1)?.at(-1)) - this.#polledAt);
     return rows.map(([index, now, ready, pendingAt, expired, cleanup, keyJob, ...schedules]) => ({
       queue: queues[Number(index)] ?? "",
       hasReady: ready !== null,
@@ -54,17 +52,14 @@ export class Poll {
       hasExpired: expired !== null,
       needsCleanup: cleanup !== null,
       hasKeyJobs: keyJob !== null,
-      schedules: schedules.join(" "),
+      schedules: schedules.slice(0, -1).join(" "),
     }));
   }
 
-  /** One slow poll is no reason for partial ones: the process or the network may have been busy. */
-  #note(tookMs: number, isFull: boolean): void {
-    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
-    if (!isFull) return;
-    const extraMs = tookMs - this.#fastestMs;
-    this.#fullPollAt = performance.now() + Math.min(MAX_PAUSE_MS, Math.min(extraMs, this.#lastExtraMs) / FULL_SHARE);
-    this.#lastExtraMs = extraMs;
+  /** One slow poll is no reason for partial ones. */
+  #noteFullPoll(tookMs: number): void {
+    this.#fullPollAt = performance.now() + Math.min(MAX_PAUSE_MS, Math.min(tookMs, this.#lastTookMs) / FULL_SHARE);
+    this.#lastTookMs = tookMs;
   }
 }
 
@@ -83,5 +78,6 @@ function probesOf(sql: Sql, [index = "", queue = "", ...keys]: readonly string[]
     since === 0 ? expired : `coalesce(${expired}, ${unrenewed})`,
     `(select 1 ${cleanupIn(sql, queue, since)} limit 1)`,
     ...keyProbes(sql, keys),
+    sql.clock,
   );
 }

@@ -23,6 +23,10 @@ export interface JobTables {
   isElsewhere(place: string, scope: string): string;
   /** Whether an error says that one of our tables or functions does not exist. */
   isMissing(error: unknown): boolean;
+  /** Does without the shortcuts until they are found again. */
+  noteMissing?(): void;
+  /** Whether an error says that a transaction cannot use the tables, because they are newer than its snapshot. */
+  isTooNew?(error: unknown): boolean;
   /** Runs a script in a transaction in read committed, on the primary. It may start over after a lost connection. */
   transaction<Result>(script: () => Script<Result>): Promise<Result>;
   /** Faster ways than the portable statements. They can appear after `find` and disappear again. */
@@ -50,6 +54,8 @@ export type JobDialect = {
   beginWriting?(table: string): string;
   /** Inserts rows. For a row whose unique `key` is taken, it runs the assignments on the stored row instead, if there are any. */
   upsert(table: string, columns: readonly string[], rows: readonly string[], key: string, assignments?: string): string;
+  /** Like an `upsert` of one row without assignments, but it does nothing unless the statement before has changed a stored row. */
+  insertAfterChange?(table: string, columns: readonly string[], row: string): string;
   /** The value that an upsert would have inserted. */
   proposed(column: string): string;
   /** Selects one row for each list of literals, which starts with a number. `columns` gets expressions for them, which may be used in subqueries. */

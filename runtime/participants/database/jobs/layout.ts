@@ -47,9 +47,6 @@ export const REPLACED = 2;
 /** Only the head of a group can run. Jobs that were stored as keys are older than all others. */
 export const TURN = { head: 0, adopted: 1, sent: 2 } as const;
 
-/** An id that the application has chosen deduplicates for this long after the send, and for as long as its job is unfinished. */
-export const DEDUPLICATION_MS: number = 24 * 60 * 60 * 1000;
-
 /** The id and the group come first, so that no query of a whole queue can choose their indexes. */
 export const INDEXED = {
   id: "id, queue, reserved",

@@ -16,6 +16,7 @@ import { jobTablesIn } from "./schema.js";
 const SYNTAX_ERROR = 1064;
 /** No such database, and no such table. */
 const MISSING: readonly unknown[] = [1049, 1146];
+const TABLE_CHANGED: readonly unknown[] = [159, 1412];
 
 const JOB_DIALECT: JobDialect = {
   now: NOW,
@@ -27,6 +28,10 @@ const JOB_DIALECT: JobDialect = {
   // INSERT IGNORE would also ignore other errors.
   upsert: (table, columns, rows, _key, assignments = `${columns[0]} = ${columns[0]}`) =>
     `${insert(table, columns, rows)} on duplicate key update ${assignments}`,
+  // Meeting a duplicate locks the gaps around it in the index, even if it is the row that the transaction has just inserted.
+  insertAfterChange: (table, columns, row) =>
+    `insert into ${table} (${columns.join(", ")}) select ${row.slice(1, -1)} from dual where row_count() = 2
+      on duplicate key update ${columns[0]} = ${columns[0]}`,
   proposed: (column) => `values(${column})`,
   // A subquery cannot use a range of an index if the bounds come from the outer query.
   forEach: (rows, columns) => rows.map((row) => `select ${columns(row)}`).join(" union all "),
@@ -93,6 +98,10 @@ export class MysqlJobs implements JobTables {
   isMissing(error: unknown): boolean {
     const isOtherProduct = numberOf(error) === SYNTAX_ERROR && reasonIn(error).includes("near 'not atomic");
     return isOtherProduct || mayBeMissing(error) || MISSING.includes(numberOf(error));
+  }
+
+  isTooNew(error: unknown): boolean {
+    return TABLE_CHANGED.includes(numberOf(error));
   }
 
   /** After a failure the connection is closed, which rolls the transaction back. */

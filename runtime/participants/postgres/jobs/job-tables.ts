@@ -24,6 +24,8 @@ import { hasOtherScope, insertFunctionIn } from "./send-functions.js";
 import { PostgresShortcuts } from "./shortcuts.js";
 
 const CREATE_MS = 10_000;
+/** A migration that has dropped the functions gets this long to create them again. */
+const SEARCH_MS = 10_000;
 /** All processes that create tables take this lock. */
 const CREATION_LOCK = locking([`pg_advisory_xact_lock(${ORDER_LOCKS}, 1)`]);
 /** No such table, function or schema. */
@@ -41,7 +43,10 @@ export class PostgresJobs implements JobTables {
   readonly #findDecisions: () => Promise<string>;
   /** The place of the decision log, which is almost always that of the jobs. */
   #decisions: string | undefined;
+  #place: string | undefined;
   #shortcuts: PostgresShortcuts | undefined;
+  /** When to look for the functions again, after one of them was missing. */
+  #searchAt = Number.POSITIVE_INFINITY;
 
   constructor(database: Database<unknown>, keyDialect: Dialect, findDecisions: () => Promise<string>) {
     this.#database = database;
@@ -50,7 +55,18 @@ export class PostgresJobs implements JobTables {
   }
 
   get shortcuts(): JobShortcuts | undefined {
-    return this.#shortcuts?.isUsable ? this.#shortcuts : undefined;
+    const place = this.#place;
+    if (place !== undefined && performance.now() >= this.#searchAt) {
+      this.#searchAt = performance.now() + SEARCH_MS;
+      // The statements that run meanwhile report a failure of the database.
+      this.find(place).catch(() => undefined);
+    }
+    return this.#shortcuts;
+  }
+
+  noteMissing(): void {
+    this.#shortcuts = undefined;
+    this.#searchAt = Math.min(this.#searchAt, performance.now() + SEARCH_MS);
   }
 
   async find(place: string): Promise<boolean> {
@@ -60,7 +76,9 @@ export class PostgresJobs implements JobTables {
     );
     if (!(await this.#holds([...exists, ...mayUse]))) return false;
     this.#decisions = await this.#findDecisions();
+    this.#place = place;
     await this.#findShortcuts(place);
+    this.#searchAt = Number.POSITIVE_INFINITY;
     return true;
   }
 
@@ -128,6 +146,7 @@ export class PostgresJobs implements JobTables {
     this.#shortcuts = new PostgresShortcuts({
       dialect: this.#keyDialect,
       claim: claim.name,
+      onMissing: () => this.noteMissing(),
       insert: this.#decisions === place ? insert.name : undefined,
       run: async (query) => {
         if (isReadCommitted) return rowsOf(await this.#database.run(query));

@@ -1,8 +1,8 @@
 /** What inserts one job: the function `ayes_send` for triggers and other languages, and the procedure behind `{ transaction }`. */
 
-import { LIMITS } from "../../../api/limits.js";
+import { DEDUPLICATION_MS, LIMITS } from "../../../api/limits.js";
 import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
-import { DEDUPLICATION_MS, JOBS_TABLE, OWNER, STAGE, TURN } from "../../database/jobs/layout.js";
+import { JOBS_TABLE, OWNER, STAGE, TURN } from "../../database/jobs/layout.js";
 import { KEYS_TABLE } from "../../database/key-tables.js";
 import { NOW } from "../dialect.js";
 import { internalFunction, type StoredFunction, storedFunction } from "./stored-function.js";

@@ -10,8 +10,6 @@ import { type Position, ScanCursor } from "./scan-cursor.js";
 /** A lock timeout, a deadlock and a serialization failure. */
 const CONFLICTS: readonly unknown[] = ["55P03", "40P01", "40001"];
 const NO_FUNCTION = "42883";
-/** How long to do without a function that was dropped. A migration may create it again. */
-const MISSING_MS = 10_000;
 const MAX_CURSORS = 1000;
 
 /** `claim` and `insert` are the names of the functions. `run` commits a query in read committed. */
@@ -20,6 +18,7 @@ type Parts = {
   claim: string;
   insert: string | undefined;
   run(query: string): Promise<readonly Row[]>;
+  onMissing(): void;
 };
 type Exchanged = Taken & { completed: ReadonlySet<number> };
 type Call = { query: string; read(rows: readonly Row[]): Exchanged };
@@ -27,7 +26,6 @@ type Call = { query: string; read(rows: readonly Row[]): Exchanged };
 export class PostgresShortcuts implements JobShortcuts {
   readonly #parts: Parts;
   readonly #cursors = new Map<string, ScanCursor>();
-  #missingUntil = 0;
   /** Where the last insert has found our scope. */
   #server = "";
 
@@ -35,16 +33,12 @@ export class PostgresShortcuts implements JobShortcuts {
     this.#parts = parts;
   }
 
-  get isUsable(): boolean {
-    return performance.now() >= this.#missingUntil;
-  }
-
   async exchange(done: Completions | undefined, wanted: Wanted | undefined): Promise<Exchanged | undefined> {
     const { query, read } = this.#call(done, wanted);
     try {
       return read(await this.#parts.run(query));
     } catch (error) {
-      if (stateOf(error) === NO_FUNCTION) this.#missingUntil = performance.now() + MISSING_MS;
+      if (stateOf(error) === NO_FUNCTION) this.#parts.onMissing();
       else if (!CONFLICTS.includes(stateOf(error))) throw error;
       return undefined;
     }
