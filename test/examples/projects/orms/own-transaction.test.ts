@@ -29,7 +29,8 @@ async function appOn({ adapter }: Pick<Library, "adapter">) {
     await mails.drain((job) => void Object.assign(seen, { [job.id]: job.data }));
     return seen;
   };
-  const send = (id: string, transaction: object, data: unknown = 0) => mails.send(data, { id, transaction });
+  const send = (id: string, transaction: object, data: NonNullable<unknown> = 0) =>
+    mails.send(data, { id, transaction });
   return { app, mails, drained, send };
 }
 
