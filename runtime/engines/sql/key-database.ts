@@ -19,9 +19,10 @@ export type KeyHome = Able & { order: CommitOrder };
 
 export class KeyHomes {
   readonly #coordinator: Coordinator;
-  /** Whether nothing is added to existing tables. */
   /** Whether the engine serves a command, which creates nothing before its first write. */
   readonly isLazy: boolean;
+  /** Is awaited when this process has created the key tables, before they are used. It must not reject. */
+  afterCreation: ((home: KeyHome) => Promise<unknown>) | undefined;
   #found: KeyHome | undefined;
   readonly #finding = new Lazy(() => this.#find());
 
@@ -63,7 +64,8 @@ export class KeyHomes {
   }
 
   async #find(): Promise<KeyHome> {
-    const { member, tables } = (await this.#having()) ?? this.expected;
+    const existing = await this.#having();
+    const { member, tables } = existing ?? this.expected;
     await member.makeScope();
     const report = (error: unknown) => this.#coordinator.noteTask(member.name, "checking the change feed", error);
     const place = await tables.make().catch((error: unknown) => {
@@ -71,7 +73,9 @@ export class KeyHomes {
     });
     const order = new CommitOrder(tables, place, report);
     if (!this.isLazy) await Promise.all([tables.optimize?.(), within(START_MS, order.start().catch(report))]);
-    this.#found = { member, tables, order };
+    const home = { member, tables, order };
+    if (!existing && !this.isLazy) await this.afterCreation?.(home);
+    this.#found = home;
     this.#coordinator.keyHolder = member;
     return this.#found;
   }

@@ -41,6 +41,8 @@ export class JobDatabase {
     this.requireOpen = requireOpen;
     this.#coordinator = coordinator;
     this.#homes = homes;
+    // Otherwise a first transaction that reads a key and sends a job would be retried. The first use of jobs reports a failure.
+    homes.afterCreation = (home) => this.#findOrCreate(home).catch(() => undefined);
   }
 
   /** Present once the tables are ready. */
@@ -162,6 +164,10 @@ export class JobDatabase {
     const found = await this.#homes.find().catch((error: unknown) => {
       throw error instanceof AyesError ? error : this.explain(this.#homes.expected.member, error);
     });
+    return this.#findOrCreate(found);
+  }
+
+  #findOrCreate(found: KeyHome): Promise<JobHome> {
     return this.#explaining(found.member, async () => (await this.#find(found)) ?? (await this.#create(found)));
   }
 
