@@ -1,4 +1,4 @@
-/** `npm run job-kills -- 1000 [open|connect|etcd|join|join-voting|transaction]`: the long run of what `kills.long.test.ts` does a bounded slice of. */
+/** `npm run job-kills -- 1000 [open|connect|etcd|join|join-voting|transaction]`: the long run of what `kill-test.ts` does a bounded slice of. */
 
 import { longRunArguments, printResult } from "../kill-loop.js";
 import { killWorkers } from "./killer.js";
