@@ -80,7 +80,9 @@ export class Fleet {
   }
 
   async stopWorkers(): Promise<void> {
-    await Promise.all(this.#children.map((child) => new Promise((resolve) => child.once("exit", resolve).disconnect())));
+    await Promise.all(
+      this.#children.map((child) => new Promise((resolve) => child.once("exit", resolve).disconnect())),
+    );
   }
 
   async close(): Promise<void> {

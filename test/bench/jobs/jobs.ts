@@ -34,7 +34,9 @@ function hasPeers(): boolean {
   } catch {
     // The message below says what to install.
   }
-  console.error(`The comparison with pg-boss and Graphile Worker needs Node 22.18 or newer, and npm ci --prefix ${PROJECTS}`);
+  console.error(
+    `The comparison with pg-boss and Graphile Worker needs Node 22.18 or newer, and npm ci --prefix ${PROJECTS}`,
+  );
   return false;
 }
 
@@ -55,19 +57,26 @@ async function peerRows({ options }: PostgresServer, rounds: number): Promise<Ro
       for (const [index, fleet] of fleets.entries()) samples[index]?.push(await measure(fleet));
     }
     const [ours = 0, ...theirs] = samples.map(median);
-    const of = (digits: number) => NAMES.map((name, at) => `${name} ${[ours, ...theirs][at]?.toFixed(digits)}`).join(", ");
+    const of = (digits: number) =>
+      NAMES.map((name, at) => `${name} ${[ours, ...theirs][at]?.toFixed(digits)}`).join(", ");
     return { ours, theirs, of };
   };
   const rows: Row[] = [];
   await inTurn(1, (fleet) => fleet.turn(Math.max(...WORKERS), 2 * BACKLOG));
   for (const workers of WORKERS) {
     const { ours, theirs, of } = await inTurn(rounds, (fleet) => fleet.turn(workers, BACKLOG));
-    rows.push({ ...ratio(`a backlog, workers: ${workers} / the faster peer`, ours, Math.max(...theirs), 1), of: `${of(0)} jobs/s` });
+    rows.push({
+      ...ratio(`a backlog, workers: ${workers} / the faster peer`, ours, Math.max(...theirs), 1),
+      of: `${of(0)} jobs/s`,
+    });
   }
   for (const fleet of fleets) await fleet.command({ is: "start" }, 1);
   await sleep(2000);
   const { ours, theirs, of } = await inTurn(LATENCY_SAMPLES, (fleet) => fleet.latency());
-  rows.push({ ...atMost("commit to handler, p50 / the faster peer", ours, Math.min(...theirs), 1.1), of: `${of(2)} ms` });
+  rows.push({
+    ...atMost("commit to handler, p50 / the faster peer", ours, Math.min(...theirs), 1.1),
+    of: `${of(2)} ms`,
+  });
   for (const fleet of fleets) await fleet.close();
   return rows;
 }
@@ -75,7 +84,9 @@ async function peerRows({ options }: PostgresServer, rounds: number): Promise<Ro
 /** Short alternating slices, because the rate of a disk that flushes drifts within seconds. */
 async function outboxRow({ options }: PostgresServer, rounds: number): Promise<Row> {
   const pool = new Pool(options);
-  await pool.query("create table outbox (id bigserial primary key, queue text, data jsonb, sent_at timestamptz default now())");
+  await pool.query(
+    "create table outbox (id bigserial primary key, queue text, data jsonb, sent_at timestamptz default now())",
+  );
   const app = await join({ db: postgres(pool, { schema: "ayes" }) }, { aborts: "throw" });
   const receipts = app.queue("receipts");
   const insert = "insert into outbox (queue, data) values ($1, $2)";
@@ -128,7 +139,10 @@ async function millionRows({ usual, stressed }: Pair, rounds: number): Promise<R
   const [heap = 0, usualHeap = 0] = [stressed, usual].map(({ heapBytes }) => heapBytes / 2 ** 20);
   return [
     ratio("a backlog of a million / the usual rate", median(many), median(few), 0.8),
-    { ...atMost("the worker's heap / the usual heap", heap, usualHeap, 1.2), of: `${heap.toFixed(1)} of ${usualHeap.toFixed(1)} MiB` },
+    {
+      ...atMost("the worker's heap / the usual heap", heap, usualHeap, 1.2),
+      of: `${heap.toFixed(1)} of ${usualHeap.toFixed(1)} MiB`,
+    },
   ];
 }
 
@@ -143,7 +157,9 @@ async function heldRows({ usual, stressed, server }: Pair): Promise<Row[]> {
     }
   });
   await pool.end();
-  return [ratio("a transaction is open for 2 min / the usual rate", median(held.slice(-5)), median(free.slice(-5)), 0.7)];
+  return [
+    ratio("a transaction is open for 2 min / the usual rate", median(held.slice(-5)), median(free.slice(-5)), 0.7),
+  ];
 }
 
 async function idleRow(): Promise<Row> {

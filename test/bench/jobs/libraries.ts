@@ -73,12 +73,23 @@ async function ayes(options: PoolConfig): Promise<Library> {
 
 async function pgBoss(options: PoolConfig): Promise<Library> {
   const pool = new Pool(options);
-  const boss = new (requirePeer("pg-boss").PgBoss)({ ...options, useListenNotify: true, supervise: false, schedule: false });
+  const boss = new (requirePeer("pg-boss").PgBoss)({
+    ...options,
+    useListenNotify: true,
+    supervise: false,
+    schedule: false,
+  });
   boss.on("error", console.error);
   await boss.start();
   await boss.createQueue(QUEUE, { notify: true });
   return {
-    fill: (count) => inBulks(count, (orders) => boss.insert(QUEUE, orders.map((data) => ({ data })))),
+    fill: (count) =>
+      inBulks(count, (orders) =>
+        boss.insert(
+          QUEUE,
+          orders.map((data) => ({ data })),
+        ),
+      ),
     order: () =>
       inTransaction(pool, (client) => {
         const db = { executeSql: (text: string, values: unknown[]) => client.query(text, values) };
@@ -97,18 +108,29 @@ async function pgBoss(options: PoolConfig): Promise<Library> {
 
 async function graphileWorker(options: PoolConfig): Promise<Library> {
   const { Logger, makeWorkerUtils, run } = requirePeer("graphile-worker");
-  const pgPool = new Pool(options).on("error", console.error).on("connect", (client) => client.on("error", console.error));
+  const pgPool = new Pool(options)
+    .on("error", console.error)
+    .on("connect", (client) => client.on("error", console.error));
   const shared = { pgPool, logger: new Logger(() => () => undefined) };
   const utils = await makeWorkerUtils(shared);
   await utils.migrate();
   return {
-    fill: (count) => inBulks(count, (orders) => utils.addJobs(orders.map((payload) => ({ identifier: QUEUE, payload })))),
+    fill: (count) =>
+      inBulks(count, (orders) => utils.addJobs(orders.map((payload) => ({ identifier: QUEUE, payload })))),
     order: () =>
-      inTransaction(pgPool, (client) => client.query("select graphile_worker.add_job($1, $2)", [QUEUE, '{"order": 7}'])),
+      inTransaction(pgPool, (client) =>
+        client.query("select graphile_worker.add_job($1, $2)", [QUEUE, '{"order": 7}']),
+      ),
     async work(handler) {
       const worker = { localQueue: { size: CONCURRENCY + 1 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
       const taskList = { [QUEUE]: async () => handler() };
-      const runner = await run({ ...shared, concurrency: CONCURRENCY, noHandleSignals: true, preset: { worker }, taskList });
+      const runner = await run({
+        ...shared,
+        concurrency: CONCURRENCY,
+        noHandleSignals: true,
+        preset: { worker },
+        taskList,
+      });
       return () => runner.stop();
     },
     close: () => Promise.resolve(utils.release()).then(() => pgPool.end()),
