@@ -33,7 +33,7 @@ export type SqlOptions = {
   /** Whether nothing is created in a database before the first write, for commands that only read. */
   isLazy?: boolean;
   /** Is called last when the engine closes, for pools that were opened for it. */
-  onClose?: () => unknown;
+  onClose?: (() => unknown) | undefined;
 };
 
 /** Rejects with `invalid` if no database can decide, or if one cannot take part. */
@@ -42,7 +42,7 @@ export async function openSqlEngine(stores: Stores, { log, isLazy = false, onClo
   const migration = (member: Member): Promise<string | undefined> => homes.migrationFor(member);
   const coordinator = new Coordinator({ stores, isAlone: false, log, isLazy, migration });
   const homes = new KeyHomes(coordinator, isLazy);
-  const engine = new SqlEngine(coordinator, homes, onClose);
+  const engine = new SqlEngine(coordinator, homes, { onClose, log });
   await coordinator.open(async () => {
     await homes.look();
     // A send in the application's transaction could not find the tables later, if that transaction has the pool's last connection.
@@ -60,8 +60,8 @@ export class SqlEngine implements Engine {
   readonly #onClose: SqlOptions["onClose"];
   #isClosed = false;
 
-  constructor(participants: Coordinator, homes: KeyHomes, onClose: SqlOptions["onClose"]) {
-    this.#jobDatabase = new JobDatabase(participants, homes, () => this.#requireOpen());
+  constructor(participants: Coordinator, homes: KeyHomes, { onClose, log }: Pick<SqlOptions, "onClose" | "log">) {
+    this.#jobDatabase = new JobDatabase(participants, homes, () => this.#requireOpen(), log);
     const jobs = new JobCommits(this.#jobDatabase);
     const keys = new SqlKeys(participants, homes, jobs);
     this.#keys = keys;

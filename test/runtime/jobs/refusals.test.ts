@@ -15,8 +15,8 @@ t.teardown(() => server?.stop());
 type Scene = { shop: Store; pool: Pool; admin: Pool };
 let databases = 0;
 
-/** Joins a new database as a role that owns it and is no superuser. The role cannot create the job table, so its jobs are keys. */
-async function start(t: Test): Promise<Scene> {
+/** Joins a new database as a role that owns it and is no superuser. Unless it `hasTable`, its jobs are keys. */
+async function start(t: Test, hasTable = false): Promise<Scene> {
   databases += 1;
   const name = `shop${databases}`;
   const root = new Pool(server?.options);
@@ -25,9 +25,10 @@ async function start(t: Test): Promise<Scene> {
   await root.end();
   const admin = new Pool({ ...server?.options, database: name });
   const pool = new Pool({ ...server?.options, database: name, user: name });
-  const shop = await join({ db: postgres(pool) });
-  await shop.put("first", 1);
+  await join({ db: postgres(pool) }).then((first) => first.put("first", 1).then(() => first.close()));
+  if (!hasTable) await admin.query("drop table ayes_jobs, ayes_job_leases, ayes_job_queues, ayes_migrations");
   await admin.query("revoke create on schema public from pg_database_owner");
+  const shop = await join({ db: postgres(pool) });
   t.teardown(async () => {
     await shop.close();
     await Promise.all([pool.end(), admin.end()]);
@@ -67,6 +68,22 @@ t.test("claims that are refused cause one warning, and back off", { skip: NO_POS
   t.match(warningsWith("permission denied"), { length: 1, 0: /^jobs of queue \w+ cannot be claimed: .*ayes_keys/ });
   await admin.query(`grant all on ayes_keys to shop${databases}`);
   await until("the workers recover", () => done === queues.length);
+});
+
+t.test("in the job table, refused claims and heartbeats are reported", { skip: NO_POSTGRES }, async (t) => {
+  const { shop, admin } = await start(t, true);
+  const role = `shop${databases}`;
+  await shop.send("invoices", 1, { id: "a" });
+  await admin.query(`revoke update on ayes_jobs from ${role}; revoke insert on ayes_job_leases from ${role}`);
+  const invoices = shop.queue("invoices");
+  await t.rejects(
+    invoices.drain(() => undefined),
+    { message: /permission denied for table ayes_jobs/ },
+  );
+  t.match(await takeWarning("denied for table ayes_jobs"), /^jobs of queue invoices cannot be claimed/);
+  await admin.query(`grant update on ayes_jobs to ${role}`);
+  await invoices.drain(() => takeWarning("denied for table ayes_job_leases"));
+  t.match(await invoices.result("a"), /^the heartbeat of this process cannot be written/);
 });
 
 t.test("a dropped table is reported", { skip: NO_POSTGRES }, async (t) => {
@@ -117,7 +134,7 @@ t.test("a failure is recorded although the database refuses its text", { skip: N
 });
 
 t.test("many queues do not flood the pool", { skip: NO_POSTGRES }, async (t) => {
-  const { shop, pool } = await start(t);
+  const { shop, pool } = await start(t, true);
   const queues = Array.from({ length: 150 }, (_, index) => `tenant-${index}`);
   await shop.transaction((t) => queues.map((queue) => t.send(queue, 1)));
   let mostWaiting = 0;

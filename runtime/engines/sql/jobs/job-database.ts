@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../../api/errors.js";
+import type { Log } from "../../../api/log.js";
 import { Lazy } from "../../../async/lazy.js";
 import { warnOnce } from "../../../diagnostics/warnings.js";
 import { isPoolClosed, poolClosed, refusalOf } from "../../../participants/branch-errors.js";
@@ -30,6 +31,7 @@ export class JobDatabase {
   readonly requireOpen: () => void;
   readonly #coordinator: Coordinator;
   readonly #homes: KeyHomes;
+  readonly #log: Log | undefined;
   readonly #opening = new Lazy(() => this.#open());
   #home: JobHome | undefined;
   #isRefused = false;
@@ -37,7 +39,8 @@ export class JobDatabase {
   #hasKeyIds = false;
   #keyIdsCheckedAt = 0;
 
-  constructor(coordinator: Coordinator, homes: KeyHomes, requireOpen: () => void) {
+  constructor(coordinator: Coordinator, homes: KeyHomes, requireOpen: () => void, log: Log | undefined) {
+    this.#log = log;
     this.requireOpen = requireOpen;
     this.#coordinator = coordinator;
     this.#homes = homes;
@@ -188,16 +191,22 @@ export class JobDatabase {
     // Another process may have been faster.
     const home = await this.#find(found);
     if (home) return home;
-    this.#isRefused ||= failure instanceof AyesError && failure.code === "invalid";
+    if (failure instanceof AyesError && failure.code === "invalid") throw this.#refuse(member, failure);
     if (failure instanceof AyesError || this.#coordinator.explain(member.name, failure)) throw failure;
-    this.#isRefused = true;
     const detail =
       failure === undefined
         ? "the database has tables for jobs, but this role may not use them"
         : `the database has no tables for jobs, and Ayes could not create them: ${reasonIn(failure)}`;
-    throw new AyesError("invalid", detail, {
-      next: "have the owner of the schema run `ayes migrate --url URL --grant ROLE`, with the role of this application",
-    });
+    const next =
+      "have the owner of the schema run `ayes migrate --url URL --grant ROLE`, with the role of this application";
+    throw this.#refuse(member, new AyesError("invalid", detail, { next }));
+  }
+
+  #refuse({ name, label }: Member, error: AyesError): AyesError {
+    const says = `${label} keeps its jobs as keys, which is slower and does not allow the option \`transaction\`: ${error.message}`;
+    if (!this.#isRefused) this.#log?.({ level: "warn", event: "jobs-as-keys", says, store: name });
+    this.#isRefused = true;
+    return error;
   }
 
   async #checkKeyIds({ adapter, sql }: JobHome): Promise<void> {

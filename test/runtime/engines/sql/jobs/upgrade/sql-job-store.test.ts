@@ -24,7 +24,8 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     await database.query(`drop table if exists ${JOB_TABLES}; create table orders (id integer);
       grant all on all tables in schema public to clerk; grant all on all sequences in schema public to clerk`);
     const pool = database.poolOf({ user: "clerk" });
-    await using app = await join({ db: postgres(pool) }, { aborts: "throw" });
+    const events: string[] = [];
+    await using app = await join({ db: postgres(pool) }, { aborts: "throw", log: ({ event }) => events.push(event) });
     const first = await app.transaction(async (t) => {
       await (await t.join("db")).query("insert into orders values (1)");
       return t.send("mails", "slow");
@@ -47,6 +48,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     });
     t.equal(await mails.result(await mails.send("as a key")), "as a key");
     t.notOk((await database.tablesIn("public")).includes("ayes_jobs"));
+    t.equal(events.filter((event) => event === "jobs-as-keys").length, 1);
 
     t.match(await database.ayes("migrate --grant clerk"), { code: 0 });
     const rows = async () => await database.query("select id, state from ayes_jobs order by number");
