@@ -1,6 +1,7 @@
 /** Starts the application of a configuration, together with a second instance of Ayes that observes the keys and competes for them. */
 
 import { connect, join, open, type Store, type Stores } from "../../runtime/client.js";
+import { JOB_TABLES } from "../../runtime/participants/database/jobs/layout.js";
 import { layoutOf } from "../../runtime/participants/database/layout.js";
 import { serve } from "../../runtime/server/http/server.js";
 import { PgBouncerServer } from "../servers/pgbouncer-server.js";
@@ -150,6 +151,8 @@ async function migrate({ entry, keys, role, privileges }: Configuration, databas
   } finally {
     await owner.close();
   }
+  if (privileges === "documented without job tables")
+    await database.query(`drop table ${JOB_TABLES.join(", ")} cascade`);
   return (await database.addClerk?.()) ?? "";
 }
 
