@@ -13,6 +13,8 @@ export interface Connections {
   reserve(): Reserved | undefined;
   /** Sends a notification to all processes. `payload` has at most 7,000 characters, all of them letters, digits or `._-:, `. */
   notify?(payload: string): Promise<unknown>;
+  /** The statement that sends the same notification with the commit of its transaction. It returns no row, and must not be prepared. */
+  notifying?(payload: string): string | undefined;
   /** Calls `hear` with each payload, and without one when the connection is lost. Resolves with undefined if it cannot listen. */
   listen?(hear: (payload?: string) => void): Promise<Listening | undefined>;
 }

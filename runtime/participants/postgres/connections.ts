@@ -39,6 +39,12 @@ export class PostgresConnections implements Connections {
     if (!this.#database.isSingle) await notify(this.#database, CHANNEL, payload);
   }
 
+  /** A listener that is stuck can fill the server's queue of notifications, and that must not fail the application's commit. */
+  notifying(payload: string): string | undefined {
+    if (this.#database.isSingle) return undefined;
+    return `select 1 as one where case when pg_notification_queue_usage() < 0.5 then pg_notify('${CHANNEL}', '${payload}') is null end`;
+  }
+
   listen(hear: (payload?: string) => void): Promise<Listening | undefined> {
     return listen(this.#database, CHANNEL, hear);
   }

@@ -6,12 +6,18 @@ import { runScript } from "../../../participants/database/jobs/script.js";
 import type { RowsPart } from "../writes.js";
 import { groupLocksOf, statementsFor } from "./changes.js";
 import type { JobDatabase, JobHome } from "./job-database.js";
+import type { Carried } from "./notifications.js";
 
-export type CommitListener = (changes: readonly JobChange[]) => void;
+export type CommitListener = {
+  /** Is asked before a commit that only sends jobs, and is not prepared. If it takes that commit, `committed` is not called. */
+  carry(queues: readonly string[]): Carried | undefined;
+  committed(changes: readonly JobChange[]): void;
+};
 
 export class JobCommits {
   readonly database: JobDatabase;
   readonly listeners = new Set<CommitListener>();
+  readonly #carried = new WeakMap<readonly JobChange[], Carried>();
 
   constructor(database: JobDatabase) {
     this.database = database;
@@ -24,12 +30,22 @@ export class JobCommits {
     const locked = groupLocksOf(changes);
     const script = statementsFor(sql, changes, () => this.database.hasKeyIds);
     const statements = runScript(script, (texts) => branch.ask(texts));
-    return Array.isArray(statements)
-      ? { locked, statements }
-      : statements.then((statements) => ({ locked, statements }));
+    const partOf = (all: string[]): RowsPart => ({ locked, statements: [...all, ...this.#notifying(branch, changes)] });
+    return Array.isArray(statements) ? partOf(statements) : statements.then(partOf);
   }
 
   committed(changes: readonly JobChange[]): void {
-    for (const listener of this.listeners) listener(changes);
+    const carried = this.#carried.get(changes);
+    if (carried) carried.committed();
+    else for (const listener of this.listeners) listener.committed(changes);
+  }
+
+  #notifying(branch: KeyBranch, changes: readonly JobChange[]): string[] {
+    const [listener] = this.listeners;
+    const queues = changes.flatMap((change) => (change.kind === "send" ? change.job.queue : []));
+    if ("prepare" in branch || queues.length < changes.length || this.listeners.size > 1) return [];
+    const carried = listener?.carry([...new Set(queues)]);
+    if (carried) this.#carried.set(changes, carried);
+    return carried ? [carried.statement] : [];
   }
 }

@@ -26,7 +26,7 @@ import { runScript, type Script } from "../../../participants/database/jobs/scri
 import { ApplicationSends } from "./application-sends.js";
 import { mayUnblock } from "./claims.js";
 import { Cleanup } from "./cleanup.js";
-import type { JobCommits } from "./commits.js";
+import type { CommitListener, JobCommits } from "./commits.js";
 import { Exchange } from "./exchange.js";
 import { counting, getting, listing, listingQueues, NO_JOBS } from "./inspection.js";
 import type { JobDatabase } from "./job-database.js";
@@ -50,6 +50,10 @@ export class TableJobStore implements JobStore {
   readonly #subscriptions: Subscriptions;
   /** The queues whose last claim here had a `globalConcurrency`. Other processes may be waiting for a lease to end. */
   readonly #limited = new Set<string>();
+  readonly #listener: CommitListener = {
+    carry: (queues) => this.#subscriptions.notifications.carry(queues),
+    committed: (changes) => this.#onCommit(changes),
+  };
 
   constructor(commits: JobCommits, keys: KeyAccess, outages: Outages) {
     const { database } = commits;
@@ -65,7 +69,7 @@ export class TableJobStore implements JobStore {
     this.#leases = leases;
     this.#cleanup = cleanup;
     this.#subscriptions = new Subscriptions({ database, reserve, leases, cleanup, outages });
-    commits.listeners.add(this.#onCommit);
+    commits.listeners.add(this.#listener);
   }
 
   /** Has each poll call `listener` for the subscribed queues that have jobs as hidden keys. */
@@ -177,7 +181,7 @@ export class TableJobStore implements JobStore {
   }
 
   async close(): Promise<void> {
-    this.#commits.listeners.delete(this.#onCommit);
+    this.#commits.listeners.delete(this.#listener);
     await Promise.all([this.#subscriptions.close(), this.#cleanup.close()]);
     this.#reserve.close();
   }
@@ -210,7 +214,7 @@ export class TableJobStore implements JobStore {
     return hasChanged;
   }
 
-  readonly #onCommit = (changes: readonly JobChange[]): void => {
+  #onCommit(changes: readonly JobChange[]): void {
     const ready = new Set<string>();
     for (const change of changes) {
       if (change.kind === "cancel") this.#noteCancelled(change.queue);
@@ -221,7 +225,7 @@ export class TableJobStore implements JobStore {
       }
     }
     for (const queue of ready) this.#subscriptions.notifications.announce("ready", queue);
-  };
+  }
 
   /** The cancelled job may have blocked its group. */
   #noteCancelled(queue: string): void {

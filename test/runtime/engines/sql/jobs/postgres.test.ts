@@ -1,6 +1,6 @@
 /** What only PostgreSQL has: `ayes_send`, other character sets, poolers, and claims that skip dead rows. */
 
-import { Pool } from "pg";
+import { type Client, Pool } from "pg";
 import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { join, postgres } from "../../../../../runtime/client.js";
@@ -54,6 +54,22 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     t.strictSame([job?.group, job?.data, job?.result], ["🍕", text, ["ü🍕", text]]);
     t.ok(job?.errors[0]?.error.includes(text));
     t.match(await queue.counts(), { done: 1 });
+  });
+
+  await t.test("a commit carries its notification, unless it is prepared", async (t) => {
+    const [database, other] = [await server.database(), await server.database()];
+    const listener = (await begin(t, database)) as Client;
+    const heard: string[] = [];
+    listener.on("notification", ({ payload = "" }) => heard.push(payload.replace(/^\w+ /, "")));
+    await listener.query("listen ayes_jobs; commit");
+    await (await appOn(t, database)).queue("carried").send(1);
+    await using app = await join({ jobs: database.store(), orders: other.store({}, true) }, { aborts: "throw" });
+    await app.transaction(async (t) => {
+      await (await t.join("orders")).query("create table orders (id integer)");
+      t.send("prepared", 1);
+    });
+    await until("both are announced", () => heard.length >= 2);
+    t.strictSame(heard, ["ready:carried", "ready:prepared"]);
   });
 
   await t.test("jobs run without the stored functions", async (t) => {
