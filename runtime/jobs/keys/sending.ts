@@ -8,6 +8,7 @@ import { grouped } from "../../support/text.js";
 import { type JobChange, type JobTransaction, type KeyAccess, LEASE_LOST, type NewJob } from "../job-store.js";
 import type { KeyTransaction } from "./groups.js";
 import { dataKey, groupKey, runningKey, sentKey } from "./layout.js";
+import { repeatedSends } from "./repeated-ids.js";
 import { BATCH_SIZE, isTooLarge } from "./requests.js";
 import { isSmall } from "./rows.js";
 import { SenderQueue } from "./sender-queue.js";
@@ -49,7 +50,8 @@ export class Sender {
     if (contended.length > 0 && t.afterAttempt) await this.#queue.enter(contended, (leave) => t.afterAttempt?.(leave));
     try {
       if (reads.length > 0) await t.read(reads);
-      for (const change of changes) await apply(t, transitions, change);
+      const repeated = await repeatedSends(t, this.#keys, changes);
+      for (const change of changes) if (!repeated.has(change)) await apply(t, transitions, change);
     } catch (error) {
       throw isTooLarge(error) && /can read at most/.test(String(error)) ? tooManyReads(changes) : error;
     }

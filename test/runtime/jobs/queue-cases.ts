@@ -230,6 +230,21 @@ export const QUEUE_CASES: Record<string, Case> = {
     t.same(await queue.drain(() => undefined), { done: 0, failed: 0 });
   },
 
+  async "a generated id deduplicates while its job is unfinished"(t, { app, queue }) {
+    for (const options of [{}, { delayMs: 1 }]) {
+      const sent = await app.transaction((t) => t.send(queue, "first", options));
+      if (sent.outcome === "committed") await queue.send("again", { id: sent.value });
+    }
+    await app.transaction((t) => t.send(queue, "again", { id: t.send(queue, "first") }));
+    await sleep(5);
+    const seen: unknown[] = [];
+    await queue.drain(async ({ id, data }) => {
+      seen.push(data);
+      if (data === "first") await queue.send("again", { id });
+    });
+    t.same(seen, ["first", "first", "first"]);
+  },
+
   async "globalConcurrency holds across workers"(t, { queue, remote }) {
     await Promise.all(Array.from({ length: 12 }, (_, index) => queue.send(index)));
     const concurrent = { now: 0, most: 0 };
