@@ -81,7 +81,8 @@ export function checkJobId(id: unknown): string {
 export function requireValidData({ name, schema }: NamedQueue, data: unknown): Promise<unknown> | undefined {
   if (!schema) return undefined;
   const subject = (): string => `the data of the job for queue ${name}`;
-  const answer = schema["~standard"].validate(data);
+  // A job without data stores null, and that is what the worker will parse.
+  const answer = schema["~standard"].validate(data ?? null);
   if (answer instanceof Promise) return handled(answer.then((settled) => parsedBy(settled, subject)));
   parsedBy(answer, subject);
   return undefined;

@@ -87,6 +87,7 @@ t.test("types and mistakes", async (t) => {
   const refused: [() => unknown, RegExp][] = [
     [() => app.queue("a b"), /name of a queue/],
     [() => app.queue("a", {} as never), /Standard Schema/],
+    [() => app.queue("a", z.string().optional()).send(undefined), /received null/],
     [() => mails.send(data, { replace: true }), /requires the option id/],
     [() => mails.send(data, { priority: 0.5 }), /priority/],
     [() => mails.send(data, { transaction: {} }), /join/],
