@@ -12,8 +12,16 @@ const MAX_BATCH_SIZE = 200;
 const FIRST_BATCH_SIZE = 8;
 const BATCH_BYTES = 2 * 2 ** 20;
 
-/** `isCaughtUp` is set once the queue has had no key job left. `retryAt` is by `performance.now()`. */
-type QueueState = { mayHaveJobs: boolean; isCaughtUp: boolean; batchSize: number; retryAt: number; health: LoopHealth };
+type QueueState = {
+  mayHaveJobs: boolean;
+  /** Whether the key jobs from before `beganAt`, the time of the first batch, have been adopted. */
+  isCaughtUp: boolean;
+  beganAt?: number;
+  batchSize: number;
+  /** By `performance.now()`. */
+  retryAt: number;
+  health: LoopHealth;
+};
 
 export class Adoption {
   readonly #keys: KeyAccess;
@@ -37,7 +45,8 @@ export class Adoption {
 
   /**
    * Adopts one batch. Resolves with whether the caller may claim jobs of the table. At the start it may not until all key jobs are
-   * adopted, because they are older and may come first in their groups.
+   * adopted, because they are older and may come first in their groups. That wait ends at a job that was sent meanwhile, because an
+   * earlier release that keeps sending would make it last forever.
    */
   async step(queue: string): Promise<boolean> {
     const state = this.#stateOf(queue);
@@ -59,7 +68,8 @@ export class Adoption {
 
   /** Resolves with false if there was no job to adopt. The size of the data is known only afterwards, so the batches start small. */
   async #adopt(queue: string, state: QueueState): Promise<boolean> {
-    const { batchSize } = state;
+    state.beganAt ??= Date.now();
+    const { batchSize, beganAt } = state;
     const found = await findUnfinished(this.#keys, queue, batchSize, ["failed"]);
     if (found.length === 0) return false;
     // This size is for the next batch if this one fails.
@@ -70,6 +80,7 @@ export class Adoption {
         const bytes = jobs.reduce((sum, { data }) => sum + data.length, 1);
         if (bytes > 4 * BATCH_BYTES) throw new AyesError("too-large");
         for (const job of jobs) draftOf(t).add({ kind: "adopt", job });
+        state.isCaughtUp ||= jobs.some(({ sentAt }) => sentAt > beganAt && sentAt <= Date.now());
         return bytes / Math.max(1, jobs.length);
       });
       state.batchSize = Math.ceil(Math.min(MAX_BATCH_SIZE, 4 * batchSize, BATCH_BYTES / averageBytes));

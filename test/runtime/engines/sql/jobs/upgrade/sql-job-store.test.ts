@@ -4,9 +4,14 @@ import t from "tap";
 import { until } from "../../../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../../../runtime/async/deferred.js";
 import { join, postgres } from "../../../../../../runtime/client.js";
+import { Outages } from "../../../../../../runtime/diagnostics/outages.js";
 import { hiddenKey } from "../../../../../../runtime/encoding/hidden-keys.js";
 import { openSqlEngine } from "../../../../../../runtime/engines/sql/engine.js";
+import { Adoption } from "../../../../../../runtime/engines/sql/jobs/upgrade/adoption.js";
 import { queuesOf } from "../../../../../../runtime/jobs/inspection.js";
+import type { KeyAccess } from "../../../../../../runtime/jobs/job-store.js";
+import { KeyJobStore } from "../../../../../../runtime/jobs/keys/key-job-store.js";
+import { checkNewJob } from "../../../../../../runtime/jobs/validation.js";
 import { EngineStore } from "../../../../../../runtime/transactions/store.js";
 import { numbers, Processes, Scene } from "../../../../../contract/jobs/scene.js";
 import { NO_POSTGRES } from "../../../../../servers/postgres-server.js";
@@ -98,6 +103,20 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
       (await queuesOf(first as never)).find(({ queue }) => queue === "other"),
       { waiting: 1 },
     );
+  });
+
+  await t.test("a sender of key jobs that never pauses does not keep a worker from claiming", async (t) => {
+    const database = await newDatabase(t);
+    await using store = new EngineStore(await openSqlEngine({ db: postgres(database.poolOf()) }, {}));
+    const outages = Outages.inLog(undefined);
+    const sender = new KeyJobStore(store, outages);
+    const snapshot: typeof store.snapshot = async (query) => {
+      await sender.send(checkNewJob("mails"));
+      return store.snapshot(query);
+    };
+    const adoption = new Adoption({ snapshot, transaction: (work) => store.transaction(work) } as KeyAccess, outages);
+    await adoption.step("mails");
+    t.ok(await adoption.step("mails"));
   });
 
   await t.test("reads create no table, and many cancellations need no key", async (t) => {
