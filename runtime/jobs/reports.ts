@@ -31,6 +31,11 @@ export class JobReports {
     this.#report("job-lease-lost", says, job);
   }
 
+  notHandedBack(queue: string, count: number, waitedMs: number): void {
+    const says = `close() stopped waiting ${waitedMs} ms after its deadline, before the end of all jobs of queue ${queue} was recorded (${count} left). Their leases may expire, which counts as a failed attempt. Check that the database is reachable, and that handlers release their connections when job.signal aborts`;
+    this.#report("background-failed", says);
+  }
+
   /** Released handlers return anything, so this is no warning. */
   droppedResult(job: ClaimedJob, reason: string): void {
     const says = `${nameOf(job)} is done without a result, because the value of its handler cannot be stored: ${reason}`;

@@ -99,6 +99,11 @@ export class Worker {
     return this.#drained.promise;
   }
 
+  /** How many jobs are running, or wait for their ending to be written. */
+  get unrecorded(): number {
+    return this.#jobs.size;
+  }
+
   /** It may be called again, with an earlier deadline. */
   async close(deadlineMs?: number): Promise<void> {
     const timer = deadlineMs === undefined ? undefined : setTimeout(() => this.#handBack(), deadlineMs);
@@ -178,9 +183,10 @@ export class Worker {
     const recording = ending && this.#recorder.record(ending);
     this.#busy -= 1;
     if (this.#needsSlot) this.#claiming.wake();
-    if (claimed.isSuspect) freeSuspectSlot();
     if (ending && recording) this.#noteRecorded(job, ending, await recording);
     else this.#counts.done += 1;
+    // The next suspect may kill the process, which must not cost this job its last attempt.
+    if (claimed.isSuspect) freeSuspectSlot();
     this.#jobs.delete(job);
     this.#shared.leases.delete(job);
     this.#shared.onEnded(claimed);

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../api/errors.js";
 import type { CloseOptions, JobWorker } from "../api/jobs.js";
 import type { Drained } from "../api/queues.js";
+import { TIMED_OUT, within } from "../async/deadline.js";
 import { handedOut, handled } from "../async/handled-promises.js";
 import { Semaphore } from "../async/semaphore.js";
 import { HandlerScope } from "./handler-scope.js";
@@ -17,6 +18,8 @@ const POLL_CONCURRENCY = 6;
 const WRITE_CONCURRENCY = 32;
 /** A handler that is still running this long after its `close()` could have resolved is taken to be awaiting it. */
 const HANDLER_GRACE_MS = 1000;
+/** How long after its deadline `close` still waits for the database, whose connections the abandoned handlers may hold. */
+const HAND_BACK_MS = 5000;
 
 export class Workers {
   readonly #shared: Shared;
@@ -36,8 +39,10 @@ export class Workers {
 
   work(task: Task): JobWorker {
     const worker = this.#start(task, false);
-    const close = async (options?: CloseOptions): Promise<void> =>
-      withoutDeadlock(this.#end(worker, checkClose(options)), [worker]);
+    const close = async (options?: CloseOptions): Promise<void> => {
+      const deadlineMs = checkClose(options);
+      return this.#wait(this.#end(worker, deadlineMs), [worker], deadlineMs);
+    };
     return { close: (options?: CloseOptions) => handedOut(close(options)), [Symbol.asyncDispose]: close };
   }
 
@@ -62,7 +67,17 @@ export class Workers {
     const workers = [...this.#workers];
     if (workers.length === 0) return closeStore();
     const ended = Promise.all(workers.map((worker) => this.#end(worker, deadlineMs)));
-    return withoutDeadlock(ended.then(closeStore), workers);
+    return this.#wait(ended.then(closeStore), workers, deadlineMs);
+  }
+
+  /** If the wait ends early, closing continues in the background, so the jobs are still handed back when the database responds. */
+  async #wait(closed: Promise<void>, workers: readonly Worker[], deadlineMs: number | undefined): Promise<void> {
+    const waiting = withoutDeadlock(closed, workers);
+    if (deadlineMs === undefined) return waiting;
+    if ((await within(deadlineMs + HAND_BACK_MS, waiting)) !== TIMED_OUT) return;
+    for (const { task, unrecorded } of workers) {
+      if (unrecorded > 0) this.#shared.reports.notHandedBack(task.queue, unrecorded, HAND_BACK_MS);
+    }
   }
 
   #start(task: Task, isDraining: boolean): Worker {
