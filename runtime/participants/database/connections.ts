@@ -19,7 +19,12 @@ export interface Connections {
   listen?(hear: (payload?: string) => void): Promise<Listening | undefined>;
 }
 
+/** A connection that knows the id of its process on the server. The same object stands for it as long as it lives. */
+export type Backend = { readonly processID: number; readonly readyForQuery?: boolean };
+
 export type ApplicationTransaction = {
+  /** Present where the library shows it. */
+  readonly backend?: Backend | undefined;
   /** Like `Ask`. A synchronous driver returns the rows, or throws, without a promise. */
   ask(statements: readonly string[]): Promise<readonly Row[]> | readonly Row[];
 };

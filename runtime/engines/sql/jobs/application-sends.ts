@@ -3,9 +3,9 @@
 import { AyesError } from "../../../api/errors.js";
 import { TIMED_OUT, within } from "../../../async/deadline.js";
 import type { NewJob } from "../../../jobs/job-store.js";
-import type { ApplicationTransaction } from "../../../participants/database/connections.js";
+import type { ApplicationTransaction, Backend } from "../../../participants/database/connections.js";
 import { DECISIONS_TABLE } from "../../../participants/database/decision-rows.js";
-import type { Creation, JobTables } from "../../../participants/database/jobs/job-tables.js";
+import type { Creation } from "../../../participants/database/jobs/job-tables.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import { insertStatements } from "./inserts.js";
 import type { JobDatabase, JobHome } from "./job-database.js";
@@ -16,7 +16,7 @@ import { columns, sqlOf } from "./sql.js";
 const OTHER_CONNECTION_MS = 5000;
 
 /** `creation` is present while the tables may be missing. */
-type Setting = { home: JobHome; scope: string; hasKeyIds: boolean; creation?: Creation };
+type Setting = { home: JobHome; scope: string; hasKeyIds: boolean; backend: Backend | undefined; creation?: Creation };
 
 export class ApplicationSends {
   readonly #database: JobDatabase;
@@ -72,8 +72,9 @@ export class ApplicationSends {
     };
     let sent: Promise<boolean> | boolean = false;
     try {
-      sent = runScript(inserting(job, { home, scope, hasKeyIds, ...(creation && { creation }) }), (texts) =>
-        transaction.ask(texts),
+      sent = runScript(
+        inserting(job, { home, scope, hasKeyIds, backend: transaction.backend, ...(creation && { creation }) }),
+        (texts) => transaction.ask(texts),
       );
     } catch (error) {
       refuse(error);
@@ -96,9 +97,10 @@ export class ApplicationSends {
 }
 
 /** Returns false, and writes nothing, if the transaction belongs to another database. */
-function* inserting(job: NewJob, { home, scope, hasKeyIds, creation }: Setting): Script<boolean> {
+function* inserting(job: NewJob, setting: Setting): Script<boolean> {
+  const { home, scope, hasKeyIds, creation } = setting;
   const { sql, place, adapter } = home;
-  const shortcut = creation ? undefined : shortcutFor(adapter.jobs, job, scope, hasKeyIds);
+  const shortcut = creation ? undefined : shortcutFor(job, setting);
   if (shortcut) return yield* shortcut;
   const flag = (condition: string) => `case when ${condition} then 1 else 0 end`;
   const isDuplicate = hasKeyIds ? flag(`exists (select 1 ${amongKeys(sql, keysHolding(job))})`) : 0;
@@ -111,15 +113,15 @@ function* inserting(job: NewJob, { home, scope, hasKeyIds, creation }: Setting):
   return true;
 }
 
-function shortcutFor(
-  { shortcuts }: JobTables,
-  job: NewJob,
-  scope: string,
-  hasKeyIds: boolean,
-): Script<boolean> | undefined {
+function shortcutFor(job: NewJob, { home, scope, hasKeyIds, backend }: Setting): Script<boolean> | undefined {
+  const { shortcuts } = home.adapter.jobs;
   const { data, isNamed, replace } = job;
   if (!shortcuts?.canInsert || replace || typeof data !== "string") return undefined;
-  return shortcuts.insert({ ...job, data, heldKeys: isNamed ? (hasKeyIds ? keysHolding(job) : []) : undefined }, scope);
+  return shortcuts.insert(
+    { ...job, data, heldKeys: isNamed ? (hasKeyIds ? keysHolding(job) : []) : undefined },
+    scope,
+    backend,
+  );
 }
 
 function elsewhere(label: string, cause?: unknown): AyesError {

@@ -1,7 +1,7 @@
 /** What an adapter provides so that its database can hold jobs in tables. `engines/sql/jobs/` has the logic that all databases share. */
 
 import type { Value } from "../../../../actors/transaction.js";
-import type { ApplicationTransaction } from "../connections.js";
+import type { ApplicationTransaction, Backend } from "../connections.js";
 import { insert } from "../statements.js";
 import type { Script } from "./script.js";
 
@@ -90,7 +90,7 @@ export interface JobShortcuts {
   take(wanted: Wanted, now: number, hasPromoted: boolean): Script<Taken>;
   readonly canInsert: boolean;
   /** Inserts a job in a transaction of the application. Returns false instead if the database has another scope. */
-  insert(job: Insertion, scope: string): Script<boolean>;
+  insert(job: Insertion, scope: string, backend: Backend | undefined): Script<boolean>;
 }
 
 /** Results are JSON texts. */

@@ -9,6 +9,7 @@ import {
   notOpen,
   recognize,
 } from "../../database/application-transaction.js";
+import type { Backend } from "../../database/connections.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
 import { runEach } from "../../database/statements.js";
 import { messageOf, stateOf } from "../errors.js";
@@ -48,6 +49,12 @@ export function askIn(given: unknown): Ask {
       throw stateOf(error) === NO_TRANSACTION || ENDED.test(messageOf(error)) ? notOpen(name, error) : error;
     }
   };
+}
+
+/** The client of `pg` that is the transaction, or that is behind a transaction of Drizzle. */
+export function backendOf(given: unknown): Backend | undefined {
+  const client = typeof propertyAt(given, "processID") === "number" ? given : propertyAt(given, "session", "client");
+  return typeof propertyAt(client, "processID") === "number" ? (client as Backend) : undefined;
 }
 
 function inPgClient(client: object, name: LibraryName, run: Run = (text) => call(client, "query", text)): Ask {

@@ -145,6 +145,7 @@ export class PostgresJobs implements JobTables {
     const isReadCommitted = await this.#holds(["current_setting('transaction_isolation') = 'read committed'"]);
     this.#shortcuts = new PostgresShortcuts({
       dialect: this.#keyDialect,
+      place,
       claim: claim.name,
       onMissing: () => this.noteMissing(),
       insert: this.#decisions === place ? insert.name : undefined,

@@ -11,7 +11,8 @@ export const SEND_FUNCTION = "ayes_send";
 /** How the name of the procedure behind `{ transaction }` begins. */
 export const INSERT_FUNCTION = "ayes_insert_";
 
-const COLUMNS = "queue, id, state, attempt, priority, data, sent_at, due_at, stage, sort_rank, sort_at, reserved";
+export const PLAIN_COLUMNS =
+  "queue, id, state, attempt, priority, data, sent_at, due_at, stage, sort_rank, sort_at, reserved";
 
 /** One overload for each type of `data`. A literal chooses `text`. `name` allows an alias. */
 export function sendFunctionsIn(place: string, name: string = SEND_FUNCTION): StoredFunction[] {
@@ -84,7 +85,7 @@ begin
     end if;
   end if;
   if held_keys is null and job_group is null and delay_ms is null and at_ms is null then
-    insert into ${place}${JOBS_TABLE} (${COLUMNS})
+    insert into ${place}${JOBS_TABLE} (${PLAIN_COLUMNS})
       values (job_queue, job_id, 'waiting', 0, job_priority, job_data, sent, sent, ${STAGE.ready}, -job_priority::bigint, sent, ${OWNER});
     return;
   end if;
@@ -114,7 +115,7 @@ function insertionIn(place: string): string {
     update ${place}${JOBS_TABLE} set reserved = null
       where ${owner} and state in ('done', 'cancelled') and lease is null and coalesce(deduplicates_until, 0) <= sent;
   end if;
-  insert into ${place}${JOBS_TABLE} (${COLUMNS}, group_name, turn, deduplicates_until)
+  insert into ${place}${JOBS_TABLE} (${PLAIN_COLUMNS}, group_name, turn, deduplicates_until)
     select job_queue, job_id, 'waiting', 0, job_priority, job_data, sent, coalesce(due, sent),
       case when ${isReady} then ${STAGE.ready} else ${STAGE.pending} end, case when ${isReady} then -job_priority::bigint else 0 end,
       coalesce(due, sent), ${OWNER},

@@ -1,10 +1,12 @@
 /** Calls the stored functions for the hot paths: sending in the application's transaction, completing and claiming. */
 
 import type { Dialect, Row } from "../../database/adapter.js";
+import type { Backend } from "../../database/connections.js";
 import type { Completions, Insertion, JobShortcuts, Taken, TakenJob, Wanted } from "../../database/jobs/job-tables.js";
 import type { Script } from "../../database/jobs/script.js";
 import { stateOf } from "../errors.js";
 import { FIELD, RECORD } from "./claim-function.js";
+import { PreparedInsert } from "./prepared-insert.js";
 import { type Position, ScanCursor } from "./scan-cursor.js";
 
 /** A lock timeout, a deadlock and a serialization failure. */
@@ -15,6 +17,7 @@ const MAX_CURSORS = 1000;
 /** `claim` and `insert` are the names of the functions. `run` commits a query in read committed. */
 type Parts = {
   dialect: Dialect;
+  place: string;
   claim: string;
   insert: string | undefined;
   run(query: string): Promise<readonly Row[]>;
@@ -25,12 +28,14 @@ type Call = { query: string; read(rows: readonly Row[]): Exchanged };
 
 export class PostgresShortcuts implements JobShortcuts {
   readonly #parts: Parts;
+  readonly #prepared: PreparedInsert;
   readonly #cursors = new Map<string, ScanCursor>();
   /** Where the last insert has found our scope. */
   #server = "";
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.#prepared = new PreparedInsert(parts.place, parts.dialect);
   }
 
   async exchange(done: Completions | undefined, wanted: Wanted | undefined): Promise<Exchanged | undefined> {
@@ -53,13 +58,15 @@ export class PostgresShortcuts implements JobShortcuts {
     return this.#parts.insert !== undefined;
   }
 
-  *insert(job: Insertion, scope: string): Script<boolean> {
+  *insert(job: Insertion, scope: string, backend: Backend | undefined): Script<boolean> {
+    if (backend && (yield* this.#prepared.insert(job, backend))) return true;
     const { insert, dialect } = this.#parts;
     const [[server] = []] = yield [
       `call ${insert}(${dialect.text(this.#server)}, ${dialect.text(scope)}, ${insertionValues(dialect, job)})`,
     ];
     if (server === null) return false;
     this.#server = String(server);
+    if (backend) yield* this.#prepared.noteCall(job, backend);
     return true;
   }
 

@@ -8,7 +8,7 @@ import { NO_PGBOUNCER, PgBouncerServer } from "../../../../servers/pgbouncer-ser
 import { NO_POSTGRES, type PostgresServer } from "../../../../servers/postgres-server.js";
 import { startSqlServer } from "../../../../servers/sql-servers.js";
 import { takeWarning } from "../../../jobs/warnings.js";
-import { appOn, begin, claim, complete, drained } from "./scene.js";
+import { appOn, begin, claim, complete, drained, numbers } from "./scene.js";
 
 t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
   const server = await startSqlServer(t, "PostgreSQL");
@@ -70,6 +70,26 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     });
     await until("both are announced", () => heard.length >= 2);
     t.strictSame(heard, ["ready:carried", "ready:prepared"]);
+  });
+
+  await t.test("a busy connection sends by a prepared statement, unless it is reset", async (t) => {
+    const database = await server.database();
+    const queue = (await appOn(t, database)).queue("q");
+    await queue.send(-1, { priority: 1 });
+    const sendMany = async (between: string) => {
+      const transaction = (await begin(t, database)) as Client;
+      for (const round of numbers(30)) {
+        await Promise.all([0, 1, 2].map((index) => queue.send(`it's ${index}`, { transaction, priority: -index })));
+        for (const text of [round % 3 === 0 ? "rollback" : "commit", between, "begin"]) await transaction.query(text);
+      }
+      const { rows } = await transaction.query(
+        "select sum(generic_plans + custom_plans) as uses from pg_prepared_statements",
+      );
+      return Number(rows[0].uses);
+    };
+    t.ok((await sendMany("select")) > 10);
+    t.equal(await sendMany("discard all"), 0);
+    t.strictSame(await drained(queue), [-1, ...[0, 1, 2].flatMap((index) => Array(40).fill(`it's ${index}`))]);
   });
 
   await t.test("jobs run without the stored functions", async (t) => {
@@ -143,6 +163,8 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     const transaction = await pools[0].connect();
     await transaction.query("begin");
     await sender.send("q", 2, { transaction });
+    for (const number of numbers(50)) await sender.send("other", number, { transaction });
+    t.strictSame((await transaction.query("select from pg_prepared_statements")).rows, [], "nothing is prepared");
     await transaction.query("commit");
     transaction.release();
     await until("the poll has found the second job", () => seen.length === 2);
