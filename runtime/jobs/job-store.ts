@@ -156,8 +156,8 @@ export type Ending = { job: ClaimedJob; keepMs: number } & (
   | { kind: "done"; result: Encoded | undefined }
   /** Without `retryMs` the job is dead-lettered. `crash` is set when the lease has expired, and increments `crashes`. */
   | { kind: "failed"; error: string; retryMs: number | undefined; crash?: { isSuspect: boolean } }
-  /** The job waits again, and its claim does not count as an attempt. */
-  | { kind: "released"; delayMs: number }
+  /** The job waits again, and its claim does not count as an attempt. With `isClosing`, the write avoids the pool where it can. */
+  | { kind: "released"; delayMs: number; isClosing?: boolean }
 );
 
 export type LeaseState = "held" | "cancelled" | "lost";

@@ -101,6 +101,7 @@ export class RunningJob {
       ...this.#about,
       kind: "released",
       delayMs: 0,
+      isClosing: true,
     });
   }
 

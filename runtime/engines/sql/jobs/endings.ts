@@ -9,7 +9,17 @@ import { type ClaimedJob, type Ending, withError } from "../../../jobs/job-store
 import type { Row } from "../../../participants/database/adapter.js";
 import { OWNER, REPLACED, STAGE } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
-import { type Assignments, assign, columns, literalsOf, numberIn, type Sql, updateEach, withNumbers } from "./sql.js";
+import {
+  type Assignments,
+  assign,
+  columns,
+  literalsOf,
+  numberIn,
+  type Sql,
+  update,
+  updateEach,
+  withNumbers,
+} from "./sql.js";
 
 /** The row of a job, and the random number that its claim has written there. */
 export type Lease = { number: number; lease: number };
@@ -51,6 +61,31 @@ export function* finishing(sql: Sql, endings: readonly Ending[]): Script<Map<End
   const statements = Object.values(updates).flatMap((rows) => updateEach(sql, rows));
   if (statements.length > 0) yield statements;
   return results;
+}
+
+/**
+ * Hands jobs back without a transaction, so that the reserved connection can do it. Returns the endings that it has written. The first
+ * query leaves out locked rows, because waiting for one would hold up the heartbeats.
+ */
+export function* handingBack(sql: Sql, endings: readonly (Ending & { kind: "released" })[]): Script<Set<Ending>> {
+  const isPlain = `state = 'running' and reserved = ${OWNER}`;
+  const numbers = endings.map(({ job }) => leaseOf(job).number);
+  const free = byLease(
+    yield [`select ${columns("number", "lease")} ${withNumbers(sql, numbers)} and ${isPlain} ${sql.skipLocked}`],
+  );
+  const ready = endings.filter(({ job }) => free.has(job.lease));
+  const [first] = ready;
+  if (!first) return new Set();
+  const leases = ready.map(({ job }) => leaseOf(job));
+  const isHeld = `(number, lease) in (${leases.map(({ number, lease }) => `(${number}, ${lease})`).join(", ")})`;
+  const rows = leases.map(({ number }) => number);
+  const held = byLease(
+    yield [
+      `${update(sql, rows, reopening(sql, first))} and ${isHeld} and ${isPlain}`,
+      `select ${columns("number", "lease")} ${withNumbers(sql, rows)}`,
+    ],
+  );
+  return new Set(ready.filter(({ job }) => !held.has(job.lease)));
 }
 
 /** Returns whether the job was still running. */

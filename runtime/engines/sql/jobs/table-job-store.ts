@@ -27,6 +27,7 @@ import { ApplicationSends } from "./application-sends.js";
 import { mayUnblock } from "./claims.js";
 import { Cleanup } from "./cleanup.js";
 import type { CommitListener, JobCommits } from "./commits.js";
+import { handingBack } from "./endings.js";
 import { Exchange } from "./exchange.js";
 import { counting, getting, listing, listingQueues, NO_JOBS } from "./inspection.js";
 import type { JobDatabase } from "./job-database.js";
@@ -108,7 +109,7 @@ export class TableJobStore implements JobStore {
   }
 
   async finish(endings: readonly Ending[]): Promise<boolean[]> {
-    const results = await this.#exchange.finish(endings);
+    const results = await (endings.some(isClosing) ? this.#finishClosing(endings) : this.#exchange.finish(endings));
     for (const { job } of endings) this.#reserve.delete(job);
     for (const [queue, some] of groupBy(endings, ({ job }) => job.queue)) {
       this.#noteEnded(
@@ -117,6 +118,15 @@ export class TableJobStore implements JobStore {
       );
     }
     return results;
+  }
+
+  /** Handlers that ignore their signal can hold the whole pool until the process exits. */
+  async #finishClosing(endings: readonly Ending[]): Promise<boolean[]> {
+    const { ask } = this.#reserve;
+    const closing = endings.filter(isClosing);
+    const written = ask && (await this.database.use(async ({ sql }) => runScript(handingBack(sql, closing), ask)));
+    const others = await this.#exchange.finish(endings.filter((ending) => !written?.has(ending)));
+    return endings.map((ending) => written?.has(ending) || others.shift() === true);
   }
 
   renew(jobs: readonly ClaimedJob[]): Promise<LeaseState[]> {
@@ -238,4 +248,8 @@ export class TableJobStore implements JobStore {
     if (mayBeReady || this.#limited.has(queue)) this.#subscriptions.notifications.announce("ready", queue);
     this.#cleanup.request(queue);
   }
+}
+
+function isClosing(ending: Ending): ending is Ending & { kind: "released" } {
+  return ending.kind === "released" && ending.isClosing === true;
 }

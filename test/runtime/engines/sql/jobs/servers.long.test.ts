@@ -23,6 +23,30 @@ import "../../../jobs/warnings.js";
 import { appOn, begin, claim, complete, drained, numbers, storeOf } from "./scene.js";
 
 const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<void>> = {
+  async "close hands a job back although its handler holds the whole pool"(t, server, kind) {
+    const database = await server.database();
+    const app = await appOn(t, database, kind === "PostgreSQL" ? { max: 1 } : { connectionLimit: 1 });
+    const [holding, released] = [deferred(), deferred()];
+    await app.send("q", 1);
+    const hold = () =>
+      app.transaction(
+        async (t) => {
+          await t.join("db");
+          holding.resolve();
+          await released.promise;
+        },
+        { deadlineMs: 120_000 },
+      );
+    const worker = app.work("q", hold);
+    await holding.promise;
+    const closing = worker.close({ deadlineMs: 0 });
+    const row = async () => (await database.query("select state, attempt from ayes_jobs"))[0];
+    await until("the job waits again", async () => (await row())?.state === "waiting");
+    t.match(await row(), { attempt: 0 });
+    released.resolve();
+    await closing;
+  },
+
   async "a job exists exactly if the application's transaction commits"(t, server) {
     const database = await server.database();
     const queue = (await appOn(t, database)).queue("q");
