@@ -123,7 +123,7 @@ t.test("help and version", async (t) => {
 
 const COMMANDS = `up participant coordinator config doctor token cert node repl exec run status watch cp backup restore export import compact top trace record replay debug lab bench folder simulate check torture
   verify explore compare-protocols compat grade put get scan del add write read rm ls stat mv tx start outcome jobs keys locks log crash room demo
-  restart pause resume cut mend delay repair validator ballots vote doubt step constraint completion help`;
+  restart pause resume cut mend migrate delay repair validator ballots vote doubt step constraint completion help`;
 
 t.test("every command is there", async (t) => {
   const { out } = await ayes(["--help"]);
