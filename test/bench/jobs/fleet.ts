@@ -53,9 +53,10 @@ export class Fleet {
     return fleet;
   }
 
-  /** Adds `count` jobs, lets some workers run as many, and resolves with the jobs per second. */
-  async turn(workers: number, count: number): Promise<number> {
+  /** Adds `count` jobs, lets some workers run as many, and resolves with the jobs per second. `beforeStart` runs in between. */
+  async turn(workers: number, count: number, beforeStart?: () => Promise<unknown>): Promise<number> {
     await this.library.fill(count);
+    await beforeStart?.();
     this.#handled = 0;
     const marks = Promise.all([MARGIN, 1 - MARGIN, 1].map((share) => this.#reached(share * count)));
     const [[first, last]] = await Promise.all([marks, this.command({ is: "start" }, workers)]);

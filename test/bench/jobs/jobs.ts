@@ -62,14 +62,18 @@ async function peerRows({ options }: PostgresServer, rounds: number): Promise<Ro
     return { ours, theirs, of };
   };
   const rows: Row[] = [];
-  await inTurn(1, (fleet) => fleet.turn(Math.max(...WORKERS), 2 * BACKLOG));
+  const pool = new Pool(options);
+  // Otherwise the plans and the dead rows of each library would depend on when autovacuum has last run.
+  const vacuum = () => pool.query("vacuum analyze");
+  await inTurn(1, (fleet) => fleet.turn(Math.max(...WORKERS), BACKLOG, vacuum));
   for (const workers of WORKERS) {
-    const { ours, theirs, of } = await inTurn(rounds, (fleet) => fleet.turn(workers, BACKLOG));
+    const { ours, theirs, of } = await inTurn(rounds, (fleet) => fleet.turn(workers, BACKLOG, vacuum));
     rows.push({
       ...ratio(`a backlog, workers: ${workers} / the faster peer`, ours, Math.max(...theirs), 1),
       of: `${of(0)} jobs/s`,
     });
   }
+  await vacuum().then(() => pool.end());
   for (const fleet of fleets) await fleet.command({ is: "start" }, 1);
   await sleep(2000);
   const { ours, theirs, of } = await inTurn(LATENCY_SAMPLES, (fleet) => fleet.latency());
