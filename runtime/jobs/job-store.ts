@@ -134,6 +134,8 @@ export type Claim = {
   nextMs: number;
   /** Whether a due job may be left that a limit or another worker's claim has withheld. Skipped suspects do not count. */
   isWithheld: boolean;
+  /** Whether large claims are cheap and do not compete with other workers, so that claiming ahead pays. */
+  allowsAhead?: boolean;
 };
 
 /** A store may add fields of its own: it gets the same object back. */

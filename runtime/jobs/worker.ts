@@ -13,7 +13,8 @@ import type { JobReports } from "./reports.js";
 import { crashOf } from "./retry-policy.js";
 import { RunningJob } from "./running-job.js";
 import { ScheduleTimer } from "./schedule-timer.js";
-import type { Task } from "./validation.js";
+import { Slots } from "./slots.js";
+import type { Policy, Task } from "./validation.js";
 
 /** What the workers of one store share. */
 export type Shared = {
@@ -29,6 +30,7 @@ export type Shared = {
 
 /** A worker stops claiming while this many of its jobs wait for their ending to be written. */
 const MAX_UNRECORDED = 1000;
+const MIN_ATTEMPTS_AHEAD = 5;
 /** How long `drain` retries while the engine is unavailable. */
 const DRAIN_PATIENCE_MS = 10_000;
 const NEVER = Number.POSITIVE_INFINITY;
@@ -46,9 +48,11 @@ export class Worker {
   /** A draining worker has only the loop that claims. */
   readonly #loops: PollLoop[];
   readonly #unsubscribe: () => void;
-  /** The jobs whose ending is not recorded yet, and how many of them occupy a slot. */
+  /** The jobs whose ending is not recorded yet. */
   readonly #jobs = new Map<RunningJob, Promise<void>>();
-  #busy = 0;
+  readonly #slots: Slots;
+  /** Whether the last claim has found a backlog, and the worker may claim ahead of its free slots. */
+  #hasBacklog = false;
   /** Whether a due job was left for lack of a slot, and whether one was withheld by a limit. */
   #needsSlot = false;
   #isWithheld = false;
@@ -68,6 +72,7 @@ export class Worker {
     this.task = task;
     this.#shared = shared;
     this.#isDraining = isDraining;
+    this.#slots = new Slots(task.policy.concurrency);
     this.#recording = reports.outages.loop(
       `the result of a job of queue ${queue} cannot be recorded, so the job may run again`,
     );
@@ -108,6 +113,7 @@ export class Worker {
   async close(deadlineMs?: number): Promise<void> {
     const timer = deadlineMs === undefined ? undefined : setTimeout(() => this.#handBack(), deadlineMs);
     for (const loop of this.#loops) loop.close();
+    this.#slots.close();
     await this.#loopsEnded();
     await Promise.all(this.#jobs.values());
     clearTimeout(timer);
@@ -140,9 +146,11 @@ export class Worker {
   /** Resolves with the time until the next claim. */
   async #claim(): Promise<number> {
     const { queue, policy } = this.task;
-    const { concurrency, leaseMs, globalConcurrency, rateLimit } = policy;
-    const limit = concurrency - this.#busy;
-    this.#needsSlot = limit === 0 || this.#jobs.size - this.#busy >= MAX_UNRECORDED;
+    const { leaseMs, globalConcurrency, rateLimit } = policy;
+    const slots = this.#slots;
+    const isAhead = this.#hasBacklog && slots.isQuick;
+    const limit = slots.room(isAhead);
+    this.#needsSlot = limit === 0 || this.#jobs.size - slots.size >= MAX_UNRECORDED;
     if (this.#needsSlot) return NEVER;
     const allowsSuspects = !suspects.isRunning;
     if (!allowsSuspects) suspects.skippedBy.add(this.#claiming);
@@ -150,9 +158,11 @@ export class Worker {
     this.#recorder.flush();
     const claimedAt = performance.now();
     const request = { queue, limit, leaseMs, isRenewed: true, allowsSuspects, globalConcurrency, rateLimit };
-    const { jobs, nextMs, isWithheld } = await this.#shared.store.claim(request);
+    const { jobs, nextMs, isWithheld, allowsAhead = false } = await this.#shared.store.claim(request);
     this.#isWithheld = isWithheld;
+    this.#hasBacklog = allowsAhead && jobs.length === limit && mayClaimAhead(policy);
     const admitted = jobs.some(({ isSuspect }) => isSuspect) ? await this.#admit(jobs) : jobs;
+    if (isAhead && this.#hasBacklog) slots.pause();
     for (const job of admitted) this.#start(new RunningJob(job, claimedAt, this.task, this.#shared));
     return jobs.length === limit || admitted.length < jobs.length ? 0 : nextMs;
   }
@@ -171,17 +181,19 @@ export class Worker {
   }
 
   #start(job: RunningJob): void {
-    this.#busy += 1;
     this.#shared.leases.add(job);
     this.#jobs.set(job, this.#run(job));
   }
 
   async #run(job: RunningJob): Promise<void> {
     const { claimed } = job;
-    // The claim was in flight when the deadline of `close` passed.
-    const ending = await (this.#isHandingBack ? this.#releaseOf(claimed) : job.run());
+    const slot = this.#slots.take();
+    const hasSlot = typeof slot === "boolean" ? slot : await slot;
+    const startedAt = performance.now();
+    // The claim may have been in flight when the deadline of `close` passed.
+    const ending = await (hasSlot && !this.#isHandingBack ? job.run() : this.#releaseOf(claimed));
     const recording = ending && this.#recorder.record(ending);
-    this.#busy -= 1;
+    if (hasSlot) this.#slots.free(performance.now() - startedAt);
     if (this.#needsSlot) this.#claiming.wake();
     if (ending && recording) this.#noteRecorded(job, ending, await recording);
     else this.#counts.done += 1;
@@ -230,6 +242,11 @@ export class Worker {
     this.#drained.resolve(this.#counts);
     return NEVER;
   }
+}
+
+/** A job that is claimed ahead would use up a shared limit while it waits, and loses an attempt if the process dies. */
+function mayClaimAhead({ globalConcurrency, rateLimit, maxAttempts }: Policy): boolean {
+  return globalConcurrency === undefined && rateLimit === undefined && maxAttempts >= MIN_ATTEMPTS_AHEAD;
 }
 
 function freeSuspectSlot(): void {

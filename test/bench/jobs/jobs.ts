@@ -65,7 +65,7 @@ async function peerRows({ options }: PostgresServer, rounds: number): Promise<Ro
   const pool = new Pool(options);
   // Otherwise the plans and the dead rows of each library would depend on when autovacuum has last run.
   const vacuum = () => pool.query("vacuum analyze");
-  await inTurn(1, (fleet) => fleet.turn(Math.max(...WORKERS), BACKLOG, vacuum));
+  await inTurn(1, (fleet) => fleet.turn(Math.max(...WORKERS), 2 * BACKLOG, vacuum));
   for (const workers of WORKERS) {
     const { ours, theirs, of } = await inTurn(rounds, (fleet) => fleet.turn(workers, BACKLOG, vacuum));
     rows.push({

@@ -1,8 +1,9 @@
-/** A worker whose endings cannot be written at once, because a transaction has locked the job's row. */
+/** Workers on the job table: claims ahead, and endings that cannot be written at once because a transaction has locked the row. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import t from "tap";
+import { until } from "../../../cli/terminal/polling.js";
 import { deferred } from "../../../runtime/async/deferred.js";
 import { join, postgres } from "../../../runtime/client.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
@@ -21,6 +22,33 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     await server.stop();
   });
   const lock = (id: string) => client.query(`begin; select from ayes_jobs where id = '${id}' for update`);
+
+  await t.test("jobs that were claimed ahead go back when the handlers become slow", async (t) => {
+    const queue = app.queue("ahead");
+    await app.transaction((t) => Array.from({ length: 2000 }, (_, number) => t.send(queue, number)));
+    const gate = deferred();
+    const attempts: number[] = [];
+    const running = { now: 0, most: 0 };
+    const handler = async ({ attempt }: { attempt: number }) => {
+      running.now += 1;
+      running.most = Math.max(running.most, running.now);
+      await (attempts.push(attempt) > 1500 ? gate.promise : undefined);
+      running.now -= 1;
+    };
+    const draining = queue.drain(handler, { concurrency: 4 });
+    await until(
+      "only the slow jobs are claimed",
+      async () => attempts.length === 1504 && (await queue.counts()).running === 4,
+    );
+    t.match(await queue.counts(), { done: 1500, ready: 496 });
+    gate.resolve();
+    t.same(await draining, { done: 2000, failed: 0 });
+    t.same([attempts.length, new Set(attempts).size, running.most], [2000, 1, 4]);
+    const { rows } = await pool.query(
+      "select count(*) as size from ayes_jobs where queue = 'ahead' group by started_at order by 1 desc",
+    );
+    t.ok(Number(rows[0].size) >= 12, "a claim has taken more jobs than the worker has slots");
+  });
 
   await t.test("close stops waiting soon after its deadline", async (t) => {
     const started = deferred();

@@ -105,7 +105,7 @@ export class TableJobStore implements JobStore {
     if (isRenewed) this.#reserve.add(claim.jobs);
     if (claim.jobs.length > 0) this.#subscriptions.noteActivity();
     if (hasPromoted && claim.jobs.length === limit) this.#subscriptions.notifications.announce("ready", queue);
-    return claim;
+    return { ...claim, allowsAhead: true };
   }
 
   async finish(endings: readonly Ending[]): Promise<boolean[]> {

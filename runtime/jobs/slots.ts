@@ -1,0 +1,95 @@
+/**
+ * The slots in which a worker runs its handlers. While the handlers are quick, round trips to the database would leave the slots empty
+ * most of the time. So the worker may then claim ahead, and those jobs wait here for a moment.
+ */
+
+/** Handlers count as quick below this average. The average starts at its cap, and needs about 80 quick jobs to fall that far. */
+const QUICK_MS = 10;
+const CAP_MS = 50;
+const SMOOTHING = 0.02;
+/** A claim ahead takes this many times the concurrency, within bounds. A worker holds at most two such claims. */
+const BATCH_FACTOR = 3;
+const MAX_BATCH = 250;
+/** When jobs have been waiting for this long since the last claim ahead, they go back to the queue, where other workers can run them. */
+const MAX_WAIT_MS = 250;
+
+export class Slots {
+  readonly #concurrency: number;
+  readonly #batch: number;
+  #busy = 0;
+  #averageMs = CAP_MS;
+  readonly #waiting: ((hasSlot: boolean) => void)[] = [];
+  #timer: NodeJS.Timeout | undefined;
+  #isPaused = false;
+  #isClosed = false;
+
+  constructor(concurrency: number) {
+    this.#concurrency = concurrency;
+    this.#batch = Math.max(concurrency, Math.min(MAX_BATCH, BATCH_FACTOR * concurrency));
+  }
+
+  /** The jobs that run or wait for a slot. */
+  get size(): number {
+    return this.#busy + this.#waiting.length;
+  }
+
+  get isQuick(): boolean {
+    return this.#averageMs < QUICK_MS;
+  }
+
+  /** How many jobs to claim. A claim ahead is made only when there is room for a whole batch. */
+  room(isAhead: boolean): number {
+    if (isAhead) return this.size <= this.#batch ? this.#batch : 0;
+    return Math.max(0, this.#concurrency - this.size);
+  }
+
+  /** Holds new jobs back until the worker has sent its next claim, so that the database works while the handlers run. */
+  pause(): void {
+    this.#isPaused = true;
+    this.#timer?.refresh();
+    const resume = (): void => {
+      this.#isPaused = false;
+      this.#fill();
+    };
+    setImmediate(() => setImmediate(resume));
+  }
+
+  /** Resolves with false if the job must go back to its queue. */
+  take(): boolean | Promise<boolean> {
+    if (!this.#isPaused && this.size < this.#concurrency && this.#waiting.length === 0) {
+      this.#busy += 1;
+      return true;
+    }
+    if (this.#isClosed) return false;
+    this.#timer ??= setTimeout(() => this.#dismiss(), MAX_WAIT_MS);
+    return new Promise((resolve) => this.#waiting.push(resolve));
+  }
+
+  free(tookMs: number): void {
+    this.#averageMs += SMOOTHING * (Math.min(tookMs, CAP_MS) - this.#averageMs);
+    this.#busy -= 1;
+    if (!this.#isPaused) this.#fill();
+  }
+
+  /** From now on, no job waits for a slot. */
+  close(): void {
+    this.#isClosed = true;
+    this.#dismiss();
+  }
+
+  #fill(): void {
+    while (this.#busy < this.#concurrency && this.#waiting.length > 0) {
+      this.#busy += 1;
+      this.#waiting.shift()?.(true);
+    }
+    if (this.#waiting.length > 0) return;
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  #dismiss(): void {
+    this.#averageMs = CAP_MS;
+    for (const resolve of this.#waiting.splice(0)) resolve(false);
+    this.#fill();
+  }
+}
