@@ -29,6 +29,7 @@ const CONFLICTS: Readonly<Record<number, string>> = {
   1205: "lock wait timed out",
   1213: "deadlock detected",
   1412: "a table definition has changed",
+  1467: "deadlock detected while waiting for an auto-increment value",
   1613: "the XA transaction timed out",
   1614: "deadlock detected",
   1969: "a statement ran past the transaction's deadline",
@@ -68,6 +69,7 @@ const REFUSALS = new Set([
   1020,
   1205,
   1213,
+  1467,
   ...READ_ONLY,
 ]);
 
