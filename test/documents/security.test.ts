@@ -66,7 +66,7 @@ t.test("the size limits", async (t) => {
   const page = textOf(LIMITS_PAGE);
   for (const row of [
     `a key | ${grouped(LIMITS.keyBytes)} bytes; an array key has up to ${LIMITS.keyParts} elements`,
-    `a job's data | ${inUnits(LIMITS.valueBytes)},`,
+    `a job's data or result | ${inUnits(LIMITS.valueBytes)},`,
     `idempotency key | ${LIMITS.idCharacters} characters`,
     `operations | ${grouped(LIMITS.operations)} on keys, or ${grouped(LIMITS.fileOperations)} with files`,
     `size | ${inUnits(LIMITS.transactionBytes)}; each operation after the first ${grouped(LIMITS.lightOperations)}`,
