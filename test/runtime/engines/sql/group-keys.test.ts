@@ -175,7 +175,7 @@ t.test("keys beside rows", { skip: NO_POSTGRES }, async (t) => {
     await count();
     t.equal((await shop.get("count")).value, 1, "also with one connection");
     const functions = "select oid::regprocedure::text as name from pg_proc where proname like 'ayes%'";
-    for (const { name } of (await own.query(functions)).rows) await own.query(`drop function ${name}`);
+    for (const { name } of (await own.query(functions)).rows) await own.query(`drop routine ${name}`);
     await own.query("revoke create on schema public from clerk");
     await using other = await join({ orders: postgres(bare) }, { aborts: "throw" });
     await other.transact([

@@ -19,7 +19,7 @@ for (const kind of KINDS) {
       await shop.put("a", 1);
       const functions = () =>
         database.query("select oid::regprocedure::text as name from pg_proc where proname like 'ayes%'");
-      if (isPostgres) for (const { name } of await functions()) await database.query(`drop function ${name}`);
+      if (isPostgres) for (const { name } of await functions()) await database.query(`drop routine ${name}`);
       const tables = ["keys", "changes", "decisions", ...(isPostgres ? [] : ["locks"])];
       for (const table of tables) await database.query(`truncate ayes_${table}`);
       await using fresh = await join({ db: database.store() }, { aborts: "throw" });
@@ -211,7 +211,7 @@ t.test("the stored function is created again", { skip: SKIP.PostgreSQL }, async 
   await shop.put("a", 1);
   const functions = () =>
     database.query("select oid::regprocedure::text as name from pg_proc where proname like 'ayes%'");
-  for (const { name } of await functions()) await database.query(`drop function ${name}`);
+  for (const { name } of await functions()) await database.query(`drop routine ${name}`);
   await shop.transaction((t) => t.add("a", 1), PATIENT);
   t.equal((await shop.get("a")).value, 2);
   await t.resolves(until("it is there", async () => (await functions()).length === 1));
