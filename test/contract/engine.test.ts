@@ -15,7 +15,15 @@ import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 type Kind = { open(t: Test): Promise<Engine>; has: (keyof Capabilities)[]; skip?: string | false };
 
 const OF_CLUSTERS: Kind["has"] = ["commitDelayMs", "constraints", "count", "files", "listKeys", "turns"];
-const OF_SQL: Kind["has"] = ["commitInBranch", "count", "export", "hasTables", "jobStore", "maxLockedKeys", "participants"];
+const OF_SQL: Kind["has"] = [
+  "commitInBranch",
+  "count",
+  "export",
+  "hasTables",
+  "jobStore",
+  "maxLockedKeys",
+  "participants",
+];
 
 const KINDS: Record<string, Kind> = {
   "an embedded cluster": {

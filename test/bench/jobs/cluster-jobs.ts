@@ -44,13 +44,17 @@ async function bullRows(rounds: number): Promise<Row[]> {
   const rows: Row[] = [];
   // Redis keeps one copy.
   for (const [name, replicas] of Object.entries({ "one replica": 1, "three replicas": 3 })) {
-    const both = [await begin((handler) => ayes(replicas, handler)), await begin((handler) => bull(server, handler))];
+    const [cluster, redis] = [
+      await begin((handler) => ayes(replicas, handler)),
+      await begin((handler) => bull(server, handler)),
+    ];
     const [ours, theirs]: [number[], number[]] = [[], []];
-    for (const one of both) await rateOf(one, WARM_UP);
+    for (const one of [cluster, redis]) await rateOf(one, WARM_UP);
     for (let round = 0; round < rounds; round += 1) {
-      for (const [index, one] of both.entries()) (index === 0 ? ours : theirs).push(await rateOf(one, COUNT));
+      ours.push(await rateOf(cluster, COUNT));
+      theirs.push(await rateOf(redis, COUNT));
     }
-    for (const one of both) await one.close();
+    for (const one of [cluster, redis]) await one.close();
     rows.push(ratio(`jobs with ${name} / BullMQ`, median(ours), median(theirs), 1));
   }
   await server.stop();
