@@ -19,7 +19,8 @@ everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t
   await t.rejects(shop.send("mails", 1, { delayMs: -1 }), { code: "invalid" }, "a wrong one fails alone");
   const sent = await sending;
   const commits = new Set([...sent, await named, await elsewhere].map(({ txn }) => txn));
-  t.ok(commits.size <= 5, "at most three for the burst, one for another queue, and one for an id");
+  if (t.name.endsWith("PostgreSQL")) t.equal(commits.size, 2, "one for all plain jobs, and one for an id");
+  else t.equal(commits.size, 5, "three for the burst, one for another queue, one for an id");
   const seen: unknown[] = [];
   other.work("mails", ({ id, data }) => void seen.push([id, data]), { concurrency: BATCH_SIZE });
   await until("all came", () => seen.length === numbers.length);
