@@ -77,7 +77,7 @@ export interface Queue<
   result<Result = Value | undefined>(id: string, options?: ResultOptions): Promise<Result>;
   /**
    * Cancels a waiting, running or failed job, and resolves with whether there was one. The `signal` of a running job is aborted, and
-   * its `job.transaction()` can no longer commit.
+   * its `job.transaction()` is refused.
    */
   cancel(id: string): Promise<boolean>;
   /** Runs a failed (dead-lettered) job again, from its first attempt. Resolves with whether there was one. */

@@ -1,6 +1,6 @@
 /**
  * The invariants of the kill loop. They compare what the processes have reported with what is stored at the end. No invariant depends
- * on how fast a process is: a worker that stalls loses its lease, and its handler no longer counts from then on.
+ * on how fast a process is: a worker that stalls loses its lease, and a handler counts only while it holds one.
  */
 
 import type { JobInfo } from "../../../runtime/client.js";

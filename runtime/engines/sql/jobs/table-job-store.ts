@@ -21,7 +21,6 @@ import type {
   QueueListener,
   QueueStatus,
 } from "../../../jobs/job-store.js";
-import { isSynchronous } from "../../../participants/database/application-transaction.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import { ApplicationSends } from "./application-sends.js";
 import { mayUnblock } from "./claims.js";
@@ -91,10 +90,6 @@ export class TableJobStore implements JobStore {
     const announce = (): undefined => void this.#subscriptions.notifications.announceLater(job.queue);
     const sending = this.#applicationSends.send(transaction, job);
     return sending ? sending.then(announce) : announce();
-  }
-
-  isSynchronous(transaction: unknown): boolean {
-    return isSynchronous(transaction);
   }
 
   async claim(request: ClaimRequest): Promise<Claim> {

@@ -121,7 +121,7 @@ function moving({ home, from }: Plan): string {
   end loop`;
 }
 
-/** Whoever could use the jobs as keys can use them in their tables, also if another role has run the migration. */
+/** Grants each role the same privileges on the job tables that it has on the key table, even if another role runs the migration. */
 function inheriting(home: Schema): string {
   const tables = JOB_TABLES.map((table) => home.place + table).join(", ");
   return `for item in select format('grant %s on %s to %s', privilege_type, ${literalOf(tables)}, ${GRANTEE})
