@@ -1,11 +1,12 @@
 /** `ayes grade` with participants over HTTP: the example passes, and wrong ones are caught at the line that is wrong. */
 
 import { spawnSync } from "node:child_process";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import t, { type Test } from "tap";
 import { parseScript, readScripts } from "../../cli/commands/grade/participant/script.js";
 import { runAyes } from "../cli/ayes.js";
+import { textOf } from "../documents/pages.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
 
@@ -51,6 +52,32 @@ t.test("a whole class", { skip }, async (t) => {
   ]);
 });
 
+t.test("the most basic mistake is named first, and a missing fsync is not detected", { skip }, async (t) => {
+  const folder = classIn(t, {
+    bob: ["    save()  # a yes vote must survive a crash\n", ""],
+    eve: ["PORT, COORDINATOR =", "os.fsync = lambda _: None\nPORT, COORDINATOR ="],
+  });
+  // The first script comes first in the alphabet, and the second one is more basic.
+  const only = ["--only", "a-promise-keeps-its-keys-after-a-crash", "--only", "a-promise-survives-a-crash"];
+  const words = ["--patience", "3000", "--start", "20000", "--at-once", "4", ...only];
+  const { out } = await runAyes(folder, ["grade", "bob", "eve", ...words]);
+  t.match(
+    out,
+    /^ +voted yes on t1, was killed, and forgot t1\n +line 6, get a -> 1: the participant returned no value$/m,
+  );
+  t.match(out, /\nbob\t0\t2\tvoted yes on t1, was killed, and forgot t1\neve\t2\t2\t-\n$/);
+  for (const page of ["grading", "participant-exercise"]) {
+    t.match(textOf(`docs/teaching/${page}.md`), "`kill -9` cannot test flushing", page);
+  }
+});
+
+t.test("the order of the built-in scripts lists each script once", async (t) => {
+  for (const folder of [SCRIPTS, `${FOLDER}../playlist/scripts`]) {
+    const names = readdirSync(folder).flatMap((file) => /^(.*)\.(?:txt|input)$/.exec(file)?.[1] ?? []);
+    t.same(readFileSync(`${folder}/order`, "utf8").trim().split("\n").sort(), names.sort());
+  }
+});
+
 t.test("folders of the same name are told apart, and each has one line in the table", async (t) => {
   const folder = temporaryFolder(t);
   for (const name of ["ann", "bob"]) {
@@ -78,7 +105,7 @@ t.test("a line that is no step is refused with its number", async (t) => {
   for (const line of ["prepare t1 a=1", "prepare t1 -> yes", "get a", "commit", "decide t1", "stop", "get a -> 1 2"]) {
     t.throws(() => parseScript(`start\n\n${line}\n`, "file"), { message: /^file:3: / }, line);
   }
-  t.match(parseScript("# none\nprepare  t1 a=1 b=x=y -> no", "file"), [
-    { number: 2, does: "prepare", puts: { a: "1", b: "x=y" }, expected: "no" },
+  t.match(parseScript("# none\nprepare  t1 a=1 b=x=y -> no  # took a lock", "file"), [
+    { number: 2, mistake: "took a lock", does: "prepare", puts: { a: "1", b: "x=y" }, expected: "no" },
   ]);
 });

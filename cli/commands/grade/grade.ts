@@ -1,6 +1,6 @@
 /** `ayes grade`: judges programs of others, such as those of a class, by scripts, and says which line is wrong. */
 
-import { existsSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { counted } from "../../terminal/amounts.js";
@@ -34,7 +34,8 @@ export function addGrade(program: Command): void {
     .description(
       "Each folder must contain an executable: `participant` for two-phase commit over HTTP, or `process` for the " +
         "playlist project of CS 5414. The scripts start the program, send it requests and kill it. " +
-        "The report names the script line that failed.\n\n" +
+        "The report names the most basic mistake first. The scripts cannot detect a missing fsync, because the " +
+        "operating system completes the writes of a killed program.\n\n" +
         "The programs run with your permissions, so use a container or a separate user account.",
     )
     .argument("<folders...>", "one folder per submission")
@@ -115,9 +116,13 @@ async function participantCases({ scripts, only, start, patience }: GradeFlags):
   return chosen(found, only).map((script) => caseOf(script, { startMs: start, patienceMs: patience }));
 }
 
-function read<Script>(readScripts: (folder: string) => Script[], folder: string): Script[] {
+/** The scripts that the folder's file `order` lists come first, so that the first failure is the most basic one. */
+function read<Script extends { name: string }>(readScripts: (folder: string) => Script[], folder: string): Script[] {
   try {
-    return readScripts(folder);
+    const path = join(folder, "order");
+    const order: string[] = existsSync(path) ? (readFileSync(path, "utf8").match(/\S(.*\S)?/g) ?? []) : [];
+    const rank = ({ name }: Script) => (order.includes(name) ? order.indexOf(name) : order.length);
+    return readScripts(folder).sort((one, other) => rank(one) - rank(other));
   } catch (error) {
     throw new Problem((error as Error).message);
   }
@@ -130,9 +135,10 @@ function chosen<Script extends { name: string }>(
   return scripts.filter(({ name }) => only === undefined || only.includes(name));
 }
 
-function lineOf({ submission, script, passed, seconds, why }: Verdict, hasOthers: boolean): string {
+function lineOf({ submission, script, passed, seconds, why, mistake }: Verdict, hasOthers: boolean): string {
   const head = [passed ? "pass" : "FAIL", ...(hasOthers ? [submission] : []), script, `${seconds.toFixed(1)} s`];
-  return harmless(head.join("  ")) + (passed ? "" : harmless(`\n${why}`).replaceAll("\n", "\n      "));
+  const details = passed ? "" : harmless(`${mistake ? `\n${mistake}` : ""}\n${why}`);
+  return harmless(head.join("  ")) + details.replaceAll("\n", "\n      ");
 }
 
 /** Of what a program wrote before it ended, the last line most often says why. */
@@ -147,7 +153,7 @@ function report(view: View, submissions: readonly Submission[], verdicts: readon
     const own = cases.flatMap((one) =>
       verdicts.filter(({ submission, script }) => submission === name && script === one.name),
     );
-    const failed = own.filter(({ passed }) => !passed).map(({ script, why }) => ({ script, why }));
+    const failed = own.filter(({ passed }) => !passed).map(({ script, why, mistake }) => ({ script, why, mistake }));
     return { program: name, passed: own.length - failed.length, of: own.length, failed };
   });
   if (view.json) return void process.stdout.write(results.map((result) => `${JSON.stringify(result)}\n`).join(""));
@@ -156,7 +162,8 @@ function report(view: View, submissions: readonly Submission[], verdicts: readon
     return void process.stdout.write(`${first.passed} of ${counted(first.of, "script")} passed\n`);
   }
   const rows = results.map(({ program, passed, of, failed: [wrong] }) => {
-    return [program, String(passed), String(of), wrong ? `${wrong.script}, ${inOneLine(wrong.why)}` : "-"];
+    const first = wrong && (wrong.mistake ?? `${wrong.script}, ${inOneLine(wrong.why)}`);
+    return [program, String(passed), String(of), first ?? "-"];
   });
   process.stdout.write(`\n${harmlessTable(view, ["program", "passed", "of", "first mistake"], rows)}\n`);
 }

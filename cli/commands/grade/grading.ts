@@ -17,7 +17,15 @@ export type Case = {
 /** A folder with programs, and the scripts for them. */
 export type Submission = { name: string; folder: string; cases: readonly Case[] };
 
-export type Verdict = { submission: string; script: string; passed: boolean; seconds: number; why: string };
+/** `why` is the line that failed and what was observed. `mistake` is what that means, if the script says so. */
+export type Verdict = {
+  submission: string;
+  script: string;
+  passed: boolean;
+  seconds: number;
+  why: string;
+  mistake?: string;
+};
 
 export type GradingOptions = {
   /** How many scripts at once. Lane 0 has the ports that the scripts name. */
@@ -59,12 +67,13 @@ async function judge({ name: submission, folder }: Submission, script: Case, lan
     if (existsSync(path)) symlinkSync(path, join(place, program));
   }
   const begun = performance.now();
-  const why = await script.play(place, lane).then(
-    () => "",
-    (error: unknown) => messageOf(error),
+  const { why, mistake } = await script.play(place, lane).then(
+    () => ({ why: "", mistake: undefined }),
+    (error: unknown) => ({ why: messageOf(error), mistake: error instanceof WrongLine ? error.mistake : undefined }),
   );
   rmSync(place, { recursive: true, force: true });
-  return { submission, script: script.name, passed: why === "", seconds: (performance.now() - begun) / 1000, why };
+  const seconds = (performance.now() - begun) / 1000;
+  return { submission, script: script.name, passed: why === "", seconds, why, ...(mistake && { mistake }) };
 }
 
 /** The variables of a program that is judged: those of this one, without settings of Ayes, and without a proxy before us. */
@@ -75,7 +84,10 @@ export function environmentOf(more: Readonly<Record<string, string>> = {}): Reco
 
 /** Says which line of a script is wrong. */
 export class WrongLine extends Error {
-  constructor(number: number, line: string, why: string) {
+  readonly mistake: string | undefined;
+
+  constructor(number: number, line: string, why: string, mistake?: string) {
     super(`line ${number}, ${line}: ${why}`);
+    this.mistake = mistake;
   }
 }

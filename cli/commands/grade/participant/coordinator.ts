@@ -73,10 +73,14 @@ class Coordinator {
 
   /** Rejects with the line if the participant does not do what it expects. */
   async take(step: Step): Promise<void> {
-    const why = await this.#do(step).catch((error: unknown) => messageOf(error));
+    // The script's comment explains a wrong answer. It does not explain a crash or a malformed response.
+    const { why, mistake } = await this.#do(step).then(
+      (why) => ({ why, mistake: step.mistake }),
+      (error: unknown) => ({ why: messageOf(error), mistake: undefined }),
+    );
     if (why === undefined) return;
     const said = this.#said.trim().slice(-LAST_WORDS);
-    throw new WrongLine(step.number, step.text, said === "" ? why : `${why}. Its last output was: ${said}`);
+    throw new WrongLine(step.number, step.text, said === "" ? why : `${why}. Its last output was: ${said}`, mistake);
   }
 
   #outcomeOf(txn: string): Outcome | "undecided" {
@@ -91,7 +95,10 @@ class Coordinator {
     if (step.does === "asked") return this.#untilAsked(step.txn);
     if (step.does === "prepare") {
       const { vote } = await this.#send("prepare", { txn: step.txn, puts: step.puts });
-      return vote === step.expected ? undefined : `the participant voted ${JSON.stringify(vote)}`;
+      if (vote === step.expected) return undefined;
+      const why = `the participant voted ${JSON.stringify(vote)}`;
+      if (vote !== "yes" && vote !== "no") throw new Error(why);
+      return why;
     }
     this.#outcomes.set(step.txn, step.outcome);
     if (step.does === "tell") await this.#send(step.outcome, { txn: step.txn });
@@ -157,7 +164,7 @@ class Coordinator {
       (error: Error) => error.message,
     );
     if (why === undefined) return undefined;
-    if (value === undefined) return why;
+    if (value === undefined) throw new Error(why);
     return `the participant returned ${value === null ? "no value" : JSON.stringify(value)}`;
   }
 

@@ -5,7 +5,8 @@ import { basename, join } from "node:path";
 
 export type Outcome = "commit" | "abort";
 
-export type Step = { number: number; text: string } & (
+/** `mistake` is the comment at the end of the line. It says what a wrong answer means. */
+export type Step = { number: number; text: string; mistake?: string } & (
   | { does: "start" }
   | { does: "kill" }
   | { does: "prepare"; txn: string; puts: Record<string, string>; expected: string }
@@ -28,18 +29,19 @@ export function readScripts(folder: string): Script[] {
 }
 
 /** Blank lines and those that begin with # are left out. Throws with the line that is no step. */
-export function parseScript(text: string, path: string): Step[] {
-  return text.split("\n").flatMap((raw, index): Step[] => {
+export function parseScript(script: string, path: string): Step[] {
+  return script.split("\n").flatMap((raw, index): Step[] => {
     const line = raw.trim();
     if (line === "" || line.startsWith("#")) return [];
-    const step = stepIn(line);
+    const [, text = line, mistake] = /^(.*?)\s+#\s+(.+)$/.exec(line) ?? [];
+    const step = stepIn(text);
     if (!step) throw new Error(`${path}:${index + 1}: ${JSON.stringify(line)} is not a valid script line`);
-    return [{ number: index + 1, text: line, ...step }];
+    return [{ number: index + 1, text, ...(mistake && { mistake }), ...step }];
   });
 }
 
 /** What a step is, without its place. */
-type Deed = Step extends infer One ? (One extends Step ? Omit<One, "number" | "text"> : never) : never;
+type Deed = Step extends infer One ? (One extends Step ? Omit<One, "number" | "text" | "mistake"> : never) : never;
 
 const FORMS: readonly [RegExp, (...words: string[]) => Deed][] = [
   [/^start$/, () => ({ does: "start" })],
