@@ -8,7 +8,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Prometheus receives no metrics from Ayes.
-          action: Check that `ayes up` is running, and read the end of its log.
+          action: Check that `ayes up`, `ayes dashboard` or your application is running, and read the end of its log.
+
+      - alert: AyesScrapeFails
+        expr: ayes_scrape_success == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The metrics of the part {{ $labels.part }} cannot be read, so their alerts cannot fire."
+          action: "Check that the database or cluster is reachable, and that the connection pool is not exhausted. `ayes jobs` and `ayes doubt` show the error."
 
       - alert: AyesNodeDown
         expr: ayes_node_state{state="up"} == 0
@@ -38,7 +46,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A transaction has been in doubt for {{ $value | humanizeDuration }} and still holds its locks."
-          action: "Run `ayes doubt` to see which node the transaction is waiting for. Try to bring that node back before you force an outcome."
+          action: "Run `ayes doubt` to see which node or database the transaction is waiting for. Try to bring it back before you force an outcome."
 
       - alert: AyesStoreInDoubt
         expr: ayes_store_oldest_promise_seconds > 60
@@ -67,7 +75,7 @@ groups:
           action: "Run `ayes doubt` to list them and to see whether any was wrong."
 
       - alert: AyesJobsFailed
-        expr: ayes_jobs_failed > 0
+        expr: max without (instance) (ayes_jobs_failed) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -75,12 +83,31 @@ groups:
           action: "Run `ayes jobs list {{ $labels.queue }}` to see their errors, and `ayes jobs retry {{ $labels.queue }}` to retry them."
 
       - alert: AyesJobsWait
-        expr: ayes_jobs_oldest_seconds > 600
+        expr: max without (instance) (ayes_jobs_oldest_seconds) > 600
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "A job in queue {{ $labels.queue }} has been waiting for {{ $value | humanizeDuration }}."
           action: Check that the queue's workers are running. If they cannot keep up, add workers or raise their concurrency.
+
+      - alert: AyesAttemptsFail
+        expr: >-
+          sum by (job, queue) (rate(ayes_job_attempts_total{outcome=~"retry|dead-letter"}[10m]))
+          / sum by (job, queue) (rate(ayes_job_attempts_total[10m])) > 0.2
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the attempts in queue {{ $labels.queue }} fail."
+          action: "Run `ayes jobs list {{ $labels.queue }}` to see the errors."
+
+      - alert: AyesLeasesLost
+        expr: >-
+          sum by (job, queue) (increase(ayes_job_leases_lost_total[15m])) > 0
+          or sum by (job, queue) (increase(ayes_job_leases_expired_total[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Workers of queue {{ $labels.queue }} have lost their leases, so jobs may have run twice."
+          action: Check whether a worker has crashed. If a handler blocks the event loop, raise its leaseMs.
 
       - alert: AyesAborts
         expr: >-
@@ -98,7 +125,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Writes are being refused: {{ $labels.reason }}."
-          action: "Run `ayes status` to find unavailable nodes, and `ayes doctor` to check the disk space."
+          action: "Check that the databases are reachable. In a cluster, run `ayes status` to find unavailable nodes, and `ayes doctor` to check the disk space."
 
       - alert: AyesUnknownOutcomes
         expr: sum(rate(ayes_transactions_total{outcome="unknown"}[5m])) > 0
@@ -106,7 +133,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Transactions are ending with an unknown outcome, which their clients have to look up.
-          action: Run `ayes status` to find nodes that are down or slow.
+          action: Check the connections to the databases. In a cluster, run `ayes status` to find nodes that are down or slow.
 
       - alert: AyesDiskNearlyFull
         expr: ayes_disk_room_bytes < 2e9 or predict_linear(ayes_disk_room_bytes[6h], 86400) < 0

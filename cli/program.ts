@@ -35,6 +35,7 @@ import { addRoom } from "./commands/room/room.js";
 import { addRun } from "./commands/run.js";
 import { addConfig } from "./commands/server/config.js";
 import { addCoordinator } from "./commands/server/coordinator.js";
+import { addDashboard } from "./commands/server/dashboard.js";
 import { addParticipant } from "./commands/server/participant.js";
 import { addToken } from "./commands/server/token.js";
 import { addUp } from "./commands/server/up.js";
@@ -55,7 +56,7 @@ const COMMANDS: readonly ((program: Command) => void)[] = [
   ...[addUp, addAyes, addRepl, addExec, addRun, addStatements],
   ...[addCoordinator, addParticipant],
   ...[addCp, addFolder],
-  ...[addStatus, addJobs, addWatch, addTrace, addTop, addRecord, addReplay, addDebug],
+  ...[addStatus, addJobs, addDashboard, addWatch, addTrace, addTop, addRecord, addReplay, addDebug],
   ...[addDoctor, addConfig, addToken, addCert, addMigrate],
   ...[addBackup, addRestore, addExport, addImport, addCompact, addVerify],
   ...[
@@ -77,11 +78,11 @@ const COMMANDS: readonly ((program: Command) => void)[] = [
 
 /** Help lists the commands in these groups, in this order. */
 const GROUPS: Readonly<Record<string, string>> = {
-  "Run a cluster": "up repl exec run coordinator participant",
+  "Run a cluster": "up repl exec run config coordinator participant",
   Keys: "put get scan keys del add tx start outcome watch constraint",
   Files: "write read ls stat mv rm cp folder",
-  Monitor: "status jobs top locks log trace record replay debug",
-  Administer: "doctor config migrate token cert node verify repair compact",
+  Monitor: "status jobs dashboard top locks trace record replay debug",
+  Administer: "doctor migrate token cert node log verify repair compact",
   "Back up and load": "backup restore export import",
   "Vote and resolve": "validator ballots vote doubt",
   "Inject faults": "crash restart pause resume cut mend delay step",

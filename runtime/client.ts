@@ -21,6 +21,7 @@ import { connectRemote } from "./engines/remote/engine.js";
 import { openSqlEngine } from "./engines/sql/engine.js";
 import type { ParticipantOptions } from "./engines/with-participants.js";
 import { withParticipants } from "./engines/with-participants.js";
+import { dashboardHandler } from "./server/dashboard-handler.js";
 import { ClusterStore } from "./transactions/cluster-store.js";
 import { publicStore } from "./transactions/public-store.js";
 import type { StoreOptions } from "./transactions/store.js";
@@ -61,6 +62,7 @@ export type * from "./api/operations.js";
 export type * from "./api/participants.js";
 export type * from "./api/queues.js";
 export type * from "./api/reads.js";
+export type * from "./api/sagas.js";
 export type * from "./api/store.js";
 export type * from "./api/throwing.js";
 export type * from "./api/transactions.js";
@@ -80,7 +82,7 @@ export { type SqliteDatabase, type SqliteStatement, sqlite } from "./participant
 export { type AttachedCluster, attach } from "./transactions/attach.js";
 
 function forApplications(log: Log | undefined): StoreOptions {
-  return { ordersWrites: true, log };
+  return { ordersWrites: true, log, dashboard: dashboardHandler };
 }
 
 /**

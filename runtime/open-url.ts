@@ -24,19 +24,22 @@ const SURVEY_MS = 5000;
 
 export type UrlEngine = EtcdEngine | SqlEngine;
 /** The certificates are for etcd, because a database has its settings in the URL. */
-export type UrlOptions = Pick<ConnectOptions, "ca" | "cert" | "key"> & DatabaseOptions;
+export type UrlOptions = Pick<ConnectOptions, "ca" | "cert" | "key"> & DatabaseOptions & ServerOptions;
+/** With `isReadOnly`, nothing is written: neither tables nor a heartbeat, and no recovery or maintenance runs. */
+type ServerOptions = { log?: Log | undefined; isReadOnly?: boolean };
 type DatabaseOptions = { schema?: string | undefined; warn?(message: string): void };
 
 /** With `isLazy`, only a write creates anything. */
 export async function openEngine(url: string, options: UrlOptions, isLazy = false): Promise<UrlEngine> {
-  const { schema, warn, ...certificates } = options;
-  if (isEtcd(url)) return (await import("./engines/etcd/engine.js")).openEtcdEngine(url, certificates);
+  const { schema, warn, log: given, isReadOnly = false, ...certificates } = options;
+  if (isEtcd(url))
+    return (await import("./engines/etcd/engine.js")).openEtcdEngine(url, { ...certificates, log: given }, isReadOnly);
   const { stores, end } = await databaseAt(url, schema);
   const { openSqlEngine } = await import("./engines/sql/engine.js");
-  const log: Log = ({ event, says }) => (event === "store-schema" ? warn?.(says) : undefined);
+  const log: Log = given ?? (({ event, says }) => (event === "store-schema" ? warn?.(says) : undefined));
   try {
     await checkOtherSchemas(layoutIn(stores), options);
-    return await openSqlEngine(stores, { log, isLazy, onClose: end });
+    return await openSqlEngine(stores, { log, isLazy, isReadOnly, onClose: end });
   } catch (error) {
     await end();
     throw error;

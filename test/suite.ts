@@ -39,7 +39,7 @@ const CHECKS_INVARIANTS = [
 ];
 /** These files test the built pages of the dashboard. */
 const NEEDS_PAGES = /(^|\/)test\/(browser|package)\//;
-const PAGES = fileURLToPath(new URL("../cli/dashboard-page/assets/saved.html", import.meta.url));
+const PAGES = fileURLToPath(new URL("../cli/dashboard-page/embedded.cjs", import.meta.url));
 const OPTIONS = ["--long", "--examples", "--all", "--every-case"];
 /** Files at once: they also wait, for disks and for what shall happen. */
 const FEWEST = availableParallelism() + 1;

@@ -5,6 +5,7 @@ import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { History } from "../../runtime/engines/cluster/history/types.js";
 import type { Entrance, ServeOptions, Serving } from "../../runtime/server/http/server.js";
 import type { LabDesk } from "../lab/lab-desk.js";
+import type { PlaygroundDesk } from "../lab/playground-desk.js";
 import type { LoadBook } from "../statements/load-book.js";
 import { open } from "../terminal/engine.js";
 
@@ -25,23 +26,28 @@ export async function listenFirst(options: ServeOptions, folder: string, reason?
   const server = await import("../../runtime/server/http/server.js");
   const entrance = await server.listenFirst({ ...options, pages: PAGES }, folder, reason);
   let labs: Pick<LabDesk, "close"> | undefined;
+  let playgrounds: Pick<PlaygroundDesk, "close"> | undefined;
   let load: Pick<LoadBook, "close"> | undefined;
   const moveIn = async (cluster: Cluster) => {
-    const [{ restricted }, desk, lab, { LoadBook }] = await Promise.all([
+    const [{ restricted }, desk, lab, { PlaygroundDesk }, { LoadBook }] = await Promise.all([
       import("../../runtime/server/access/restricted.js"),
       import("../statements/desk.js"),
       import("../lab/lab-desk.js"),
+      import("../lab/playground-desk.js"),
       import("../statements/load-book.js"),
     ]);
     const made = new lab.LabDesk({ open });
     labs = made;
+    const playing = new PlaygroundDesk(open);
+    playgrounds = playing;
     const book = new LoadBook((await cluster.status()).data, () => cluster.status());
     load = book;
     // Statements have the rights of an admin: chaos only where the cluster allows it.
     const seen = restricted(cluster, { grant: { role: "admin" }, chaos: options.chaos });
-    await entrance.open(cluster, [desk.statementDesk(seen), book.extra, ...made.extras]);
+    await entrance.open(cluster, [desk.statementDesk(seen), book.extra, ...made.extras, ...playing.extras]);
   };
-  const close = async () => void (await Promise.all([entrance.close(), labs?.close(), load?.close()]));
+  const close = async () =>
+    void (await Promise.all([entrance.close(), labs?.close(), playgrounds?.close(), load?.close()]));
   return { ...entrance, open: moveIn, close };
 }
 

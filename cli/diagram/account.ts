@@ -1,7 +1,7 @@
 /** Costs of a transaction: messages, forced writes and time, beside the numbers of the theory. */
 
 import type { NodeId, ProtocolName } from "../../actors/transaction.js";
-import { CLIENT, isOutside, type Order, type Point } from "./causality.js";
+import { CLIENT, flushOf, isOutside, type Order, type Point } from "./causality.js";
 
 /**
  * Lengths of the longest chains of messages: until the client has its answer, and until the last message. `toAnswer` is 0
@@ -101,11 +101,14 @@ function spansOf({ points, passages }: Order): Costs["spans"] {
   const decided = wrote(["decided", "concluded"]);
   const told = passages.find(({ body }) => body.kind === "outcome")?.leaves;
   const allKnow = stillPrepared(turns.flatMap(({ step }) => step ?? [])).length === 0;
+  const afterFlush = (point: Point): Point => ({ ...point, at: point.at + flushOf(point) });
+  // The reply to an abort waits for a later flush, whose time is not in the trace.
+  const replied = told && (told !== decided || flushOf(told) > 0) ? afterFlush(told) : undefined;
   const named: [string, Point | undefined][] = [
     ["voting", agreed ?? decided ?? told],
     ["pre-committing", agreed && decided],
-    ["telling the client", decided && told],
-    ["telling everybody", allKnow ? decided && last : undefined],
+    ["replying to the client", decided && replied],
+    ["notifying the participants", allKnow ? decided && last && afterFlush(last) : undefined],
   ];
   let since = begins.at;
   return named.flatMap(([name, until]) => {

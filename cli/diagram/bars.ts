@@ -1,7 +1,8 @@
 /** Bars along the lanes of a diagram: phases, locks, and participants that are blocked. */
 
+import { isHiddenKey } from "../../actors/data/key-order.js";
 import type { LogRecord } from "../../actors/record.js";
-import { keyText } from "../../runtime/engines/cluster/node/journal-text.js";
+import { isUserKey, keyLabel } from "../../runtime/engines/cluster/tracing/trace-title.js";
 import type { Row, RowNumber } from "./rows.js";
 import type { Wait } from "./waiting.js";
 
@@ -56,11 +57,12 @@ function phaseAt(row: Row, lane: string): PhaseName | undefined {
 function phaseSaid(row: Row, lane: string): PhaseName | undefined {
   if (row.is !== "message" || row.part === "sent") return undefined;
   const { body, source, target } = row.passage;
-  if (body.kind === "vote" && source === lane && body.vote === "yes") return "prepared";
+  if (body.kind === "vote" && source === lane && body.vote !== "read")
+    return body.vote === "yes" ? "prepared" : "aborted";
   return body.kind === "decide" && target === lane ? body.outcome : undefined;
 }
 
-function phaseAfter(record: LogRecord): PhaseName | undefined {
+export function phaseAfter(record: LogRecord): PhaseName | undefined {
   switch (record.kind) {
     case "prepared":
     case "precommitted":
@@ -74,6 +76,12 @@ function phaseAfter(record: LogRecord): PhaseName | undefined {
   }
 }
 
+/** Bookkeeping keys, such as the list of members, are named only if nothing else is locked. */
+function labelsOf(keys: readonly string[]): string[] {
+  const named = keys.filter((key) => isUserKey(key) || isHiddenKey(key));
+  return [...new Set((named.length > 0 ? named : keys).map(keyLabel))];
+}
+
 /** Locks last from the promise to its end, also over a crash: the replay takes them again. */
 export function locksOf(rows: readonly Row[], lanes: readonly string[]): LockBar[] {
   return lanes.flatMap((lane) => {
@@ -82,7 +90,7 @@ export function locksOf(rows: readonly Row[], lanes: readonly string[]): LockBar
       const append = row.is === "record" && row.point.lane === lane ? row.point.step?.records[row.order] : undefined;
       const [open, record] = [bars.at(-1), append?.record];
       if (record?.kind === "prepared") {
-        const keys = [...record.writes.map(({ key }) => key), ...record.reads].map(keyText);
+        const keys = labelsOf([...record.writes.map(({ key }) => key), ...record.reads]);
         bars.push({ lane, keys, begins: number, ends: rows.length - 1 });
       } else if (record?.kind === "concluded" && open) open.ends = number;
     }

@@ -1,90 +1,182 @@
-/** Says in a sentence what happens in a moment of a film. */
+/** Derives the caption of a frame from its protocol events: what each node received, logged and sent. */
 
+import type { Message } from "../../actors/message.js";
 import { listed } from "../../runtime/support/text.js";
 import { CLIENT } from "./causality.js";
-import type { Break, Mark } from "./diagram.js";
-import { type Film, type Flight, isTaken } from "./film.js";
+import type { Arrow, Break, Diagram, Mark } from "./diagram.js";
+import { type Film, isTaken, type Moment } from "./film.js";
 import { LONG_MS } from "./folding.js";
 import { meaningOf } from "./meanings.js";
+import { sceneAt } from "./scene.js";
+import { foldLabel, messageLabel, recordLabel, roleOf } from "./terms.js";
 
-/** `says` is what happens, and `means` why. */
+/** `says` is what happens, and `means` explains it. */
 export type Caption = { says: string; means: string };
 
-/** `n1, n2 and n3 get prepare and force “prepared” to disk`. */
+/** The events of one frame. */
+type Events = { received: Arrow[]; written: Mark[]; sent: Arrow[] };
+
+/** Part of a sentence. The verb is in the plural. */
+type Deed = { verb: string; rest: string };
+
+/** Every node exchanges these with every other node. Without the names of the peers, the nodes share one sentence. */
+const ALL_TO_ALL: ReadonlySet<Message["kind"]> = new Set(["inquire", "undecided", "consult", "recovering"]);
+
 export function captionOf(film: Film, number: number): Caption {
   const { diagram, moments, flights } = film;
   const moment = moments[number - 1];
-  if (!moment) {
-    const first = flights.find(({ leaves }) => leaves === 0)?.arrow;
-    if (!first) return { says: "Before it began", means: "" };
-    const says = `${first.source === CLIENT ? "The client" : first.source} sends ${first.note} to ${first.target}`;
-    return { says, means: meaningOf({ is: "message", of: first }) };
-  }
-  const within = ({ row }: { row: number }) => moment.first <= row && row <= moment.last;
+  const within = ({ row }: { row: number }) => moment !== undefined && moment.first <= row && row <= moment.last;
   const fold = diagram.folds.find((one) => within(one) && one.ms > LONG_MS);
-  if (fold)
-    return {
-      says: `The same again: ${fold.says}`,
-      means: "Whoever hears nothing says it again, until there is an answer.",
-    };
+  if (fold) {
+    return { says: `Nothing changes: ${foldLabel(fold)}.`, means: meaningOf({ is: "fold", of: fold }, diagram) };
+  }
   const life = diagram.breaks.find(within);
-  if (life) return fateOf(life, diagram.breaks);
-  const written = diagram.marks.filter(within);
-  // An outcome explains more than what led to it.
-  const mark = written.find(({ record }) => "outcome" in record) ?? written[0];
-  const sent = flights.find(({ leaves }) => leaves === number);
-  const { arrow } = sent ?? flights.find(({ arrow, arrives }) => arrives === number && isTaken(arrow)) ?? {};
-  const means = mark ? meaningOf({ is: "record", of: mark }) : arrow ? meaningOf({ is: "message", of: arrow }) : "";
-  return { says: deedsIn(written, number, film), means };
+  if (life) return lifeCaption(life, film, number);
+  const ending = flights.filter(({ arrives }) => arrives === number).map(({ arrow }) => arrow);
+  const dropped = ending.filter(({ droppedAt }) => droppedAt !== undefined);
+  if (dropped.length > 0) return lossCaption(dropped);
+  const events: Events = {
+    received: ending.filter(isTaken),
+    written: diagram.marks.filter(within),
+    sent: flights.filter(({ leaves }) => leaves === number).map(({ arrow }) => arrow),
+  };
+  const says = [...electionIn(events, diagram), ...sentencesOf(events, moment, diagram)].join(" ");
+  return { says: says || "The transaction has not begun.", means: explanationOf(events, diagram) };
 }
 
 const FATES: Readonly<Record<string, string>> = {
   up: "is up again",
-  starting: "starts, and reads its log",
+  starting: "restarts and reads its write-ahead log",
   "catching-up": "catches up",
-  silent: "is out of reach",
+  silent: "is unreachable",
+  stopped: "stops",
 };
 
-function fateOf(life: Break, breaks: readonly Break[]): Caption {
-  const { lane, row, up, state, note } = life;
-  const wasSilent = breaks.findLast((one) => one.lane === lane && one.row < row)?.state === "silent";
-  if (up && wasSilent) return { says: `${lane} is reached again`, means: `It is ${note}.` };
-  return { says: `${lane} ${FATES[state] ?? "goes down"}`, means: meaningOf({ is: "life", of: life }) };
-}
-
-/** Nodes that do the same are named together. */
-function deedsIn(written: readonly Mark[], number: number, film: Film): string {
-  const doers = new Map<string, string[]>();
-  for (const { id, isClient } of film.diagram.lanes) {
-    const said = listed(deedsOf(id, written, number, film));
-    if (said !== "") doers.set(said, [...(doers.get(said) ?? []), isClient ? `the ${id}` : id]);
+function lifeCaption(life: Break, film: Film, number: number): Caption {
+  const { diagram } = film;
+  const { lane, row, up, state } = life;
+  const subject = subjectOf([lane], diagram);
+  const wasSilent = diagram.breaks.findLast((one) => one.lane === lane && one.row < row)?.state === "silent";
+  if (up && wasSilent) return { says: `${subject} is reachable again.`, means: "" };
+  const says = `${subject} ${FATES[state] ?? "crashes"}.`;
+  const blocked = sceneAt(film, number).members.filter((member) => member.state === "blocked");
+  if (lane !== diagram.coordinator || blocked.length === 0 || state === "starting") {
+    return { says, means: meaningOf({ is: "life", of: life }, diagram) };
   }
-  const text = [...doers].map(([said, names]) => `${listed(names)} ${names.length === 1 ? inflected(said) : said}`);
-  return text.join("; ").replace(/^the /, "The ");
+  return { says, means: "No running participant knows the decision, and none may decide alone. The protocol blocks." };
 }
 
-function deedsOf(lane: string, written: readonly Mark[], number: number, { flights }: Film): string[] {
-  const taken = flights.filter(({ arrow, arrives }) => arrow.target === lane && arrives === number && isTaken(arrow));
-  const notes = (isForced: boolean) =>
-    written.flatMap((mark) => (mark.lane === lane && mark.forced === isForced ? [`“${mark.note}”`] : [])).join(" + ");
-  const [forced, noted] = [notes(true), notes(false)];
-  const records = [...(forced ? [`force ${forced} to disk`] : []), ...(noted ? [`note ${noted}`] : [])];
-  const sent = flights.filter(({ arrow, leaves }) => arrow.source === lane && leaves === number);
-  // What follows from a record is seen on its way.
-  return [...said("get", taken), ...(records.length > 0 ? records : said("send", sent))];
-}
-
-/** `get 3 × vote yes`: what was said several times is named once. */
-function said(verb: string, flights: readonly Flight[]): string[] {
-  const notes = flights.map(({ arrow }) => arrow.note);
-  const named = [...new Set(notes)].map((note) => {
-    const count = notes.filter((other) => other === note).length;
-    return count === 1 ? note : `${count} × ${note}`;
+function lossCaption(dropped: readonly Arrow[]): Caption {
+  const sentences = dropped.map(({ body, source, target }) => {
+    return `The network loses ${messageLabel(body)} from ${source} to ${target}.`;
   });
-  return named.length === 0 ? [] : [`${verb} ${named.join(" + ")}`];
+  return { says: [...new Set(sentences)].join(" "), means: "No node notices the loss until a timeout expires." };
 }
 
-/** One gets, several get. */
-function inflected(said: string): string {
-  return said.replace(/(^|, | and )(get|force|note|send)\b/g, "$1$2s");
+/** A node's first request for the states of the others shows that it was elected. */
+function electionIn({ sent }: Events, { arrows, coordinator }: Diagram): string[] {
+  const request = sent.find(({ body }) => body.kind === "state-request");
+  if (!request || request.source === coordinator) return [];
+  const { source, leaves } = request;
+  const isRepeated = arrows.some(
+    (one) => one.body.kind === "state-request" && one.source === source && one.leaves < leaves,
+  );
+  return isRepeated ? [] : [`The survivors elect ${source}.`];
+}
+
+/** Nodes that do the same share a sentence. */
+function sentencesOf(events: Events, moment: Moment | undefined, diagram: Diagram): string[] {
+  const groups = new Map<string, { lanes: string[]; deeds: Deed[] }>();
+  for (const { id } of diagram.lanes) {
+    const deeds = deedsOf(id, events);
+    if (deeds.length === 0) continue;
+    if (moment && timesOut(id, events, moment, diagram)) deeds.unshift({ verb: "time", rest: "out" });
+    const key = JSON.stringify([roleOf(id, diagram), deeds]);
+    groups.set(key, { lanes: [...(groups.get(key)?.lanes ?? []), id], deeds });
+  }
+  return [...groups.values()].map(({ lanes, deeds }) => {
+    const phrases = deeds.map(({ verb, rest }) => `${lanes.length > 1 ? verb : singular(verb)} ${rest}`);
+    return `${subjectOf(lanes, diagram)} ${listed(phrases)}.`;
+  });
+}
+
+/** Only a stepped trace records which steps a timeout caused. */
+function timesOut(lane: string, { received }: Events, { turns }: Moment, { timeouts }: Diagram): boolean {
+  const hasReceived = received.some(({ target }) => target === lane);
+  return !hasReceived && turns.some((turn) => turn.lane === lane && timeouts.includes(turn.number));
+}
+
+function deedsOf(lane: string, { received, written, sent }: Events): Deed[] {
+  const records = (isForced: boolean) => {
+    const own = written.filter((mark) => mark.lane === lane && mark.forced === isForced);
+    return listed([...new Set(own.map(({ record }) => recordText(recordLabel(record))))]);
+  };
+  const outgoing = sent.filter(({ source }) => source === lane);
+  const votes = outgoing.filter(({ body }) => body.kind === "vote");
+  const others = outgoing.filter(({ body }) => body.kind !== "vote");
+  const incoming = received.filter(({ target }) => target === lane);
+  const deeds: Deed[] = [
+    { verb: "receive", rest: messagesText(incoming, "source") },
+    { verb: "flush", rest: records(true) },
+    { verb: "write", rest: records(false) },
+    { verb: "vote", rest: listed([...new Set(votes.map(({ body }) => messageLabel(body)))]) },
+    { verb: "send", rest: messagesText(others, "target") },
+  ];
+  return deeds.filter(({ rest }) => rest !== "");
+}
+
+function recordText(label: string): string {
+  return label === "survivors" ? "the list of survivors" : `${/^[aeiou]/.test(label) ? "an" : "a"} ${label} record`;
+}
+
+/** `YES from n1 and n3, and NO from n2`. */
+function messagesText(arrows: readonly Arrow[], end: "source" | "target"): string {
+  const peers = new Map<string, Set<string>>();
+  for (const arrow of arrows) {
+    const name = messageName(arrow.body);
+    const known = peers.get(name) ?? new Set<string>();
+    if (!ALL_TO_ALL.has(arrow.body.kind)) known.add(arrow[end] === CLIENT ? "the client" : arrow[end]);
+    peers.set(name, known);
+  }
+  const preposition = end === "source" ? "from" : "to";
+  // A fixed order lets nodes that do the same share a sentence.
+  const sorted = [...peers].sort(([one], [other]) => (one < other ? -1 : 1));
+  const texts = sorted.map(([name, lanes]) => {
+    return lanes.size === 0 ? name : `${name} ${preposition} ${listed([...lanes].sort())}`;
+  });
+  return texts.join(", and ");
+}
+
+function messageName(body: Message): string {
+  const label = messageLabel(body);
+  if (body.kind === "begin") return "the transaction";
+  // The quotation marks keep a question mark from ending the sentence.
+  return label.endsWith("?") || label !== label.toUpperCase() ? `“${label}”` : label;
+}
+
+function singular(verb: string): string {
+  return verb.endsWith("sh") ? `${verb}es` : `${verb}s`;
+}
+
+/** `Participants n1 and n2`. All lanes have the same role. */
+function subjectOf(lanes: readonly string[], diagram: Diagram): string {
+  const role = roleOf(lanes[0] ?? "", diagram);
+  if (role === "client" || role === "decision log") return `The ${role}`;
+  return `${role === "coordinator" ? "Coordinator" : "Participant"}${lanes.length > 1 ? "s" : ""} ${listed(lanes)}`;
+}
+
+/** Explains the event that matters most for the outcome. */
+function explanationOf({ received, written, sent }: Events, diagram: Diagram): string {
+  const outcome = written.find(({ record }) => "outcome" in record);
+  if (outcome) return meaningOf({ is: "record", of: outcome }, diagram);
+  const decisive = sent.find(
+    ({ body }) => body.kind === "state-request" || (body.kind === "vote" && body.vote === "no"),
+  );
+  const mark =
+    written.find(({ record }) => record.kind !== "regrouped") ?? (sent.length === 0 ? written[0] : undefined);
+  if (mark && !decisive) return meaningOf({ is: "record", of: mark }, diagram);
+  const arrows = [...sent, ...received];
+  const betweenNodes = arrows.filter(({ source, target }) => source !== CLIENT && target !== CLIENT);
+  const arrow = decisive ?? sent.find(({ body }) => body.kind === "decide") ?? betweenNodes[0] ?? arrows[0];
+  return arrow ? meaningOf({ is: "message", of: arrow }, diagram) : "";
 }

@@ -4,14 +4,30 @@ import type { Message } from "../../actors/message.js";
 import { REGISTER } from "../../actors/two-phase/register.js";
 import type { Life, Step, Trace } from "../../runtime/api/cluster/tracing.js";
 
-/** An event of a lane: a turn of a node, its crash or restart, or a message of a client. */
-export type Point = { lane: string; at: number; row: number; step?: Step; life?: Life };
+/** A message that a person dropped. It is the latest message of its kind that was in flight on its link. */
+export type Loss = { source: string; target: string; kind: string; at: number };
+
+/** A trace of the playground is `stepped`: each action is a frame of its own, and dropped messages are known. */
+export type PlayedTrace = Trace & { stepped?: { losses: readonly Loss[] } };
+
+/**
+ * An event of a lane: a turn of a node, its crash or restart, a lost message, or a message of a client. The event happened
+ * `lateMs` after `at`, which only fixes its place in the order.
+ */
+export type Point = { lane: string; at: number; row: number; step?: Step; life?: Life; loss?: Loss; lateMs?: number };
 
 /** A message between two points; without `arrives` it was not taken. */
-export type Passage = { body: Message; source: string; target: string; leaves: Point; arrives?: Point };
+export type Passage = {
+  body: Message;
+  source: string;
+  target: string;
+  leaves: Point;
+  arrives?: Point;
+  dropped?: Point;
+};
 
 /** All points in causal order, counted by `row`, and the messages between them. */
-export type Order = { trace: Trace; lanes: readonly string[]; points: Point[]; passages: Passage[] };
+export type Order = { trace: PlayedTrace; lanes: readonly string[]; points: Point[]; passages: Passage[] };
 
 /** The lane of all clients. */
 export const CLIENT = "client";
@@ -24,7 +40,7 @@ export function isOutside(lane: string): boolean {
 /** Further than any real turn lies from the next: what clients do is put right beside what it causes or follows from. */
 const BESIDE_MS = 0.001;
 
-export function orderOf(trace: Trace): Order {
+export function orderOf(trace: PlayedTrace): Order {
   // Databases, folders and other programs need not be among the nodes.
   const lanes = [...new Set([...trace.nodes, ...trace.steps.map(({ node }) => node)])];
   const points = pointsOf(trace);
@@ -35,15 +51,17 @@ export function orderOf(trace: Trace): Order {
 }
 
 /** Collects turns, and crashes and restarts of nodes that took part or were waited for. */
-function pointsOf({ steps, lives }: Trace): Point[] {
+function pointsOf({ steps, lives, stepped }: PlayedTrace): Point[] {
   const turns = steps.map((step): Point => ({ lane: step.node, at: step.at, row: 0, step }));
   const fates = lives.flatMap((life, index): Point[] => {
     const before = lives.slice(0, index).findLast(({ node }) => node === life.node);
     // To a coordinator that has started anew, all others seem to come up.
     if (life.state === "up" && (before ? before.state === "up" : hasWorked(life, steps))) return [];
-    return [{ lane: life.node, at: Math.min(life.at, firstTurnOf(life, before, steps)), row: 0, life }];
+    const at = Math.min(life.at, firstTurnOf(life, before, steps), firstReactionTo(life, before, steps));
+    return [{ lane: life.node, at, row: 0, life }];
   });
-  const points = [...turns, ...fates].sort(earlier);
+  const losses = (stepped?.losses ?? []).map((loss): Point => ({ lane: loss.target, at: loss.at, row: 0, loss }));
+  const points = [...turns, ...fates, ...losses].sort(earlier);
   // A record without a time was written after the one before it.
   const latest = new Map<string, number>();
   for (const point of points) {
@@ -64,6 +82,16 @@ function firstTurnOf({ node, state, epoch, at }: Life, before: Life | undefined,
   return first ? first.at - BESIDE_MS : at;
 }
 
+/** Other nodes can learn of a crash before the supervisor has noted its time. The cause must still come before its effect. */
+function firstReactionTo({ node, state, epoch, at }: Life, before: Life | undefined, steps: readonly Step[]): number {
+  if (state === "up" || (before !== undefined && before.state !== "up")) return at;
+  const isReported = ({ inputs }: Step) =>
+    inputs.some((event) => event.kind === "peer" && !event.up && event.node === node && event.epoch === epoch);
+  const lastTurn = Math.max(...steps.filter((step) => step.node === node && step.at <= at).map((step) => step.at));
+  const reactions = steps.filter((step) => step.at > lastTurn + BESIDE_MS && isReported(step));
+  return Math.min(at, ...reactions.map((step) => step.at - BESIDE_MS));
+}
+
 function earlier(left: Point, right: Point): number {
   if (left.step && right.step && left.lane === right.lane) {
     return left.step.epoch - right.step.epoch || left.step.turn - right.step.turn;
@@ -75,11 +103,20 @@ function earlier(left: Point, right: Point): number {
 function passagesOf(points: readonly Point[], lanes: readonly string[], trace: Trace): Passage[] {
   const passages = points.flatMap((point) => departures(point, lanes));
   for (const arrives of points) {
+    if (arrives.loss) drop(arrives.loss, arrives, passages);
     for (const event of arrives.step?.inputs ?? []) {
       if (event.kind === "message") arrive({ source: event.source, body: event.body, arrives }, passages, lanes, trace);
     }
   }
   return passages;
+}
+
+function drop({ source, target, kind }: Loss, point: Point, passages: readonly Passage[]): void {
+  const lost = passages.findLast((one) => {
+    const isOpen = !one.arrives && !one.dropped && one.leaves.at < point.at;
+    return isOpen && one.source === source && one.target === target && one.body.kind === kind;
+  });
+  if (lost) lost.dropped = point;
 }
 
 function departures(leaves: Point, lanes: readonly string[]): Passage[] {
@@ -88,8 +125,13 @@ function departures(leaves: Point, lanes: readonly string[]): Passage[] {
     const target = laneOf(address, lanes);
     // An explored register has turns of its own.
     if (lanes.includes(target)) return { body, source, target, leaves };
-    return { body, source, target, leaves, arrives: beside(leaves, BESIDE_MS, target) };
+    return { body, source, target, leaves, arrives: { ...beside(leaves, BESIDE_MS, target), lateMs: flushOf(leaves) } };
   });
+}
+
+/** The messages of a step leave only after its flush. */
+export function flushOf({ step }: Point): number {
+  return step?.flushedAfterMs ?? 0;
 }
 
 function laneOf(address: string, lanes: readonly string[]): string {
@@ -121,7 +163,7 @@ function copyOf(arrival: Arrival, passages: readonly Passage[], { lives, omitted
   const [targetDied, sourceDied] = [lastDeath(arrives.lane), lastDeath(source)];
   const copies = passages.filter((passage) => isThis(passage, arrival));
   // Messages sent to a node before it died are lost. After its restart, only repeated ones arrive.
-  const open = copies.filter((copy) => !copy.arrives && copy.leaves.at > targetDied);
+  const open = copies.filter((copy) => !copy.arrives && !copy.dropped && copy.leaves.at > targetDied);
   const sent = open.filter(({ leaves }) => leaves.at <= arrives.at);
   // Where steps are missing, copies cannot be counted off.
   if (omitted !== undefined && copies.some((copy) => copy.arrives)) return sent.at(-1);

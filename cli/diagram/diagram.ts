@@ -7,7 +7,7 @@ import type { Life, Trace } from "../../runtime/api/cluster/tracing.js";
 import { messageText, recordText } from "../../runtime/engines/cluster/node/journal-text.js";
 import { accountOf, type Costs, castOf } from "./account.js";
 import { type LockBar, locksOf, type PhaseSpan, phasesOf, type WaitBar, waitBar } from "./bars.js";
-import { CLIENT, isOutside, type Order, orderOf, type Point } from "./causality.js";
+import { CLIENT, flushOf, isOutside, type Order, orderOf, type PlayedTrace, type Point } from "./causality.js";
 import { type Part, type Row, type RowNumber, rowsOf } from "./rows.js";
 import { type End, endOf } from "./story.js";
 import { waitsOf } from "./waiting.js";
@@ -30,8 +30,10 @@ export type Arrow = {
   /** The turns that sent and took it, as `turns` of the diagram count them. */
   leaves: number;
   arrives?: number;
-  /** Whether one of its ends went down before it was taken. */
+  /** Whether it was dropped, or one of its ends went down before it was taken. */
   isLost: boolean;
+  /** The turn in which a person dropped it. */
+  droppedAt?: number;
   /** The incarnation that sent it. */
   epoch?: number;
   note: string;
@@ -50,7 +52,7 @@ export type Turn = { number: number; lane: string };
 export type Fold = { row: RowNumber; left: number; ms: number; says: string };
 
 export type Diagram = {
-  trace: Trace;
+  trace: PlayedTrace;
   txn: string;
   source: Trace["source"];
   /** Whether steps of the middle are missing, so that counts are too low. */
@@ -64,6 +66,8 @@ export type Diagram = {
   times: number[];
   /** The turn of each row. */
   turns: Turn[];
+  /** The turns that are known to be caused by a timeout. */
+  timeouts: number[];
   startedAt: number;
   arrows: Arrow[];
   marks: Mark[];
@@ -76,13 +80,13 @@ export type Diagram = {
   end: End;
 };
 
-export function diagramOf(trace: Trace): Diagram {
+export function diagramOf(trace: PlayedTrace): Diagram {
   const order = orderOf(trace);
   const waits = waitsOf(order);
   const lanes = lanesOf(order);
   const rows = rowsOf(order, waits).filter(({ point }) => lanes.some(({ id }) => id === point.lane));
   const startedAt = order.points.find(({ lane }) => lanes.some(({ id }) => id === lane))?.at ?? 0;
-  const since = ({ at }: Point) => Math.max(0, at - startedAt);
+  const since = ({ at, lateMs = 0 }: Point) => Math.max(0, at + lateMs - startedAt);
   const { participants, coordinator } = castOf(order);
   return {
     trace,
@@ -95,6 +99,7 @@ export function diagramOf(trace: Trace): Diagram {
     rows: rows.length,
     times: rising(rows.map(({ point }) => since(point))),
     turns: rows.map(({ point }) => ({ number: point.row, lane: point.lane })),
+    timeouts: order.points.flatMap(({ step, row }) => (step?.inputs.some(({ kind }) => kind === "alarm") ? [row] : [])),
     startedAt,
     arrows: rows
       .flatMap((row, number) => arrowIn(row, number, trace.txn, since))
@@ -136,18 +141,22 @@ function without(txn: string, text: string): string {
 
 function arrowIn(row: Row, number: RowNumber, txn: string, since: (point: Point) => number): Omit<Arrow, "isLost">[] {
   if (row.is !== "message") return [];
-  const { body, source, target, leaves, arrives } = row.passage;
+  const { body, source, target, leaves, arrives, dropped } = row.passage;
   const sender = leaves.step && { epoch: leaves.step.epoch };
   const taken = arrives && { takenAt: since(arrives), arrives: arrives.row };
   const note = without(txn, messageText(body)).replace("unseen refused", "refused");
-  const sent = { sentAt: since(leaves), leaves: leaves.row };
+  const sent = {
+    sentAt: since(leaves) + flushOf(leaves),
+    leaves: leaves.row,
+    ...(dropped && { droppedAt: dropped.row }),
+  };
   return [{ row: number, part: row.part, body, source, target, ...sent, ...taken, ...sender, note }];
 }
 
 /** What nobody took is lost if its target was down then, or one of its ends went down later, and else on its way. */
 function withFate(arrow: Omit<Arrow, "isLost">, { points }: Order, lanes: readonly Lane[]): Arrow {
   const { source, target, takenAt, leaves } = arrow;
-  if (takenAt !== undefined) return { ...arrow, isLost: false };
+  if (takenAt !== undefined || arrow.droppedAt !== undefined) return { ...arrow, isLost: takenAt === undefined };
   const isDeath = ({ life }: Point) => life !== undefined && life.state !== "up";
   const then = points.slice(0, leaves).findLast(({ lane, life }) => lane === target && life);
   const diesLater = points.slice(leaves).some((point) => isDeath(point) && [source, target].includes(point.lane));

@@ -1,5 +1,6 @@
 /** Divides a diagram into moments that can be played one after the other: what happens in one does not depend on itself. */
 
+import { stillPrepared } from "./account.js";
 import type { Arrow, Diagram, Turn } from "./diagram.js";
 import { LONG_MS, QUESTIONS } from "./folding.js";
 import type { RowNumber } from "./rows.js";
@@ -18,8 +19,8 @@ export type Flight = { arrow: Arrow; leaves: number; arrives: number };
 
 export type Film = { diagram: Diagram; moments: readonly Moment[]; flights: readonly Flight[] };
 
-/** The rows of one turn. */
-type Event = Turn & { first: RowNumber; last: RowNumber };
+/** A turn with its rows and its time. If the turn has no row of its own, `last` is the row before `first`. */
+type Event = Turn & { first: RowNumber; last: RowNumber; ms: number };
 
 const IN_A_ROUND = 3;
 
@@ -31,7 +32,7 @@ export function filmOf(diagram: Diagram): Film {
     else groups.push([event]);
   }
   const moments = runsOf(groups, diagram).flatMap((run) =>
-    isRound(run.flat(), diagram) ? roundOf(run.flat(), diagram) : run.map(momentOf),
+    !diagram.trace.stepped && isRound(run.flat(), diagram) ? roundOf(run.flat(), diagram) : run.map(momentOf),
   );
   return withoutIdle(moments, diagram);
 }
@@ -39,7 +40,7 @@ export function filmOf(diagram: Diagram): Film {
 /** Joins groups that follow each other closely and have nothing but questions. */
 function runsOf(groups: readonly Event[][], diagram: Diagram): Event[][][] {
   const asks = (turns: readonly Event[]) => turns.every((turn) => onlyAsks(turn, diagram) && !isAlone(turn, diagram));
-  const timeOf = (turns: readonly Event[] = []) => diagram.times[turns[0]?.first ?? 0] ?? 0;
+  const timeOf = (turns: readonly Event[] = []) => turns[0]?.ms ?? 0;
   const runs: Event[][][] = [];
   for (const group of groups) {
     const run = runs.at(-1);
@@ -77,7 +78,8 @@ function withoutIdle(moments: readonly Moment[], diagram: Diagram): Film {
   const idle = moments.findIndex((moment, index) => {
     const isWritten = diagram.marks.some(({ row }) => moment.first <= row && row <= moment.last);
     const moves = flights.some(
-      ({ arrow, leaves, arrives }) => leaves === index + 1 || (arrives === index + 1 && isTaken(arrow)),
+      ({ arrow, leaves, arrives }) =>
+        leaves === index + 1 || (arrives === index + 1 && (isTaken(arrow) || arrow.droppedAt !== undefined)),
     );
     return moment.inRound === undefined && !isWritten && !moves && !isAlone(moment, diagram);
   });
@@ -92,27 +94,45 @@ export function isTaken({ takenAt }: Arrow): boolean {
   return takenAt !== undefined;
 }
 
-/** What was folded away is an event of its own. */
-function eventsIn({ turns, folds }: Diagram): Event[] {
-  const isFold = (row: RowNumber) => folds.some((fold) => fold.row === row);
+/** A long wait that was folded away is an event of its own. */
+function eventsIn(diagram: Diagram): Event[] {
+  const { turns, folds, times } = diagram;
+  const isFold = (row: RowNumber) => folds.some((fold) => fold.row === row && fold.ms > LONG_MS);
   const events: Event[] = [];
   for (const [row, turn] of turns.entries()) {
     const last = events.at(-1);
     if (last?.number === turn.number && !isFold(row) && !isFold(row - 1)) last.last = row;
-    else events.push({ ...turn, first: row, last: row });
+    else events.push({ ...turn, first: row, last: row, ms: times[row] ?? 0 });
   }
-  return events;
+  return [...events, ...rowlessIn(diagram)].sort((one, other) => one.number - other.number);
+}
+
+/** A message has one row, at one of its ends. The turn at its other end is an event too, such as a resend after a timeout. */
+function rowlessIn({ turns, arrows }: Diagram): Event[] {
+  const known = new Set(turns.map(({ number }) => number));
+  const ends = arrows.flatMap(({ source, target, leaves, arrives, droppedAt, sentAt, takenAt }) => [
+    { number: leaves, lane: source, ms: sentAt },
+    { number: arrives ?? droppedAt ?? -1, lane: target, ms: takenAt ?? sentAt },
+  ]);
+  return ends.flatMap((end): Event[] => {
+    const last = turns.findLastIndex(({ number }) => number < end.number);
+    if (known.has(end.number) || last < 0) return [];
+    known.add(end.number);
+    return [{ ...end, first: last + 1, last }];
+  });
 }
 
 /** Whether an event joins those before it: then it neither follows from one of them nor from what its node did there. */
 function isAtOnce(event: Event, open: readonly Event[], diagram: Diagram): boolean {
-  const { times, arrows } = diagram;
+  const { arrows, trace } = diagram;
   const [first = event] = open;
   if ([event, first].some((one) => isAlone(one, diagram))) return false;
-  if (isAftermath(first, event, diagram)) return true;
-  if ((times[event.first] ?? 0) - (times[first.first] ?? 0) > LONG_MS) return false;
+  if (arrows.some(({ droppedAt }) => droppedAt === first.number || droppedAt === event.number)) return false;
+  if (!trace.stepped && isAftermath(first, event, diagram)) return true;
+  if (event.ms - first.ms > LONG_MS) return false;
   if (arrows.some(({ arrives, leaves }) => arrives === event.number && leaves >= first.number)) return false;
-  return !open.some((one) => one.lane === event.lane && hasActed(one, diagram));
+  // A stepped trace shows one action of a person in one frame, even if a node takes several steps in it.
+  return trace.stepped !== undefined || !open.some((one) => one.lane === event.lane && hasActed(one, diagram));
 }
 
 /** Crashes, restarts and long waits. */
@@ -149,14 +169,23 @@ function flightOf(arrow: Arrow, moments: readonly Moment[], diagram: Diagram): F
   };
   const sentAs = arrow.body.kind === "undecided" ? 1 : 0;
   const leaves = at(arrow.leaves, sentAs);
+  if (arrow.droppedAt !== undefined) return [{ arrow, leaves, arrives: at(arrow.droppedAt, 0) }];
   if (arrow.isLost) return [{ arrow, leaves, arrives: Math.max(leaves + 1, deathOf(arrow, moments, diagram)) }];
   if (arrow.arrives === undefined) {
+    if (isSuperseded(arrow, diagram)) return [];
     // Nobody here can know when one that is unseen took it.
     const isUnseen = diagram.lanes.some(({ id, isUnseen }) => id === arrow.target && isUnseen);
     return [{ arrow, leaves, arrives: isUnseen ? leaves + 1 : Number.POSITIVE_INFINITY }];
   }
   const arrives = Math.max(leaves + 1, at(arrow.arrives, sentAs + 1));
   return arrives > moments.length ? [] : [{ arrow, leaves, arrives }];
+}
+
+/** A trace may end while a needless copy of a message is in flight. Such a copy would stand in the last frame for ever. */
+function isSuperseded({ body }: Arrow, { marks, trace, end }: Diagram): boolean {
+  if (trace.stepped || end.outcome === "undecided" || stillPrepared(trace.steps).length > 0) return false;
+  if (body.kind === "ack") return marks.some(({ record }) => record.kind === "ended");
+  return body.kind === "decide" || body.kind === "consult" || QUESTIONS.has(body.kind);
 }
 
 /** The moment at which the first end of a message goes down; 0 if its target was down before. */

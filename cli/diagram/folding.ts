@@ -1,5 +1,7 @@
 /** Folds what repeats in a diagram after its first round: a participant in doubt asks again and again. */
 
+import type { Message } from "../../actors/message.js";
+import type { Step } from "../../runtime/api/cluster/tracing.js";
 import type { Arrow, Diagram, Fold } from "./diagram.js";
 import type { RowNumber } from "./rows.js";
 import { spanText } from "./spans.js";
@@ -36,6 +38,23 @@ export function folded(diagram: Diagram): Diagram {
     turns: kept.flatMap((row) => diagram.turns[row] ?? []),
     folds,
   };
+}
+
+/** A client without a reply polls for the outcome. The polls that learn nothing would hide the protocol from a learner. */
+export function withoutPolls(step: Step): Step[] {
+  const asks = step.inputs.flatMap((event) =>
+    event.kind === "message" && event.body.kind === "ask" ? [event.body] : [],
+  );
+  const answers = (body: Message, ask: Message) =>
+    body.kind === "outcome" &&
+    ask.kind === "ask" &&
+    body.request === ask.request &&
+    body.standing.state === "undecided";
+  const isVain = (ask: Message) => step.messages.some(({ body }) => answers(body, ask));
+  const inputs = step.inputs.filter((event) => event.kind !== "message" || !isVain(event.body));
+  const messages = step.messages.filter(({ body }) => !asks.some((ask) => answers(body, ask)));
+  const isEmpty = messages.length + step.records.length === 0 && !inputs.some(({ kind }) => kind === "message");
+  return isEmpty ? [] : [{ ...step, inputs, messages }];
 }
 
 /** Rows with a message that has gone from there to there before, with the same words and no better luck. */

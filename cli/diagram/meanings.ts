@@ -1,70 +1,146 @@
-/** Explains messages, records and phases of the protocols, each in a sentence, where it is pointed at. */
+/** Explains why a message is sent or a record is written. The explanation depends on the outcome and on what came before. */
 
+import type { Message } from "../../actors/message.js";
+import type { Concluded, Decided } from "../../actors/record.js";
+import { causeOf } from "../../runtime/api/errors.js";
+import { shownWhy } from "../../runtime/encoding/user-keys.js";
+import type { PhaseName } from "./bars.js";
+import type { Arrow, Diagram, Mark } from "./diagram.js";
 import type { Item } from "./drawing.js";
 
-/** What one says to another by it. */
-const MESSAGES: Readonly<Record<string, string>> = {
-  begin: "A client asks the coordinator to run this transaction.",
-  prepare: "The coordinator asks for a vote: can you commit this, whatever happens?",
-  vote: "A yes is a promise to commit when told so. One no is enough to abort.",
-  decide: "It tells the outcome. Who hears it unlocks its keys.",
-  claim: "It asks the register to keep this decision. The first one that arrives stands.",
-  ack: "It has the outcome on disk, and will not ask again.",
-  outcome: "The answer to the client.",
-  ask: "A client asks how it ended.",
-  inquire: "It has promised and hears nothing, so it asks how this ended.",
-  undecided: "It does not know either. That helps nobody: to have voted yes is no information.",
-  precommit: "All voted yes. Everybody learns that before anybody commits.",
-  "precommit-ack": "It knows that all voted yes, also after a crash.",
-  "state-request": "A survivor has taken the lead, and asks what the others know.",
-  "state-report": "What it knows: uncertain, pre-committed, or the outcome.",
-  consult: "It has failed, or suspects the coordinator, and asks how this ended.",
-  recovering: "It is still finding out what happened while it was down.",
-  consider: "It asks a person or a rule outside of the node for its vote.",
-  verdict: "The answer of that person or rule.",
+const MESSAGES: Readonly<Partial<Record<Message["kind"], string>>> = {
+  begin: "The coordinator will run the commit protocol for this transaction.",
+  prepare: "In the voting phase, the coordinator asks each participant whether it can commit.",
+  claim: "The external decision log keeps the first decision that it receives, and every node obeys that decision.",
+  ack: "An acknowledgement means that the participant has the commit on disk and will not ask again.",
+  outcome: "This is the reply to the client.",
+  ask: "The client has no reply, so it asks for the outcome.",
+  inquire: "A participant in doubt may not decide alone, so it asks the coordinator and the other participants.",
+  undecided: "A node that does not know the outcome cannot help. The keys stay locked.",
+  precommit: "Every participant learns that all voted yes before any participant commits.",
+  "precommit-ack": "The coordinator commits only when every running participant has acknowledged the pre-commit.",
+  "state-request": "The new coordinator collects the state of every survivor before it decides.",
+  "state-report": "If any survivor is pre-committed, the transaction commits. If all are in doubt, it aborts.",
+  consult: "A node that has lost its coordinator, or has crashed itself, may not decide alone. It asks the others.",
+  recovering: "A node that has crashed may have missed a decision, so it reports only what its log says.",
+  consider: "The participant asks a person or a rule how to vote. It holds no locks meanwhile.",
+  verdict: "The person or the rule has answered, so the participant can vote.",
 };
+
+const VOTES = {
+  yes: "The coordinator may commit only if no participant votes no.",
+  no: "A participant that votes no aborts at once. The coordinator can then only abort.",
+  read: "A participant with nothing to write leaves the protocol after its vote.",
+} as const;
 
 const RECORDS: Readonly<Record<string, string>> = {
-  prepared: "The promise: it holds after any crash, and keeps the keys locked.",
-  precommitted: "It knows that all voted yes.",
-  claimed: "It is going to ask the register to commit, and will ask again after a crash.",
-  decided: "The decision. A commit counts from the moment at which this is on disk.",
-  concluded: "It has the outcome, and the data of a commit. Its keys are free.",
-  ended: "All have acknowledged, so nobody will ask about it any more.",
-  regrouped: "It takes some for dead and goes on with the others, or a new round has begun.",
-  forced: "A person decided in place of the coordinator.",
-  mismatched: "What a person forced was wrong.",
+  prepared:
+    "A prepared participant has its writes in its write-ahead log and keeps its keys locked. It is in doubt until it learns the decision.",
+  precommitted: "A pre-committed node knows that all participants voted yes, and still knows it after a crash.",
+  claimed: "The coordinator proposes a commit to the external decision log, and will propose it again after a crash.",
+  regrouped: "Each node logs which nodes have not failed. After a total failure, only the last survivors may decide.",
+  forced: "An operator has made a heuristic decision in place of the coordinator.",
+  mismatched: "The heuristic decision differs from the real outcome.",
 };
 
-const PHASES: Readonly<Record<string, string>> = {
-  working: "It works on the transaction and has promised nothing.",
-  prepared: "It has promised, so it can neither commit nor abort alone. Its keys are locked.",
-  precommitted: "It knows that all voted yes. Survivors would commit.",
-  committed: "It has committed.",
-  aborted: "It has aborted.",
-  ended: "It is over everywhere.",
+const PHASES: Readonly<Record<PhaseName, string>> = {
+  working: "The node has received the transaction and is not prepared.",
+  prepared: "The participant is in doubt: it may neither commit nor abort alone. Its keys are locked.",
+  precommitted: "The node knows that all participants voted yes.",
+  committed: "The node has committed.",
+  aborted: "The node has aborted.",
+  ended: "The coordinator has finished the transaction.",
 };
 
 const LIVES: Readonly<Record<string, string>> = {
-  up: "It has read its log, and goes on where it was.",
-  starting: "It reads its log, to know what it had promised.",
-  "catching-up": "It gets from the others what it has missed.",
-  silent: "It may be dead, slow or cut off: nobody can tell which.",
+  up: "It continues from the state in its write-ahead log.",
+  starting: "Its log tells it whether it had prepared, and whether it knew the outcome.",
+  "catching-up": "It copies the commits that it missed from the other replicas.",
+  silent: "It may be down, slow or cut off. The other nodes cannot tell which.",
 };
 
-export function meaningOf(item: Item): string {
+export function meaningOf(item: Item, diagram: Diagram): string {
   switch (item.is) {
     case "message":
-      return MESSAGES[item.of.body.kind] ?? "";
+      return messageMeaning(item.of);
     case "record":
-      return RECORDS[item.of.record.kind] ?? "";
+      return recordMeaning(item.of, diagram);
     case "phase":
-      return PHASES[item.of.phase] ?? "";
+      return PHASES[item.of.phase];
     case "wait":
-      return `It has promised to commit, and only ${item.of.missing} knows whether that was decided. Its keys stay locked.`;
+      return `The participant is in doubt, and only ${item.of.missing} can know the decision. Its keys stay locked.`;
     case "life":
-      return LIVES[item.of.state] ?? "What it had not forced to disk is lost.";
+      if (item.of.state === "starting" && item.of.lane === diagram.coordinator)
+        return "Its log tells it what it had decided.";
+      return LIVES[item.of.state] ?? "It loses its memory. Only what it has flushed to its write-ahead log survives.";
     case "fold":
-      return "These rows say nothing new.";
+      return "A node that gets no useful answer repeats its message after each timeout.";
   }
+}
+
+function messageMeaning({ body }: Arrow): string {
+  if (body.kind === "vote") return VOTES[body.vote];
+  if (body.kind !== "decide") return MESSAGES[body.kind] ?? "";
+  if (body.presumed) return "The coordinator has no commit record for this transaction, so it presumes an abort.";
+  return "The decision is final, so any node that knows it may pass it on or repeat it.";
+}
+
+function recordMeaning(mark: Mark, diagram: Diagram): string {
+  const { record } = mark;
+  if (record.kind === "decided") return decisionMeaning(mark, record, diagram);
+  if (record.kind === "concluded") return conclusionMeaning(mark, record, diagram);
+  if (record.kind !== "ended") return RECORDS[record.kind] ?? "";
+  return diagram.arrows.some(({ body }) => body.kind === "vote" && body.vote === "yes")
+    ? "All participants have acknowledged the commit, so the coordinator can forget the transaction."
+    : "No participant had anything to write, so there is no second phase.";
+}
+
+function decisionMeaning(mark: Mark, record: Decided | Concluded, diagram: Diagram): string {
+  if (record.outcome === "aborted") {
+    const flush = mark.forced ? "" : " An abort need not be flushed: without a commit record, an abort is presumed.";
+    return abortReason(mark, record, diagram) + flush;
+  }
+  if (diagram.costs.protocol === "3pc") return "All running participants are pre-committed, so the commit is safe.";
+  return mark.forced
+    ? "This is the commit point. Once the commit record is on disk, no crash can undo the decision."
+    : "The decision is already on disk elsewhere, so this record need not be flushed.";
+}
+
+function abortReason(mark: Mark, { why }: Decided | Concluded, diagram: Diagram): string {
+  const received = exchanged(mark, diagram, "target");
+  if (received.some((body) => body.kind === "vote" && body.vote === "no")) return "One NO is enough to abort.";
+  return why ? `The reason: ${causeOf(shownWhy(why))}.` : "";
+}
+
+/** A participant, and in three-phase commit also the coordinator, ends a transaction with this record. */
+function conclusionMeaning(mark: Mark, record: Concluded, diagram: Diagram): string {
+  const [sent, received] = [exchanged(mark, diagram, "source"), exchanged(mark, diagram, "target")];
+  const isTold = received.some(({ kind }) => kind === "decide");
+  const isElected = sent.some(({ kind }) => kind === "state-request");
+  const earlier = diagram.marks.filter(({ lane, row }) => lane === mark.lane && row < mark.row);
+  const isPrepared = earlier.some((one) => one.record.kind === "prepared");
+  const leads = diagram.costs.protocol === "3pc" && !isTold && (isElected || mark.lane === diagram.coordinator);
+  const isCommit = record.outcome === "committed";
+  if (leads && isElected && !isCommit) {
+    return "No survivor is pre-committed, so no node can have committed. The survivors abort.";
+  }
+  if (leads) return decisionMeaning(mark, record, diagram);
+  if (isPrepared) return releaseMeaning(mark, isCommit);
+  if (sent.some((body) => body.kind === "vote" && body.vote === "no")) return VOTES.no;
+  if (isTold) return "The node adopts the decision.";
+  return isCommit
+    ? "A single participant decides by itself (one-phase commit)."
+    : "A node that has not voted yes may abort on its own.";
+}
+
+function releaseMeaning({ forced }: Mark, isCommit: boolean): string {
+  if (isCommit) return "The writes become visible and the locks are released.";
+  return `The write is dropped and the locks are released.${forced ? "" : " An abort need not be flushed."}`;
+}
+
+/** The messages that the node of a record had sent or received by the end of the step that wrote the record. */
+function exchanged({ lane, row }: Mark, { arrows, turns }: Diagram, end: "source" | "target"): Message[] {
+  const turn = turns[row]?.number ?? 0;
+  const when = (arrow: Arrow) => (end === "source" ? arrow.leaves : (arrow.arrives ?? Number.POSITIVE_INFINITY));
+  return arrows.filter((arrow) => arrow[end] === lane && when(arrow) <= turn).map(({ body }) => body);
 }

@@ -1,120 +1,194 @@
-/** The state of all participants after a moment of a film: who is up, what each has locked, written and promised, and knows. */
+/** The state of every node after a frame of a film: whether it is up, its phase, its locks and its write-ahead log. */
 
-import { REGISTER } from "../../actors/two-phase/register.js";
+import type { Message } from "../../actors/message.js";
 import { isTurnedAway } from "../../runtime/encoding/user-keys.js";
-import type { PhaseName } from "./bars.js";
+import { type PhaseName, phaseAfter } from "./bars.js";
 import type { Mark } from "./diagram.js";
-import type { Film, Flight } from "./film.js";
+import { type Film, type Flight, isTaken } from "./film.js";
 import type { RowNumber } from "./rows.js";
+import { DECISIONS, type Role, roleOf } from "./terms.js";
 
 export type Member = {
   lane: string;
-  /** `blocked`: it has promised, and cannot learn the outcome. `silent`: it is dead, slow or cut off. */
+  role: Role | "new coordinator";
+  /** A `blocked` participant is in doubt, and no running node can resolve that. A `silent` node is unreachable. */
   state: "up" | "starting" | "silent" | "down" | "blocked";
   phase: PhaseName | undefined;
-  /** Keys that it keeps locked. */
+  /** The keys that the node has locked. */
   locked: readonly string[];
-  /** Its log, of which the last `fresh` records were written in this moment. */
+  /** The node's log. The last `fresh` records were written in this frame. */
   log: readonly Mark[];
   fresh: number;
-  /** What it knows and has promised, in a few words. */
+  /** The node's state in a few words. */
   says: string;
 };
 
 /** `number` is how many moments are over. */
 export type Scene = { number: number; atMs: number; members: readonly Member[]; underWay: readonly Flight[] };
 
+/** A film up to a frame, whose last row is `row`. */
+type Past = { film: Film; number: number; row: RowNumber };
+
+type Facts = Omit<Member, "says">;
+
 export function sceneAt(film: Film, number: number): Scene {
   const { diagram, moments, flights } = film;
-  const row = moments[number - 1]?.last ?? -1;
-  return {
-    number,
-    atMs: diagram.times[row] ?? 0,
-    members: diagram.lanes.map(({ id }) => memberAt(id, row, number, film)),
-    underWay: flights.filter(({ leaves, arrives }) => leaves <= number && number < arrives),
-  };
+  const row = moments[Math.min(number, moments.length) - 1]?.last ?? -1;
+  const past = { film, number, row };
+  const nodes = diagram.lanes.map(({ id }) => factsOf(id, past));
+  const members = nodes.map((node): Member => {
+    if (node.role === "client") return clientAt(node, past);
+    const facts: Facts = isBlocked(node, nodes, past) ? { ...node, state: "blocked" } : node;
+    return { ...facts, says: stateText(facts, past) };
+  });
+  const underWay = flights.filter(({ leaves, arrives }) => leaves <= number && number < arrives);
+  return { number, atMs: diagram.times[row] ?? 0, members, underWay };
 }
 
-function memberAt(lane: string, row: RowNumber, number: number, film: Film): Member {
-  if (film.diagram.lanes.some(({ id, isClient }) => id === lane && isClient)) return clientAt(lane, row, number, film);
-  const { marks, breaks, phases, locks, waits } = film.diagram;
-  const isPast = (one: { lane: string; row: RowNumber }) => one.lane === lane && one.row <= row;
-  const log = marks.filter(isPast);
-  const fate = breaks.findLast(isPast);
-  const wait = waits.find((one) => one.lane === lane && one.begins <= row && (row < one.ends || !one.isOver));
-  const promise = log.findLast(({ record }) => record.kind === "prepared" || record.kind === "concluded");
-  const isLocked = promise?.record.kind === "prepared";
-  const phase = phases.findLast((one) => one.lane === lane && one.begins <= row)?.phase;
-  // A message whose sender dies is drawn where it was sent.
-  const isAwaited =
-    phase === "working" && !film.flights.some(({ arrow, arrives }) => arrow.target === lane && arrives <= number);
-  const seen = {
-    lane,
-    state: fate && !fate.up ? (AWAY[fate.state] ?? "down") : wait ? "blocked" : "up",
-    phase: isAwaited ? undefined : phase,
-    locked: (isLocked && locks.find((one) => one.lane === lane && one.begins === promise.row)?.keys) || [],
-    log,
-    fresh: log.filter((one) => one.row >= (film.moments[number - 1]?.first ?? 0)).length,
-  } satisfies Omit<Member, "says">;
-  return { ...seen, says: knowledgeOf(seen, number, film) };
-}
-
-const AWAY: Readonly<Record<string, Member["state"]>> = {
+const UNAVAILABLE: Readonly<Record<string, Member["state"]>> = {
   starting: "starting",
   "catching-up": "starting",
   silent: "silent",
 };
 
-const KNOWN: Readonly<Record<PhaseName, string>> = {
-  working: "has promised nothing yet",
-  prepared: "has promised to commit",
-  precommitted: "knows that all voted yes",
-  committed: "knows: committed",
-  aborted: "knows: aborted",
-  ended: "knows that all have heard",
+function factsOf(lane: string, past: Past): Facts {
+  const { film, number, row } = past;
+  const { diagram, moments } = film;
+  const life = diagram.breaks.findLast((one) => one.lane === lane && one.row <= row);
+  const log = logOf(lane, past);
+  const last = log.findLast(({ record }) => ["prepared", "concluded", "forced"].includes(record.kind));
+  const locks = diagram.locks.find((one) => one.lane === lane && one.begins === last?.row);
+  const role = roleOf(lane, diagram);
+  const isElected = role === "participant" && sentBy(lane, past).some(({ kind }) => kind === "state-request");
+  return {
+    lane,
+    role: isElected ? "new coordinator" : role,
+    state: life && !life.up ? (UNAVAILABLE[life.state] ?? "down") : "up",
+    phase: phaseOf(lane, log, past),
+    locked: locks?.keys ?? [],
+    log,
+    fresh: log.filter((one) => one.row >= (moments[number - 1]?.first ?? Number.POSITIVE_INFINITY)).length,
+  };
+}
+
+/** Leaves out a record that a crash took back. The proof is that the node wrote the record again after the crash. */
+function logOf(lane: string, past: Past): Mark[] {
+  const own = past.film.diagram.marks.filter((mark) => mark.lane === lane);
+  const crash = lastCrashOf(lane, past);
+  const isLost = ({ row, record: { kind } }: Mark) =>
+    row < crash && kind !== "regrouped" && own.some((later) => later.row > crash && later.record.kind === kind);
+  return own.filter((mark) => mark.row <= past.row && !isLost(mark));
+}
+
+function lastCrashOf(lane: string, { film, row }: Past): RowNumber {
+  const { breaks } = film.diagram;
+  return breaks.findLast((one) => one.lane === lane && one.row <= row && !one.up && one.state !== "silent")?.row ?? -1;
+}
+
+function phaseOf(lane: string, log: readonly Mark[], past: Past): PhaseName | undefined {
+  const logged = log.map(({ record }) => phaseAfter(record)).findLast((phase) => phase !== undefined);
+  if (logged) return logged;
+  const [vote, received] = [voteOf(lane, past), receivedBy(lane, past)];
+  if (vote === "no") return "aborted";
+  // The log of a database is not in the trace, so its messages must show its phase.
+  if (vote === "yes") return received.findLast((body) => body.kind === "decide")?.outcome ?? "prepared";
+  const { flights, diagram } = past.film;
+  const crashedIn = diagram.turns[lastCrashOf(lane, past)]?.number ?? -1;
+  const isWorking = flights.some(({ arrow: { body, target, arrives = -1 }, arrives: frame }) => {
+    const isRequest = body.kind === "begin" || body.kind === "prepare";
+    return isRequest && target === lane && frame <= past.number && arrives > crashedIn;
+  });
+  return isWorking ? "working" : undefined;
+}
+
+/** A participant is not blocked while another running participant knows the outcome or can still abort. */
+function isBlocked({ lane, state, phase }: Facts, nodes: readonly Facts[], { film, row }: Past): boolean {
+  const wait = film.diagram.waits.find((one) => one.lane === lane && one.begins <= row);
+  if (!wait || state !== "up" || !isInDoubt(phase)) return false;
+  const isSeen = (id: string) => !film.diagram.lanes.some((one) => one.id === id && one.isUnseen);
+  const running = nodes.filter((node) => node.state === "up" && node.role !== "client");
+  return running.every((node) => node.lane !== wait.missing && (isInDoubt(node.phase) || !isSeen(node.lane)));
+}
+
+function isInDoubt(phase: PhaseName | undefined): boolean {
+  return phase === "prepared" || phase === "precommitted";
+}
+
+const STATES: Readonly<Partial<Record<Member["state"], string>>> = {
+  down: "down",
+  starting: "reading its log",
+  silent: "unreachable",
+  blocked: "in doubt: blocked",
 };
 
-function knowledgeOf({ lane, state, phase }: Omit<Member, "says">, number: number, film: Film): string {
-  const { coordinator, lanes } = film.diagram;
-  if (lane === REGISTER) return keptAt(number, film);
-  if (state === "silent") return "is out of reach";
-  if (state === "down") return "only its disk remembers";
-  if (state === "starting") return "reads its log";
-  if (state === "blocked") return `cannot know what ${coordinator} decided`;
-  if (lanes.some(({ id, isUnseen }) => id === lane && isUnseen)) return "what it knows is not seen here";
-  if (lane === coordinator && phase === "working") return votesAt(lane, number, film);
-  return phase === undefined ? "knows nothing of it" : KNOWN[phase];
+const PHASES: Readonly<Record<PhaseName, string>> = {
+  working: "has not voted yet",
+  prepared: "prepared: in doubt",
+  precommitted: "pre-committed",
+  committed: "committed",
+  aborted: "aborted",
+  ended: "committed: finished",
+};
+
+function stateText(facts: Facts, past: Past): string {
+  const { lane, role, state, phase, log } = facts;
+  const unavailable = STATES[state];
+  if (unavailable) return unavailable;
+  if (role === "decision log") {
+    const decision = sentBy(lane, past).find((body) => body.kind === "decide");
+    return decision ? `decision: ${DECISIONS[decision.outcome]}` : "no decision yet";
+  }
+  if (past.film.diagram.lanes.some(({ id, isUnseen }) => id === lane && isUnseen)) return "not traced here";
+  const latest = log.at(-1)?.record;
+  if (latest?.kind === "forced") return `heuristic ${DECISIONS[latest.outcome]}`;
+  if (phase === undefined) return lastCrashOf(lane, past) < 0 ? "idle" : "has no record of it";
+  return role === "coordinator" ? coordinatorText(lane, phase, past) : participantText(lane, phase, past);
 }
 
-/** It knows what it was told last. Without an answer it waits until its deadline. */
-function clientAt(lane: string, row: RowNumber, number: number, { flights, diagram }: Film): Member {
-  const told = flights.flatMap(({ arrow: { body, target }, arrives }) =>
-    body.kind === "outcome" && target === lane && arrives <= number ? [body] : [],
-  );
-  const answer = told.at(-1);
-  const client = { lane, state: "up", locked: [], log: [], fresh: 0 } as const;
-  if (answer && isTurnedAway(answer)) return { ...client, phase: "aborted", says: "knows: refused" };
-  const state = answer?.standing.state;
-  const phase = state === "committed" || state === "aborted" ? state : undefined;
-  const request = diagram.arrows.findLast((arrow) => arrow.body.kind === "begin" && arrow.row <= row);
-  // Explored requests have no deadline.
-  const waitsMs = (request?.body.kind === "begin" && request.body.deadlineMs) || Number.POSITIVE_INFINITY;
-  const isLate = (diagram.times[row] ?? 0) > (request?.sentAt ?? 0) + waitsMs;
-  const says = phase ? KNOWN[phase] : answer || isLate ? "does not know the outcome" : "waits for the answer";
-  return { ...client, phase, says };
+function participantText(lane: string, phase: PhaseName, past: Past): string {
+  const vote = voteOf(lane, past);
+  if (vote === "no" && phase === "aborted") return "voted no: aborted";
+  return vote === "read" ? "voted read-only" : PHASES[phase];
 }
 
-function keptAt(number: number, { flights }: Film): string {
-  const told = flights.find(({ arrow, leaves }) => arrow.source === REGISTER && leaves <= number)?.arrow.body;
-  return told?.kind === "decide" ? `keeps: ${told.outcome}` : "keeps no decision yet";
+function coordinatorText(lane: string, phase: PhaseName, past: Past): string {
+  if (phase !== "working") return PHASES[phase];
+  const { film, number } = past;
+  const sent = sentBy(lane, past);
+  const last = sent.findLast((body) => body.kind === "prepare" || isTurnedAway(body));
+  if (last?.kind !== "prepare") return last ? "refused it" : "has not sent PREPARE";
+  const voters = film.flights.flatMap(({ arrow, arrives }) => {
+    const isVote = arrow.body.kind === "vote" && arrow.target === lane && isTaken(arrow);
+    return isVote && arrives <= number ? [arrow.source] : [];
+  });
+  const votes = new Set(voters).size;
+  return votes === 0 ? "waiting for votes" : `has ${votes} of ${film.diagram.participants.length} votes`;
 }
 
-function votesAt(lane: string, number: number, { diagram, flights }: Film): string {
-  const voters = flights.flatMap(({ arrow, arrives }) =>
-    arrow.body.kind === "vote" && arrow.target === lane && arrives <= number ? [arrow.source] : [],
-  );
-  const hasAsked = flights.some(({ arrow, leaves }) => arrow.body.kind === "prepare" && leaves <= number);
-  if (!hasAsked) return "has asked nobody";
-  const many = diagram.participants.length;
-  return voters.length === 0 ? "waits for votes" : `has ${new Set(voters).size} of ${many} votes`;
+/** The client knows its last reply. Without a reply it waits until its deadline. */
+function clientAt(client: Facts, past: Past): Member {
+  const { diagram } = past.film;
+  const reply = receivedBy(client.lane, past).findLast((body) => body.kind === "outcome");
+  if (reply && isTurnedAway(reply)) return { ...client, phase: "aborted", says: "refused" };
+  const state = reply?.standing.state;
+  if (state === "committed" || state === "aborted") return { ...client, phase: state, says: state };
+  const request = diagram.arrows.findLast((arrow) => arrow.body.kind === "begin" && arrow.row <= past.row);
+  // An explored request has no deadline, and a client's deadline does not expire during stepping.
+  const deadlineMs = !diagram.trace.stepped && request?.body.kind === "begin" && request.body.deadlineMs;
+  const isLate = (diagram.times[past.row] ?? 0) > (request?.sentAt ?? 0) + (deadlineMs || Number.POSITIVE_INFINITY);
+  return { ...client, phase: undefined, says: reply || isLate ? "outcome unknown" : "waiting for a reply" };
+}
+
+function voteOf(lane: string, past: Past): "yes" | "no" | "read" | undefined {
+  return sentBy(lane, past).find((body) => body.kind === "vote")?.vote;
+}
+
+function sentBy(lane: string, { film, number }: Past): Message[] {
+  return film.flights.flatMap(({ arrow, leaves }) => (arrow.source === lane && leaves <= number ? [arrow.body] : []));
+}
+
+function receivedBy(lane: string, { film, number }: Past): Message[] {
+  return film.flights.flatMap(({ arrow, arrives }) => {
+    return arrow.target === lane && arrives <= number && isTaken(arrow) ? [arrow.body] : [];
+  });
 }

@@ -5,6 +5,7 @@ import type { Diagram } from "./diagram.js";
 import type { Flight } from "./film.js";
 import { fitted, widthOf } from "./fitting.js";
 import type { Scene } from "./scene.js";
+import { messageLabel } from "./terms.js";
 
 type Spot = { x: number; y: number };
 export type Box = Spot & { width: number; height: number };
@@ -12,7 +13,7 @@ export type Box = Spot & { width: number; height: number };
 /** Pixels. The client and the coordinator stand above those who vote. */
 export type Stage = { width: number; height: number; boxes: ReadonlyMap<string, Box>; isNarrow: boolean };
 
-/** Messages from one participant to another that travel together. `share` says how far they are. */
+/** Messages from one participant to another that travel together. `share` says how far they are. Empty `text` means no label. */
 export type Parcel = {
   id: string;
   text: string;
@@ -29,12 +30,12 @@ const NARROW = 640;
 const WIDE = 900;
 /** Between two cards for what one tells the other. */
 const SPACE = 150;
-const CARD = { high: 108, most: 270, least: 150 };
-const NARROW_CARD = { high: 122, most: 122, least: 88 };
+const CARD = { high: 116, most: 270, least: 150 };
+const NARROW_CARD = { high: 132, most: 112, least: 88 };
 const GAP = 10;
 /** Between the rows, where messages travel. */
-const SKY = 124;
-export const LABEL = { high: 22, size: 12, most: 128, narrowMost: 84 };
+const SKY = 116;
+export const LABEL = { high: 22, size: 12, most: 140, narrowMost: 110 };
 
 export function stageOf({ lanes, coordinator }: Diagram, width: number): Stage {
   const isNarrow = width < NARROW;
@@ -124,20 +125,26 @@ export function parcelsOf({ underWay, number }: Scene, stage: Stage): Parcel[] {
     groups.set(id, [...(groups.get(id) ?? []), flight]);
   }
   const placed: Box[] = [...stage.boxes.values()];
-  return [...groups].flatMap(([id, flights]): Parcel[] => {
+  const isLost = (flights: readonly Flight[]) => flights.every(({ arrow }) => arrow.isLost);
+  const ordered = [...groups].sort(([, one], [, other]) => Number(isLost(one)) - Number(isLost(other)));
+  return ordered.flatMap(([id, flights]): Parcel[] => {
     const [first] = flights;
     const way = first && wayBetween(first.arrow.source, first.arrow.target, stage);
     if (!way) return [];
     const text = labelOf(flights, stage);
     const width = widthOf(text, LABEL.size) + 14;
     const share = restOn(way, middleOf(first, number), { width, placed, stage });
-    placed.push(labelBox(way, share, width, stage));
+    const box = labelBox(way, share, width, stage);
+    // A lost message cannot be clicked, so it keeps only its arrow if its label would cover another label.
+    const isCovering = placed.slice(stage.boxes.size).some((other) => common(box, other) > 0);
+    if (isLost(flights) && isCovering) return [{ id, text: "", width: 0, flights, way, share }];
+    placed.push(box);
     return [{ id, text, width, flights, way, share }];
   });
 }
 
 function labelOf(flights: readonly Flight[], { isNarrow }: Stage): string {
-  const notes = [...new Set(flights.map(({ arrow }) => arrow.note))];
+  const notes = [...new Set(flights.map(({ arrow }) => messageLabel(arrow.body)))];
   const room = isNarrow ? LABEL.narrowMost : LABEL.most;
   const all = notes.join(", ");
   if (notes.length < 2 || widthOf(all, LABEL.size) <= room) return fitted(all, room, LABEL.size);

@@ -1,4 +1,4 @@
-/** Finds blocked participants: they have promised, and learn the outcome from nobody before their coordinator is back. */
+/** Finds blocked participants: they are prepared, and learn the outcome from nobody before their coordinator is back. */
 
 import { type Cast, castOf } from "./account.js";
 import type { Order, Point } from "./causality.js";
@@ -10,15 +10,18 @@ export function waitsOf(order: Order): Wait[] {
   const cast = castOf(order);
   const watch = new Watch(cast);
   for (const point of order.points) watch.see(point);
-  // In three-phase commit the survivors decide, unless all of them have been down since they promised.
+  // A stepped trace can end before a participant has asked a peer that could help it.
+  if (order.trace.stepped && watch.canPeerHelp(cast)) return watch.waits.filter(({ ends }) => ends !== undefined);
+  // In three-phase commit the survivors decide, unless all of them have been down since they prepared.
   return cast.protocol === "2pc" || watch.allHaveFailed ? watch.waits : [];
 }
 
-/** Follows promises, and the coordinator, point by point. */
+/** Follows the prepared participants and the coordinator, point by point. */
 class Watch {
   readonly #coordinator: string | undefined;
-  readonly #promised = new Set<string>();
+  readonly #prepared = new Set<string>();
   readonly #failed = new Set<string>();
+  readonly #down = new Set<string>();
   readonly #open = new Map<string, Wait>();
   #ended: Wait[] = [];
   #isAway = false;
@@ -36,12 +39,19 @@ class Watch {
     return this.waits.length > 0 && this.waits.every(({ lane }) => this.#failed.has(lane));
   }
 
+  /** Whether a running participant knows the outcome, or has not voted yes and can therefore abort. */
+  canPeerHelp({ participants, protocol }: Cast): boolean {
+    return protocol === "2pc" && participants.some((lane) => !this.#down.has(lane) && !this.#prepared.has(lane));
+  }
+
   see(point: Point): void {
     const { lane, life, step } = point;
+    if (life?.state === "up") this.#down.delete(lane);
+    else if (life) this.#down.add(lane);
     if (life && lane === this.#coordinator) this.#coordinatorIs(life.state === "up", point);
-    else if (life && life.state !== "up" && this.#promised.has(lane)) this.#failed.add(lane);
+    else if (life && life.state !== "up" && this.#prepared.has(lane)) this.#failed.add(lane);
     for (const { record } of step?.records ?? []) {
-      if (record.kind === "prepared") this.#promise(point);
+      if (record.kind === "prepared") this.#prepare(point);
       if (record.kind === "concluded") this.#conclude(point);
     }
   }
@@ -50,11 +60,11 @@ class Watch {
     const isNews = !up && !this.#isAway;
     this.#isAway = !up;
     this.#cameBack = up;
-    if (isNews) for (const lane of this.#promised) this.#begin(lane, point);
+    if (isNews) for (const lane of this.#prepared) this.#begin(lane, point);
   }
 
-  #promise(point: Point): void {
-    this.#promised.add(point.lane);
+  #prepare(point: Point): void {
+    this.#prepared.add(point.lane);
     if (this.#isAway) this.#begin(point.lane, point);
   }
 
@@ -69,6 +79,6 @@ class Watch {
     const wait = this.#open.get(ends.lane);
     if (wait && this.#cameBack) this.#ended.push({ ...wait, ends });
     this.#open.delete(ends.lane);
-    this.#promised.delete(ends.lane);
+    this.#prepared.delete(ends.lane);
   }
 }

@@ -15,8 +15,8 @@ export const BLOCKING: Lab = {
   steps: [
     {
       say:
-        "c1 asks n1, n2 and n3 to commit an order. All vote yes, c1 writes its decision to disk, and dies before it can " +
-        "tell anybody.",
+        "Coordinator c1 asks three participants to prepare an order. All vote yes. c1 flushes its commit record, and " +
+        "crashes before it sends COMMIT.",
       do: async ({ cluster, begin }) => {
         await cluster.crash("c1", { at: "after-decision", txn: ORDER, restart: false });
         begin(ORDER, [{ op: "put", key: "order", value: "paid" }]);
@@ -26,22 +26,25 @@ export const BLOCKING: Lab = {
     },
     {
       say:
-        "They ask each other, but nobody knows more than its own yes. To commit alone could be wrong, and so could an " +
-        "abort: so they keep the key locked. Another transaction, of c2, which is up, wants the same key.",
+        "The participants are in doubt. Either decision could be wrong, so they keep the key locked. Now a second " +
+        "coordinator, c2, runs a transaction on the same key.",
       do: async ({ begin }) => begin(RIVAL, [{ op: "put", key: "order", value: "cancelled" }]),
       expect: [
-        lostTo(ORDER, RIVAL, `it is refused at once: ${ORDER} holds the key`),
+        lostTo(ORDER, RIVAL, `the second transaction aborts, because ${ORDER} holds the lock`),
         {
-          that: "a read of the key waits, and ends with the answer that it is blocked",
+          that: "a read of the key waits, and then fails as blocked",
           holds: async ({ cluster }) => {
             const read = cluster.get("order", { deadlineMs: 300 });
             return read.then(() => false).catch((error: unknown) => asAyesError(error).code === "blocked");
           },
         },
       ],
+      picture: RIVAL,
     },
     {
-      say: "c1 comes back. It finds its decision in its log, and tells it until all have acknowledged it.",
+      say:
+        "c1 restarts. It finds the commit record in its write-ahead log, and sends COMMIT until every participant has " +
+        "acknowledged it.",
       do: ({ cluster }) => cluster.restart("c1"),
       expect: [areUp("c1"), ended(ORDER, "committed"), NOTHING_IN_DOUBT, holdAll(NODES, "order", "paid")],
       picture: ORDER,

@@ -9,7 +9,9 @@ export const COOPERATIVE: Lab = {
   cluster: { coordinators: 1, protocol: "2pc" },
   steps: [
     {
-      say: "c1 decides to commit, tells n1, and dies. n2 and n3 ask it in vain, and ask each other: n1 knows, and tells.",
+      say:
+        "c1 decides to commit, sends COMMIT to n1 only, and crashes. n2 and n3 ask the other participants, and learn " +
+        "the outcome from n1.",
       do: async ({ cluster, begin }) => {
         await cluster.crash("c1", { at: "partial-decision", txn: "gift", targets: ["n1"], restart: false });
         begin("gift", [{ op: "put", key: "gift", value: "sent" }]);
@@ -18,7 +20,7 @@ export const COOPERATIVE: Lab = {
       picture: "gift",
     },
     {
-      say: "c1 comes back and tells its decision again. Nobody is surprised: they acknowledge it.",
+      say: "c1 comes back and sends COMMIT again. The participants have already committed, so they only acknowledge it.",
       do: ({ cluster }) => cluster.restart("c1"),
       expect: [areUp("c1"), ended("gift", "committed"), holdAll(NODES, "gift", "sent")],
       picture: "gift",

@@ -14,8 +14,8 @@ export const FIRST_ARRIVAL: Lab = {
   steps: [
     {
       say:
-        "Ann books the seat, through c1. n1 and n2 vote yes; n3 has a person who thinks about it, so it has not voted yet. " +
-        "The two keep the key locked meanwhile.",
+        "Ann books a seat through c1. n1 and n2 vote yes and lock the key. A person votes for n3, and has not " +
+        "answered yet.",
       do: async ({ cluster, begin }) => {
         await cluster.validate("n3", { rule: "person" });
         begin(ANN, [{ op: "put", key: "seat", value: "Ann" }]);
@@ -29,19 +29,19 @@ export const FIRST_ARRIVAL: Lab = {
           },
         },
         {
-          that: "n3 thinks, without a lock",
+          that: "n3 waits for its person, without a lock",
           holds: async ({ cluster }) => (await cluster.ballots("n3")).some(({ txn }) => txn === ANN),
         },
       ],
     },
     {
-      say: "Bob wants the same seat, through c2. n1 and n2 refuse at once, and name the transaction that was first.",
+      say: "Bob books the same seat through c2. n1 and n2 vote no immediately, because Ann's transaction holds the lock.",
       do: async (stage) => stage.begin(BOB, [{ op: "put", key: "seat", value: "Bob" }]),
       expect: [lostTo(ANN, BOB, "Bob's is aborted: Ann's was first")],
       picture: BOB,
     },
     {
-      say: "The person of n3 agrees with Ann, so all have voted yes.",
+      say: "The person at n3 votes yes, so Ann's transaction commits.",
       do: async ({ cluster }) => {
         await cluster.castVote(ANN, "n3", true);
         await cluster.validate("n3", { rule: "always" });

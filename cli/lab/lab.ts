@@ -77,7 +77,7 @@ export const NOTHING_IN_DOUBT: Claim = {
 
 export function wait(txn: string, nodes: readonly string[], missing: string): Claim {
   return {
-    that: `${nodes.join(", ")} promised to commit ${txn}, and wait for ${missing}`,
+    that: `${nodes.join(", ")} have prepared ${txn}, and wait for ${missing}`,
     holds: async ({ cluster }) => {
       const waiting = (await cluster.status()).inDoubt.find((doubt) => doubt.txn === txn);
       return (

@@ -11,8 +11,8 @@ export const NONBLOCKING: Lab = {
   steps: [
     {
       say:
-        "c1 dies when all have voted yes and nobody was told to pre-commit. The survivors elect one of them, who asks the " +
-        "others: all are uncertain, so nobody can have committed, and they abort.",
+        "c1 crashes after all have voted yes, before it sends PRE-COMMIT. The survivors elect n1. No survivor is " +
+        "pre-committed, so no node can have committed, and they abort.",
       do: async ({ cluster, begin }) => {
         await cluster.crash("c1", { at: "partial-precommit", txn: "early", targets: [], restart: false });
         begin("early", [{ op: "put", key: "a", value: 1 }]);
@@ -22,8 +22,8 @@ export const NONBLOCKING: Lab = {
     },
     {
       say:
-        "c1 is back, and dies again: this time n1 was told to pre-commit. So all voted yes, somebody may have committed, " +
-        "and the survivors commit.",
+        "c1 restarts and crashes in a second transaction, after sending PRE-COMMIT to n1 only. That proves that all " +
+        "voted yes, so the survivors commit.",
       do: async ({ cluster, begin }) => {
         await cluster.restart("c1");
         await cluster.crash("c1", { at: "partial-precommit", txn: "late", targets: ["n1"], restart: false });
@@ -33,7 +33,7 @@ export const NONBLOCKING: Lab = {
       picture: "late",
     },
     {
-      say: "c1 comes back for good. It has been away, so it does not decide anything: it asks, and is told.",
+      say: "c1 restarts. It may have missed a decision, so it does not decide. It asks the participants for the outcome.",
       do: ({ cluster }) => cluster.restart("c1"),
       expect: [areUp("c1"), ended("early", "aborted"), ended("late", "committed"), NOTHING_IN_DOUBT],
       picture: "late",

@@ -23,14 +23,14 @@ export const PARTITION: Lab = {
     "The protocol must know which nodes have failed. If a network partition looks like a crash, the two sides can decide differently.",
   steps: [
     {
-      say: "First the rule: every state of two processes is visited, in which the failure detector is always right.",
+      say: "The model checker visits every state of two nodes whose failure detector is always right.",
       do: async () => undefined,
-      expect: [{ that: "all that decided agree, in every state", holds: () => split(false).length === 0 }],
+      expect: [{ that: "in every state, all nodes that have decided agree", holds: () => split(false).length === 0 }],
     },
     {
       say:
-        "Now the link between them is cut, and each takes the other one for dead. This is the shortest way to the worst, found " +
-        "by visiting all others: n1, who coordinates, knows that all voted yes, and goes on alone. n2 knows only its own yes.",
+        "Now the link is cut, and each node believes that the other has crashed. Coordinator n1 knows that all voted yes, " +
+        "and commits alone. n2 is in doubt, and aborts alone.",
       do: async (stage) => showSplit(stage),
       expect: [
         {

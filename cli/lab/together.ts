@@ -16,7 +16,7 @@ export const TOGETHER: Lab = {
   cluster: { coordinators: 1, protocol: "2pc" },
   steps: [
     {
-      say: "One transaction writes an invoice, a file, and marks the order as paid, a key.",
+      say: "One transaction writes an invoice as a file, and marks the order as paid in a key.",
       do: async ({ begin }) => {
         begin("pay-7", [
           { op: "writeFile", path: INVOICE, content: "7 bicycles\n" },
@@ -31,7 +31,7 @@ export const TOGETHER: Lab = {
       picture: "pay-7",
     },
     {
-      say: "Another one does the same for order 8, but c1 dies before its decision is on disk. When it is back, it has none.",
+      say: "A second transaction does the same for order 8, but c1 crashes before it flushes its decision.",
       do: async ({ cluster, begin }) => {
         await cluster.crash("c1", { at: "before-decision", txn: "pay-8", restart: false });
         begin("pay-8", [
@@ -43,7 +43,7 @@ export const TOGETHER: Lab = {
       picture: "pay-8",
     },
     {
-      say: "What is nowhere decided is aborted: there is neither a file nor a key.",
+      say: "c1 restarts and finds no commit record, so it presumes an abort. Neither the file nor the key is written.",
       do: ({ cluster }) => cluster.restart("c1"),
       expect: [
         areUp("c1"),

@@ -17,8 +17,8 @@ export const TOTAL_FAILURE: Lab = {
   steps: [
     {
       say:
-        "All four fail in the middle of one transaction: n1, n2 and n3 when each of them has pre-committed and said so, and " +
-        "c1, the last one, when it is about to commit.",
+        "All four nodes crash during one transaction. The participants crash after acknowledging PRE-COMMIT. c1 " +
+        "crashes last, just before it commits.",
       do: async ({ cluster, begin }) => {
         for (const node of NODES) {
           await cluster.crash(node, { at: "after-precommit-ack", txn: TXN, restart: false });
@@ -30,7 +30,9 @@ export const TOTAL_FAILURE: Lab = {
       picture: TXN,
     },
     {
-      say: "n1, n2 and n3 come back. Their logs say that all voted yes, but c1 may have gone on without them, and decided.",
+      say:
+        "n1, n2 and n3 restart. They are pre-committed, but c1 may have decided without them, so they must wait for " +
+        "c1.",
       do: async ({ cluster }) => {
         await Promise.all(NODES.map((node) => cluster.restart(node)));
       },
@@ -41,7 +43,9 @@ export const TOTAL_FAILURE: Lab = {
       picture: TXN,
     },
     {
-      say: "c1 comes back. The last to fail is there, and knows that all voted yes: they agree to a new round, and commit.",
+      say:
+        "c1 restarts. The last node to fail is now up, and knows that all voted yes. The nodes begin a new round and " +
+        "commit.",
       do: ({ cluster }) => cluster.restart("c1"),
       expect: [areUp("c1"), ended(TXN, "committed"), NOTHING_IN_DOUBT, holdAll(NODES, "will", "to my cat")],
       picture: TXN,

@@ -4,6 +4,7 @@ import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Trace } from "../../runtime/api/cluster/tracing.js";
 import type { Operation, Result } from "../../runtime/api/operations.js";
+import { diagramOf } from "../diagram/diagram.js";
 import { poll } from "../terminal/polling.js";
 import type { Claim, Lab, LabStep, Stage } from "./lab.js";
 
@@ -25,6 +26,10 @@ export type TourOptions = {
 const PATIENCE_MS = 30_000;
 /** A reader may take this long for a step that holds a transaction. */
 const DEADLINE_MS = 300_000;
+/** How long a picture waits for messages that are in flight. */
+const ARRIVAL_MS = 500;
+/** On a busy computer, the default timeout would make participants ask for the outcome before the crash that a tour is about. */
+const SETTINGS = { inquireAfterMs: 2000 };
 
 export class Tour {
   readonly lab: Lab;
@@ -53,7 +58,7 @@ export class Tour {
     const { cluster } = this.lab;
     if (!cluster) return;
     const { open, hosts = "threads" } = this.#options;
-    this.#cluster = await open({ temporary: true, chaos: true, trace: true, hosts, ...cluster });
+    this.#cluster = await open({ temporary: true, chaos: true, trace: true, hosts, settings: SETTINGS, ...cluster });
   }
 
   /** Takes the next step; undefined after the last one. */
@@ -87,7 +92,10 @@ export class Tour {
     if (this.#drawn) return { trace: this.#drawn };
     if (picture === undefined || !this.#cluster) return {};
     const { tracing } = this.#cluster;
-    const trace = await tracing.trace(picture).catch(() => undefined);
+    // The claims can hold before the last messages have arrived, and the picture must not end in the middle of an exchange.
+    const isComplete = (trace: Trace | undefined) =>
+      trace === undefined || diagramOf(trace).arrows.every(({ takenAt, isLost }) => takenAt !== undefined || isLost);
+    const trace = await poll(() => tracing.trace(picture).catch(() => undefined), isComplete, ARRIVAL_MS);
     return trace ? { trace } : {};
   }
 

@@ -39,13 +39,13 @@ export const REGISTER: Lab = {
   steps: [
     {
       say:
-        "Every state of c1 and two participants is visited, without a register and with one. Any message may be lost, and " +
-        "one node may crash at any moment.",
+        "The model checker visits every state of c1 and two participants, without a register and with one. Any message " +
+        "may be lost, and one node may crash.",
       do: async () => undefined,
       expect: [
-        { that: "without it, some states block", holds: () => exploreCluster(TWO).blocking.states > 0 },
+        { that: "without a register, some states block", holds: () => exploreCluster(TWO).blocking.states > 0 },
         {
-          that: "with it none does, and all that decided agree",
+          that: "with a register, no state blocks, and all nodes that have decided agree",
           holds: () => {
             const { blocking, violation } = exploreCluster(WITH_REGISTER);
             return blocking.states === 0 && violation === null;
@@ -55,8 +55,8 @@ export const REGISTER: Lab = {
     },
     {
       say:
-        "c1 has asked the register to commit, and dies before it tells anybody. n1 and n2 ask there to abort. They are told " +
-        "that the decision stands, and commit without c1.",
+        "c1 proposes a commit to the register, and crashes. n1 and n2 propose an abort. The register answers with the " +
+        "first decision, so they commit without c1.",
       do: async (stage) => showWay(stage, finished),
       expect: [
         {
@@ -66,7 +66,7 @@ export const REGISTER: Lab = {
       ],
     },
     {
-      say: "Now c1 is only slow. n1 no longer waits for it, and is the first at the register. c1 wants to commit, and obeys.",
+      say: "Now c1 is only slow. n1 times out, and its abort reaches the register first. c1 proposes a commit, but must abort.",
       do: async (stage) => showWay(stage, obeyed),
       expect: [{ that: "c1 has aborted as n1 did", holds: () => shortestWay(WITH_REGISTER, obeyed).lines.length > 0 }],
     },

@@ -5,7 +5,7 @@ import type { Writable } from "node:stream";
 import type { FileReading } from "../../runtime/api/files.js";
 import type { Failure } from "../terminal/exit.js";
 import { colouredOnly, paint, type View, viewOf } from "../terminal/view.js";
-import { wrapped } from "../terminal/width.js";
+import { wrappedExceptCommands } from "../terminal/width.js";
 import { failureFacts, failureText, type Typed } from "./failure.js";
 import { textIn } from "./families/files.js";
 import { jsonLine } from "./json.js";
@@ -63,7 +63,7 @@ export class Printer {
 
   #remark(text: string): void {
     if (this.#remarks === this.#results) this.#endLine();
-    this.#remarks.write(`${wrapped(colouredOnly(text), this.view.columns)}\n`);
+    this.#remarks.write(`${wrappedExceptCommands(colouredOnly(text), this.view.columns)}\n`);
   }
 
   #showText(reply: Reply, tookMs: number | undefined): void {

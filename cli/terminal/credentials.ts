@@ -12,8 +12,20 @@ import { reason } from "./values.js";
 
 /** Adds the flags. Their values go into the environment, where threads of this program find them too. */
 export function withCredentials(command: Command): Command {
-  return command
+  const withToken = command
     .option("--token-file <file>", "file that contains your access token (or set AYES_TOKEN, or `token` in .ayesrc)")
+    .hook("preAction", (hooked, acting) => {
+      const { tokenFile } = acting.opts<{ tokenFile?: string }>();
+      // A subcommand has this hook too, and a token in a pipe can be read only once.
+      if (hooked !== acting || tokenFile === undefined) return;
+      process.env.AYES_TOKEN = tokenIn(readTextFile("the token file", tokenFile), tokenFile);
+    });
+  return withCertificates(withToken);
+}
+
+/** Adds only the flags for certificates. */
+export function withCertificates(command: Command): Command {
+  return command
     .option(
       "--ca <file>",
       "CA certificate (PEM) for verifying an https:// cluster (or set AYES_CA, or `ca` in .ayesrc)",
@@ -22,12 +34,8 @@ export function withCredentials(command: Command): Command {
       "--cert <folder>",
       "client certificate folder from `ayes cert`, if the server requires one (or set AYES_CERT, or `cert` in .ayesrc)",
     )
-    .hook("preAction", (hooked, acting) => {
-      // A subcommand has this hook too, and a token in a pipe can be read only once.
-      if (hooked !== acting) return;
-      const { tokenFile, ca, cert } = acting.opts<{ tokenFile?: string; ca?: string; cert?: string }>();
-      if (tokenFile !== undefined)
-        process.env.AYES_TOKEN = tokenIn(readTextFile("the token file", tokenFile), tokenFile);
+    .hook("preAction", (_, acting) => {
+      const { ca, cert } = acting.opts<{ ca?: string; cert?: string }>();
       if (ca !== undefined) process.env.AYES_CA = ca;
       if (cert !== undefined) process.env.AYES_CERT = cert;
     });

@@ -29,7 +29,7 @@ export async function connect(url: string): Promise<Cluster> {
   return (await import("../../runtime/connect-link.js")).connectLink(url, credentialsFor(url));
 }
 
-function optionsFor(url: string): UrlOptions {
+export function optionsFor(url: string): UrlOptions {
   const { token: _, ...certificates } = credentialsFor(url);
   return { ...certificates, schema: schemaFor(url), warn: printWarning };
 }

@@ -21,6 +21,12 @@ export function isFile(place: string | undefined): place is string {
 
 /** The URL from the command line, else AYES_URL, else `.ayesrc` in this folder or at home, else the default. */
 export function placeOf(named: string | undefined): string {
+  // An unset variable leaves an empty word if it is quoted. Otherwise --url takes the next option as its value.
+  if (named === "" || named?.startsWith("--")) {
+    throw new Problem(
+      "the URL is empty. If it comes from a variable, export that variable: Ayes does not read .env files",
+    );
+  }
   const { value: url, place } =
     named === undefined ? (clientSetting("url") ?? { value: DEFAULT_URL }) : { value: named };
   requireSchemaFits(url);

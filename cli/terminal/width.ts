@@ -29,6 +29,12 @@ export function wrapped(text: string, columns = Number.POSITIVE_INFINITY): strin
   return lines.flatMap((line) => (widthOf(line) <= columns ? line : linesOf(line, columns))).join("\n");
 }
 
+/** Like `wrapped`, but an indented command of `ayes` stays on one line, so that it can be pasted into a shell. */
+export function wrappedExceptCommands(text: string, columns?: number): string {
+  const lines = text.split("\n");
+  return lines.map((line) => (/^ +ayes (?!.* {2})/.test(line) ? line : wrapped(line, columns))).join("\n");
+}
+
 function linesOf(line: string, columns: number): string[] {
   const [head = ""] = /^ *(?:\S+(?: \S+)*? {2,})?/.exec(line) ?? [];
   const indent = widthOf(head) <= columns / 2 ? " ".repeat(widthOf(head)) : "";

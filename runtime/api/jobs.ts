@@ -1,6 +1,7 @@
 /** Jobs: their options, what a handler receives, and what is stored about them. `queues.ts` has the calls. */
 
 import type { Value } from "./operations.js";
+import type { CallContext, CallOptions, SagaInfo, StepOptions, Undoing, WaitOptions } from "./sagas.js";
 import type { Signal } from "./signal.js";
 import type { StoreFunction, StoreFunctionOptions } from "./store.js";
 
@@ -92,6 +93,11 @@ export type WorkOptions = {
 /** The type of `job.transaction` that fits every store. For its exact type, write `Job<Data, typeof app.transaction>`. */
 export type JobTransactionCall = <T>(work: StoreFunction<T>, options?: StoreFunctionOptions) => Promise<unknown>;
 
+/** The argument `t` that the transaction functions of a store receive. */
+export type TransactionOf<Run> = Run extends (work: (t: infer Given) => never, ...rest: never[]) => unknown
+  ? Given
+  : never;
+
 /** The job that a handler receives. */
 export type Job<T = Value, Run = JobTransactionCall> = {
   /** The id of the job. It is the same in every attempt, so you can pass it to other services as an idempotency key. */
@@ -115,6 +121,27 @@ export type Job<T = Value, Run = JobTransactionCall> = {
   retryAfter(delayMs: number): never;
   /** Ends the handler, and dead-letters the job without a retry. It throws like `retryAfter`. `reason` is a text or an error. */
   fail(reason: unknown): never;
+  /**
+   * Runs a transaction function exactly once for this job, and resolves with its value. When the handler runs again, the step returns
+   * the stored value. It rejects if the transaction does not commit. A name has 1 to 128 characters, and is unique within the job.
+   */
+  step<Result>(
+    name: string,
+    work: (t: TransactionOf<Run>) => Result | Promise<Result>,
+    options?: StepOptions,
+  ): Promise<Result>;
+  /** Calls another service at least once, always with the same idempotency key, and stores the value like a step. */
+  call<Result>(
+    name: string,
+    work: (context: CallContext) => Result | Promise<Result>,
+    options?: CallOptions,
+  ): Promise<Result>;
+  /** Suspends the job for this many milliseconds. It then holds no slot and no lease, and its handler later starts again on any worker. */
+  sleep(name: string, ms: number): Promise<void>;
+  /** Suspends the job until `notify()` has sent it the event of this name. Resolves with its value, or with undefined after the timeout. */
+  waitFor<Event = Value>(name: string, options?: WaitOptions): Promise<Event | undefined>;
+  /** In a compensation: the step that it undoes. Undefined in any other job. */
+  readonly undoing: Undoing | undefined;
 };
 
 /**
@@ -147,14 +174,18 @@ export type JobState = "waiting" | "running" | "done" | "failed" | "cancelled";
 export type JobError = {
   /** The number of the attempt, starting at 1. */
   attempt: number;
+  /** When it started, in milliseconds since 1970. Earlier releases did not record it. */
+  startedAt?: number;
   /** When it failed, in milliseconds since 1970. */
   at: number;
+  /** The process that ran it, as `host:pid`, or `http` for a worker that uses the HTTP API. Earlier releases did not record it. */
+  worker?: string;
   /** The first 2,000 characters of the error, with its cause and stack. */
   error: string;
 };
 
 /** What is stored about a job. Times are in milliseconds since 1970. */
-export type JobInfo<T = Value> = {
+export type JobInfo<T = Value> = SagaInfo & {
   id: string;
   queue: string;
   state: JobState;
@@ -174,8 +205,16 @@ export type JobInfo<T = Value> = {
   dueAt?: number;
   /** When the latest attempt has started. */
   startedAt?: number;
+  /** The process of the latest attempt, as `host:pid`, or `http` for a worker that uses the HTTP API. */
+  worker?: string;
+  /** When the lease of a running job expires unless a heartbeat renews it. A time in the past means that its worker is down or frozen. */
+  leaseExpiresAt?: number;
   /** When the job became done, failed or cancelled. */
   finishedAt?: number;
+  /** In a cluster, the id of the transaction that sent the job. */
+  txn?: string;
+  /** The OpenTelemetry trace in which the job was sent. */
+  traceId?: string;
 };
 
 /** The number of jobs in each state. `waiting` is the sum of `ready`, `delayed` and `retrying`. */

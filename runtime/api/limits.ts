@@ -28,6 +28,8 @@ export const LIMITS = {
   idCharacters: 128,
   /** Why a person votes no, or forces an outcome. */
   reasonCharacters: 1000,
+  /** Steps, calls, sleeps and waits of one job. */
+  steps: 1000,
   deadlineMs: 600_000,
   ttlMs: 10 * 366 * 24 * 60 * 60 * 1000,
   /** Keys, and scans, that are read at one moment. */

@@ -14,6 +14,7 @@ import type {
   WorkOptions,
 } from "./jobs.js";
 import type { Storable, Value } from "./operations.js";
+import type { NotifyOptions } from "./sagas.js";
 
 /** Selects jobs for `queue.list()`. */
 export type JobQuery = {
@@ -80,8 +81,13 @@ export interface Queue<
    * its `job.transaction()` is refused.
    */
   cancel(id: string): Promise<boolean>;
-  /** Runs a failed (dead-lettered) job again, from its first attempt. Resolves with whether there was one. */
+  /** Runs a failed (dead-lettered) job again, from its first attempt. Resolves with false if there is none, or if its compensation has begun. */
   retry(id: string): Promise<boolean>;
+  /**
+   * Sends a job the event that `job.waitFor(name)` waits for, now or later. The default value is null. Resolves with false if the job has
+   * ended, or has an event of this name waiting already.
+   */
+  notify<Event>(id: string, name: string, value?: Storable<Event>, options?: NotifyOptions): Promise<boolean>;
   /** Enqueues a job at each time that matches a cron pattern. The value of the result is the next time. See the store's `schedule()`. */
   schedule(pattern: string, options?: ScheduleOptions<Input>): Promise<Planned>;
   /** Removes a schedule. The value of the result says whether there was one. Enqueued jobs are kept. */

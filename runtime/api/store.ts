@@ -60,6 +60,23 @@ export type StoreFunctionOptions = Pick<FunctionOptions, "id" | "keepMs" | "maxA
 /** Options of `clear()` in a `Store`. They apply to each of its transactions. */
 export type StoreClearOptions = Omit<StoreFunctionOptions, "id" | "keepMs">;
 
+/** Options of `dashboard()`. */
+export type DashboardOptions = {
+  /**
+   * The path of the dashboard in the requests that the handler receives, such as `"/admin/ayes"`. Leave it out if your
+   * framework removes that prefix. Default: `"/"`.
+   */
+  base?: string | undefined;
+  /** Refuses every change, and hides the buttons for changes. Default: false. */
+  readOnly?: boolean | undefined;
+};
+
+/** An instance of a global class. The type also compiles in a project that has neither the DOM's nor Node's type definitions. */
+type Global<Name extends string> = typeof globalThis extends Record<Name, { prototype: infer Known }> ? Known : unknown;
+
+/** Serves the dashboard's page and its HTTP API. It does not authenticate anyone, so put it behind your own login. */
+export type DashboardHandler = (request: Global<"Request">) => Promise<Global<"Response">>;
+
 /** The argument `t` of a transaction function in a `Store`: a `Transaction` without files and folders. */
 export type StoreTransaction<Joined = NoStores> = Omit<Transaction<Joined>, "files" | "folder">;
 /** The callback of `transaction()` in a `Store`. It may be retried. See `TransactionFunction`. */
@@ -135,6 +152,13 @@ export interface Store<Joined = NoStores>
   transact(operations: readonly KeyOperation[], options?: StoreTransactOptions): Promise<Result>;
   /** Looks up the outcome of a transaction by its id or idempotency key. Use it after the outcome `unknown`. */
   outcome(txn: string): Promise<OutcomeAnswer>;
+  /** Returns the metrics in the Prometheus text format, to serve from your own `/metrics` endpoint. */
+  metrics(): Promise<string>;
+  /**
+   * Returns a Fetch-style handler that serves the dashboard, its HTTP API and `/metrics` below `base`. **It does not
+   * authenticate anyone**, so put it behind your own login. It refuses cross-site requests.
+   */
+  dashboard(options?: DashboardOptions): DashboardHandler;
   /** Like `close()`, but hands back the jobs that are still running at the deadline. */
   close(options: CloseOptions): Promise<void>;
   /** Waits for running jobs, then stops all background work. Pools that you passed in stay open. */

@@ -66,6 +66,8 @@ export interface Transaction<Joined = NoStores> {
   send<T>(queue: string, data: Storable<T>, options?: JobOptions): string;
   /** Cancels a waiting, running or failed job when the transaction commits. It has no effect if there is no such job. */
   cancel(queue: AnyQueue | string, id: string): void;
+  /** Sends a job the event that `job.waitFor(name)` waits for, when the transaction commits. The default value is null. */
+  notify<Event>(queue: AnyQueue | string, id: string, name: string, value?: Storable<Event>): void;
   /**
    * Adds a precondition for the commit. If it fails, the transaction is aborted with `check-failed` and is not retried.
    */

@@ -5,16 +5,23 @@ import type { Millis } from "../../actors/transaction.js";
 /** The upper bounds of the spans. Longer durations are counted last. */
 export const BOUNDS_MS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000] as const;
 
-/** How many took how long, and how long all of them together. */
-export type Durations = { counts: number[]; sumMs: Millis };
+/** The count in each bucket, and the sum of all durations. `boundsMs` is absent for `BOUNDS_MS`. */
+export type Durations = { counts: number[]; sumMs: Millis; boundsMs?: readonly number[] };
 
 export class Buckets {
-  readonly #counts = new Array<number>(BOUNDS_MS.length + 1).fill(0);
+  readonly #boundsMs: readonly number[];
+  readonly #counts: number[];
   #sumMs = 0;
 
+  constructor(boundsMs: readonly number[] = BOUNDS_MS) {
+    this.#boundsMs = boundsMs;
+    this.#counts = new Array<number>(boundsMs.length + 1).fill(0);
+  }
+
   add(ms: Millis): void {
+    const bounds = this.#boundsMs;
     let place = 0;
-    while (place < BOUNDS_MS.length && ms > (BOUNDS_MS[place] as number)) place += 1;
+    while (place < bounds.length && ms > (bounds[place] as number)) place += 1;
     this.#counts[place] = (this.#counts[place] ?? 0) + 1;
     this.#sumMs += ms;
   }
@@ -25,6 +32,7 @@ export class Buckets {
   }
 
   get durations(): Durations {
-    return { counts: [...this.#counts], sumMs: this.#sumMs };
+    const boundsMs = this.#boundsMs;
+    return { counts: [...this.#counts], sumMs: this.#sumMs, ...(boundsMs !== BOUNDS_MS && { boundsMs }) };
   }
 }

@@ -16,8 +16,6 @@ export type Metric<Seen> = { name: string; help: string } & (
   | { type: "histogram"; samples(seen: Seen): readonly Timing[] }
 );
 
-export const CONTENT_TYPE = Registry.PROMETHEUS_CONTENT_TYPE;
-
 /** Writes all metrics of a table. */
 export function textOf<Seen>(table: readonly Metric<Seen>[], seen: Seen): Promise<string> {
   const registry = new Registry();
@@ -35,11 +33,11 @@ export function textOf<Seen>(table: readonly Metric<Seen>[], seen: Seen): Promis
 type Row = { metricName: string; labels: Labels; value: number };
 
 /** The rows of a histogram. Each bucket counts all that took no longer. */
-function rowsOf(name: string, { labels = {}, durations: { counts, sumMs } }: Timing): Row[] {
+function rowsOf(name: string, { labels = {}, durations: { counts, sumMs, boundsMs = BOUNDS_MS } }: Timing): Row[] {
   let count = 0;
   const buckets = counts.map((more, place): Row => {
     count += more;
-    const boundMs = BOUNDS_MS[place];
+    const boundMs = boundsMs[place];
     const le = boundMs === undefined ? "+Inf" : String(boundMs / 1000);
     return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: count };
   });

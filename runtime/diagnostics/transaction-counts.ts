@@ -17,6 +17,8 @@ export function spanOf(index: number): number {
   return SHORTEST_MS * RATIO ** index;
 }
 
+type Counted = { outcome: "committed" } | { outcome: "aborted" | "unknown"; why: { code: ErrorCode } };
+
 export class Tally {
   #committed = 0;
   #unknown = 0;
@@ -37,7 +39,11 @@ export class Tally {
 
   /** Notes how a transaction has ended. One that is sent again under its id ends once. */
   note(result: Result, tookMs: number): void {
-    if (this.#isRepeated(result)) return;
+    if (!this.#isRepeated(result)) this.add(result, tookMs);
+  }
+
+  /** Counts an outcome without remembering its transaction. */
+  add(result: Counted, tookMs: number): void {
     const place = Math.ceil(Math.log(tookMs / SHORTEST_MS) / Math.log(RATIO));
     const index = Math.max(0, Math.min(SPANS - 1, place));
     this.#spans[index] = (this.#spans[index] ?? 0) + 1;

@@ -11,7 +11,8 @@ export type WarningCode =
   | "AYES_OPTION"
   | "AYES_LOG"
   | "AYES_PARTICIPANT"
-  | "AYES_SCHEMA";
+  | "AYES_SCHEMA"
+  | "AYES_TRACING";
 
 /** Control characters other than tab and line feed, and the marks that change the direction of text. */
 const TERMINAL_CONTROLS = /(?![\t\n])[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;

@@ -106,7 +106,8 @@ export interface ClusterEngine extends Engine {
 }
 
 /** The calls that inspect and operate a cluster. It is a plain object, so it can be copied with a spread. */
-export type ClusterAdmin = Omit<Cluster, keyof Store | keyof Constraining | keyof Keeping | OfEveryCluster | "traffic">;
+export type ClusterAdmin = Pick<Store, "metrics"> &
+  Omit<Cluster, keyof Store | keyof Constraining | keyof Keeping | OfEveryCluster | "traffic">;
 
 /** Checks a transaction for an engine without nodes, which has no commit protocol to choose. */
 export function checkWithoutProtocol(

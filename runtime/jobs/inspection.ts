@@ -4,49 +4,74 @@ import { AyesError } from "../api/errors.js";
 import type { JobInfo, JobState } from "../api/jobs.js";
 import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
+import type { SagaInfo, Undoing } from "../api/sagas.js";
 import type { Store } from "../api/store.js";
 import { decodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { checkChoice } from "../validation/expectations.js";
 import { checkInteger } from "../validation/numbers.js";
-import type { JobPage, JobRecord, JobStore, QueueStatus } from "./job-store.js";
-import { jobsIn } from "./jobs.js";
+import {
+  type JobPage,
+  type JobRecord,
+  type JobStore,
+  type QueueStatus,
+  WAITING_KINDS,
+  type WaitingKind,
+} from "./job-store.js";
+import { type Jobs, jobsIn } from "./jobs.js";
+import { traceIdIn } from "./observability/spans.js";
+import { NO_STATUS, withSchedules } from "./queue-status.js";
+import { sagasOf } from "./sagas/inspection.js";
 import { readSchedules, type StoredSchedule } from "./schedule-keys.js";
 import { checkJobId, checkJobQuery, checkQueue, JOB_STATES } from "./validation.js";
 
 export type { QueueStatus } from "./job-store.js";
 
 /** A line of a listing. */
-export type JobStatus = Pick<JobInfo, "id" | "attempt" | "sentAt" | "dueAt" | "group" | "error"> & {
-  state: JobState | "scheduled";
-};
+export type JobStatus = Pick<JobInfo, "id" | "attempt" | "sentAt" | "dueAt" | "group" | "error" | "leaseExpiresAt"> &
+  Pick<SagaInfo, "waitingFor" | "compensation"> &
+  Partial<Pick<ScheduleStatus, "pattern" | "timeZone">> & { state: JobState | "scheduled"; data?: Value };
 
 export type ScheduleStatus = { queue: string; name?: string; pattern: string; timeZone: string; dueAt: number };
 
-/** The parameters of a listing, not yet validated. `state` is the state of a job, or `all`. */
-export type Selection = { state?: unknown; limit?: unknown; offset?: unknown };
+/** The parameters of a listing, not yet validated. `state` is the state of a job, a kind of waiting, or `all`. */
+export type Selection = { state?: unknown; limit?: unknown; offset?: unknown; withData?: boolean | undefined };
 
+type JobValues = { id: string; data?: Value; result?: Value | undefined; undoing?: Undoing };
 type Inspected = Pick<Store, "queue">;
 
 const UNFINISHED: readonly JobState[] = ["failed", "running", "waiting"];
 /** The id by which people see the unnamed schedule. A named one has its name after it. */
 const SCHEDULE_ID = "-";
 
-export function infoOf(job: JobRecord): JobInfo {
+/** `withSteps` costs a read for each saga, so listings leave the steps out. */
+export async function infosOf(jobs: Jobs, records: readonly JobRecord[], withSteps: boolean): Promise<JobInfo[]> {
+  const sagas = await sagasOf(jobs, records, withSteps);
+  return records.map((record, index) => ({ ...infoOf(record), ...sagas[index] }));
+}
+
+function infoOf(job: JobRecord): JobInfo {
   const { id, queue, state, attempt, priority, sentAt, group, dueAt, startedAt, finishedAt } = job;
   const errors = job.errors.map((error) => ({ ...error }));
   const result = job.result === undefined ? undefined : decodeValue(job.result);
   const optional = compact({ result, error: errors.at(-1)?.error, group, dueAt, startedAt, finishedAt });
-  return { id, queue, state, attempt, data: decodeValue(job.data), errors, priority, sentAt, ...optional };
+  const { worker, leaseExpiresAt, txn } = job;
+  const origin = compact({ worker, leaseExpiresAt, txn, traceId: traceIdIn(job.traceparent) });
+  return { id, queue, state, attempt, data: decodeValue(job.data), errors, priority, sentAt, ...optional, ...origin };
 }
 
-export async function listJobs(store: JobStore, queue: string, query: unknown): Promise<JobRecord[]> {
+export async function listJobs(
+  store: JobStore,
+  queue: string,
+  query: unknown,
+  only?: WaitingKind,
+): Promise<JobRecord[]> {
   const { states, limit, offset } = checkJobQuery(query);
   const found = new Map<string, JobRecord>();
   for (const state of states) {
     if (found.size === limit) break;
     // A job that changes its state between two requests is listed once.
-    for (const job of await store.list(queue, state, { limit: limit - found.size, offset })) {
+    for (const job of await store.list(queue, state, { limit: limit - found.size, offset, ...compact({ only }) })) {
       found.set(identityOf(job), job);
     }
   }
@@ -61,36 +86,24 @@ function identityOf({ sentAt, id }: JobRecord): string {
 /** The queues that have unfinished jobs or a schedule. */
 export async function queuesOf(inspected: Inspected): Promise<QueueStatus[]> {
   const { store, keys } = jobsIn(inspected);
-  return withSchedules(store.queues(), keys);
-}
-
-/** Adds the queues that have only a schedule. An overdue schedule counts for `oldestMs`, because only a worker can send its job. */
-export async function withSchedules(
-  counting: Promise<QueueStatus[]>,
-  keys: Pick<Store, "snapshot">,
-): Promise<QueueStatus[]> {
-  const [queues, schedules] = await Promise.all([counting, readSchedules(keys)]);
-  const byName = new Map(queues.map((status) => [status.queue, status]));
-  for (const { queue, plan } of schedules) {
-    const status = byName.get(queue) ?? { queue, waiting: 0, running: 0, failed: 0, oldestMs: 0 };
-    byName.set(queue, { ...status, oldestMs: Math.max(status.oldestMs, Date.now() - plan.dueAt) });
-  }
-  return [...byName.values()].sort((one, other) => compare(one.queue, other.queue));
+  return withSchedules(store.queues(), keys, NO_STATUS);
 }
 
 /** Without a state, summaries of the unfinished jobs and the schedules. With a state, everything that is stored about each job. */
 export async function listing(
   inspected: Inspected,
   queue: unknown,
-  { state, limit = DEFAULT_ENTRIES, offset = 0 }: Selection,
+  { state, limit = DEFAULT_ENTRIES, offset = 0, withData }: Selection,
 ): Promise<JobStatus[] | JobInfo[]> {
-  const states = statesOf(state);
+  const only = WAITING_KINDS.find((kind) => kind === state);
+  const states = statesOf(only ? "waiting" : state);
   if (offset !== 0 && states.length > 1) {
     throw new AyesError("invalid", "an offset requires a single state, because jobs are listed state by state");
   }
-  if (state === undefined) return jobsOf(inspected, queue, limit);
-  const query = { state: states.length > 1 ? undefined : state, limit, offset };
-  return (await listJobs(jobsIn(inspected).store, checkQueue(queue), query)).map(infoOf);
+  if (state === undefined) return jobsOf(inspected, queue, limit, withData);
+  const query = { state: states.length > 1 ? undefined : states[0], limit, offset };
+  const jobs = jobsIn(inspected);
+  return infosOf(jobs, await listJobs(jobs.store, checkQueue(queue), query, only), false);
 }
 
 /** Finished jobs are included only on request. */
@@ -112,10 +125,15 @@ async function unfinishedJobs(store: JobStore, queue: string, page: JobPage): Pr
 }
 
 /** The failed, running and waiting jobs of a queue, at most `most` of each, and its schedules. Released scripts rely on this order. */
-export async function jobsOf(inspected: Inspected, queue: unknown, most: unknown): Promise<JobStatus[]> {
+export async function jobsOf(
+  inspected: Inspected,
+  queue: unknown,
+  most: unknown,
+  withData = false,
+): Promise<JobStatus[]> {
   const { store, keys } = jobsIn(inspected);
   const name = checkQueue(queue);
-  const page = { limit: checkInteger(most, "limit", 1, LIMITS.pageEntries), offset: 0, isSummary: true };
+  const page = { limit: checkInteger(most, "limit", 1, LIMITS.pageEntries), offset: 0, isSummary: !withData };
   const [schedules, jobs] = await Promise.all([readSchedules(keys, name), unfinishedJobs(store, name, page)]);
   const [failed = [], running = [], waiting = []] = UNFINISHED.map((state) =>
     jobs.filter((job) => job.state === state).slice(0, page.limit),
@@ -128,11 +146,14 @@ export async function jobsOf(inspected: Inspected, queue: unknown, most: unknown
     groups.add(job.group);
   }
   unblocked.sort((one, other) => other.priority - one.priority || one.sentAt - other.sentAt);
-  const upcoming = [...unblocked.map(statusOf), ...schedules.map(scheduleStatusOf)];
+  const sagas = await sagasOf({ store, keys }, jobs, false);
+  const sagaOf = new Map(jobs.map((job, index) => [job, sagas[index]]));
+  const lineOf = (job: JobRecord): JobStatus => ({ ...statusOf(job, withData), ...sagaOf.get(job) });
+  const upcoming = [...unblocked.map(lineOf), ...schedules.map(scheduleStatusOf)];
   return [
-    ...started.map(statusOf),
+    ...started.map(lineOf),
     ...upcoming.sort((one, other) => (one.dueAt ?? 0) - (other.dueAt ?? 0)),
-    ...blocked.sort((one, other) => compare(one.group ?? "", other.group ?? "")).map(statusOf),
+    ...blocked.sort((one, other) => compare(one.group ?? "", other.group ?? "")).map(lineOf),
   ];
 }
 
@@ -146,25 +167,36 @@ export async function jobOf(
   queue: unknown,
   id: unknown,
   state?: unknown,
-): Promise<JobStatus & Pick<JobInfo, "data" | "result">> {
+): Promise<JobStatus & Pick<JobInfo, "data" | "result"> & SagaInfo> {
   const [name, wanted, states] = [checkQueue(queue), checkJobId(id), statesOf(state)];
   const [job] = await jobsIn(inspected).store.get(name, [wanted]);
   if (!job || !states.includes(job.state)) throw missing(name, wanted, states, job);
-  return state === undefined ? { ...statusOf(job), data: decodeValue(job.data) } : infoOf(job);
+  const [saga] = await sagasOf(jobsIn(inspected), [job], true);
+  return { ...(state === undefined ? { ...statusOf(job, false), data: decodeValue(job.data) } : infoOf(job)), ...saga };
 }
 
-function statusOf({ id, state, attempt, sentAt, dueAt, group, errors }: JobRecord): JobStatus {
-  return { id, state, attempt, sentAt, ...compact({ dueAt, group, error: errors.at(-1)?.error }) };
+function statusOf(job: JobRecord, withData: boolean): JobStatus {
+  const { id, state, attempt, sentAt, dueAt, group, errors, leaseExpiresAt } = job;
+  const data = withData ? decodeValue(job.data) : undefined;
+  return {
+    id,
+    state,
+    attempt,
+    sentAt,
+    ...compact({ dueAt, group, error: errors.at(-1)?.error, leaseExpiresAt, data }),
+  };
 }
 
-function scheduleStatusOf({ name = "", plan: { dueAt } }: StoredSchedule): JobStatus {
-  return { id: SCHEDULE_ID + name, state: "scheduled", attempt: 0, sentAt: dueAt, dueAt };
+function scheduleStatusOf({ name = "", plan: { dueAt, pattern, timeZone } }: StoredSchedule): JobStatus {
+  const plan = { dueAt, pattern, timeZone: timeZone || "UTC" };
+  return { id: SCHEDULE_ID + name, state: "scheduled", attempt: 0, sentAt: dueAt, ...plan };
 }
 
 /** The JSON form that commands and the HTTP API share. Binary data is base64 in `bytes`, and a binary result in `resultBytes`. */
-export function jobBody({ data, result, ...fields }: { id: string; data?: Value; result?: Value | undefined }): object {
+export function jobBody({ data, result, undoing, ...fields }: JobValues): object {
   return {
     ...fields,
+    ...(undoing && { undoing: jobBody(undoing) }),
     ...(data instanceof Uint8Array ? { bytes: Buffer.from(data).toString("base64") } : { data }),
     ...(result instanceof Uint8Array ? { resultBytes: Buffer.from(result).toString("base64") } : { result }),
   };
@@ -201,7 +233,47 @@ export async function retry(inspected: Inspected, queue: unknown, id?: unknown):
   const { store } = jobsIn(inspected);
   const count = await store.retry(name, wanted);
   if (count > 0 || wanted === undefined) return count;
-  throw missing(name, wanted, ["failed"], (await store.get(name, [wanted]))[0]);
+  const [job] = await store.get(name, [wanted]);
+  if (job?.state !== "failed") throw missing(name, wanted, ["failed"], job);
+  throw new AyesError(
+    "invalid",
+    `job ${wanted} of queue ${name} cannot be retried, because its compensation has begun`,
+    {
+      next: "send a new job instead. If a compensation has failed, retry that job",
+    },
+  );
+}
+
+/** Makes a waiting job due, and resolves with whether it was delayed. A saga that sleeps or waits is suspended again. */
+export async function runNow(inspected: Inspected, queue: unknown, id: unknown): Promise<boolean> {
+  const [name, wanted] = [checkQueue(queue), checkJobId(id)];
+  const { store } = jobsIn(inspected);
+  if (await store.wake(name, wanted)) return true;
+  const [job] = await store.get(name, [wanted]);
+  if (job?.state !== "waiting") throw missing(name, wanted, ["waiting"], job);
+  return false;
+}
+
+/** Unlike `queue.notify()`, it refuses an event for a job that does not exist, because an id from a person may be mistyped. */
+export async function notify(
+  inspected: Inspected,
+  queue: unknown,
+  id: unknown,
+  event: unknown,
+  value: Value | undefined,
+): Promise<void> {
+  const [name, wanted] = [checkQueue(queue), checkJobId(id)];
+  const { store } = jobsIn(inspected);
+  const [before] = await store.get(name, [wanted]);
+  if (!before) throw missing(name, wanted, UNFINISHED, before);
+  if (await inspected.queue(name).notify(wanted, event as string, value)) return;
+  const [job] = await store.get(name, [wanted]);
+  if (!job || !UNFINISHED.includes(job.state)) throw missing(name, wanted, UNFINISHED, job);
+  const [saga] = await sagasOf(jobsIn(inspected), [job], false);
+  const reason = saga?.compensation ? "has begun its compensation" : `has an event ${event} waiting already`;
+  throw new AyesError("invalid", `job ${wanted} of queue ${name} ${reason}. Nothing was written`, {
+    next: "check the job's steps before you repeat the request",
+  });
 }
 
 export async function cancel(inspected: Inspected, queue: unknown, id: unknown): Promise<void> {

@@ -3,7 +3,11 @@
 import { AyesError } from "../api/errors.js";
 import type { SendOptions } from "../api/jobs.js";
 import type { StoreTransaction } from "../api/store.js";
+import type { FunctionEnd } from "../api/transactions.js";
 import type { JobChange, JobStore, JobTransaction } from "./job-store.js";
+import { startSend } from "./observability/spans.js";
+import { eventJob } from "./sagas/layout.js";
+import { checkEvent } from "./sagas/validation.js";
 import { checkJobId, checkNewJob, namedQueue, requireValidData } from "./validation.js";
 
 /** What a transaction function needs of the jobs of its store. */
@@ -13,13 +17,15 @@ export type JobSink = {
   keepMsOf(queue: string): number;
 };
 
+type AttemptEnd = FunctionEnd<unknown> | { thrown: unknown };
+
 export class JobDraft {
-  /** A cancellation has no `keepMs` until it is written. */
-  readonly #changes: JobChange[] = [];
+  /** The `keepMs` of `t.cancel()` is known only when the changes are written. */
+  readonly #changes: (JobChange | { kind: "cancel"; queue: string; id: string; keepMs?: undefined })[] = [];
   readonly #validations: Promise<unknown>[] = [];
   #rows: readonly JobChange[] = [];
-  /** Undefined after the end of the attempt. */
-  #onEnd: (() => void)[] | undefined = [];
+  readonly #onEnd: ((ended: AttemptEnd) => void)[] = [];
+  #ended: AttemptEnd | undefined;
 
   get isEmpty(): boolean {
     return this.#changes.length === 0;
@@ -38,12 +44,18 @@ export class JobDraft {
     const validation = requireValidData(named, data);
     const job = checkNewJob(named.name, data, options);
     if (validation) this.#validations.push(validation);
+    const span = startSend(job);
+    if (span) this.onEnd((ended) => span.endSend(ended));
     this.#changes.push({ kind: "send", job });
     return job.id;
   }
 
   cancel(queue: unknown, id: unknown): void {
-    this.#changes.push({ kind: "cancel", queue: namedQueue(queue).name, id: checkJobId(id), keepMs: 0 });
+    this.#changes.push({ kind: "cancel", queue: namedQueue(queue).name, id: checkJobId(id) });
+  }
+
+  notify(queue: unknown, id: unknown, name: unknown, value: unknown): void {
+    this.#changes.push({ kind: "send", job: eventJob(namedQueue(queue).name, checkEvent(id, name, value)) });
   }
 
   add(change: JobChange): void {
@@ -60,20 +72,20 @@ export class JobDraft {
   }
 
   /** Calls `callback` when the attempt has committed or failed. An attempt that has timed out is over before its jobs are written. */
-  onEnd(callback: () => void): void {
-    if (this.#onEnd) this.#onEnd.push(callback);
-    else callback();
+  onEnd(callback: (ended: AttemptEnd) => void): void {
+    if (this.#ended) callback(this.#ended);
+    else this.#onEnd.push(callback);
   }
 
-  end(): void {
-    for (const callback of this.#onEnd ?? []) callback();
-    this.#onEnd = undefined;
+  end(ended: AttemptEnd): void {
+    this.#ended = ended;
+    for (const callback of this.#onEnd.splice(0)) callback(ended);
   }
 
   /** Returns undefined if there is nothing to wait for. */
   write(sink: JobSink, t: JobTransaction): Promise<void> | undefined {
     const changes = this.#changes.map((change) =>
-      change.kind === "cancel" ? { ...change, keepMs: sink.keepMsOf(change.queue) } : change,
+      change.kind === "cancel" ? { ...change, keepMs: change.keepMs ?? sink.keepMsOf(change.queue) } : change,
     );
     if (this.#validations.length === 0) return sink.store.write(t, changes);
     return Promise.all(this.#validations).then(() => sink.store.write(t, changes));

@@ -5,8 +5,10 @@
  * Arguments have been validated. Times are milliseconds since 1970. A method that cannot do its work rejects with an `AyesError`.
  */
 
+import { hostname } from "node:os";
 import type { Value as Encoded } from "../../actors/transaction.js";
 import type { JobCounts, JobError, JobState, RateLimit } from "../api/jobs.js";
+import type { SagaInfo } from "../api/sagas.js";
 import type { KeyOperation, Store, StoreTransaction } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 
@@ -45,15 +47,15 @@ export interface JobStore {
   counts(queue: string): Promise<JobCounts>;
   /** All queues that have waiting, running or failed jobs, sorted by name. The cost does not grow with the finished jobs. */
   queues(): Promise<QueueStatus[]>;
-  /**
-   * Cancels the waiting, running or failed job with this id, and its replacement. Resolves with whether there was one. A running job
-   * keeps its lease until its worker finishes it or the lease expires, so its group and `globalConcurrency` still wait for it.
-   */
-  cancel(queue: string, id: string, keepMs: number): Promise<boolean>;
-  /** Like `cancel` with a `keepMs` of zero, and also forgets a done or cancelled job. The id still deduplicates. */
+  /** Like `queues`, with more figures, and also for the queues that have only finished jobs. */
+  stats(): Promise<QueueStats[]>;
+  /** Like the change `cancel` with a `keepMs` of zero, and also forgets a done or cancelled job. The id still deduplicates. */
   remove(queue: string, id: string): Promise<boolean>;
   /** Makes a failed job due, or all failed jobs of the queue, with their attempts reset to zero. Resolves with their number. */
   retry(queue: string, id?: string): Promise<number>;
+
+  /** Rejects if this job is in a table that the role may only read. A change by id passes over such a job without an error. */
+  requireChangeable?(queue: string, id: string): Promise<void>;
 
   /** Starts in the background what the first use would otherwise wait for, such as creating tables. */
   prepare(): void;
@@ -69,6 +71,8 @@ export type KeyAccess = Pick<Store, "transact" | "transaction" | "snapshot" | "r
   readonly count?: ((prefix: string) => Promise<number>) | undefined;
   /** Whether the clocks of the writer and the reader decide when a key has expired, instead of one clock in the engine. */
   readonly expiresByClientClocks?: boolean | undefined;
+  /** Whether the engine is a cluster, which can show the transaction that the version of a key names. */
+  readonly isCluster?: boolean | undefined;
 };
 
 /** An attempt of a transaction function, as a job store sees it. */
@@ -83,13 +87,24 @@ export type JobTransaction = Pick<StoreTransaction, "get" | "read" | "scan" | "p
   afterAttempt?(callback: () => void): void;
 };
 
-/** Changes apply in their order. `complete` aborts the transaction with `declined` and `LEASE_LOST` unless the job is still running under its lease. */
+/**
+ * Changes apply in their order. An ending and `hold` abort the transaction with `declined` and `LEASE_LOST` unless the job is still running
+ * under its lease. `onChange` is called before the commit if there is a job to change.
+ */
 export type JobChange =
   | { kind: "send"; job: NewJob }
-  | { kind: "cancel"; queue: string; id: string; keepMs: number }
-  | { kind: "complete"; job: ClaimedJob; result: Encoded | undefined; keepMs: number }
+  /** Cancels the waiting, running or failed job with this id, and its replacement. A running job keeps its lease until it is finished. */
+  | { kind: "cancel"; queue: string; id: string; keepMs: number; onChange?: () => void }
+  /** Makes a waiting job due that is delayed. */
+  | { kind: "wake"; queue: string; id: string; onChange?: () => void }
+  | { kind: "hold"; job: ClaimedJob }
+  | Ending
   /** Moves a job that is not running from keys to tables. Only tables accept it. */
   | { kind: "adopt"; job: JobRecord };
+
+export function needsLease(change: JobChange): change is Extract<JobChange, { job: ClaimedJob }> {
+  return "job" in change && "lease" in change.job;
+}
 
 export const LEASE_LOST =
   "this worker no longer holds the lease on the job: the job timed out, was cancelled or removed, or its worker missed its heartbeats";
@@ -100,8 +115,8 @@ export type NewJob = {
   /** Whether the application has chosen the id. */
   isNamed: boolean;
   /**
-   * A waiting or failed job with this id gets the new data, due time and priority, starts again from its first attempt, and keeps its
-   * group and its place. A running or finished job is followed by a new one, which does not start before the lease has ended.
+   * A waiting or failed job with this id gets the new data, times and priority, starts again from its first attempt, and keeps its
+   * place in its group. A running or finished job is followed by a new one, which does not start before the lease has ended.
    */
   replace: boolean;
   /** JSON text or bytes. */
@@ -111,6 +126,8 @@ export type NewJob = {
   /** At most one of the two is set. */
   delayMs: number | undefined;
   at: number | undefined;
+  /** The context of the span that sends the job, in the form of W3C Trace Context. */
+  traceparent?: string | undefined;
 };
 
 export type ClaimRequest = {
@@ -152,6 +169,14 @@ export type ClaimedJob = {
   /** How many of its leases have expired since it was sent, replaced or retried by hand. */
   readonly crashes: number;
   readonly isSuspect: boolean;
+  /** These times are by the clock of the store. `startedAt` is the time of this claim. */
+  readonly sentAt: number;
+  readonly dueAt: number;
+  readonly startedAt: number;
+  /** Only `claim` returns false: for the first claim of a job that has replaced no other, so that no saga of its id can be open. */
+  readonly hasHistory: boolean;
+  /** `expired` and `leased` may leave it out. */
+  readonly traceparent?: string | undefined;
 };
 
 export type Ending = { job: ClaimedJob; keepMs: number } & (
@@ -159,7 +184,7 @@ export type Ending = { job: ClaimedJob; keepMs: number } & (
   /** Without `retryMs` the job is dead-lettered. `crash` is set when the lease has expired, and increments `crashes`. */
   | { kind: "failed"; error: string; retryMs: number | undefined; crash?: { isSuspect: boolean } }
   /** The job waits again, and its claim does not count as an attempt. With `isClosing`, the write avoids the pool where it can. */
-  | { kind: "released"; delayMs: number; isClosing?: boolean }
+  | { kind: "released"; delayMs: number; isClosing?: boolean; waitingFor?: SagaInfo["waitingFor"] }
 );
 
 export type LeaseState = "held" | "cancelled" | "lost";
@@ -179,8 +204,12 @@ export type QueueListener = {
   schedules(): void;
 };
 
-/** With `isSummary`, a store need not read the data and the results, and may return null in their place. */
-export type JobPage = { limit: number; offset: number; isSummary?: boolean };
+/** With `isSummary`, a store need not read the data and the results, and may return null in their place. `only` selects waiting jobs. */
+export type JobPage = { limit: number; offset: number; isSummary?: boolean; only?: WaitingKind };
+
+/** The parts of the waiting jobs, as `JobCounts` defines them. */
+export const WAITING_KINDS = ["ready", "delayed", "retrying"] as const;
+export type WaitingKind = (typeof WAITING_KINDS)[number];
 
 /** A job as it is stored, in a form that all stores share. */
 export type JobRecord = {
@@ -199,6 +228,10 @@ export type JobRecord = {
   dueAt?: number | undefined;
   startedAt?: number | undefined;
   finishedAt?: number | undefined;
+  worker?: string | undefined;
+  leaseExpiresAt?: number | undefined;
+  traceparent?: string | undefined;
+  txn?: string | undefined;
   /** For export and adoption: until when a done or cancelled job is kept, and until when the id deduplicates. */
   keptUntil?: number | undefined;
   deduplicatesUntil?: number | undefined;
@@ -212,6 +245,26 @@ export type QueueStatus = {
   /** How long the oldest ready job has been waiting for a worker. Zero if there is none. */
   oldestMs: number;
 };
+
+/** A queue as the dashboard and the metrics show it. `waiting` is the sum of `ready`, `delayed` and `retrying`. */
+export type QueueStats = QueueStatus & Pick<JobCounts, "ready" | "delayed" | "retrying"> & { recent: RecentJobs };
+
+/** Describes the jobs that were completed in the last five minutes, from the newest 1,000 that are still kept. */
+export type RecentJobs = {
+  donePerMinute: number;
+  /** The median time from being due to the start of the last attempt. Absent if no job was completed. */
+  waitMs?: number;
+  /** The median duration of the last attempt. Absent if no job was completed. */
+  runMs?: number;
+};
+
+let thisWorker: string | undefined;
+
+/** What a claim records about its worker. A lease that is not renewed belongs to a client of the HTTP API. */
+export function workerOf({ isRenewed }: Pick<ClaimRequest, "isRenewed">): string {
+  thisWorker ??= `${hostname()}:${process.pid}`;
+  return isRenewed ? thisWorker : "http";
+}
 
 /** A job keeps the errors of this many attempts, the latest ones. */
 const ERRORS_KEPT = 25;

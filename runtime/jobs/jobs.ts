@@ -6,24 +6,36 @@ import type { Outages } from "../diagnostics/outages.js";
 import type { JobSink } from "./job-draft.js";
 import type { JobStore, KeyAccess } from "./job-store.js";
 import { KeyJobStore } from "./keys/key-job-store.js";
+import { AttemptMeter } from "./observability/attempt-meter.js";
+import { StatsReader } from "./observability/stats-reader.js";
 import { JobReports } from "./reports.js";
 import { Results } from "./results.js";
+import { SagaStore } from "./sagas/saga-store.js";
 import { Workers } from "./workers.js";
 
 type OpenJobStore = (keys: KeyAccess, outages: Outages) => JobStore;
 
 export class Jobs implements JobSink {
   readonly keys: KeyAccess;
-  readonly store: JobStore;
+  readonly store: SagaStore;
   readonly workers: Workers;
   readonly results: Results;
+  readonly meter: AttemptMeter;
+  readonly stats: StatsReader;
 
   /** Without `open`, jobs are hidden keys. */
-  constructor(keys: KeyAccess, open: OpenJobStore | undefined, log: Log | undefined) {
-    const reports = new JobReports(log);
-    const store = open?.(keys, reports.outages) ?? new KeyJobStore(keys, reports.outages);
+  constructor(
+    keys: KeyAccess,
+    open: OpenJobStore | undefined,
+    log: Log | undefined,
+    meter: AttemptMeter = new AttemptMeter(),
+  ) {
+    const reports = new JobReports(log, meter);
+    const store = new SagaStore(open?.(keys, reports.outages) ?? new KeyJobStore(keys, reports.outages), keys, reports);
     this.keys = keys;
     this.store = store;
+    this.meter = meter;
+    this.stats = new StatsReader(() => store.stats(), keys);
     this.results = new Results(store);
     this.workers = new Workers({ keys, store, reports, onEnded: ({ queue }) => this.results.noteEnded(queue) });
   }

@@ -4,16 +4,20 @@ import type { Log } from "../api/log.js";
 import { Outages } from "../diagnostics/outages.js";
 import { printable, warn } from "../diagnostics/warnings.js";
 import type { ClaimedJob, Ending } from "./job-store.js";
+import type { AttemptMeter } from "./observability/attempt-meter.js";
 
 export class JobReports {
   readonly outages: Outages = new Outages((says) => this.#report("background-failed", says));
+  readonly meter: AttemptMeter;
   readonly #log: Log | undefined;
 
-  constructor(log: Log | undefined) {
+  constructor(log: Log | undefined, meter: AttemptMeter) {
+    this.meter = meter;
     this.#log = log;
   }
 
   failed({ job, error, retryMs, crash }: Ending & { kind: "failed" }, isRecorded: boolean): void {
+    if (crash) this.meter.of(job.queue).expiredLeases += 1;
     const fate = isRecorded
       ? fateAfter(retryMs)
       : "stays claimed until its lease expires, because the failure could not be recorded";
@@ -27,8 +31,14 @@ export class JobReports {
   }
 
   lostLease(job: ClaimedJob): void {
+    this.meter.of(job.queue).lostLeases += 1;
     const says = `this worker lost its lease on ${nameOf(job)} during attempt ${job.attempt}, so its outcome is not recorded and another worker may run the job. If the handler blocks the event loop or exhausts the connection pool for longer than ${job.leaseMs} ms, raise leaseMs`;
     this.#report("job-lease-lost", says, job);
+  }
+
+  wentOn(job: ClaimedJob, what: string): void {
+    const says = `${nameOf(job)} was suspended while its handler awaited something that is not a step. The handler then ${what}, which has no effect until the job resumes. Next to a sleep or a wait, put such work into job.call()`;
+    this.#report("job-suspended-early", says, job);
   }
 
   notHandedBack(queue: string, count: number, waitedMs: number): void {

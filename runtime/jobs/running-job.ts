@@ -3,23 +3,34 @@
 import type { Value as Encoded } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import type { Job } from "../api/jobs.js";
-import { LIMITS } from "../api/limits.js";
+import type { Undoing } from "../api/sagas.js";
 import type { Store, StoreFunction, StoreFunctionOptions, StoreTransaction } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 import { decodeValue, encodeValue } from "../encoding/values.js";
 import { messageOf, reportOf } from "../support/thrown-values.js";
-import { checkInteger } from "../validation/numbers.js";
 import { parsedBy } from "../validation/schemas.js";
 import { HandlerScope } from "./handler-scope.js";
 import { draftOf } from "./job-draft.js";
-import { type ClaimedJob, type Ending, LEASE_LOST, type LeaseState } from "./job-store.js";
+import {
+  type ClaimedJob,
+  type Ending,
+  type JobStore,
+  type KeyAccess,
+  LEASE_LOST,
+  type LeaseState,
+} from "./job-store.js";
+import { startAttempt } from "./observability/spans.js";
 import { type JobReports, nameOf } from "./reports.js";
 import { failureOf } from "./retry-policy.js";
+import { undoingOf } from "./sagas/inspection.js";
+import { stepUndoneBy } from "./sagas/layout.js";
+import { Steps } from "./sagas/steps.js";
+import { checkDuration } from "./sagas/validation.js";
 import type { Task } from "./validation.js";
 
 const UNFINISHED = "the handler returned, but its job.transaction() did not commit";
 
-type Context = { keys: Pick<Store, "transaction">; reports: JobReports };
+type Context = { keys: KeyAccess; store: JobStore; reports: JobReports };
 
 /** Thrown by `job.retryAfter()` and `job.fail()`. */
 class HandlerEnded extends Error {}
@@ -43,6 +54,9 @@ export class RunningJob {
   #chosen: Ending | undefined;
   /** Ends the attempt. It is undefined before the handler starts and after the attempt has ended. */
   #settle: ((ending: Ending | undefined) => void) | undefined;
+  /** Created by the first step. */
+  #steps: Steps | undefined;
+  readonly #receivedAt = performance.now();
 
   constructor(claimed: ClaimedJob, claimedAt: number, task: Task, context: Context) {
     this.claimed = claimed;
@@ -66,13 +80,15 @@ export class RunningJob {
       const { deadlineMs } = this.#task.policy;
       // An answer that arrived while the event loop was blocked still counts.
       const timer = setTimeout(() => setImmediate(() => this.#timeOut()), deadlineMs);
+      const span = startAttempt(this.claimed);
       this.#settle = (ending) => {
         this.#settle = undefined;
         clearTimeout(timer);
         this.scope.leave();
+        span?.endAttempt(ending);
         resolve(ending);
       };
-      void this.scope.enter(() => this.#handle());
+      void this.scope.enter(() => (span ? span.run(() => this.#handle()) : this.#handle()));
     });
   }
 
@@ -135,12 +151,18 @@ export class RunningJob {
     try {
       const sent = decodeValue(this.claimed.data ?? "null");
       const data = schema ? parsedBy(await schema["~standard"].validate(sent), () => "the data of the job") : sent;
-      const value = await handler(this.#jobWith(data));
+      const { id } = this.claimed;
+      const value = await handler(this.#jobWith(data, stepUndoneBy(id) && (await undoingOf(this.#context.keys, id))));
+      // A step that the handler has not awaited must not fail unnoticed.
+      const unseen = this.#steps && (await this.#steps.end());
+      if (unseen?.length) return this.#end(this.#failure(reportOf(unseen[0])));
       if (this.#transactions.length === 0)
         return this.#end({ ...this.#about, kind: "done", result: this.#encode(value) });
       await Promise.allSettled(this.#transactions);
       this.#end(this.isCompleted ? undefined : this.#failure(UNFINISHED));
     } catch (error) {
+      // Parallel steps get the chance to store their values.
+      if (this.#steps) await this.#steps.end(messageOf(error));
       if (this.#settle) this.#end(this.#failure(reportOf(error)));
     }
   }
@@ -153,34 +175,73 @@ export class RunningJob {
     this.#settle(this.isCompleted ? undefined : chosen);
   }
 
-  #jobWith(data: unknown): Job<unknown, Store["transaction"]> {
+  #signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#abortReason) this.#controller.abort(this.#abortReason);
+    return this.#controller.signal;
+  }
+
+  #jobWith(data: unknown, undoing: Undoing | undefined): Job<unknown, Store["transaction"]> {
     const { id, attempt } = this.claimed;
-    const signal = (): AbortSignal => {
-      this.#controller ??= new AbortController();
-      if (this.#abortReason) this.#controller.abort(this.#abortReason);
-      return this.#controller.signal;
-    };
+    const signal = (): AbortSignal => this.#signal();
     return {
       id,
       data,
       attempt,
+      undoing,
       get signal() {
         return signal();
       },
       transaction: (work, options) => {
         const ending = this.#transaction(work, options);
         this.#transactions.push(ending);
-        return ending;
+        return this.#steps?.completeWith(ending) ?? ending;
       },
       retryAfter: (ms) => {
-        // A delay that is computed from a date in a Retry-After header can be fractional, or lie in the past.
-        const whole = typeof ms === "number" ? Math.max(0, Math.ceil(ms)) : ms;
-        const delayMs = checkInteger(whole, "the delay of job.retryAfter()", 0, LIMITS.ttlMs);
+        const delayMs = checkDuration(ms, "the delay of job.retryAfter()");
         return this.#choose("retryAfter", { ...this.#about, kind: "released", delayMs });
       },
-      fail: (reason = "the handler called job.fail()") =>
-        this.#choose("fail", failureOf(this.claimed, reportOf(reason), { ...this.#task.policy, maxAttempts: 0 })),
+      fail: (reason = "the handler called job.fail()") => this.#fail(reason),
+      step: (name, work, options) => this.#saga().step(name, work, options) as Promise<never>,
+      call: (name, work, options) => this.#saga().call(name, work, options) as Promise<never>,
+      sleep: (name, ms) => this.#saga().sleep(name, ms) as Promise<void>,
+      waitFor: (name: string, options?: unknown) => this.#saga().waitFor(name, options) as Promise<never>,
     };
+  }
+
+  #saga(): Steps {
+    this.#steps ??= new Steps({
+      job: this.claimed,
+      keys: this.#context.keys,
+      store: this.#context.store,
+      signal: this.#signal(),
+      now: () => this.claimed.startedAt + Math.round(performance.now() - this.#receivedAt),
+      requireRunning: () => {
+        const reason = this.#whyNotRunning();
+        if (reason) throw new AyesError("declined", reason);
+      },
+      commit: (work, options) => this.#commitStep(work, options),
+      suspend: (delayMs, waitingFor) => this.#end({ ...this.#about, kind: "released", delayMs, waitingFor }),
+      wentOn: (what) => this.#context.reports.wentOn(this.claimed, what),
+      fail: (reason) => this.#fail(reason),
+    });
+    return this.#steps;
+  }
+
+  /** A step that began before `job.fail()` may still commit, and is then undone like the others. */
+  async #commitStep<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<T> {
+    const ended = await this.#context.keys.transaction((t) => {
+      if (this.#lease !== "held" || !this.#settle) t.abort(this.#whyNotRunning() ?? LEASE_LOST);
+      draftOf(t).addFirst({ kind: "hold", job: this.claimed });
+      return work(t);
+    }, options);
+    if (ended.outcome === "committed") return ended.value;
+    if (ended.why.detail === LEASE_LOST && this.#settle && this.#transactions.length === 0) this.noteFenced();
+    throw AyesError.ofResult(ended);
+  }
+
+  #fail(reason: unknown): never {
+    return this.#choose("fail", failureOf(this.claimed, reportOf(reason), { ...this.#task.policy, maxAttempts: 0 }));
   }
 
   #choose(call: string, ending: Ending): never {
@@ -208,7 +269,7 @@ export class RunningJob {
       this.#requireRunning(t);
       const value = await work(t);
       this.#requireRunning(t);
-      draftOf(t).addFirst({ ...this.#about, kind: "complete", result: this.#encode(value) });
+      draftOf(t).addFirst({ ...this.#about, kind: "done", result: this.#encode(value) });
       setCommitting(true);
       return value;
     };
@@ -220,9 +281,14 @@ export class RunningJob {
 
   /** The commit checks the lease too. This spares a function that cannot commit from running. */
   #requireRunning(t: StoreTransaction): void {
-    if (this.isCompleted) t.abort(`${nameOf(this.claimed)} is already completed`);
-    if (this.#chosen) t.abort("job.retryAfter() or job.fail() has ended this attempt");
-    if (this.#lease !== "held" || !this.#settle) t.abort(LEASE_LOST);
+    const reason = this.#whyNotRunning();
+    if (reason) t.abort(reason);
+  }
+
+  #whyNotRunning(): string | undefined {
+    if (this.isCompleted) return `${nameOf(this.claimed)} is already completed`;
+    if (this.#chosen) return "job.retryAfter() or job.fail() has ended this attempt";
+    return this.#lease !== "held" || !this.#settle ? LEASE_LOST : undefined;
   }
 
   #encode(result: unknown): Encoded | undefined {

@@ -4,6 +4,7 @@
  */
 
 import type { KeyAccess } from "./job-store.js";
+import { inOwnTrace } from "./observability/spans.js";
 import { readSchedules, type StoredSchedule } from "./schedule-keys.js";
 
 /** The schedules are read again after this time even without a notification, because notifications can be lost. */
@@ -36,7 +37,7 @@ export class ScheduleTimer {
     if (due.length === 0) return Math.min(CLOCK_CHECK_MS, ...this.#known.map(waitOf));
     this.invalidate();
     const { fire } = await import("./schedule.js");
-    for (const schedule of due) await fire(this.#keys, schedule);
+    for (const schedule of due) await inOwnTrace(() => fire(this.#keys, schedule));
     return 0;
   }
 

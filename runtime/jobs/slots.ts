@@ -8,7 +8,7 @@ const QUICK_MS = 10;
 const CAP_MS = 50;
 const SMOOTHING = 0.02;
 /** A claim ahead takes this many times the concurrency, within bounds. A worker holds at most two such claims. */
-const BATCH_FACTOR = 3;
+const BATCH_FACTOR = 6;
 const MAX_BATCH = 250;
 /** When jobs have been waiting for this long since the last claim ahead, they go back to the queue, where other workers can run them. */
 const MAX_WAIT_MS = 250;

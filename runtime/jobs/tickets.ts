@@ -6,18 +6,22 @@
 import { AyesError } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
+import type { Undoing } from "../api/sagas.js";
 import type { Store } from "../api/store.js";
 import { Bell } from "../async/wake-up.js";
 import { decodeValue, encodeValue } from "../encoding/values.js";
+import { compact } from "../support/defined-properties.js";
 import { checkInteger } from "../validation/numbers.js";
 import { requireObject } from "../validation/transactions.js";
 import type { Claim, ClaimedJob, ClaimRequest, Ending, JobStore } from "./job-store.js";
 import { type Jobs, jobsIn } from "./jobs.js";
+import { outcomeOf } from "./observability/attempt-meter.js";
 import { crashOf, failureOf } from "./retry-policy.js";
+import { undoingOf } from "./sagas/inspection.js";
 import { ScheduleTimer } from "./schedule-timer.js";
 import { checkPolicy, checkQueue, DAY_MS, DEFAULT_POLICY } from "./validation.js";
 
-export type TicketedJob = { ticket: string; id: string; attempt: number; data: Value };
+export type TicketedJob = { ticket: string; id: string; attempt: number; data: Value; undoing?: Undoing };
 type Completion = { result?: unknown; keepMs?: unknown };
 type Served = Pick<Store, "queue">;
 
@@ -53,7 +57,8 @@ export async function takeTickets(served: Served, asked: unknown, gone: AbortSig
     for (;;) {
       const claim = await poll(jobs, request, gone);
       const leftMs = until - performance.now();
-      if (claim.jobs.length > 0 || gone.aborted || leftMs <= 0) return claim.jobs.map(ticketed);
+      if (claim.jobs.length > 0 || gone.aborted || leftMs <= 0)
+        return await Promise.all(claim.jobs.map((job) => ticketed(jobs, job)));
       unsubscribe ??= jobs.store.subscribe(request.queue, {
         ready: ring,
         leases: ring,
@@ -69,7 +74,7 @@ export async function takeTickets(served: Served, asked: unknown, gone: AbortSig
 
 /** Also does the work of a worker's other loops, because the queue may have no other worker. */
 async function poll(
-  { store, keys }: Jobs,
+  { store, keys, meter }: Jobs,
   request: ClaimRequest,
   gone: AbortSignal,
 ): Promise<Omit<Claim, "isWithheld">> {
@@ -79,9 +84,13 @@ async function poll(
     new ScheduleTimer(keys, queue).fire(),
   ]);
   const crashes = expired.jobs.map((job) => crashOf(job, { ...DEFAULT_POLICY, backoffMs: () => 0 }));
-  if (crashes.length > 0) await store.finish(crashes);
+  if (crashes.length > 0) {
+    const recorded = await store.finish(crashes);
+    meter.of(queue).expiredLeases += recorded.filter(Boolean).length;
+  }
   if (gone.aborted) return { jobs: [], nextMs: 0 };
   const { jobs, nextMs } = await store.claim(request);
+  for (const job of jobs) meter.of(queue).noteClaim(job);
   if (!gone.aborted) return { jobs, nextMs: Math.min(nextMs, expired.nextMs, scheduleMs) };
   // Nobody would receive these tickets, and the jobs would wait for their leases to expire.
   if (jobs.length > 0) await store.finish(jobs.map((job) => releaseOf(job, 0)));
@@ -92,7 +101,7 @@ export async function finishTicket(served: Served, ticket: string, completion: C
   const { store } = jobsIn(served);
   const { keepMs } = checkPolicy({ keepMs: completion.keepMs ?? undefined });
   const result = completion.result === undefined ? undefined : encodeValue(completion.result, "the result");
-  await end(store, { kind: "done", job: await leasedBy(store, ticket), keepMs, result });
+  await end(jobsIn(served), { kind: "done", job: await leasedBy(store, ticket), keepMs, result });
 }
 
 /** Resolves with when the job is retried, or with undefined if it was dead-lettered. */
@@ -105,7 +114,7 @@ export async function failTicket(
   const { store } = jobsIn(served);
   const policy = mayRetry ? DEFAULT_POLICY : { ...DEFAULT_POLICY, maxAttempts: 1 };
   const failure = failureOf(await leasedBy(store, ticket), error, policy);
-  await end(store, failure);
+  await end(jobsIn(served), failure);
   return failure.retryMs === undefined ? undefined : Date.now() + failure.retryMs;
 }
 
@@ -113,7 +122,7 @@ export async function failTicket(
 export async function postponeTicket(served: Served, ticket: string, retryAfterMs: unknown): Promise<number> {
   const { store } = jobsIn(served);
   const delayMs = checkInteger(retryAfterMs, "retryAfterMs", 0, LIMITS.ttlMs);
-  await end(store, releaseOf(await leasedBy(store, ticket), delayMs));
+  await end(jobsIn(served), releaseOf(await leasedBy(store, ticket), delayMs));
   return Date.now() + delayMs;
 }
 
@@ -121,15 +130,20 @@ function releaseOf(job: ClaimedJob, delayMs: number): Ending {
   return { kind: "released", job, keepMs: DEFAULT_POLICY.keepMs, delayMs };
 }
 
-async function end(store: JobStore, ending: Ending): Promise<void> {
+async function end({ store, meter }: Jobs, ending: Ending): Promise<void> {
   const [wasHeld] = await store.finish([ending]);
+  const { queue, startedAt } = ending.job;
+  meter.of(queue).noteEnd(wasHeld ? outcomeOf(ending) : "discarded", Math.max(0, Date.now() - startedAt));
   if (!wasHeld) throw lost();
 }
 
-function ticketed({ queue, id, lease, attempt, data = "null" }: ClaimedJob): TicketedJob {
+async function ticketed(
+  { keys }: Jobs,
+  { queue, id, lease, attempt, data = "null" }: ClaimedJob,
+): Promise<TicketedJob> {
   // A ticket stands in a path as it is, whatever the id is made of.
   const ticket = [queue, lease, Buffer.from(id).toString("base64url")].join(SEPARATOR);
-  return { ticket, id, attempt, data: decodeValue(data) };
+  return { ticket, id, attempt, data: decodeValue(data), ...compact({ undoing: await undoingOf(keys, id) }) };
 }
 
 async function leasedBy(store: JobStore, ticket: string): Promise<ClaimedJob> {

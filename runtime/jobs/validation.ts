@@ -89,14 +89,7 @@ export function requireValidData({ name, schema }: NamedQueue, data: unknown): P
 }
 
 export function checkNewJob(queue: string, data: unknown = null, options: unknown = {}): NewJob {
-  const {
-    id,
-    group,
-    delayMs,
-    at,
-    priority = 0,
-    replace = false,
-  } = requireObject(options, "the options of a job", JOB_FIELDS);
+  const { id, group, delayMs, at, priority = 0, replace = false } = checkJobOptions(options);
   if (delayMs !== undefined && at !== undefined) {
     throw new AyesError("invalid", "the job has both delayMs and at. Use only one of them");
   }
@@ -113,8 +106,24 @@ export function checkNewJob(queue: string, data: unknown = null, options: unknow
     priority: checkInteger(priority, "priority", -(2 ** 31), 2 ** 31 - 1),
     group: group === undefined ? undefined : checkId(group, "the group of a job"),
     delayMs: delayMs === undefined ? undefined : checkInteger(delayMs, "delayMs", 0, LIMITS.ttlMs),
-    at: at === undefined ? undefined : checkInteger(at instanceof Date ? at.getTime() : at, "at", 0, LAST_DATE),
+    at: at === undefined ? undefined : checkTime(at),
   };
+}
+
+/** Other queues take retry options when a job is sent, so that mistake gets a message of its own. */
+function checkJobOptions(options: unknown): Record<string, unknown> {
+  const record = requireObject(options, "the options of a job");
+  const misplaced = WORK_FIELDS.find((field) => record[field] !== undefined);
+  if (misplaced) {
+    const advice = `Pass it to work(handler, { ${misplaced} }) instead`;
+    throw new AyesError("invalid", `${misplaced} is an option of a worker, not of a job. ${advice}`);
+  }
+  return requireObject(record, "the options of a job", JOB_FIELDS);
+}
+
+function checkTime(at: unknown): number {
+  if (!(at instanceof Date) && typeof at !== "number") throw mustBe("at", "a Date, or milliseconds since 1970", at);
+  return checkInteger(Number(at), "at", 0, LAST_DATE);
 }
 
 /** `name` is undefined for the unnamed schedule of a queue. */

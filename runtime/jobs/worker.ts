@@ -7,6 +7,7 @@ import type { Semaphore } from "../async/semaphore.js";
 import { isRefusal, type LoopHealth } from "../diagnostics/outages.js";
 import type { ClaimedJob, Ending, JobStore, KeyAccess } from "./job-store.js";
 import type { Leases } from "./leases.js";
+import { outcomeOf, type QueueMeter } from "./observability/attempt-meter.js";
 import { PollLoop } from "./poll-loop.js";
 import { type Recorded, Recorder } from "./recorder.js";
 import type { JobReports } from "./reports.js";
@@ -41,6 +42,7 @@ const suspects = { isRunning: false, skippedBy: new Set<PollLoop>() };
 export class Worker {
   readonly task: Task;
   readonly #shared: Shared;
+  readonly #meter: QueueMeter;
   readonly #recorder: Recorder;
   readonly #recording: LoopHealth;
   readonly #schedule: ScheduleTimer;
@@ -71,6 +73,7 @@ export class Worker {
     };
     this.task = task;
     this.#shared = shared;
+    this.#meter = reports.meter.of(queue);
     this.#isDraining = isDraining;
     this.#slots = new Slots(task.policy.concurrency);
     this.#recording = reports.outages.loop(
@@ -181,6 +184,7 @@ export class Worker {
   }
 
   #start(job: RunningJob): void {
+    this.#meter.noteClaim(job.claimed);
     this.#shared.leases.add(job);
     this.#jobs.set(job, this.#run(job));
   }
@@ -191,12 +195,16 @@ export class Worker {
     const hasSlot = typeof slot === "boolean" ? slot : await slot;
     const startedAt = performance.now();
     // The claim may have been in flight when the deadline of `close` passed.
-    const ending = await (hasSlot && !this.#isHandingBack ? job.run() : this.#releaseOf(claimed));
+    const runs = hasSlot && !this.#isHandingBack;
+    const ending = await (runs ? job.run() : this.#releaseOf(claimed));
+    const tookMs = performance.now() - startedAt;
     const recording = ending && this.#recorder.record(ending);
-    if (hasSlot) this.#slots.free(performance.now() - startedAt);
+    if (hasSlot) this.#slots.free(tookMs);
     if (this.#needsSlot) this.#claiming.wake();
-    if (ending && recording) this.#noteRecorded(job, ending, await recording);
-    else this.#counts.done += 1;
+    const recorded = recording ? await recording : "recorded";
+    this.#noteRecorded(job, ending, recorded);
+    if (runs)
+      this.#meter.noteEnd(recorded === "fenced" || recorded === "failed" ? "discarded" : outcomeOf(ending), tookMs);
     // The next suspect may kill the process, which must not cost this job its last attempt.
     if (claimed.isSuspect) freeSuspectSlot();
     this.#jobs.delete(job);
@@ -205,14 +213,14 @@ export class Worker {
     if (this.#needsSlot || this.#isWithheld || this.#isDraining) this.#claiming.wake();
   }
 
-  #noteRecorded(job: RunningJob, ending: Ending, recorded: Recorded): void {
+  #noteRecorded(job: RunningJob, ending: Ending | undefined, recorded: Recorded): void {
     if (recorded === "fenced") {
       job.noteFenced();
       return;
     }
-    if (ending.kind === "done") this.#counts.done += recorded === "failed" ? 0 : 1;
+    if (!ending || ending.kind === "done") this.#counts.done += recorded === "failed" ? 0 : 1;
     else this.#claiming.wake(ending.kind === "failed" ? (ending.retryMs ?? NEVER) : ending.delayMs);
-    if (ending.kind !== "failed") return;
+    if (ending?.kind !== "failed") return;
     this.#counts.failed += 1;
     this.#shared.reports.failed(ending, recorded !== "failed");
   }

@@ -25,6 +25,7 @@ import { Forgetting } from "./recovery/decision-cleanup.js";
 import { endLost } from "./recovery/lost-decider.js";
 import { StoreLog } from "./recovery/outage-log.js";
 import { Recovery } from "./recovery/recovery.js";
+import { StoreReports } from "./recovery/reports.js";
 
 export type CoordinatorOptions = {
   stores: Stores;
@@ -38,6 +39,8 @@ export type CoordinatorOptions = {
   log: Log | undefined;
   /** Whether nothing is created in a database before the first write, as commands that only read need it. */
   isLazy?: boolean;
+  /** Whether recovery only lists prepared transactions, and resolves none. */
+  isReadOnly?: boolean;
   /** The SQL for the other tables that a database will need, for a role that may not create them. */
   migration?: (member: Member) => Promise<string | undefined>;
   /** Makes transaction ids, for a decision log that needs its own format. */
@@ -58,6 +61,8 @@ export class Coordinator {
   readonly #log: StoreLog;
   readonly #forgetting = new Forgetting((judge, txns) => this.#forget(judge, txns));
   readonly admission = new Admission();
+  /** What recovery has found, for the metrics of an engine without a cluster. */
+  readonly reports: StoreReports = new StoreReports();
   /** The database that holds the keys, which the SQL engine sets once its tables are ready. */
   keyHolder: Member | undefined;
   /** The transactions in progress. */
@@ -308,6 +313,7 @@ export class Coordinator {
 
   async #report(seen: readonly StoreReport[]): Promise<readonly Claim[]> {
     this.#log.take(seen);
+    this.reports.take(seen);
     const { traces = false, claims } = (await this.#options.audience?.report(seen)) ?? {};
     this.#traces = traces;
     this.#hasClaims = claims !== undefined;

@@ -5,6 +5,7 @@ import type { Doubts } from "../api/in-doubt.js";
 import type { Judge } from "../api/participants.js";
 import { checkId } from "../validation/transactions.js";
 import type { Coordinator } from "./coordinator.js";
+import { unavailable } from "./error-labels.js";
 import { withStoreDoubts } from "./recovery/in-doubt-list.js";
 import { laneOf } from "./recovery/reports.js";
 
@@ -13,7 +14,12 @@ export function doubtsOf(service: Coordinator | undefined, coordinator?: Judge):
   return {
     async list() {
       const reports = (await service?.lookForAll()) ?? [];
-      return withStoreDoubts([], reports, (await (service ?? coordinator)?.decisions()) ?? []);
+      const decisions = await (service ?? coordinator)?.decisions().catch((error: unknown) => {
+        const down = reports.find(({ problem }) => problem !== undefined);
+        if (error instanceof AyesError || !service || !down?.problem) throw error;
+        throw new AyesError("store-away", unavailable(service.labelOf(down.store), down.problem));
+      });
+      return withStoreDoubts([], reports, decisions ?? []);
     },
     async resolve(...order) {
       const resolved = await service?.resolveLost(...order);

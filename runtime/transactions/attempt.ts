@@ -199,6 +199,11 @@ export class Attempt implements Transaction {
     this.jobDraft.cancel(queue, id);
   }
 
+  notify(queue: unknown, id: string, name: string, value?: unknown): void {
+    this.#requireOpen();
+    this.jobDraft.notify(queue, id, name, value);
+  }
+
   check(check: Check): void {
     this.#requireOpen();
     try {

@@ -35,7 +35,6 @@ export class ClusterStore extends EngineStore implements Cluster {
   readonly backup: Cluster["backup"] = () => this.keeping.backup();
   readonly compact: Cluster["compact"] = (...args) => this.keeping.compact(...args);
   readonly status: Cluster["status"] = () => this.#admin.status();
-  readonly metrics: Cluster["metrics"] = () => this.#admin.metrics();
   readonly locks: Cluster["locks"] = () => this.#admin.locks();
   readonly log: Cluster["log"] = (...args) => this.#admin.log(...args);
   readonly share: Cluster["share"] = () => this.#admin.share();
@@ -52,6 +51,8 @@ export class ClusterStore extends EngineStore implements Cluster {
   readonly step: Cluster["step"] = (...args) => this.#admin.step(...args);
   readonly held: Cluster["held"] = () => this.#admin.held();
   readonly release: Cluster["release"] = (...args) => this.#admin.release(...args);
+  readonly drop: Cluster["drop"] = (...args) => this.#admin.drop(...args);
+  readonly advance: Cluster["advance"] = (...args) => this.#admin.advance(...args);
   readonly repair: Cluster["repair"] = (...args) => this.#admin.repair(...args);
   readonly verify: Cluster["verify"] = () => this.#admin.verify();
 }

@@ -20,9 +20,13 @@ export class Scope {
   }
 }
 
-export function requireOutside(): void {
+export function isInside(): boolean {
   const scope = inside.getStore();
-  if (!scope || !running.has(scope)) return;
+  return scope !== undefined && running.has(scope);
+}
+
+export function requireOutside(): void {
+  if (!isInside()) return;
   throw new AyesError(
     "invalid",
     "transactions cannot be nested. Inside a transaction function, use the methods of its argument `t`",

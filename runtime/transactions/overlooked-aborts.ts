@@ -4,6 +4,7 @@
  */
 
 import type { Why } from "../api/errors.js";
+import { NoticingPromise } from "../async/noticing-promise.js";
 import { warn } from "../diagnostics/warnings.js";
 
 type Missed = { says: string };
@@ -72,25 +73,6 @@ export class Overlooked {
     if (this.#hasTold) return;
     this.#hasTold = true;
     warn("AYES_OVERLOOKED", says);
-  }
-}
-
-/** `await` asks whatever is no plain promise for its `then`. */
-class NoticingPromise<Answer> extends Promise<Answer> {
-  isHeard = false;
-  onHeard: () => void = () => undefined;
-
-  static override get [Symbol.species](): PromiseConstructor {
-    return Promise;
-  }
-
-  // biome-ignore lint/suspicious/noThenProperty: it is a promise
-  override then<Done = Answer, Failed = never>(
-    ...listeners: Parameters<Promise<Answer>["then"]>
-  ): Promise<Done | Failed> {
-    this.isHeard = true;
-    this.onHeard();
-    return super.then(...listeners) as Promise<Done | Failed>;
   }
 }
 

@@ -4,12 +4,17 @@ import type { Schema } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
 import type { JobCounts, JobInfo, JobWorker, SendOptions } from "../api/jobs.js";
 import type { Drained, Queue } from "../api/queues.js";
+import type { NotifyOptions } from "../api/sagas.js";
 import type { Store } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
-import { infoOf, listJobs } from "../jobs/inspection.js";
-import type { JobRecord, JobStore, NewJob } from "../jobs/job-store.js";
+import { infosOf, listJobs } from "../jobs/inspection.js";
+import type { JobStore, NewJob } from "../jobs/job-store.js";
 import type { Jobs } from "../jobs/jobs.js";
+import { startSend } from "../jobs/observability/spans.js";
 import { DEFAULT_RESULT_MS } from "../jobs/results.js";
+import { deliver } from "../jobs/sagas/events.js";
+import { eventJob } from "../jobs/sagas/layout.js";
+import { checkEvent } from "../jobs/sagas/validation.js";
 import {
   checkJobId,
   checkNewJob,
@@ -62,17 +67,17 @@ export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
 
   async get(id: string): Promise<JobInfo<T> | undefined> {
     const [job] = await this.#jobs.store.get(this.name, [checkJobId(id)]);
-    return job && this.#parsed(job);
+    const [info] = job ? await infosOf(this.#jobs, [job], true) : [];
+    return info && this.#parsed(info);
   }
 
   async list(query?: unknown): Promise<JobInfo<T>[]> {
     const jobs = await listJobs(this.#jobs.store, this.name, query);
-    return Promise.all(jobs.map((job) => this.#parsed(job)));
+    return Promise.all((await infosOf(this.#jobs, jobs, false)).map((info) => this.#parsed(info)));
   }
 
   /** Data that the schema refuses is shown as it is stored, because such jobs are the ones that people need to look at. */
-  async #parsed(job: JobRecord): Promise<JobInfo<T>> {
-    const info = infoOf(job);
+  async #parsed(info: JobInfo): Promise<JobInfo<T>> {
     const answer = await this.schema?.["~standard"].validate(info.data);
     return { ...info, data: answer && answer.issues === undefined ? answer.value : (info.data as T) };
   }
@@ -95,6 +100,23 @@ export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
   async retry(id: string): Promise<boolean> {
     requireOutside();
     return (await this.#jobs.store.retry(this.name, checkJobId(id))) > 0;
+  }
+
+  /** Like `send`, it inserts or throws before it returns if the application's transaction is synchronous. */
+  notify(id: string, name: string, value?: unknown, options: NotifyOptions = {}): Promise<boolean> {
+    const { keys, store } = this.#jobs;
+    const transaction = options?.transaction;
+    try {
+      requireObject(options, "the options", ["transaction"]);
+      const event = checkEvent(id, name, value);
+      if (transaction !== undefined)
+        return Promise.resolve(store.sendIn(transaction, eventJob(this.name, event))).then(() => true);
+      requireOutside();
+      return deliver(keys, store, this.name, event);
+    } catch (error) {
+      if (isSynchronous(transaction)) throw error;
+      return Promise.reject(error);
+    }
   }
 
   async schedule(pattern: string, options?: unknown): Promise<FunctionResult<Date>> {
@@ -141,6 +163,15 @@ export function send(
 }
 
 function write(store: JobStore, job: NewJob, transaction: object | undefined): Promise<FunctionResult<string>> {
+  const span = startSend(job);
+  if (!span) return insert(store, job, transaction);
+  return span.around(
+    () => insert(store, job, transaction),
+    (ended) => span.endSend(ended),
+  );
+}
+
+function insert(store: JobStore, job: NewJob, transaction: object | undefined): Promise<FunctionResult<string>> {
   const value = job.id;
   if (transaction === undefined) {
     return store.send(job).then((ended) => (ended.outcome === "committed" ? { ...ended, value } : { ...ended }));

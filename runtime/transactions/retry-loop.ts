@@ -9,6 +9,7 @@ import type { Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { FunctionEnd, FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { CANCELLED, checkSignal, unlessAborted } from "../async/abort-signals.js";
 import { TIMED_OUT } from "../async/deadline.js";
+import type { Tally } from "../diagnostics/transaction-counts.js";
 import { shownKey } from "../encoding/user-keys.js";
 import type { Engine } from "../engines/engine.js";
 import { fileTrafficOf } from "../engines/engine.js";
@@ -42,7 +43,7 @@ const DEFAULT_MS = 10_000;
 
 /** `key` is one that it will read and write for certain. */
 export async function runFunction<T>(
-  { engine, jobs }: Pick<Shared, "engine" | "jobs">,
+  { engine, jobs, tally }: Pick<Shared, "engine" | "jobs" | "tally">,
   work: TransactionFunction<T>,
   options?: FunctionOptions,
   key?: Key,
@@ -65,7 +66,7 @@ export async function runFunction<T>(
     for (let attempts = 1; !last; attempts += 1) {
       branches = participants && new Branches(participants, participants.newTxn(), () => deadline.restMs, branches);
       const enlisted = new Enlisted(new FolderDrafts(folders, folderStagings), branches);
-      const run = new Run({ engine, jobs, settings, deadline, turns }, stagings, enlisted, expected);
+      const run = new Run({ engine, jobs, tally, settings, deadline, turns }, stagings, enlisted, expected);
       const ended = await run.go(work);
       const pause = retryBackoffMs(attempts);
       const isTooLate = pause + Math.min(LEAST_MS, settings.deadlineMs / 10) >= deadline.leftMs;
@@ -87,7 +88,15 @@ export async function runFunction<T>(
 }
 
 /** What all attempts of a function share. */
-export type Shared = { engine: Engine; jobs: JobSink; settings: Settings; deadline: Deadline; turns: TurnTaking };
+export type Shared = {
+  engine: Engine;
+  jobs: JobSink;
+  /** Counts the attempts, unless the engine does. */
+  tally: Tally | undefined;
+  settings: Settings;
+  deadline: Deadline;
+  turns: TurnTaking;
+};
 
 class Run {
   readonly #shared: Shared;
@@ -119,20 +128,22 @@ class Run {
    * failed. Else rejects with what the function throws.
    */
   async go<T>(work: TransactionFunction<T>): Promise<FunctionEnd<T>> {
+    const startedAt = performance.now();
     let ended: FunctionEnd<T> | { thrown: unknown };
     try {
       ended = await this.#go(work);
     } catch (thrown) {
       ended = { thrown };
-    } finally {
-      this.#attempt.jobDraft.end();
-      const ending = this.#enlisted.branches?.end();
-      if (ending) await ending;
     }
+    this.#attempt.jobDraft.end(ended);
+    const ending = this.#enlisted.branches?.end();
+    if (ending) await ending;
     const isFinal = "thrown" in ended || (ended.outcome === "aborted" && !this.mayPass(ended));
     const why = isFinal ? await this.#changed() : undefined;
-    if (why) return { outcome: "aborted", why };
+    if (why) ended = { outcome: "aborted", why };
     if ("thrown" in ended) throw ended.thrown;
+    const hasOnlyRead = ended.outcome === "committed" && this.#attempt.onlyReads && !this.#enlisted.isUsed;
+    if (!hasOnlyRead) this.#shared.tally?.add(ended, performance.now() - startedAt);
     return ended;
   }
 

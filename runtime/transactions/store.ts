@@ -2,6 +2,7 @@
 
 import type { Cluster } from "../api/cluster/cluster.js";
 import type { Collection, CollectionName, Schema } from "../api/collections.js";
+import { AyesError } from "../api/errors.js";
 import type { Files, FileTraffic } from "../api/files.js";
 import type { Folders } from "../api/folders.js";
 import type { Doubts } from "../api/in-doubt.js";
@@ -27,7 +28,7 @@ import type {
   Value,
 } from "../api/operations.js";
 import type { ClearQuery, ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
-import type { Store } from "../api/store.js";
+import type { DashboardHandler, DashboardOptions, Store } from "../api/store.js";
 import type {
   ClearOptions,
   FunctionOptions,
@@ -38,9 +39,10 @@ import type {
 import type { ChangesPage, ChangesQuery, Watch, WatchOptions } from "../api/watches.js";
 import { readUnlessAborted } from "../async/abort-signals.js";
 import { newId } from "../encoding/ids.js";
-import type { Capabilities, Engine } from "../engines/engine.js";
+import type { Capabilities, ClusterEngine, Engine } from "../engines/engine.js";
 import { fileTrafficOf, missingCapability } from "../engines/engine.js";
 import { Jobs } from "../jobs/jobs.js";
+import type { AttemptMeter } from "../jobs/observability/attempt-meter.js";
 import { checkClose } from "../jobs/validation.js";
 import { compact } from "../support/defined-properties.js";
 import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
@@ -50,9 +52,10 @@ import { ClusterCollection } from "./collections.js";
 import { WriteOrder } from "./contention/write-order.js";
 import { ClusterFiles } from "./files/files.js";
 import { Answers } from "./idempotent-functions.js";
+import { EngineMetrics } from "./metrics.js";
 import { JobQueue, type StoreQueue, send } from "./queue.js";
 import { ReadMethods } from "./read-methods.js";
-import { runFunction } from "./retry-loop.js";
+import { runFunction, type Shared } from "./retry-loop.js";
 import { Watcher } from "./watch.js";
 
 /** `transact` checks the options too, but cannot suggest the one that only `put` or `del` has. */
@@ -63,12 +66,21 @@ export type StoreOptions = {
   /** Whether writes without checks to one key commit in the order of their calls. Applications get this, and servers do not. */
   ordersWrites?: boolean;
   log?: Log | undefined;
+  /** The meter of another store, if this store is only a view of it. */
+  meter?: AttemptMeter | undefined;
+  /** Implements `dashboard()`. The server is a higher layer, so the package's entry passes it in. */
+  dashboard?: (store: EngineStore, engine: Engine, options?: DashboardOptions) => DashboardHandler;
 };
 
 export class EngineStore extends ReadMethods implements Store {
   readonly #engine: Engine;
   readonly #writeOrder: WriteOrder | undefined;
+  readonly #dashboard: StoreOptions["dashboard"];
   readonly #answers = new Answers();
+  /** A cluster counts its transactions itself. */
+  readonly #metrics: EngineMetrics | undefined;
+  readonly #parts: Pick<Shared, "engine" | "jobs" | "tally">;
+  #isClosed = false;
   readonly jobs: Jobs;
   readonly doubt: Doubts;
   readonly files: Files = new ClusterFiles(this);
@@ -77,11 +89,13 @@ export class EngineStore extends ReadMethods implements Store {
   readonly count: Capabilities["count"];
   readonly maxLockedKeys: number | undefined;
   readonly expiresByClientClocks: boolean | undefined;
+  readonly isCluster: boolean;
 
-  constructor(engine: Engine, { ordersWrites = false, log }: StoreOptions = {}) {
+  constructor(engine: Engine, { ordersWrites = false, log, meter, dashboard }: StoreOptions = {}) {
     super();
     const { count, maxLockedKeys } = engine.capabilities;
     this.#engine = engine;
+    this.#dashboard = dashboard;
     this.#writeOrder = ordersWrites ? new WriteOrder(engine) : undefined;
     this.doubt = engine.doubt;
     this.traffic = fileTrafficOf(engine);
@@ -89,7 +103,16 @@ export class EngineStore extends ReadMethods implements Store {
     this.count = count && ((prefix, options) => readUnlessAborted(options, (how) => count(prefix, how)));
     this.maxLockedKeys = maxLockedKeys;
     this.expiresByClientClocks = engine.capabilities.expiresByClientClocks;
-    this.jobs = new Jobs(this, engine.capabilities.jobStore, log);
+    this.isCluster = "admin" in engine;
+    this.jobs = new Jobs(this, engine.capabilities.jobStore, log, meter);
+    this.#metrics = this.isCluster ? undefined : new EngineMetrics(engine, this.jobs);
+    this.#parts = { engine, jobs: this.jobs, tally: this.#metrics?.tally };
+  }
+
+  async metrics(): Promise<string> {
+    if (this.#isClosed) throw new AyesError("closed");
+    const text = await (this.#metrics?.text() ?? (this.#engine as ClusterEngine).admin.metrics());
+    return this.jobs.meter.addTo(text);
   }
 
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot> {
@@ -101,8 +124,14 @@ export class EngineStore extends ReadMethods implements Store {
   }
 
   transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
-    if (this.#writeOrder) return this.#writeOrder.transact(operations, options);
-    return this.#engine.transact(operations, options);
+    const running = (this.#writeOrder ?? this.#engine).transact(operations, options);
+    const tally = this.#metrics?.tally;
+    if (!tally) return running;
+    const startedAt = performance.now();
+    return running.then((result) => {
+      tally.add(result, performance.now() - startedAt);
+      return result;
+    });
   }
 
   changes(query?: ChangesQuery): Promise<ChangesPage> {
@@ -113,8 +142,16 @@ export class EngineStore extends ReadMethods implements Store {
     return this.#engine.outcome(txn);
   }
 
+  dashboard(options?: DashboardOptions): DashboardHandler {
+    if (this.#dashboard) return this.#dashboard(this, this.#engine, options);
+    throw new AyesError("invalid", "dashboard() works only on the result of join(), open() or connect()");
+  }
+
   async close(options?: CloseOptions): Promise<void> {
-    return this.jobs.close(checkClose(options), () => this.#engine.close());
+    return this.jobs.close(checkClose(options), () => {
+      this.#isClosed = true;
+      return this.#engine.close();
+    });
   }
 
   /** `await using cluster = await open(...)` closes it, however its block is left. */
@@ -171,11 +208,7 @@ export class EngineStore extends ReadMethods implements Store {
       t.put<New>(key, changed);
       return changed as New;
     };
-    return this.#answers.run(
-      (once, how) => runFunction({ engine: this.#engine, jobs: this.jobs }, once, how, key),
-      work,
-      options,
-    );
+    return this.#answers.run((once, how) => runFunction(this.#parts, once, how, key), work, options);
   }
 
   queue<T, Input = T>(name: string, schema?: Schema<Input, T>): StoreQueue<T, Input, Cluster["transaction"]> {
@@ -209,10 +242,6 @@ export class EngineStore extends ReadMethods implements Store {
   }
 
   transaction<T>(work: TransactionFunction<T>, options?: FunctionOptions): Promise<FunctionResult<T>> {
-    return this.#answers.run(
-      (once, how) => runFunction({ engine: this.#engine, jobs: this.jobs }, once, how),
-      work,
-      options,
-    );
+    return this.#answers.run((once, how) => runFunction(this.#parts, once, how), work, options);
   }
 }

@@ -140,6 +140,11 @@ export function checkStepPlan(plan: unknown): StepPlan | undefined {
   return record.txn === undefined ? {} : { txn: checkId(record.txn, "txn") };
 }
 
+export function checkHeldNumber(id: unknown): number {
+  if (typeof id === "number" && Number.isSafeInteger(id) && id >= 1) return id;
+  throw mustBe("the id of a held message", "a positive integer", id);
+}
+
 export function checkHeldId(id: unknown): number | "next" {
   if (id === "next" || (typeof id === "number" && Number.isSafeInteger(id) && id >= 1)) return id;
   throw mustBe("the step to release", 'a positive integer or "next"', id);

@@ -13,11 +13,12 @@ const TEXTS = ["id", "key", "node", "reason"] as const;
 
 /** Checks a query, and fills in its limit. Throws `invalid`. */
 export function checkTraceQuery(query: unknown = {}): CheckedTraceQuery {
-  const asked = requireObject(query, "the query", [...TEXTS, "limit", "olderThanMs", "outcome"]);
+  const asked = requireObject(query, "the query", [...TEXTS, "limit", "olderThanMs", "outcome", "internal"]);
   for (const name of TEXTS) {
     if (asked[name] !== undefined && typeof asked[name] !== "string") throw mustBe(name, "a string", asked[name]);
   }
-  const { limit, olderThanMs, outcome } = asked;
+  const { limit, olderThanMs, outcome, internal } = asked;
+  if (internal !== undefined && typeof internal !== "boolean") throw mustBe("internal", "true or false", internal);
   if (limit !== undefined) checkInteger(limit, "limit", 0, LIMITS.traces);
   if (olderThanMs !== undefined) checkInteger(olderThanMs, "olderThanMs", 0, Number.MAX_SAFE_INTEGER);
   if (outcome !== undefined) checkChoice(outcome, ["committed", "aborted", "undecided"], "outcome");
@@ -31,6 +32,7 @@ export function fitsTraceQuery(summary: TraceSummary, asked: TraceQuery, now: nu
     ...(summary.files ?? []),
   ];
   return (
+    (asked.internal !== false || !summary.internal) &&
     (id === undefined || summary.txn.includes(id)) &&
     (key === undefined || names.some((name) => name.includes(key))) &&
     (node === undefined || summary.nodes.includes(node)) &&

@@ -41,7 +41,7 @@ export function mendingName(digest: Digest): string {
 
 const DIGEST = /^[0-9a-f]{64}$/;
 /** The name of a content on its way to its place. */
-const DRAFT = "draft";
+export const DRAFT = "draft";
 const LINK_TRIES = 100;
 
 /** Contents in folders. Throws `Broken` (`storage-failed`) when the disk refuses. */

@@ -1,13 +1,14 @@
 /**
  * `npm run bench`: the engine beside the raw disk and the raw thread, and what programs build on beside what that is made
  * of, interleaved in one run, as ratios of medians. `--part orders`, `alone`, `applications`, `files`, `seeing`, `databases`,
- * `jobs`, `jobs-stress`, `jobs-cluster` or `engine` measures one of them. Others are measured only when they are named:
+ * `jobs`, `jobs-stress`, `jobs-cluster`, `sagas` or `engine` measures one of them. Others are measured only when they are named:
  * - `memory` sends a file of 2 GiB through a cluster, which takes minutes
  * - `floods` looks how others fare while a server is flooded
  * - `commits` measures the commit path, with `--beside FOLDER` beside the build in another checkout, and with `--peers` beside
  *   PostgreSQL, etcd and Redis
  * - `machines` measures a put on several machines beside the same on one
  * - `opening` opens stores of up to a million keys
+ * - `sleeping` measures sagas while 100,000 others sleep
  * - `waiting` measures what a job costs while 100,000 others wait
  */
 
@@ -27,6 +28,7 @@ import { fileRows } from "./files.js";
 import { clusterJobRows } from "./jobs/cluster-jobs.js";
 import { jobRows, stressRows } from "./jobs/jobs.js";
 import { waitingRows } from "./jobs/jobs-waiting.js";
+import { sagaRows, sleepingRows } from "./jobs/sagas.js";
 import { machineRows } from "./machines.js";
 import { median } from "./median.js";
 import { memoryRows } from "./memory.js";
@@ -143,8 +145,10 @@ const USUAL: Record<string, () => Promise<Row[]>> = {
   jobs: () => jobRows(ROUNDS),
   "jobs-stress": () => stressRows(ROUNDS),
   "jobs-cluster": () => clusterJobRows(ROUNDS),
+  sagas: () => sagaRows(ROUNDS),
 };
 const NAMED: typeof USUAL = {
+  sleeping: () => sleepingRows(ROUNDS),
   waiting: waitingRows,
   commits: () => commitRows(ROUNDS, FOR_MS, values.beside, values.peers),
   machines: () => machineRows(ROUNDS),

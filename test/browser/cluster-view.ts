@@ -24,7 +24,7 @@ export async function clusterShowsNodes(t: Test, { page }: Visit): Promise<void>
 }
 
 /** What a newcomer does first: put something, watch it commit, and block everybody. */
-export async function beginnersGetThere(t: Test, visit: Visit): Promise<void> {
+export async function beginnersGetThere(t: Test, visit: Visit, stage: Stage): Promise<void> {
   const { page } = visit;
   await visit.open("cluster");
   await page.getByRole("textbox", { name: "Value" }).fill("<i>hello</i>");
@@ -32,9 +32,9 @@ export async function beginnersGetThere(t: Test, visit: Visit): Promise<void> {
   await visit.see(".begin [role=status].good", /^Committed at all replicas/);
   await visit.press("Play the last one");
   await visit.see(".ending.good", "n1, n2 and n3 voted yes");
+  await visit.see("h1", 'put greeting = "<i>hello</i>"');
   await visit.open("cluster");
-  await visit.press(/worst moment/);
-  await visit.press("Kill it then", "dialog");
+  await stage.block();
   await visit.see("[data-tone=blocked] h1", /^Blocked: the write to "tea" waits for c1, which is down\.$/);
   await page.locator("[data-tone=blocked]").getByRole("link", { name: "See what happened" }).click();
   await visit.see(".ending.is-blocked", /^Blocked: n1, n2 and n3 are prepared/);

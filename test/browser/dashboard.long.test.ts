@@ -30,7 +30,9 @@ if (browser) {
     });
 
   see("cluster: each node with its state", (t) => cluster.clusterShowsNodes(t, visit));
-  see("a newcomer puts something, sees it commit, and blocks everybody", (t) => cluster.beginnersGetThere(t, visit));
+  see("a newcomer puts something, sees it commit, and blocks everybody", (t) =>
+    cluster.beginnersGetThere(t, visit, stage),
+  );
   see("first paint", async (t) => {
     const [paint] = await visit.page.evaluate<{ name: string; startTime: number }[]>(
       'performance.getEntriesByName("first-contentful-paint").map(({ name, startTime }) => ({ name, startTime }))',
@@ -50,7 +52,7 @@ if (browser) {
   see("hostile text is text", (t) => data.hostileTextIsText(t, visit, stage));
   see("a key leads to its transaction, and a file is read", (t) => data.writersAreNamed(t, visit, stage));
   see("statements run", (t) => data.statementsRun(t, visit));
-  see("jobs are tried again and removed", (t) => jobsAreLookedAfter(t, visit));
+  see("jobs are told apart, found and changed", (t) => jobsAreLookedAfter(t, visit));
   see("load is plotted", (t) => data.loadIsPlotted(t, visit, stage));
   see("a doubt under a dead coordinator is explained", (t) => data.doubtIsExplained(t, visit, stage));
   see("replicas that differ are marked", (t) => data.differencesAreMarked(t, visit, stage));

@@ -30,7 +30,8 @@ export async function hostileTextIsText(t: Test, visit: Visit, stage: Stage): Pr
   await visit.open("transactions");
   await visit.see(".row", "<b onclick=\"alert('id')\">שלום");
   await visit.page.locator(".row", { hasText: "<b onclick" }).click();
-  await visit.see("main h1", "<b onclick");
+  await visit.see("main h1", "put h0<img src=x");
+  await visit.see("main .head", "<b onclick");
   await visit.see(".picture [data-kind=begin]");
   await visit.page.locator(".picture [data-kind=begin]").first().focus();
   await visit.see(".detail pre", "<script>alert(1)</script>");
@@ -65,9 +66,9 @@ export async function doubtIsExplained(t: Test, visit: Visit, stage: Stage): Pro
   await visit.open("doubt");
   await stage.tell("v1/nodes/c1/crash", { at: "after-decision", restart: false });
   stage.begin([{ op: "put", key: "doubtful", value: 1 }]);
-  await visit.see(".card p", /n1, n2, n3 have voted yes, which is a promise: .*contradict c1.*away/);
+  await visit.see(".card p", /n1, n2, n3 have voted yes, and deciding alone could contradict c1.*down/);
   const [card = ""] = await visit.texts(".card");
-  t.match(card, /n1 prepared[\s\S]*n3 prepared[\s\S]*c1 is away[\s\S]*doubtful/);
+  t.match(card, /n1 prepared[\s\S]*n3 prepared[\s\S]*c1 is down[\s\S]*doubtful/);
   await visit.open("cluster");
   await visit.see('tr[data-node="n1"] [data-state="blocked"]');
   await visit.open("doubt");

@@ -1,4 +1,4 @@
-/** What people do on the page: vote, each on a page of their own, and let the protocol go step by step. */
+/** What people do on the page: vote, each on a page of their own. */
 
 import type { Test } from "tap";
 import type { Visit } from "./browser.js";
@@ -13,8 +13,6 @@ type Picture = (view: View) => Promise<void>;
 
 const NODES = ["n1", "n2", "n3"];
 const PROPOSER = "ann <b>";
-/** Of a commit with three participants: `begin`, 4n messages, 2n + 1 forced writes. */
-const STEPS = 1 + 12 + 7;
 
 /** Everybody opens the page of their node, and lets themselves be asked. */
 export async function peopleTakeTheirSeats(t: Test, { proposer, people }: Company): Promise<void> {
@@ -114,41 +112,4 @@ export async function allIsThereAgain(t: Test, { proposer, people }: Company, st
   await people[0]?.press("Abort");
   await proposer.see(".card[data-outcome=aborted]", "Not adopted: n1 said no.");
   t.pass("the rule outlived the program");
-}
-
-/** From `begin` to the last ack, by one button. */
-export async function stepsToTheEnd(t: Test, visit: Visit): Promise<void> {
-  await visit.open("step");
-  await visit.see(".empty", "Hold all");
-  await visit.press("Hold all");
-  await visit.see("[role=status]", "all transactions go by hand; time stands still");
-  await visit.page.getByRole("textbox", { name: "Value" }).fill("<b>7</b>");
-  await visit.press("Begin a transaction");
-  const taken: string[] = [];
-  const rows = visit.page.locator(".held li");
-  while (taken.length < STEPS) {
-    await rows.first().waitFor();
-    const id = await rows.first().getAttribute("data-id");
-    taken.push((await rows.first().locator(".says-what").first().textContent()) ?? "");
-    await visit.press("Next step");
-    await visit.miss(`.held li[data-id="${id}"]`);
-  }
-  const count = (word: string) => taken.filter((text) => text.startsWith(word)).length;
-  t.same(["begin", "prepare", "vote", "decide", "ack"].map(count), [1, 3, 3, 3, 3]);
-  t.equal(count("about to force"), 7, "2n + 1 forced writes");
-  await visit.see(".filters", "Nothing waits.");
-}
-
-export async function oneIsLetGo(t: Test, visit: Visit, stage: Stage, picture: Picture): Promise<void> {
-  stage.begin([{ op: "put", key: "a", value: "<img src=x>" }]);
-  await visit.see(".held li", /begin/);
-  await visit.page.locator(".held summary").first().click();
-  await visit.see(".held pre", "<img src=x>");
-  await visit.press("Let go");
-  await visit.see(".held li", /prepare/);
-  await picture({ name: "step", address: "step", ready: ".held li" });
-  await visit.press("Let everything go");
-  await visit.see(".empty", "Hold all");
-  t.equal(await visit.page.locator("main img").count(), 0);
-  t.match(await stage.run("get a"), /<img src=x>/, "what was held went on");
 }

@@ -4,6 +4,7 @@ import t, { type Test } from "tap";
 import { browserFor, Visit } from "./browser.js";
 import * as hand from "./hand-views.js";
 import { takePicture, type View } from "./pictures.js";
+import { commitIsDisturbed } from "./playground-view.js";
 import { Stage } from "./stage.js";
 
 const browser = await browserFor(t);
@@ -19,8 +20,12 @@ if (browser) {
     });
 
   const picture = (view: View) => takePicture(t, browser, stage.url, view);
-  see("a transaction is stepped to its end", (t) => hand.stepsToTheEnd(t, proposer));
-  see("one is let go, then everything", (t) => hand.oneIsLetGo(t, proposer, stage, picture));
+  see("a commit is disturbed in the playground", (t) => commitIsDisturbed(t, proposer, stage));
+  see("stepping that was left on can be turned off", async () => {
+    await stage.run("step on");
+    await proposer.press("Turn stepping off");
+    await proposer.miss(".notice");
+  });
   see("three people take their seats", (t) => hand.peopleTakeTheirSeats(t, company));
   see("all commit", (t) => hand.allCommit(t, company, picture));
   see("one aborts, and says why", (t) => hand.oneAborts(t, company));

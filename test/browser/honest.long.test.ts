@@ -89,24 +89,11 @@ if (browser) {
     await visit.see(cluster, "All is well");
   });
 
-  t.test("a step has a number, and no time that runs backwards", async (t) => {
+  t.test("the old address for stepping leads to the playground, whose rows are numbered", async (t) => {
     await visit.open("step");
-    await visit.press("Hold all");
-    await visit.press("Begin a transaction");
-    for (let step = 0; step < 6; step += 1) {
-      const id = await page.locator(".held li").first().getAttribute("data-id");
-      await visit.press("Next step");
-      await visit.miss(`.held li[data-id="${id}"]`);
-    }
-    await visit.see(".times text", "6");
-    const labels = (await visit.texts(".times text")).map(Number);
-    t.same(
-      labels,
-      labels.toSorted((one, other) => one - other),
-    );
-    await visit.press("Let everything go");
-    await visit.see(".empty", "Hold all");
-    t.match(await stage.run("add a 1; get a"), /\b2\b/, "1 was a number");
+    await visit.see("main h1", "Playground");
+    await visit.see(".playground[aria-busy=false] .times text");
+    t.same((await page.locator(".times text").allTextContents()).slice(0, 2), ["1", "2"]);
   });
 
   t.test("an armed node says so, until it has crashed", async () => {
@@ -158,7 +145,7 @@ if (browser) {
     await visit.see("[aria-label='One step forward'][aria-disabled=true]");
     t.same(await place(), atFirst);
     await page.keyboard.press("Home");
-    await visit.see(".caption", "The client sends begin");
+    await visit.see(".caption", "The client sends the transaction");
     await page.emulateMedia({ reducedMotion: "no-preference" });
     await page.setViewportSize({ width: 1280, height: 800 });
   });
@@ -182,14 +169,31 @@ if (browser) {
 
   t.test("a blocked transaction names its keys, and the node to restart", async () => {
     await visit.open("cluster");
-    await visit.press(/worst moment/);
-    await visit.press("Kill it then", "dialog");
+    await stage.block();
     await visit.see(".state h1", 'Blocked: the write to "tea" waits for c1, which is down.');
     await page.getByRole("link", { name: "See what happened" }).click();
     await visit.see(".about .chip", "tea");
     await visit.press("Restart c1", "main");
     await visit.press("Restart", "dialog");
     await visit.see(".ending.good");
+  });
+
+  t.test("a worker's claim is neither played nor listed, unless it is asked for", async (t) => {
+    await stage.tell("v1/jobs/mails", { data: 1 });
+    await stage.run("put mine 1");
+    await stage.tell("v1/tickets", { queue: "mails" });
+    const claim = "update jobs of mails";
+    await until("the claim is traced", async () =>
+      JSON.stringify(await stage.ask("v1/traces?limit=1")).includes(claim),
+    );
+    await visit.open("cluster");
+    await visit.press("Play the last one");
+    await visit.see("h1", "put mine = 1");
+    await visit.open("transactions");
+    await visit.see("main", "job for mails");
+    t.equal(await page.getByText(claim).count(), 0);
+    await page.getByRole("checkbox", { name: "internal" }).check();
+    await visit.see("main", claim);
   });
 
   t.test("a tour shows lines as lines", async (t) => {
@@ -200,7 +204,7 @@ if (browser) {
       await visit.press("Do it");
       await visit.see(`[data-step="${step}"] .claims`);
     }
-    const [shown = ""] = await visit.texts('[data-step="2"] pre');
+    const [shown = ""] = await visit.texts('[data-lines="2"] pre');
     t.ok(shown.split("\n").length > 3, shown);
     t.notMatch(shown, /\\u000a|…$/);
     t.equal(await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), true);

@@ -10,7 +10,7 @@ const CHOSEN = [
   "transaction-1280-light",
   "doubt-1280-dark",
   "load-1280-dark",
-  "step-1280-light",
+  "saga-1280-light",
   "player",
 ];
 

@@ -1,13 +1,23 @@
 /** On the page: an outcome is forced with a typed reason and turns out to be wrong; and a guided tour, to its end. */
 
+import { join } from "node:path";
 import t from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import type { Doubt } from "../../runtime/api/in-doubt.js";
 import { browserFor, Visit } from "./browser.js";
-import { takePicture } from "./pictures.js";
+import { PICTURES, takePicture } from "./pictures.js";
 import { Stage } from "./stage.js";
 
 const HOSTILE = "<img src=x onerror=alert(1)>";
+const SCREENS = [
+  [390, 844],
+  [1280, 800],
+  [1280, 800],
+] as const;
+const IN_SIGHT = `[".player .play", ".player .hint"].every((selector) => {
+  const { top, bottom } = document.querySelector(selector).getBoundingClientRect();
+  return top >= 0 && bottom <= innerHeight;
+})`;
 const browser = await browserFor(t);
 if (browser) {
   const stage = await Stage.begin(t);
@@ -38,16 +48,31 @@ if (browser) {
     t.same(visit.wrongs.splice(0), []);
   });
 
-  t.test("a tour, step by step", async (t) => {
-    await visit.open("lab");
-    await page.locator("[data-lab=blocking]").getByRole("button", { name: "Start" }).click();
-    for (const step of [1, 2, 3]) {
-      await visit.see(`[data-next="${step}"]`, new RegExp(`${step} of 3`));
-      await page.getByRole("button", { name: "Do it" }).click();
-      await visit.see(`[data-step="${step}"] .claims`, /✓/);
+  t.test("a second tour offers to leave the first one", async (t) => {
+    await stage.tell("v1/labs", { lab: "partition" }, "lab");
+    await visit.open("cluster");
+    await visit.press("Start", "[data-lab=blocking]");
+    await visit.see("dialog", "Leave the tour “Three-phase commit splits under a partition”?");
+    await visit.press("Leave it", "dialog");
+    await visit.see("main h1", "Two-phase commit blocks");
+    t.same(visit.wrongs.splice(0), []);
+  });
+
+  t.test("a tour plays each step from its first frame, with the controls and the next step in sight", async (t) => {
+    for (const [index, [width, height]] of SCREENS.entries()) {
+      await page.setViewportSize({ width, height });
+      await visit.see(`[data-next="${index + 1}"]`, `${index + 1} of 3`);
+      await visit.press("Do it");
+      await visit.see(`[data-step="${index + 1}"] .claims`, /✓/);
+      await visit.see(".player .play", "Pause");
+      await until("the controls and the next step are in sight", () => page.evaluate<boolean>(IN_SIGHT));
+      await page.screenshot({ path: join(PICTURES, `tour-step-${index + 1}.png`) });
     }
-    await visit.see("[role=status]", /all of it held/);
+    await visit.see("[role=status]", /all its checks passed/);
     t.equal(await page.locator(".claims .bad").count(), 0);
+    await page.getByRole("slider", { name: "Moment" }).press("End");
+    await visit.see("[data-member=c1]", "committed: finished");
+    t.same(await visit.texts("[data-message]"), [], "nothing is in flight at the end");
     await takePicture(t, browser, stage.url, { name: "lab", address: "lab", ready: '[data-step="3"] .claims' });
     await page.getByRole("button", { name: "All tours" }).click();
     await visit.see("[data-lab=together]", /Start/);

@@ -9,6 +9,8 @@ export const PAGES = fileURLToPath(new URL("../../cli/dashboard-page", import.me
 
 /** All of it, compressed as for a browser that knows only gzip. */
 export function compressedBytes(): number {
-  const names = readdirSync(PAGES, { recursive: true, encoding: "utf8" }).filter((name) => /\.\w+$/.test(name));
+  const names = readdirSync(PAGES, { recursive: true, encoding: "utf8" }).filter(
+    (name) => /\.\w+$/.test(name) && name !== "embedded.cjs",
+  );
   return names.reduce((sum, name) => sum + gzipSync(readFileSync(join(PAGES, name))).length, 0);
 }

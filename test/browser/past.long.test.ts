@@ -71,7 +71,7 @@ if (browser) {
     await visit.page.goto(`${visit.url}#/transactions`);
     await visit.see("[data-txn]", "undecided");
     await visit.page.locator(`[data-txn="${blocked}"]`).click();
-    await visit.see("h1", blocked);
+    await visit.see("main .head", blocked);
     t.same(visit.wrongs, [], "nothing from elsewhere, no error, nothing done by a text");
   });
 

@@ -21,7 +21,7 @@ const ALL: readonly Look[] = [
   { width: 390, scheme: "dark" },
   { width: 390, scheme: "light" },
 ];
-const LOOKS = sample(ALL);
+export const LOOKS = sample(ALL);
 /** For each view what is there when all of it is. */
 const VIEWS: readonly [name: string, ready: string][] = [
   ["cluster", "[data-tone=blocked]"],
@@ -85,9 +85,6 @@ export async function takePictures(t: Test, browser: Browser, stage: Stage): Pro
       await visit.open(view);
       await visit.see(ready);
       await keep(t, visit, name, look);
-      if (name === "transaction" && look === ALL[0]) {
-        await visit.page.locator(".player").screenshot({ path: join(PICTURES, "player.png") });
-      }
     }
   }
   t.same(visit.wrongs, []);
@@ -133,7 +130,7 @@ async function takeLoad(t: Test, visit: Visit, stage: Stage): Promise<void> {
 }
 
 /** Nothing of it may lie beyond the edge. */
-async function keep(t: Test, { page }: Visit, name: string, { width, scheme }: Look): Promise<void> {
+export async function keep(t: Test, { page }: Visit, name: string, { width, scheme }: Look): Promise<void> {
   // Where this test has its data is no business of a picture.
   await page.locator("footer").evaluate((footer) => footer.setAttribute("hidden", ""));
   await page.screenshot({ path: join(PICTURES, `${name}-${width}-${scheme}.png`), fullPage: true });

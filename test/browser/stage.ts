@@ -62,6 +62,12 @@ export class Stage {
     void this.tell("v1/transactions", { operations, deadlineMs: 2000 }).catch(() => undefined);
   }
 
+  /** Blocks a write to the key `tea`: its coordinator crashes after the decision, and stays down. */
+  async block(): Promise<void> {
+    await this.tell("v1/nodes/c1/crash", { at: "after-decision", restart: false });
+    void this.tell("v1/transactions", { operations: [{ op: "put", key: "tea", value: 1 }] }).catch(() => undefined);
+  }
+
   /** Resolves when a node is so. */
   async becomes(node: string, state: NodeState): Promise<void> {
     await until(`${node} is ${state}`, async () => {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Browser } from "playwright-core";
 import type { Test } from "tap";
 import { diagramOf } from "../../cli/diagram/diagram.js";
+import { inTextbookTerms } from "../../cli/diagram/terms.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Trace, TraceSummary } from "../../runtime/api/cluster/tracing.js";
 import { open } from "../../runtime/client.js";
@@ -24,7 +25,7 @@ export async function pictureHoldsTheJournal(t: Test, visit: Visit, stage: Stage
       records.some(({ record }) => record.kind === "ended"),
     );
   });
-  const { arrows, marks, costs } = diagramOf(await stage.ask<Trace>(`v1/traces/${txn}`));
+  const { arrows, marks, costs } = inTextbookTerms(diagramOf(await stage.ask<Trace>(`v1/traces/${txn}`)));
   await visit.open(`transactions/${txn}`);
   await visit.see(".picture [data-record=ended]");
   const labels = async (selector: string) => {
@@ -68,7 +69,7 @@ export async function labelsNeverCross(t: Test, { page }: Visit): Promise<void> 
   await page.setViewportSize({ width: 390, height: 800 });
   // In a lane that can be seen, or the browser would move the lanes.
   await page.locator(".picture [data-record=decided]").click();
-  await page.locator(".detail", { hasText: "The decision. A commit counts" }).waitFor();
+  await page.locator(".detail", { hasText: "This is the commit point" }).waitFor();
   t.equal(await page.evaluate(DETAIL_IN_SIGHT), true, "a tap shows its meaning without scrolling");
   await page.getByRole("button", { name: "Move to the right" }).click();
   await page.getByRole("button", { name: "Move to the left" }).waitFor();
@@ -81,37 +82,37 @@ const HEIGHT = "document.documentElement.scrollHeight";
 export async function transactionPlays(t: Test, visit: Visit): Promise<void> {
   const { page } = visit;
   const height = await page.evaluate(HEIGHT);
-  await visit.see("[data-member=n1]", "knows: committed");
+  await visit.see("[data-member=n1]", "committed");
   await page.emulateMedia({ reducedMotion: "reduce" });
   const slider = page.getByRole("slider", { name: "Moment" });
   await slider.press("Home");
-  await visit.see(".caption", "The client sends begin to c1");
+  await visit.see(".caption", "The client sends the transaction to c1");
   await slider.press("ArrowRight");
   await slider.press("ArrowRight");
-  // How many have promised by then depends on who was fast.
-  await visit.see(".member.prepared", "has promised to commit");
-  await visit.see("[data-message]", "vote yes");
+  // How many are prepared by then depends on who was fast.
+  await visit.see(".member.prepared", "prepared: in doubt");
+  await visit.see("[data-message]", "YES");
   t.match(await page.evaluate("location.hash"), /[?&]moment=2$/, "the address leads to this moment");
   await page.reload();
-  await visit.see(".member.prepared", "has promised to commit");
+  await visit.see(".member.prepared", "prepared: in doubt");
   const saving = page.waitForEvent("download");
   await visit.press("Save as file");
   const file = join(t.testdir({}), "saved.html");
   await (await saving).saveAs(file);
   await page.emulateMedia({ reducedMotion: "no-preference" });
   await visit.press("Play");
-  await visit.see("[data-member=c1]", "knows: committed");
+  await visit.see("[data-member=c1]", "committed");
   await slider.press("Home");
-  await visit.see(".caption", "The client sends begin to c1");
+  await visit.see(".caption", "The client sends the transaction to c1");
   await visit.press("Play");
-  await visit.see("[data-member=n1]", "knows: committed");
+  await visit.see("[data-member=n1]", "committed");
   await visit.see(".player button", "Play");
   t.equal(await page.evaluate(HEIGHT), height, "nothing has moved the page");
   const alone = await Visit.beginAt(page.context().browser() as Browser, "file://", 390);
   await alone.page.goto(`file://${file}`);
-  await alone.see("[data-member=n1]", "knows: committed");
+  await alone.see("[data-member=n1]", "committed");
   await alone.press("One step back");
-  await alone.see("[data-member=n1]", "knows: committed");
+  await alone.see("[data-member=n1]", "committed");
   t.same(alone.wrongs, [], "it asks nobody for anything");
   await alone.page.close();
 }

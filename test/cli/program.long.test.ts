@@ -99,6 +99,9 @@ t.test("usage mistakes: exit code 2, the nearest word, no stack trace", async (t
     [["exec"], /no statements to run/],
     [["run", "nowhere"], /cannot read the file "nowhere": no such file/],
     [["get", "a", "--url", "nowhere"], /invalid cluster URL "nowhere"/],
+    [["jobs", "--url", "", "--schema", "ayes"], /the URL is empty\. .* does not read \.env/],
+    [["jobs", "--url", "--schema", "ayes"], /the URL is empty/],
+    [["migrate", "--url", "", "--schema", "ayes"], /the URL is empty/],
     [["bench", "--reads", "2"], /a number from 0 to 1/],
     [["completion", "csh"], /bash, zsh and fish/],
   ];
@@ -122,7 +125,7 @@ t.test("help and version", async (t) => {
 });
 
 const COMMANDS = `up participant coordinator config doctor token cert node repl exec run status watch cp backup restore export import compact top trace record replay debug lab bench folder simulate check torture
-  verify explore compare-protocols compat grade put get scan del add write read rm ls stat mv tx start outcome jobs keys locks log crash room demo
+  verify explore compare-protocols compat grade put get scan del add write read rm ls stat mv tx start outcome jobs keys locks log crash room demo dashboard
   restart pause resume cut mend migrate delay repair validator ballots vote doubt step constraint completion help`;
 
 t.test("every command is there", async (t) => {

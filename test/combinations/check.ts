@@ -43,13 +43,14 @@ export async function differencesIn(
     closers.unshift(["the worker", () => jobs.close()]);
     await writeInitialState(application, scenarios);
     const functions = scenarios.map((one): Turn => [titleOf(one), () => playOne(application, jobs, one)]);
-    const turnsOf = (isLast: boolean) =>
-      queueScenarios
-        .filter(({ closesShop = false }) => closesShop === isLast)
-        .map((one): Turn => [one.title, () => playQueueScenario(application, one)]);
+    const queues = [false, true]
+      .flatMap((isLast) => queueScenarios.filter(({ closesShop = false }) => closesShop === isLast))
+      .map((one): Turn => [one.title, () => playQueueScenario(application, one)]);
     // The first use of jobs finds or creates their tables. In half of the configurations, that use is in the application's transaction.
-    const turns = nameOf(configuration).length % 2 === 0 ? [turnsOf(false), functions] : [functions, turnsOf(false)];
-    differences.push(...(await playAll([...turns.flat(), ...turnsOf(true)])));
+    const early = nameOf(configuration).length % 2 === 0 ? queues.splice(0, 1) : [];
+    // The other scenarios of queues must follow the functions, which allow no prepared transaction at all. A worker can leave
+    // a lease in a key, and Ayes deletes that key eight seconds later in a transaction that it prepares.
+    differences.push(...(await playAll([...early, ...functions, ...queues])));
     await requireNoOpenTransaction(application);
   } catch (error) {
     differences.push(`outside of a scenario: ${error}`);

@@ -106,8 +106,9 @@ for (const program of programs) {
   const skip = (code.includes("DATABASE_URL") && NO_POSTGRES) || (code.includes("MYSQL_URL") && NO_MARIADB);
   t.test(name, { skip }, async (t) => {
     const { stdout, stderr, ended } = await run(program);
-    // The reference shows a job that fails, and that is a warning.
+    // The reference shows a job and a saga that fail, and each failure is a warning.
     if (name.startsWith("docs-reference-api-jobs")) t.match(stderr, /^\S+ \[AYES_JOB\] .*no such address\n.*\n$/);
+    else if (name.startsWith("docs-reference-api-sagas")) t.match(stderr, /^\S+ \[AYES_JOB\] .*not approved\n.*\n$/);
     else t.equal(stderr, "");
     t.equal(ended, isService && !code.includes("SIGTERM") ? "SIGTERM" : 0);
     if (code.includes("node:test")) t.match(stdout, /pass 1$/m);

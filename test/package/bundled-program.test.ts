@@ -1,7 +1,7 @@
 /** A program that esbuild has put into one file, somewhere without any package: it connects, and is told why it cannot open a cluster. */
 
 import { spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 import t from "tap";
@@ -15,9 +15,14 @@ async function main() {
   const { outcome } = await cluster.put("a", 1);
   await cluster.constrain("orders/", { shape: { type: "object" } });
   const misfit = await cluster.put("orders/1", 7);
+  const dashboard = cluster.dashboard();
+  const page = await dashboard(new Request("http://shop.test/", { headers: { accept: "text/html" } }));
+  const [, script] = /src="\\.([^"]+)"/.exec(await page.text());
+  const statuses = [];
+  for (const path of [script, "/v1/jobs"]) statuses.push((await dashboard(new Request("http://shop.test" + path))).status);
   await cluster.close();
   const error = await open({ temporary: true }).catch((thrown) => thrown);
-  console.log(JSON.stringify([outcome, misfit.outcome, error instanceof AyesError, error.code, error.message]));
+  console.log(JSON.stringify([outcome, misfit.outcome, error instanceof AyesError, error.code, error.message, statuses]));
 }
 void main();
 `;
@@ -43,6 +48,20 @@ t.test("in both formats, with all that it needs inside", async (t) => {
       true,
       "invalid",
       /--packages=external.*serverExternalPackages/,
+      [200, 200],
     ]);
   }
+});
+
+t.test("an application that does not call dashboard() loads neither the page nor a web framework", async (t) => {
+  const loaded = new Set(["./runtime-client.js"]);
+  for (const name of loaded) {
+    const text = name.startsWith("./") ? readFileSync(join(ROOT, "dist", "bundled", name), "utf8") : "";
+    for (const [, imported = ""] of text.matchAll(/^import (?:.* from )?"([^"]+)";$/gm)) loaded.add(imported);
+  }
+  t.ok(loaded.has("ulid"), "it follows imports");
+  t.same(
+    [...loaded].filter((name) => /hono|zod|dashboard-page/.test(name)),
+    [],
+  );
 });

@@ -1,4 +1,4 @@
-/** `ayes demo`: a program that changes a database, keys and files, is killed in the middle, and finds all of them agreeing. */
+/** `ayes demo`, and its `checkout`: a process that changes a database, keys and files is killed in the middle, and all of them agree. */
 
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -18,8 +18,8 @@ import { paint, type View, viewOf } from "../../terminal/view.js";
 import { wrapped } from "../../terminal/width.js";
 import type { Moment, Seen } from "./shop.js";
 
-/** `folder`, `order` and `die` are for the program that is killed. */
-type DemoFlags = OutputFlags & { folder?: string; order?: number; die?: Moment };
+/** The flags other than those for the output are for the processes that are killed. */
+type DemoFlags = OutputFlags & { folder?: string; order?: number; die?: Moment; cluster?: string; payments?: string };
 
 const MAIN = fileURLToPath(programOf(new URL("../../main.js", import.meta.url)));
 const COLUMNS = 110;
@@ -28,19 +28,34 @@ const TRACE_WITHIN_MS = 5000;
 
 export function addDemo(program: Command): void {
   output(program.command("demo"))
-    .summary("watch a database, keys and files survive a crash")
+    .summary("watch a transaction or a saga survive crashes")
     .description(
       "The `checkout` demo stores an order in PGlite, the stock in a key and the invoice in a file, all in one " +
         "transaction. The application is killed once before the commit decision and once after it. After each " +
-        "restart, the demo shows that all three agree. It needs no server and removes its files afterwards.",
+        "restart, the demo shows that all three agree. The `saga` demo charges cards at a payment service that " +
+        "misbehaves, kills its workers, and shows that each order ends whole or fully undone. A demo needs no " +
+        "server, and removes its files afterwards.",
     )
-    .addArgument(program.createArgument("<demo>", "the demo to run").choices(["checkout"]))
+    .addArgument(program.createArgument("<demo>", "the demo to run").choices(["checkout", "saga"]))
     .addOption(new Option("--folder <folder>").hideHelp())
     .addOption(new Option("--order <id>").argParser(count).hideHelp())
     .addOption(new Option("--die <moment>").hideHelp())
-    .examples("ayes demo checkout")
-    .exitCodes("0 the database, the key and the files agree   1 they disagree")
-    .runs((_name: string, flags: DemoFlags) => demo(flags));
+    .addOption(new Option("--cluster <url>").hideHelp())
+    .addOption(new Option("--payments <url>").hideHelp())
+    .examples("ayes demo checkout", "ayes demo saga")
+    .exitCodes("0 every order is whole or fully undone   1 one is not")
+    .runs((name: string, flags: DemoFlags) => (name === "saga" ? saga(flags) : demo(flags)));
+}
+
+async function saga({ cluster, payments, ...flags }: DemoFlags): Promise<number> {
+  const { showSaga, workSaga } = await import("./saga/story.js");
+  if (cluster !== undefined && payments !== undefined) return workSaga(cluster, payments);
+  const view = viewOf(process.stdout, flags, "ayes ");
+  return showSaga(MAIN, view, narratorOf(view));
+}
+
+function narratorOf(view: View): (text: string) => void {
+  return (text) => void (view.json || process.stdout.write(`${wrapped(text, view.columns)}\n`));
 }
 
 async function demo({ folder, order, die, ...flags }: DemoFlags): Promise<number> {
@@ -72,7 +87,7 @@ const ACTS: readonly Act[] = [
 
 async function checkout(view: View): Promise<number> {
   const folder = mkdtempSync(join(tmpdir(), "ayes-demo-"));
-  const say = (text: string) => void (view.json || process.stdout.write(`${wrapped(text, view.columns)}\n`));
+  const say = narratorOf(view);
   try {
     await (await import("./pglite.js")).fetchIfMissing(folder, say);
     let isRight = true;

@@ -2,6 +2,7 @@
 
 import { InvalidArgumentError } from "commander";
 import { AyesError } from "../../../runtime/api/errors.js";
+import { DEFAULT_ENTRIES } from "../../../runtime/api/limits.js";
 import type { Value } from "../../../runtime/api/operations.js";
 import { valueIn } from "../../statements/parsing/arguments.js";
 import { counted } from "../../terminal/amounts.js";
@@ -9,7 +10,8 @@ import { printWarning } from "../../terminal/engine.js";
 import { Problem } from "../../terminal/problem.js";
 import { fileReader, load } from "../../terminal/values.js";
 import { timeText } from "./output.js";
-import { duration, inspection, STATES, type Subcommand, tokenOf } from "./subcommand.js";
+import { warnIfUnknown } from "./queue-names.js";
+import { duration, inspection, type Queues, STATES, type Subcommand, tokenOf } from "./subcommand.js";
 
 const DATA =
   "DATA is JSON or plain text, @FILE for the content of a file, or @- for standard input. Its default is null.";
@@ -60,12 +62,35 @@ const cancel: Subcommand = {
 
 const retry: Subcommand = {
   summary: "retry a failed job, or all failed jobs in a queue",
-  about: "Each job starts again from its first attempt.",
+  about: "Each job starts again from its first attempt. A saga whose compensation has begun cannot be retried.",
   words: ["QUEUE", "[ID]"],
   examples: ["ayes jobs retry mails order-7", "ayes jobs retry mails"],
-  async run(store, [queue, id]) {
+  async run(store, [queue = "", id]) {
     const count = await (await inspection()).retry(store, queue, id);
+    if (id === undefined) await explainRetries(store, queue, count);
     return { kind: "done", text: `${counted(count, "job")} will be retried`, facts: { retried: count } };
+  },
+};
+
+const run: Subcommand = {
+  summary: "run a delayed or retrying job now",
+  about: "It skips the rest of the job's delay or backoff. It does not end the sleep or the wait of a saga.",
+  words: ["QUEUE", "ID"],
+  examples: ["ayes jobs run mails order-7"],
+  async run(store, [queue, id]) {
+    await (await inspection()).runNow(store, queue, id);
+    return { kind: "done", text: `job ${id} is due now`, facts: { due: id } };
+  },
+};
+
+const notify: Subcommand = {
+  summary: "send an event to a saga",
+  about: `The job's waitFor(NAME) resolves with DATA. An event that comes early is kept. ${DATA}`,
+  words: ["QUEUE", "ID", "NAME", "[DATA]"],
+  examples: ["ayes jobs notify checkout order-7 review ok"],
+  async run(store, [queue, id, name, data]) {
+    await (await inspection()).notify(store, queue, id, name, await dataOf(data));
+    return { kind: "done", text: `the event ${name} was sent to job ${id}`, facts: { notified: id } };
   },
 };
 
@@ -116,7 +141,26 @@ const unschedule: Subcommand = {
   },
 };
 
-export const CHANGES: Readonly<Record<string, Subcommand>> = { send, cancel, retry, remove, schedule, unschedule };
+export const CHANGES: Readonly<Record<string, Subcommand>> = {
+  send,
+  cancel,
+  retry,
+  run,
+  notify,
+  remove,
+  schedule,
+  unschedule,
+};
+
+/** A retry of all failed jobs leaves out some sagas, and finds nothing in a mistyped queue. Its count alone would hide both. */
+async function explainRetries(store: Queues, queue: string, count: number): Promise<void> {
+  if (count === 0) await warnIfUnknown(store, queue);
+  const unfinished = await (await inspection()).jobsOf(store, queue, DEFAULT_ENTRIES);
+  const left = unfinished.filter(({ compensation }) => compensation !== undefined).length;
+  if (left === 0) return;
+  const subject = `${left === DEFAULT_ENTRIES ? "at least " : ""}${counted(left, "failed job")}`;
+  printWarning(`${subject} cannot be retried, because the compensation has begun. See \`ayes jobs list ${queue}\``);
+}
 
 /** Reads the data of a job as `ayes put` reads a value. */
 async function dataOf(word: string | undefined): Promise<Value> {

@@ -1,7 +1,10 @@
 /** Queues, jobs and schedules as text. Ids, data and errors come from applications, so their control characters are escaped. */
 
-import type { JobCounts, JobInfo } from "../../../runtime/api/jobs.js";
-import type { JobStatus, QueueStatus, ScheduleStatus } from "../../../runtime/jobs/inspection.js";
+import type { JobCounts, JobError, JobInfo } from "../../../runtime/api/jobs.js";
+import type { StepInfo, Undoing } from "../../../runtime/api/sagas.js";
+import type { JobStatus, ScheduleStatus } from "../../../runtime/jobs/inspection.js";
+import type { QueueStats } from "../../../runtime/jobs/job-store.js";
+import { STEP_KINDS, statusOf } from "../../diagram/job-status.js";
 import { spanText } from "../../diagram/spans.js";
 import { readable } from "../../statements/value-text.js";
 import { harmlessTable } from "../../terminal/table.js";
@@ -14,27 +17,67 @@ export function timeText(at: number): string {
   return new Date(at).toISOString();
 }
 
-export function queuesText(view: View, queues: readonly QueueStatus[]): string {
+/** Scripts read the last column up to the end of the line, so only a terminal gets the kinds of waiting jobs. */
+export function queuesText(view: View, queues: readonly QueueStats[]): string {
   if (queues.length === 0) return "there are no jobs";
-  const rows = queues.map(({ queue, waiting, running, failed, oldestMs }) => {
-    return [queue, ...[waiting, running, failed].map(String), oldestMs === 0 ? "-" : spanText(oldestMs)];
+  const rows = queues.map(({ queue, waiting, running, failed, oldestMs, ready, delayed, retrying }) => {
+    const oldest = oldestMs === 0 ? "-" : spanText(oldestMs);
+    return [queue, waiting, running, failed, oldest, ...(view.terminal ? [ready, delayed, retrying] : [])].map(String);
   });
-  return harmlessTable(view, ["queue", "waiting", "running", "failed", "oldest"], rows);
+  const kinds = view.terminal ? ["ready", "delayed", "retrying"] : [];
+  return harmlessTable(view, ["queue", "waiting", "running", "failed", "oldest", ...kinds], rows);
 }
 
-/** Scripts rely on the columns of the listing without a state, so only a listing with a state has further columns. */
-export function jobsText(
-  view: View,
-  jobs: readonly (JobStatus & Partial<Pick<JobInfo, "priority" | "finishedAt">>)[],
-  selected: string | undefined,
-): string {
+type ListedJob = JobStatus & Partial<Pick<JobInfo, "priority" | "finishedAt">>;
+
+/** Scripts rely on the columns of a piped listing without a state, so that listing has no further columns. */
+export function jobsText(view: View, jobs: readonly ListedJob[], selected: string | undefined): string {
   if (jobs.length === 0) return selected === undefined ? "this queue has no jobs" : "no jobs match";
-  const rows = jobs.map(({ id, state, attempt, sentAt, dueAt, group = "-", error = "", priority, finishedAt }) => {
+  const hasStatus = view.terminal || selected !== undefined;
+  const rows = jobs.map((job) => {
+    const { id, state, attempt, sentAt, dueAt, group = "-", error = "", priority, finishedAt } = job;
     const further = selected === undefined ? [] : [String(priority), finishedAt ? timeText(finishedAt) : "-"];
-    return [id, state, String(attempt), timeText(dueAt ?? sentAt), group, ...further, error.split("\n", 1)[0] ?? ""];
+    const texts = [...(hasStatus ? [statusText(job) ?? "-"] : []), error.split("\n", 1)[0] ?? ""];
+    return [id, state, String(attempt), timeText(dueAt ?? sentAt), group, ...further, ...texts];
   });
   const further = selected === undefined ? [] : ["priority", "finished"];
-  return harmlessTable(view, ["id", "state", "attempts", "due", "group", ...further, "error"], rows);
+  const header = ["id", "state", "attempts", "due", "group", ...further, ...(hasStatus ? ["status"] : []), "error"];
+  return harmlessTable(view, header, rows);
+}
+
+/** Undefined if the state says it all. */
+function statusText({ state, pattern, timeZone, ...job }: JobStatus): string | undefined {
+  if (state === "scheduled") return `${pattern}, ${timeZone}`;
+  const { label, detail } = statusOf({ ...job, state }, Date.now(), timeText);
+  const text = `${label} ${detail}`.trim();
+  return text === state ? undefined : text;
+}
+
+function stepText({ kind, name, state, startedAt, finishedAt, until, key, result, error, undo }: StepInfo): string {
+  const deadline = until === undefined ? "" : ` until ${timeText(until)}`;
+  const end = finishedAt === undefined ? deadline : ` after ${spanText(Math.max(0, finishedAt - startedAt))}`;
+  const details = {
+    key,
+    result: result === undefined ? undefined : readable(result),
+    undo: undo && `${undo.state}, job ${undo.id} in queue ${undo.queue}`,
+    error,
+  };
+  return [`${STEP_KINDS[kind]} ${name}: ${state}${end}, started ${timeText(startedAt)}`, ...linesOf(details)].join(
+    "\n",
+  );
+}
+
+function undoingText({ queue, id, step, key, result }: Undoing): string {
+  const details = { key, result: result === undefined ? undefined : readable(result) };
+  return [`step ${step} of job ${id} in queue ${queue}`, ...linesOf(details)].join("\n");
+}
+
+function linesOf(details: Readonly<Record<string, string | undefined>>): string[] {
+  return Object.entries(details).flatMap(([label, text]) => (text === undefined ? [] : `  ${label}: ${text}`));
+}
+
+function errorText({ attempt, at, worker, error }: JobError): string {
+  return `attempt ${attempt}, ${timeText(at)}${worker === undefined ? "" : `, worker ${worker}`}\n${error}`;
 }
 
 export function countsText(view: View, counts: JobCounts): string {
@@ -56,13 +99,19 @@ export function jobText(view: View, job: JobInfo): string {
     ["id", job.id],
     ["queue", job.queue],
     ["state", job.state],
+    ["status", statusText(job)],
     ["attempts", String(job.attempt)],
     ["priority", String(job.priority)],
     ["group", job.group],
     ...Object.entries(times).map(([label, at]) => [label, at === undefined ? at : timeText(at)] as const),
+    ["worker", job.worker],
+    ["txn", job.txn],
+    ["trace", job.traceId],
+    ["undoes", job.undoing && undoingText(job.undoing)],
     ["data", readable(job.data)],
     ["result", job.result === undefined ? undefined : readable(job.result)],
-    ...job.errors.map(({ attempt, at, error }) => ["error", `attempt ${attempt}, ${timeText(at)}\n${error}`] as const),
+    ...(job.steps ?? []).map((step) => ["step", stepText(step)] as const),
+    ...job.errors.map((error) => ["error", errorText(error)] as const),
   ];
   const column = (label: string): string => (view.terminal ? label.padEnd(LABEL_WIDTH) : `${label}\t`);
   return fields

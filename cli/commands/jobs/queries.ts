@@ -1,11 +1,15 @@
 /** The subcommands of `ayes jobs` that only read. */
 
+import { AyesError } from "../../../runtime/api/errors.js";
 import type { JobInfo } from "../../../runtime/api/jobs.js";
 import { DEFAULT_ENTRIES } from "../../../runtime/api/limits.js";
+import type { JobStatus, Selection } from "../../../runtime/jobs/inspection.js";
+import { printWarning } from "../../terminal/engine.js";
 import { count, none } from "../../terminal/options.js";
 import { Problem } from "../../terminal/problem.js";
 import { countsText, jobsText, jobText, queuesText, schedulesText } from "./output.js";
-import { duration, inspection, STATES, type Subcommand } from "./subcommand.js";
+import { warnIfUnknown } from "./queue-names.js";
+import { duration, inspection, overview, type Queues, STATES, type Subcommand } from "./subcommand.js";
 
 const DAY_MS = 86_400_000;
 
@@ -14,30 +18,31 @@ const list: Subcommand = {
   about:
     "Without QUEUE, it shows how many jobs are waiting, running and failed in each queue, and how long the oldest ready " +
     "job has waited. With QUEUE, it shows the failed, running and waiting jobs, up to the limit for each state, and the " +
-    "schedules. Done and cancelled jobs appear only with --state. Then --json also has the data, result and errors of each job.",
+    "schedules. --json has the data of each job. Done and cancelled jobs appear only with --state, which also adds results and errors to --json.",
   words: ["[QUEUE]"],
   options: (command) =>
     command
-      .choice("--state <state>", "list the jobs in this state", STATES)
+      .choice("--state <state>", "list the jobs in this state", [...STATES, "ready", "delayed", "retrying"])
       .option("--limit <n>", `the most jobs to list (default: ${DEFAULT_ENTRIES})`, count)
       .option("--offset <n>", "skip this many jobs. It requires a single --state", none),
   examples: ["ayes jobs list mails", "ayes jobs list mails --state done --limit 20 --offset 20"],
-  async run(store, [queue], { state, limit, offset }, view) {
-    const { jobBody, listing, queuesOf } = await inspection();
+  async run(store, [queue], { state, limit, offset, json }, view) {
+    const { jobBody } = await inspection();
     if (queue !== undefined) {
-      const jobs = await listing(store, queue, { state, limit, offset });
+      const jobs = await listWithData(store, queue, { state, limit, offset, withData: json });
+      if (jobs.length === 0) await warnIfUnknown(store, queue);
       return { kind: "table", text: jobsText(view, jobs, state), facts: { jobs: jobs.map(jobBody) } };
     }
     if ((state ?? limit ?? offset) !== undefined) {
       throw new Problem("--state, --limit and --offset select jobs, so they require a queue: ayes jobs list QUEUE");
     }
-    const queues = await queuesOf(store);
+    const queues = await (await overview()).activeQueuesOf(store);
     return { kind: "table", text: queuesText(view, queues), facts: { queues } };
   },
 };
 
 const get: Subcommand = {
-  summary: "show a job with its data, result, errors and times",
+  summary: "show a job with its data, result, errors, times and steps",
   about: "A done or cancelled job can be shown until its keepMs has passed, which is one day by default.",
   words: ["QUEUE", "ID"],
   examples: ["ayes jobs get mails order-7", "ayes jobs get mails order-7 --json | jq .errors"],
@@ -56,6 +61,7 @@ const counts: Subcommand = {
   examples: ["ayes jobs counts mails"],
   async run(store, [queue = ""], _, view) {
     const facts = await store.queue(queue).counts();
+    if (Object.values(facts).every((count) => count === 0)) await warnIfUnknown(store, queue);
     return { kind: "table", text: countsText(view, facts), facts };
   },
 };
@@ -88,8 +94,21 @@ const schedules: Subcommand = {
   examples: ["ayes jobs schedules", "ayes jobs schedules reports"],
   async run(store, [queue], _, view) {
     const found = await (await inspection()).schedulesOf(store, queue);
+    if (queue !== undefined && found.length === 0) await warnIfUnknown(store, queue);
     return { kind: "table", text: schedulesText(view, found), facts: { schedules: found } };
   },
 };
 
 export const QUERIES: Readonly<Record<string, Subcommand>> = { list, get, counts, result, schedules };
+
+/** Earlier releases listed no data without a state, so too much data must not make that listing fail. */
+async function listWithData(store: Queues, queue: string, selection: Selection): Promise<JobStatus[]> {
+  const { listing } = await inspection();
+  try {
+    return await listing(store, queue, selection);
+  } catch (error) {
+    if (selection.state !== undefined || !(error instanceof AyesError) || error.code !== "too-large") throw error;
+    printWarning(`${error.why.detail}, so they are listed without their data`);
+    return listing(store, queue, { ...selection, withData: false });
+  }
+}

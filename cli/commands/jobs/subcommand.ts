@@ -46,6 +46,10 @@ export function inspection(): Promise<typeof import("../../../runtime/jobs/inspe
   return import("../../../runtime/jobs/inspection.js");
 }
 
+export function overview(): Promise<typeof import("../../../runtime/jobs/overview.js")> {
+  return import("../../../runtime/jobs/overview.js");
+}
+
 export function tokenOf(text: string): Token {
   return { kind: "word", text, bare: true, start: 0, end: 0 };
 }

@@ -1,12 +1,20 @@
 /** `ayes coordinator`: runs a cluster whose replicas are on machines of their own, and serves it as `ayes up` does. */
 
 import { resolve } from "node:path";
-import { InvalidArgumentError, Option } from "commander";
+import { Option } from "commander";
 import type { Command } from "../../terminal/command.js";
 import { CHAOS, count, none, port, protocol, withRegister } from "../../terminal/options.js";
 import { Problem } from "../../terminal/problem.js";
 import { withLog } from "./log.js";
+import {
+  type ListedParticipant,
+  parseParticipants,
+  resolveParticipants,
+  storedParticipants,
+} from "./participant-list.js";
 import { type UpFlags, up } from "./up.js";
+
+type CoordinatorFlags = Omit<UpFlags, "participants"> & { participants?: ListedParticipant[] };
 
 export function addCoordinator(program: Command): void {
   withRegister(withLog(program.command("coordinator"), "info"))
@@ -18,8 +26,9 @@ export function addCoordinator(program: Command): void {
     .addOption(
       new Option(
         "--participants <list>",
-        "names and addresses of the participants, as B=HOST:PORT,C=HOST:PORT (needed only on the first start)",
-      ).argParser(places),
+        "names and addresses of the participants, as B=HOST:PORT,C=HOST:PORT (needed only on the first start). " +
+          "On one computer, their URLs are enough",
+      ).argParser(parseParticipants),
     )
     .option("--id <name>", "the coordinator's name (default: the name in its certificate, or c1)")
     .option("--cert <folder>", "certificate folder from `ayes cert`, required if a participant is on another computer")
@@ -47,32 +56,18 @@ export function addCoordinator(program: Command): void {
     .option("--json", "print the ready line as JSON")
     .option("-q, --quiet", "print only the ready line")
     .examples(
-      "ayes coordinator --participants B=127.0.0.1:8001,C=127.0.0.1:8002 --data a",
+      "ayes coordinator --participants http://127.0.0.1:8001,http://127.0.0.1:8002",
       "ayes coordinator --participants B=10.0.0.2:8001,C=10.0.0.3:8001 --data /srv/a --cert certs/A --delay-ms 5000",
     )
-    .runs(async (flags: UpFlags) => {
-      if (!flags.participants) await requireKnown(resolve(flags.data ?? "ayes-data"));
-      return up(flags);
-    });
+    .runs(coordinate);
 }
 
-/** Throws unless the folder knows where the participants are. */
-async function requireKnown(folder: string): Promise<void> {
-  const { isFile } = await import("../../../storage/guard.js");
-  const { readShape, SHAPE_FILE } = await import("../../../runtime/engines/cluster/data-folder/cluster-file.js");
-  if (isFile(resolve(folder, SHAPE_FILE)) && readShape(folder, {}).machines) return;
+async function coordinate({ participants: listed, ...flags }: CoordinatorFlags): Promise<number> {
+  const folder = resolve(flags.data ?? "ayes-data");
+  if (listed) return up({ ...flags, participants: await resolveParticipants(listed, { ...flags, folder }) });
+  if (await storedParticipants(folder)) return up(flags);
   throw new Problem(
     `the data folder ${folder} has no list of participants. Pass their addresses with --participants ` +
       "B=HOST:PORT,C=HOST:PORT",
   );
-}
-
-/** Reads `B=10.0.0.2:8001,C=10.0.0.3:8001`. */
-function places(text: string): Record<string, string> {
-  const pairs = text.split(",").map((pair) => /^([^=]+)=(.+)$/.exec(pair.trim()));
-  const found = Object.fromEntries(pairs.map((pair) => [pair?.[1] ?? "", pair?.[2] ?? ""]));
-  if (pairs.includes(null))
-    throw new InvalidArgumentError("Expected NAME=HOST:PORT for each participant, separated by commas.");
-  if (Object.keys(found).length < pairs.length) throw new InvalidArgumentError("Two participants have the same name.");
-  return found;
 }

@@ -21,14 +21,12 @@ import { type Entrance, listenFirst } from "../serving.js";
 import { endsWithTerminal, type LogFlags, logTo, ServiceLog, withLog } from "./log.js";
 
 type LimitFlags = { maxConnections?: number; maxConnectionsPerSource?: number; maxStreams?: number };
+export type PlaceFlags = { port?: number; host?: string; tlsCert?: string; tlsKey?: string };
 export type UpFlags = Omit<OpenOptions, "record" | "log"> &
   LogFlags &
   OutputFlags &
-  LimitFlags & {
-    port?: number;
-    host?: string;
-    tlsCert?: string;
-    tlsKey?: string;
+  LimitFlags &
+  PlaceFlags & {
     retain?: number;
     record?: string;
     showRequests?: boolean;
@@ -56,13 +54,8 @@ export function addUp(program: Command): void {
       "maximum number of concurrent watches, live views and recordings (default: 1000)",
       count,
     )
-    .option("--port <port>", "HTTP port, or 0 for any free port (default: 7411)", port)
-    .option(
-      "--host <address>",
-      "address to listen on (default: 127.0.0.1). Serving other computers requires a TLS certificate and a token",
-    )
-    .option("--tls-cert <file>", "serve HTTPS with this certificate (PEM)")
-    .option("--tls-key <file>", "private key (PEM) for --tls-cert")
+    .option("--port <port>", "HTTP port, or 0 for any free port (default: 7411)", port);
+  withTls(command)
     .option("--json", "print the ready line as JSON")
     .option("-q, --quiet", "print only the ready line")
     .option("--retain <n>", "number of transaction outcomes that each node retains (default: 50000)", count)
@@ -72,6 +65,17 @@ export function addUp(program: Command): void {
     .examples("ayes up", "ayes up --data /var/lib/ayes --hosts processes", "ayes up --port 0 --chaos")
     .runs(up);
   configurable(command, command);
+}
+
+/** Adds the options for serving other computers. */
+export function withTls(command: Command): Command {
+  return command
+    .option(
+      "--host <address>",
+      "address to listen on (default: 127.0.0.1). Serving other computers requires a TLS certificate and a token",
+    )
+    .option("--tls-cert <file>", "serve HTTPS with this certificate (PEM)")
+    .option("--tls-key <file>", "private key (PEM) for --tls-cert");
 }
 
 /**
@@ -145,7 +149,7 @@ export function showRequest(text: string, { json }: { json?: boolean }): void {
 }
 
 /** Finds where to serve. A certificate is of no use without its key. */
-function placeIn({ port = DEFAULT_PORT, host, tlsCert: cert, tlsKey: key }: UpFlags): Place {
+export function placeIn({ port = DEFAULT_PORT, host, tlsCert: cert, tlsKey: key }: PlaceFlags): Place {
   if ((cert === undefined) !== (key === undefined)) throw new Problem("--tls-cert and --tls-key must be used together");
   return { port, host, ...(cert !== undefined && key !== undefined && { tls: { cert, key } }) };
 }

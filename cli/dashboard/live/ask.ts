@@ -28,6 +28,9 @@ const PATIENCE_MS = 10_000;
 /** Whether the cluster asks this page for a token. */
 export const isStranger = signal(false);
 
+/** Whether the login of the application that has mounted the dashboard refused the last request. */
+export const isSignedOut = signal(false);
+
 /** Reads. `path` begins without a slash. */
 export function ask<Answer>(path: string, query: Record<string, string | undefined> = {}): Promise<Answer> {
   const given = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]]));
@@ -47,18 +50,26 @@ async function send<Answer>(path: string, request: RequestInit, patienceMs = PAT
     response = await fetch(path, { ...request, signal: AbortSignal.timeout(patienceMs) });
   } catch {
     const next = request.method === "GET" ? "see whether it runs" : "see whether it runs, and whether this took effect";
-    throw new Refusal("unreachable", "the cluster does not answer", next);
+    throw new Refusal("unreachable", "the server does not answer", next);
   }
   const body = (await response.json().catch(() => ({}))) as Answer & Problem;
+  isSignedOut.value = isOfLogin(response, body);
+  if (isSignedOut.value) throw new Refusal("unauthenticated", "you are not signed in", "reload the page");
   if (response.ok) return body;
   if (body.error?.code === "unauthenticated") isStranger.value = true;
-  const { code = "assertion", message = `the cluster answered ${response.status}`, next = "" } = body.error ?? {};
+  const { code = "assertion", message = `the server answered ${response.status}`, next = "" } = body.error ?? {};
   // People type one key into a field, and the page shows what a shell has to ask for.
   throw new Refusal(
     code,
     message.replace(/^operations\[\d+\]\./, "the "),
     next.replace(/ \([^()]*see `ayes status`\)/, ""),
   );
+}
+
+/** A redirect to a login page ends with the status 200, which must not count as the success of a change. */
+function isOfLogin({ ok, status, redirected, headers }: Response, { error }: Problem): boolean {
+  if (ok) return redirected && headers.get("content-type")?.includes("json") !== true;
+  return (status === 401 || status === 403) && error?.next === undefined;
 }
 
 /** The path of a name, as one part of an address. */

@@ -1,13 +1,16 @@
-/** Polls the status of the cluster while the page is visible. */
+/** Polls the status of the cluster, or of an engine without nodes, while the page is visible. */
 
 import { batch, signal } from "@preact/signals";
 import type { Status } from "../../../runtime/api/cluster/status.js";
+import type { EngineStatus } from "../../../runtime/engines/calls/features.js";
 import { ask, isStranger } from "./ask.js";
 import { sample } from "./samples.js";
 import { loadSession, may, reloadSession } from "./session.js";
 
 /** The last status; undefined before the first answer. */
 export const cluster = signal<Status | undefined>(undefined);
+/** Takes the place of `cluster` for a database or etcd. */
+export const engine = signal<EngineStatus | undefined>(undefined);
 export const reachable = signal(true);
 /** When the last answer came. */
 export const heardAt = signal(Date.now());
@@ -49,12 +52,13 @@ async function look(): Promise<void> {
   const waiting = setInterval(miss, PATIENCE_MS);
   try {
     await loadSession();
-    const found = await ask<Status>("v1/status");
+    const found = await ask<Status | EngineStatus>("v1/status");
     // Faults are offered only to those who may cause them.
-    const status = { ...found, chaos: found.chaos && may("crash") };
-    sample(status);
+    const status = "engine" in found ? undefined : { ...found, chaos: found.chaos && may("crash") };
+    if (status) sample(status);
     batch(() => {
       cluster.value = status;
+      engine.value = "engine" in found ? found : undefined;
       reachable.value = true;
       heardAt.value = Date.now();
       now.value = Date.now();

@@ -38,7 +38,7 @@ export function conditionOf(node: NodeStatus, { nodes, inDoubt }: ClusterState):
   if (!first) return { word, tone, why };
   const missing = missingFor(first, nodes).join(", ");
   const what = held.length === 1 ? "a transaction" : `${held.length} transactions`;
-  return { word: "blocked", tone: "warn", why: `it has promised ${what} and cannot decide without ${missing}` };
+  return { word: "blocked", tone: "warn", why: `it has prepared ${what} and cannot decide without ${missing}` };
 }
 
 /** Finds the nodes that a transaction waits for and that do not serve. */

@@ -66,7 +66,10 @@ class Follower {
     };
     // Browsers try again after a lost connection, but not after a refusal, and a server that is being started refuses.
     events.onerror = () => {
-      if (events.readyState === EventSource.CLOSED) setTimeout(() => this.#listenAgain(), AGAIN_MS);
+      if (events.readyState !== EventSource.CLOSED) return;
+      // A dashboard that is mounted on `connect()` has no live events, so each refusal also refreshes the list.
+      this.#soon();
+      setTimeout(() => this.#listenAgain(), AGAIN_MS);
     };
     return events;
   }
@@ -87,7 +90,9 @@ class Follower {
   async #look(): Promise<void> {
     const all = Date.now() - this.#allAt > ALL_EVERY_MS;
     try {
-      const query = { ...this.#filter, limit: String(all ? KEPT : LATEST) };
+      // A search by id also finds an internal transaction.
+      const internal = this.#filter.internal || String(Boolean(this.#filter.id));
+      const query = { ...this.#filter, internal, limit: String(all ? KEPT : LATEST) };
       const { traces } = await ask<{ traces: TraceSummary[] }>("v1/traces", query);
       if (all) this.#allAt = Date.now();
       this.#list = all ? traces : merged(traces, this.#list);

@@ -1,12 +1,13 @@
 /** Plays a transaction: its scene, what happens in it, and buttons and a slider for its time. */
 
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef } from "preact/hooks";
-import { captionOf } from "../../diagram/captions.js";
+import { useEffect, useMemo, useRef } from "preact/hooks";
+import { type Caption, captionOf } from "../../diagram/captions.js";
 import type { Film } from "../../diagram/film.js";
 import { spanText } from "../../diagram/spans.js";
 import { visible } from "../parts/text.js";
 import { useWidth } from "../parts/width.js";
+import type { Interaction } from "./menu.js";
 import type { Playing } from "./playing.js";
 import { CopyLink, Save } from "./share.js";
 import { StageView } from "./stage.js";
@@ -16,40 +17,71 @@ type PlayerProps = {
   playing: Playing;
   /** The moment that is told about. */
   number: number;
-  isOurs: boolean;
-  isSaved: boolean;
+  /** Whether the page's address leads to this transaction. */
+  isOurs?: boolean;
+  isSaved?: boolean;
+  /** Present if the transaction is live, so that it can go on after its last frame. */
+  interaction?: Interaction;
+  /** Shown below the controls, and scrolled into view with them. */
+  children?: ComponentChildren;
 };
 
-export function Player({ film, playing, number, isOurs, isSaved }: PlayerProps) {
+export function Player({ film, playing, number, isOurs = false, isSaved = false, interaction, children }: PlayerProps) {
   const box = useRef<HTMLDivElement>(null);
   const width = useWidth(box);
   const last = film.moments.length;
-  const { says, means } = captionOf(film, number);
+  const captions = useMemo(() => Array.from({ length: last + 1 }, (_, frame) => captionOf(film, frame)), [film]);
   const whole = useRef<HTMLElement>(null);
   // On a phone its buttons lie below the first screen.
   useEffect(() => {
     if (playing.isPlaying && width > 0) whole.current?.scrollIntoView({ block: "nearest" });
   }, [playing.isPlaying, width > 0]);
+  const says = captions[number]?.says ?? "";
   return (
     <section ref={whole} class="player" aria-label="Player" onKeyDown={(event) => takeKey(event, playing, last)}>
       <div class="on-stage" ref={box}>
-        {width > 0 && <StageView film={film} at={Math.min(last, playing.at)} width={width} />}
+        {width > 0 && <StageView film={film} at={Math.min(last, playing.at)} width={width} interaction={interaction} />}
       </div>
-      <p class="caption" role="status">
-        <span>{visible(says)}</span>
-        <span class="faint">{means}</span>
-      </p>
-      <Controls film={film} playing={playing} number={number}>
+      <Captions captions={captions} number={number} />
+      <Controls film={film} playing={playing} number={number} says={says} isLive={interaction !== undefined}>
         {isOurs && <CopyLink />}
         {!isSaved && <Save film={film} />}
       </Controls>
+      {children}
     </section>
   );
 }
 
-type ControlsProps = { film: Film; playing: Playing; number: number; children: ComponentChildren };
+/** The longest captions are laid out invisibly in the same place, so every caption fits and the controls never move. */
+function Captions({ captions, number }: { captions: readonly Caption[]; number: number }) {
+  const lengthOf = ({ says, means }: Caption) => says.length + means.length;
+  const longest = useMemo(
+    () => captions.toSorted((one, other) => lengthOf(other) - lengthOf(one)).slice(0, 8),
+    [captions],
+  );
+  const lines = ({ says, means }: Caption) => (
+    <>
+      <span>{visible(says)}</span>
+      <span class="faint">{visible(means)}</span>
+    </>
+  );
+  return (
+    <div class="captions">
+      <p class="caption" role="status">
+        {lines(captions[number] ?? { says: "", means: "" })}
+      </p>
+      {longest.map((caption, index) => (
+        <p key={`${index}`} class="spacer" aria-hidden="true">
+          {lines(caption)}
+        </p>
+      ))}
+    </div>
+  );
+}
 
-function Controls({ film, playing, number, children }: ControlsProps) {
+type ControlsProps = Pick<PlayerProps, "film" | "playing" | "number" | "children"> & { says: string; isLive: boolean };
+
+function Controls({ film, playing, number, says, isLive, children }: ControlsProps) {
   const { at, isPlaying, isSlow } = playing;
   const last = film.moments.length;
   const ms = film.diagram.times[film.moments[number - 1]?.last ?? -1] ?? 0;
@@ -62,7 +94,12 @@ function Controls({ film, playing, number, children }: ControlsProps) {
       <button type="button" onClick={() => playing.step(-1)} aria-disabled={at <= 0} aria-label="One step back">
         ‹
       </button>
-      <button type="button" onClick={() => playing.step(1)} aria-disabled={at >= last} aria-label="One step forward">
+      <button
+        type="button"
+        onClick={() => playing.step(1)}
+        aria-disabled={at >= last && !isLive}
+        aria-label="One step forward"
+      >
         ›
       </button>
       <input
@@ -72,11 +109,11 @@ function Controls({ film, playing, number, children }: ControlsProps) {
         step="any"
         value={at}
         aria-label="Moment"
-        aria-valuetext={`${number} of ${last}: ${visible(captionOf(film, number).says)}`}
+        aria-valuetext={`${number} of ${last}: ${visible(says)}`}
         onInput={({ currentTarget }) => playing.go(Number(currentTarget.value))}
         onChange={({ currentTarget }) => playing.go(Math.round(Number(currentTarget.value)))}
       />
-      <output>+{spanText(ms)}</output>
+      <output>{film.diagram.trace.stepped ? `step ${number}` : `+${spanText(ms)}`}</output>
       <button type="button" aria-pressed={isSlow} onClick={() => playing.slow(!isSlow)}>
         Slow
       </button>

@@ -12,6 +12,8 @@ export type Playing = {
   /** Moments that are over, and the part of the next one. */
   at: number;
   isPlaying: boolean;
+  /** Whether the picture is on its way to a later frame. */
+  isMoving: boolean;
   isSlow: boolean;
   toggle(): void;
   slow(isOn: boolean): void;
@@ -19,31 +21,33 @@ export type Playing = {
   go(at: number): void;
 };
 
-/** Stands at its end, and stays there while more happens, unless it begins elsewhere or plays at once. */
-export function usePlaying(last: number, begin: number | "play" = last): Playing {
+/** By default the player stands at the last frame, and jumps to each new one. A `live` player plays new frames instead. */
+export function usePlaying(last: number, begin: number | "play" | "live" = last): Playing {
   const playsAtOnce = begin === "play";
-  const [at, setAt] = useState(playsAtOnce ? 0 : Math.min(begin, last));
+  const [at, setAt] = useState(playsAtOnce ? 0 : Math.min(begin === "live" ? last : begin, last));
   const [goal, setGoal] = useState<number | undefined>(playsAtOnce ? last : undefined);
   const [isPlaying, setPlaying] = useState(playsAtOnce);
   const [isSlow, slow] = useState(false);
   const known = useRef(last);
+  const playToEnd = () => {
+    // Without animation, the first new frame must not wait for a timer.
+    const from = isStill() ? Math.floor(at) + 1 : at;
+    setAt(from);
+    setGoal(from < last ? last : undefined);
+  };
   useEffect(() => {
     if (isPlaying) setGoal(last);
+    else if (begin === "live" && last > at) playToEnd();
     else if (goal === undefined && at >= known.current) setAt(last);
     known.current = last;
   }, [last]);
   // It has to stop before the next frame, which would undo a jump.
   useLayoutEffect(() => {
     if (goal === undefined) return;
-    const arrived = () => {
-      setGoal(undefined);
-      setPlaying(false);
-    };
-    return (isStill() ? leap : glide)(at, goal, isSlow ? SLOWER : 1, setAt, arrived);
+    return (isStill() ? leap : glide)(at, goal, isSlow ? SLOWER : 1, setAt, stop);
   }, [goal, isSlow]);
   const go = (to: number) => {
-    setGoal(undefined);
-    setPlaying(false);
+    stop();
     setAt(Math.max(0, Math.min(last, to)));
   };
   const toggle = () => {
@@ -62,7 +66,7 @@ export function usePlaying(last: number, begin: number | "play" = last): Playing
     if (isStill()) go(Math.floor(at) + 1);
     else setGoal(Math.min(last, Math.floor(goal ?? at) + 1));
   };
-  return { at, isPlaying, isSlow, toggle, slow, step, go };
+  return { at, isPlaying, isMoving: goal !== undefined, isSlow, toggle, slow, step, go };
 }
 
 /** The moment that is told about while another one begins. */

@@ -1,9 +1,10 @@
 /** A scene of a film: a card for each participant, with its locks and its log, and messages on their way. */
 
-import { useMemo } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import type { Film } from "../../diagram/film.js";
 import { type Member, type Scene, sceneAt } from "../../diagram/scene.js";
 import {
+  type Box,
   LABEL,
   labelBox,
   type Parcel,
@@ -13,14 +14,22 @@ import {
   type Way,
   wayBetween,
 } from "../../diagram/stage.js";
+import { recordLabel } from "../../diagram/terms.js";
 import { visible } from "../parts/text.js";
+import { type Choice, type Interaction, Menu, type OpenMenu } from "./menu.js";
 
 /** Shares of the way from one moment to the next: messages arrive, are written down, and others leave. */
 const ARRIVE = 0.36;
 const LEAVE = 0.56;
 const REST = 0.9;
+const SQUARES_MOST = 4;
 
-export function StageView({ film, at, width }: { film: Film; at: number; width: number }) {
+type StageProps = { film: Film; at: number; width: number; interaction: Interaction | undefined };
+
+/** The interaction of a live transaction, and the function that opens a menu. */
+type Clicks = Interaction & { open(title: string, choices: readonly Choice[], anchor: Box, event: Event): void };
+
+export function StageView({ film, at, width, interaction }: StageProps) {
   const { diagram } = film;
   const stage = useMemo(() => stageOf(diagram, width), [diagram, width]);
   const number = Math.floor(at);
@@ -28,13 +37,22 @@ export function StageView({ film, at, width }: { film: Film; at: number; width: 
   const part = (at - number) / REST;
   const shown = part > ARRIVE ? next : now;
   const isWriting = part > ARRIVE && part < LEAVE;
+  const [menu, setMenu] = useState<OpenMenu | undefined>(undefined);
+  const clicks: Clicks | undefined = interaction && {
+    ...interaction,
+    open(title, choices, anchor, { currentTarget }) {
+      interaction.pause();
+      setMenu({ title, choices, anchor, opener: currentTarget as HTMLElement });
+    },
+  };
   return (
     <div class={`stage ${stage.isNarrow ? "is-narrow" : ""}`} style={{ height: `${stage.height}px` }}>
       <Ways stage={stage} film={film} />
       {shown.members.map((member) => (
-        <Card key={member.lane} member={member} stage={stage} isWriting={isWriting} />
+        <Card key={member.lane} member={member} stage={stage} isWriting={isWriting} clicks={clicks} />
       ))}
-      <Messages now={now} next={next} part={part} stage={stage} />
+      <Messages now={now} next={next} part={part} stage={stage} clicks={clicks} />
+      {menu && <Menu menu={menu} stage={stage} close={() => setMenu(undefined)} />}
     </div>
   );
 }
@@ -58,34 +76,49 @@ function curve({ from, to, bend }: Way): string {
   return `M${from.x},${from.y}Q${bend.x},${bend.y} ${to.x},${to.y}`;
 }
 
-type CardProps = { member: Member; stage: Stage; isWriting: boolean };
+type CardProps = { member: Member; stage: Stage; isWriting: boolean; clicks: Clicks | undefined };
 
-function Card({ member, stage, isWriting }: CardProps) {
-  const { lane, state, phase, locked, log, fresh, says } = member;
+function Card({ member, stage, isWriting, clicks }: CardProps) {
+  const { lane, role, state, phase, locked, log, fresh, says } = member;
   const box = stage.boxes.get(lane);
-  const latest = log.at(-1);
   if (!box) return null;
   const looks = ["member", state === "up" ? (phase ?? "idle") : `is-${state}`, isWriting && fresh > 0 && "is-writing"];
   const place = { left: `${box.x}px`, top: `${box.y}px`, width: `${box.width}px`, height: `${box.height}px` };
+  const choices = clicks?.nodeChoices(lane) ?? [];
+  const name = `${role} ${lane}`;
   return (
     <div class={looks.filter(Boolean).join(" ")} style={place} data-member={lane} data-state={state}>
-      <strong title={visible(lane)}>{visible(lane)}</strong>
-      <span class="says">{visible(says)}</span>
+      <span class="identity">
+        <strong title={visible(lane)}>{visible(lane)}</strong> {role !== lane && <span class="role">{role}</span>}
+      </span>
+      <span class="says">{visible(clicks?.badge(member) ?? says)}</span>
       {log.some(({ record }) => record.kind === "prepared") && (
         <span class="holds" title={visible(locked.join(", "))}>
           <Padlock isClosed={locked.length > 0} />
           {locked.length > 0 ? visible(locked.join(", ")) : "unlocked"}
         </span>
       )}
-      {latest && (
-        <span class="holds log" title={visible(log.map(({ note }) => note).join(", "))}>
-          {log.map(({ row, forced }, index) => (
-            <i key={row} class={`${forced ? "on-disk" : "in-memory"} ${index >= log.length - fresh ? "fresh" : ""}`} />
-          ))}
-          {visible(latest.note)}
-        </span>
-      )}
+      <Log member={member} />
+      <Target name={name} choices={choices} box={box} clicks={clicks} />
     </div>
+  );
+}
+
+/** A filled square is a flushed record. Only the latest record is named. */
+function Log({ member: { log, fresh } }: { member: Member }) {
+  const latest = log.at(-1);
+  if (!latest) return null;
+  const shown = log.slice(-SQUARES_MOST);
+  return (
+    <span class="log" title={log.map(({ record }) => recordLabel(record)).join(", ")}>
+      <span class="role">write-ahead log</span>{" "}
+      <span class="records">
+        {shown.map(({ row, forced }, index) => (
+          <i key={row} class={`${forced ? "on-disk" : "in-memory"} ${index >= shown.length - fresh ? "fresh" : ""}`} />
+        ))}
+        <span>{recordLabel(latest.record)}</span>
+      </span>
+    </span>
   );
 }
 
@@ -98,9 +131,9 @@ function Padlock({ isClosed }: { isClosed: boolean }) {
   );
 }
 
-type MessagesProps = { now: Scene; next: Scene; part: number; stage: Stage };
+type MessagesProps = { now: Scene; next: Scene; part: number; stage: Stage; clicks: Clicks | undefined };
 
-function Messages({ now, next, part, stage }: MessagesProps) {
+function Messages({ now, next, part, stage, clicks }: MessagesProps) {
   const [here, later] = useMemo(() => [parcelsOf(now, stage), parcelsOf(next, stage)], [now, next, stage]);
   const moving =
     part > 0 ? movedBetween(here, later, part) : here.map((parcel) => ({ parcel, share: parcel.share, seen: 1 }));
@@ -117,7 +150,7 @@ function Messages({ now, next, part, stage }: MessagesProps) {
         ))}
       </svg>
       {moving.map(({ parcel, share, seen }) => (
-        <Label key={parcel.id} parcel={parcel} share={share} seen={seen} stage={stage} />
+        <Label key={parcel.id} parcel={parcel} share={share} seen={seen} stage={stage} clicks={clicks} />
       ))}
     </>
   );
@@ -154,17 +187,23 @@ function eased(part: number): number {
   return within * within * (3 - 2 * within);
 }
 
-function Label({ parcel, share, seen, stage }: Moving & { stage: Stage }) {
-  const { x, y, width } = labelBox(parcel.way, share, parcel.width, stage);
+function Label({ parcel, share, seen, stage, clicks }: Moving & Pick<MessagesProps, "stage" | "clicks">) {
+  if (parcel.text === "") return null;
+  const box = labelBox(parcel.way, share, parcel.width, stage);
+  const { x, y, width } = box;
   const place = {
     transform: `translate(${x}px, ${y}px)`,
     width: `${width}px`,
     height: `${LABEL.high}px`,
     opacity: seen,
   };
+  const { text, flights } = parcel;
+  const choices = clicks?.messageChoices(flights) ?? [];
+  const name = `${text} from ${flights[0]?.arrow.source} to ${flights[0]?.arrow.target}`;
   return (
-    <span class={`parcel ${toneOf(parcel)}`} style={place} data-message={parcel.text}>
-      {visible(parcel.text)}
+    <span class={`parcel ${toneOf(parcel)}`} style={place} data-message={text} data-badge={clicks?.badge(flights)}>
+      {visible(text)}
+      <Target name={name} choices={choices} box={box} clicks={clicks} />
     </span>
   );
 }
@@ -177,4 +216,19 @@ function toneOf({ flights }: Parcel): string {
   if (arrow?.body.kind === "decide") return arrow.body.outcome === "committed" ? "good" : "bad";
   const state = arrow?.body.kind === "outcome" ? arrow.body.standing.state : "";
   return state === "committed" ? "good" : state === "aborted" ? "bad" : "";
+}
+
+type TargetProps = { name: string; choices: readonly Choice[]; box: Box; clicks: Clicks | undefined };
+
+/** The button that covers a node or a message, and opens its menu. */
+function Target({ name, choices, box, clicks }: TargetProps) {
+  if (!clicks || choices.length === 0) return null;
+  return (
+    <button
+      type="button"
+      class="target"
+      aria-label={name}
+      onClick={(event) => clicks.open(name, choices, box, event)}
+    />
+  );
 }

@@ -3,8 +3,8 @@
 import { useEffect } from "preact/hooks";
 import type { HeldList } from "../../../runtime/api/cluster/stepping.js";
 import { spanText } from "../../diagram/spans.js";
-import { ask, isStranger } from "../live/ask.js";
-import { cluster, heardAt, now, reachable } from "../live/cluster.js";
+import { ask, isSignedOut, isStranger, tell } from "../live/ask.js";
+import { cluster, engine, heardAt, now, reachable } from "../live/cluster.js";
 import { usePolled } from "../live/polled.js";
 import { may, session, signOut } from "../live/session.js";
 import { Confirmation } from "../parts/confirm.js";
@@ -32,13 +32,14 @@ export function Shell() {
           Ayes
         </a>
         <Navigation fitting={fitting} open={open} />
+        {session.value?.readOnly && <span class="chip faint">read-only</span>}
         <SignOut />
         <button type="button" class="quiet theme" onClick={switchTheme} title="Light or dark">
           {shownTheme() === "dark" ? "Light" : "Dark"}
         </button>
       </header>
       <Reachability />
-      <Holding isHere={open?.name === "step"} />
+      <Holding />
       <main id="main" tabIndex={-1} class={reachable.value ? undefined : "old"}>
         {isStranger.value && <SignIn />}
         {open && <open.View key={`${open.name}/${subject ?? ""}`} subject={subject} />}
@@ -88,6 +89,7 @@ function SignOut() {
 
 /** Names the cluster, and its data folder if the session may know it. */
 function Whereabouts() {
+  if (engine.value) return <Text>{engine.value.name}</Text>;
   if (!cluster.value) return null;
   const { cluster: name, data } = cluster.value;
   return (
@@ -106,14 +108,17 @@ function show(link: HTMLElement | null): void {
 }
 
 /** Says when messages are held by hand: then nothing else goes on, and other views wait for answers. */
-function Holding({ isHere }: { isHere: boolean }) {
-  const asks = !isHere && cluster.value?.chaos === true && may("held");
+function Holding() {
+  const asks = cluster.value?.chaos === true && may("held");
   const read = async () => (asks ? await ask<HeldList>("v1/step") : undefined);
-  const { answer } = usePolled(read, `${asks}`, HELD_EVERY_MS);
+  const { answer, again } = usePolled(read, `${asks}`, HELD_EVERY_MS);
   if (!asks || !answer?.stepping) return null;
   return (
     <p class="notice warn" role="status">
-      Messages are held by hand, so nothing goes on. <a href={hrefOf("step")}>Go on there</a>
+      Stepping is on, so transactions wait for <code>step</code> at the prompt.{" "}
+      <button type="button" onClick={() => void tell("v1/step", "chaos", { on: false }, "PUT").then(again, again)}>
+        Turn stepping off
+      </button>
     </p>
   );
 }
@@ -123,10 +128,11 @@ const HELD_EVERY_MS = 2000;
 /** Says when what is seen may be old. */
 function Reachability() {
   if (reachable.value) return null;
-  const since = cluster.value ? `What you see is ${spanText(now.value - heardAt.value)} old.` : "";
+  const since = (cluster.value ?? engine.value) ? `What you see is ${spanText(now.value - heardAt.value)} old.` : "";
   return (
     <p class="notice bad" role="status">
-      The cluster does not answer; trying again. {since}
+      {isSignedOut.value ? "You are not signed in. Reload the page." : "The server does not answer; trying again."}{" "}
+      {since}
     </p>
   );
 }

@@ -18,7 +18,7 @@ export function SignIn() {
       <div class="head">
         <h1>Sign in</h1>
         <p class="faint">
-          This cluster answers only those who have a token. <code>ayes token add</code> makes one.
+          This server requires a token. <code>ayes token add</code> creates one.
         </p>
       </div>
       <form class="line" onSubmit={submit}>

@@ -1,28 +1,24 @@
-/** Where a newcomer begins: put something, watch it commit, kill a node. */
+/** Where a newcomer begins: put something, watch it commit, break a commit. */
 
 import { signal } from "@preact/signals";
 import { useState } from "preact/hooks";
-import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { TraceSummary } from "../../../runtime/api/cluster/tracing.js";
 import { explain } from "../../../runtime/api/errors.js";
 import type { Result } from "../../../runtime/api/operations.js";
 import { spanText } from "../../diagram/spans.js";
-import { ask, part, type Refusal, tell } from "../live/ask.js";
+import { ask, type Refusal, tell } from "../live/ask.js";
 import { hurry } from "../live/cluster.js";
-import { may, session } from "../live/session.js";
-import { conditionOf } from "../live/states.js";
-import { confirm } from "../parts/confirm.js";
+import { may, mayWithChaos, session } from "../live/session.js";
 import { hrefOf } from "../parts/route.js";
 import { Text } from "../parts/text.js";
 import { typedKey, typedValue } from "../parts/typed.js";
-import { askToKill } from "./node-actions.js";
 
 type Done = { says: string; good: boolean };
 
 /** What became of the last put here. */
 const done = signal<Done | undefined>(undefined);
 
-export function Begin({ status }: { status: Status }) {
+export function Begin() {
   return (
     <ol class="begin">
       <li class="card">
@@ -31,11 +27,11 @@ export function Begin({ status }: { status: Status }) {
       </li>
       <li class="card">
         <h2>Watch it commit</h2>
-        <Watch chaos={status.chaos} />
+        <Watch />
       </li>
       <li class="card">
-        <h2>Kill a node</h2>
-        <Kill status={status} />
+        <h2>Break a commit</h2>
+        <Break />
       </li>
     </ol>
   );
@@ -100,7 +96,7 @@ function refusalText({ code, message, text }: Refusal): string {
   return text;
 }
 
-function Watch({ chaos }: { chaos: boolean }) {
+function Watch() {
   const [none, setNone] = useState(false);
   const show = async () => {
     const txn = await latest();
@@ -109,12 +105,11 @@ function Watch({ chaos }: { chaos: boolean }) {
   };
   return (
     <>
-      <p>Who asked whom, who promised what, and when it was on disk.</p>
+      <p>See every message, vote and log record of the last transaction.</p>
       <p class="filters">
         <button type="button" onClick={() => void show()}>
           Play the last one
         </button>
-        {chaos && <a href={hrefOf("step")}>or go message by message</a>}
       </p>
       {none && <p class="warn">Nothing was put yet.</p>}
     </>
@@ -122,71 +117,20 @@ function Watch({ chaos }: { chaos: boolean }) {
 }
 
 async function latest(): Promise<string | undefined> {
-  const { traces } = await ask<{ traces: TraceSummary[] }>("v1/traces", { limit: "1" });
+  const { traces } = await ask<{ traces: TraceSummary[] }>("v1/traces", { limit: "1", internal: "false" });
   return traces[0]?.txn;
 }
 
-function Kill({ status }: { status: Status }) {
-  if (!status.chaos) {
-    if (session.value?.chaos) return <p class="faint">Your token may not do that.</p>;
-    return (
-      <p>
-        Start the cluster with <code>--chaos</code> to kill its nodes here. The tours below kill those of a cluster of
-        their own.
-      </p>
-    );
-  }
-  const coordinator = status.nodes.find(({ role, state }) => role === "coordinator" && state === "up");
+function Break() {
+  if (!mayWithChaos("record")) return <p class="faint">Your token may not do that.</p>;
   return (
     <>
-      <p>It starts again by itself, and has lost nothing that was committed.</p>
+      <p>Pause a commit, kill a node, drop a message. It runs on a temporary cluster, not on your data.</p>
       <p class="filters">
-        {status.nodes.map((node) => (
-          <Victim key={node.id} node={node} status={status} />
-        ))}
+        <a class="button" href={hrefOf("playground")}>
+          Open the playground
+        </a>
       </p>
-      {coordinator && status.protocol === "2pc" && may("transact") && (
-        <p>
-          <button type="button" class="quiet plain" onClick={() => askToBlock(coordinator.id)}>
-            Or at the worst moment, so that all others are blocked
-          </button>
-        </p>
-      )}
     </>
   );
-}
-
-function Victim({ node, status }: { node: NodeStatus; status: Status }) {
-  const { tone, word } = conditionOf(node, status);
-  return (
-    <button
-      type="button"
-      disabled={node.state !== "up"}
-      onClick={() => askToKill(node)}
-      title={`${node.id} is ${word}`}
-    >
-      <span class={`mark ${tone}`}>{node.id}</span>
-    </button>
-  );
-}
-
-/** Leaves a transaction in doubt, as only a coordinator that dies between its decision and its first message can. */
-function askToBlock(coordinator: string): void {
-  confirm({
-    title: `Kill ${coordinator} in the middle of a commit?`,
-    body: (
-      <p>
-        A transaction puts the key <code>tea</code>. All replicas promise to commit it, and {coordinator} dies before it
-        can tell them its decision. It stays down until you restart it.
-      </p>
-    ),
-    yes: "Kill it then",
-    act: async () => {
-      await tell(`v1/nodes/${part(coordinator)}/crash`, "chaos", { at: "after-decision", restart: false });
-      const operations = [{ op: "put", key: "tea", value: new Date().toISOString() }];
-      // Its answer comes after the restart, or never.
-      void tell("v1/transactions", "transaction", { operations }).catch(() => undefined);
-      hurry();
-    },
-  });
 }

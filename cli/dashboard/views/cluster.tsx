@@ -6,7 +6,7 @@ import type { LabList } from "../../lab/lab-desk.js";
 import { ask } from "../live/ask.js";
 import { cluster, heardAt, now, reachable } from "../live/cluster.js";
 import { usePolled } from "../live/polled.js";
-import { mayWithChaos } from "../live/session.js";
+import { has, mayWithChaos } from "../live/session.js";
 import { wordFor } from "../live/states.js";
 import { many } from "../parts/amounts.js";
 import { hrefOf } from "../parts/route.js";
@@ -15,6 +15,7 @@ import { Begin } from "./begin.js";
 import { type Headline, headlineOf, silentFor } from "./headline.js";
 import { Links } from "./links.js";
 import { askToRestart } from "./node-actions.js";
+import { DeadLetters, jobHeadline, useJobHealth } from "./overview/job-health.js";
 import { Processes } from "./processes.js";
 import { Tours } from "./tours.js";
 
@@ -22,17 +23,19 @@ const TOURS_EVERY_MS = 60_000;
 
 export function ClusterView() {
   const status = cluster.value;
+  const jobs = useJobHealth();
   const hasTours = mayWithChaos("record");
   const read = async () => (hasTours ? await ask<LabList>("v1/labs") : undefined);
   const { answer: labs, problem } = usePolled(read, `${hasTours}`, TOURS_EVERY_MS);
   // What arrives later would move the buttons below it.
   const isComing = hasTours && !labs && !problem;
   if (!status || isComing) return <p class="faint">Asking the cluster…</p>;
-  const headline = reachable.value ? headlineOf(status) : silentFor(now.value - heardAt.value);
+  const headline = reachable.value ? headlineOf(status, jobHeadline(jobs)) : silentFor(now.value - heardAt.value);
   return (
     <section>
       <Headlined headline={headline} chaos={status.chaos} />
-      <Begin status={status} />
+      <DeadLetters health={jobs} />
+      {has("server") && <Begin />}
       {labs && <Tours labs={labs} />}
       <h2>Processes</h2>
       <p class="faint under-head">{summaryOf(status)}</p>

@@ -23,7 +23,7 @@ export function Detail({ item, diagram, close }: DetailProps) {
       <p>
         <Text>{headline(item, diagram)}</Text>
       </p>
-      <p class="faint">{meaningOf(item)}</p>
+      <p class="faint">{meaningOf(item, diagram)}</p>
       {item.is === "message" && (
         <p class="buttons">
           <button type="button" aria-pressed={!asRequest.value} onClick={() => show(false)}>
@@ -52,12 +52,12 @@ function headline(item: Item, { times }: Diagram): string {
   switch (item.is) {
     case "message": {
       const { source, target, sentAt, takenAt, note } = item.of;
-      const fate = takenAt === undefined ? "never taken" : `taken at +${spanText(takenAt)}`;
+      const fate = takenAt === undefined ? "not received" : `received at +${spanText(takenAt)}`;
       return `${note}: ${source} to ${target}, sent at +${spanText(sentAt)}, ${fate}`;
     }
     case "record": {
       const { lane, row, forced, note } = item.of;
-      return `${note}: ${lane} ${forced ? "forced it to disk" : "noted it, without forcing it,"} ${when(row)}`;
+      return `${note}: ${lane} ${forced ? "flushed this record to its write-ahead log" : "wrote this record without flushing it"} ${when(row)}`;
     }
     case "phase":
       return phaseText(item.of, times);

@@ -8,12 +8,12 @@ import { spanText } from "../../diagram/spans.js";
 import { ask } from "../live/ask.js";
 import { cluster } from "../live/cluster.js";
 import { usePolled } from "../live/polled.js";
-import { may } from "../live/session.js";
+import { has, may } from "../live/session.js";
 import { missingFor, PROMISED } from "../live/states.js";
 import { many } from "../parts/amounts.js";
 import { Chips } from "../parts/key.js";
 import { hrefOf } from "../parts/route.js";
-import { Text } from "../parts/text.js";
+import { Alert, Text } from "../parts/text.js";
 import { ForcedList, Forcing } from "./forcing.js";
 import { askToRestart } from "./node-actions.js";
 
@@ -35,23 +35,28 @@ export function stuckDoubts(): number {
 
 export function DoubtView() {
   const status = cluster.value;
-  const { answer } = usePolled(() => ask<{ locks: LockStatus[] }>("v1/locks"), "locks", LOCKS_EVERY_MS);
-  const { answer: found, again } = usePolled(() => ask<{ doubts: Doubt[] }>("v1/doubt"), "doubt", LOCKS_EVERY_MS);
+  const readLocks = async () => (has("nodes") ? ask<{ locks: LockStatus[] }>("v1/locks") : undefined);
+  const { answer } = usePolled(readLocks, "locks", LOCKS_EVERY_MS);
+  const {
+    answer: found,
+    problem,
+    again,
+  } = usePolled(() => ask<{ doubts: Doubt[] }>("v1/doubt"), "doubt", LOCKS_EVERY_MS);
   const doubts = found?.doubts ?? [];
-  if (!status) return <p class="faint">Asking the cluster…</p>;
-  const { inDoubt, nodes, chaos } = status;
-  const elsewhere = doubts.filter(({ txn, stores }) => stores && !inDoubt.some((doubt) => doubt.txn === txn));
+  if (has("nodes") ? !status : !found && !problem) return <p class="faint">Loading…</p>;
+  const { inDoubt = [], nodes = [], chaos = false } = status ?? {};
+  const elsewhere = doubts.filter(
+    ({ txn, stores }) => (stores || !status) && !inDoubt.some((doubt) => doubt.txn === txn),
+  );
+  const [count, failure] = [inDoubt.length + elsewhere.length, status ? undefined : problem?.text];
   return (
     <section>
       <div class="head">
         <h1>In doubt</h1>
-        <p class="faint">
-          {many(inDoubt.length, "transaction")} of which some node does not know the outcome yet; their keys are locked
-        </p>
+        <p class="faint">{many(count, "transaction")} with a participant that has not yet committed or rolled back</p>
       </div>
-      {inDoubt.length + elsewhere.length === 0 && (
-        <p class="empty">Every transaction that began has ended: no key is locked.</p>
-      )}
+      <Alert>{failure}</Alert>
+      {count === 0 && !failure && <p class="empty">Every transaction that began has ended: no key is locked.</p>}
       <ForcedList doubts={doubts.filter(({ forced }) => forced.length > 0)} again={again} />
       {inDoubt.slice(0, SHOWN_MOST).map((doubt) => {
         const known = doubts.find(({ txn, state }) => txn === doubt.txn && state === "undecided");
@@ -68,14 +73,14 @@ export function DoubtView() {
 }
 
 /** A transaction that no node waits for any more, but a database or another store does. */
-function Elsewhere({ doubt: { txn, ageMs, state, logs, stores = [] } }: { doubt: Doubt }) {
-  const names = stores.map(({ store }) => store).join(", ");
+function Elsewhere({ doubt: { txn, ageMs, state, logs, objections } }: { doubt: Doubt }) {
   return (
     <article class="card stuck" data-txn={txn}>
       <Heading txn={txn} ageMs={ageMs} isOld />
       <p>
-        {state === "ending" ? "It is decided, but not ended yet in" : "It is promised, and not decided, in"}{" "}
-        <Text>{names}</Text>. A program that has this store ends it by itself.
+        {state === "ending"
+          ? "The decision is commit, but a database may not have applied it yet."
+          : "It is prepared, and holds its locks until it is committed or rolled back."}
       </p>
       <ul>
         {logs.map(({ node, proves }) => (
@@ -87,6 +92,11 @@ function Elsewhere({ doubt: { txn, ageMs, state, logs, stores = [] } }: { doubt:
           </li>
         ))}
       </ul>
+      {objections.commit && (
+        <p class="faint">
+          <Text most={1000}>{objections.commit.replace(/^./, (first) => first.toUpperCase())}</Text>.
+        </p>
+      )}
     </article>
   );
 }
@@ -95,9 +105,13 @@ function Heading({ txn, ageMs, isOld }: { txn: string; ageMs: number; isOld: boo
   return (
     <header>
       <h2>
-        <a href={hrefOf("transactions", txn)}>
+        {has("traces") ? (
+          <a href={hrefOf("transactions", txn)}>
+            <Text>{txn}</Text>
+          </a>
+        ) : (
           <Text>{txn}</Text>
-        </a>
+        )}
       </h2>
       <span class={isOld ? "warn" : "faint"}>for {spanText(ageMs)}</span>
     </header>
@@ -155,7 +169,7 @@ function Awaited({ names, missing, chaos }: AwaitedProps) {
       {names.map((node) => (
         <span key={node} class="chip">
           <Text>{node}</Text>{" "}
-          <span class={missing.includes(node) ? "bad" : "good"}>{missing.includes(node) ? "is away" : "is up"}</span>
+          <span class={missing.includes(node) ? "bad" : "good"}>{missing.includes(node) ? "is down" : "is up"}</span>
         </span>
       ))}
       {chaos &&
@@ -182,8 +196,8 @@ function explain({ phases, waitingFor }: InDoubtStatus, missing: readonly string
     const have = promised.length === 1 ? "has" : "have";
     const away = missing.length === 1 ? "is" : "are";
     return (
-      `${promised.join(", ")} ${have} voted yes, which is a promise: to decide alone could contradict ` +
-      `${missing.join(" and ")}, which may have decided and ${away} away.`
+      `${promised.join(", ")} ${have} voted yes, and deciding alone could contradict ` +
+      `${missing.join(" and ")}, which may have decided and ${away} down.`
     );
   }
   if (missing.length > 0) return `It ends when ${missing.join(" and ")} can be asked.`;

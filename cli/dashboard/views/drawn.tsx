@@ -1,13 +1,15 @@
 /** A transaction as a film and as a drawing, with its costs beside the theory and the reason of its end. */
 
+import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Costs } from "../../diagram/account.js";
 import type { PhaseName } from "../../diagram/bars.js";
 import type { Diagram } from "../../diagram/diagram.js";
 import type { Item } from "../../diagram/drawing.js";
-import { filmOf } from "../../diagram/film.js";
+import { filmOf, type Moment } from "../../diagram/film.js";
 import { folded } from "../../diagram/folding.js";
 import { spanText } from "../../diagram/spans.js";
+import { inTextbookTerms } from "../../diagram/terms.js";
 import { hrefOf, refine, route } from "../parts/route.js";
 import { Text } from "../parts/text.js";
 import { Player } from "../player/player.js";
@@ -22,45 +24,62 @@ type DrawnProps = {
   isOurs?: boolean;
   /** Whether this page is a file. */
   isSaved?: boolean;
+  /** The next step of a tour. With it, the player starts at once, and the outcome is told below the player. */
+  children?: ComponentChildren;
 };
 
-export function Drawn({ diagram: whole, isOurs = false, isSaved = false }: DrawnProps) {
-  const [chosen, choose] = useState<Item | undefined>(undefined);
+export function Drawn({ diagram: whole, isOurs = false, isSaved = false, children }: DrawnProps) {
   const [unfolded, unfold] = useState(false);
-  const short = useMemo(() => folded(whole), [whole]);
-  const diagram = unfolded ? whole : short;
-  const film = useMemo(() => filmOf(diagram), [diagram]);
+  const short = useMemo(() => (whole.trace.stepped ? whole : folded(whole)), [whole]);
+  const film = useMemo(() => filmOf(inTextbookTerms(unfolded ? whole : short)), [whole, unfolded]);
   const last = film.moments.length;
-  const playing = usePlaying(last, isOurs ? addressed() : undefined);
+  const playing = usePlaying(last, children ? "play" : isOurs ? addressed() : undefined);
   const number = numberAt(playing.at, last);
   useEffect(() => {
     if (isOurs && !playing.isPlaying) address(number === last ? undefined : number);
   }, [number, last, playing.isPlaying]);
-  // The drawing is large: it changes with each moment, and not with each frame.
-  const drawing = useMemo(
-    () => <Picture diagram={diagram} chosen={chosen} choose={choose} moment={film.moments[number - 1]} />,
-    [diagram, chosen, film, number],
-  );
+  const ending = <Ending diagram={whole} isOurs={isOurs} />;
   return (
     <>
-      <Ending diagram={diagram} isOurs={isOurs} />
-      <Player film={film} playing={playing} number={number} isOurs={isOurs} isSaved={isSaved} />
-      <div class="beside">
-        <div class="drawing">
-          {drawing}
-          <Legend diagram={diagram} />
-          {short.folds.length > 0 && (
-            <button type="button" class="quiet" onClick={() => unfold(!unfolded)}>
-              {unfolded ? "Fold what repeats" : "Show what repeats"}
-            </button>
-          )}
-        </div>
-        <aside>
-          <Detail item={chosen} diagram={diagram} close={() => choose(undefined)} />
-          {diagram.source === "journal" && <Cost costs={diagram.costs} isCut={diagram.isCut} />}
-        </aside>
-      </div>
+      {!children && ending}
+      <Player film={film} playing={playing} number={number} isOurs={isOurs} isSaved={isSaved}>
+        {children}
+      </Player>
+      {children && ending}
+      <Sequence diagram={film.diagram} moment={film.moments[number - 1]}>
+        {short.folds.length > 0 && (
+          <button type="button" class="quiet" onClick={() => unfold(!unfolded)}>
+            {unfolded ? "Fold what repeats" : "Show what repeats"}
+          </button>
+        )}
+      </Sequence>
     </>
+  );
+}
+
+type SequenceProps = { diagram: Diagram; moment: Moment | undefined; children?: ComponentChildren };
+
+/** The sequence diagram below the player, with the costs of the transaction. */
+export function Sequence({ diagram, moment, children }: SequenceProps) {
+  const [chosen, choose] = useState<Item | undefined>(undefined);
+  // The drawing is large, so it is not drawn again for each frame of an animation.
+  const drawing = useMemo(
+    () => <Picture diagram={diagram} chosen={chosen} choose={choose} moment={moment} />,
+    [diagram, chosen, moment],
+  );
+  const costs = diagram.trace.stepped ? { ...diagram.costs, spans: [] } : diagram.costs;
+  return (
+    <div class="beside">
+      <div class="drawing">
+        {drawing}
+        <Legend diagram={diagram} />
+        {children}
+      </div>
+      <aside>
+        <Detail item={chosen} diagram={diagram} close={() => choose(undefined)} />
+        {diagram.source === "journal" && <Cost costs={costs} isCut={diagram.isCut} />}
+      </aside>
+    </div>
   );
 }
 
@@ -77,17 +96,17 @@ function address(number: number | undefined): void {
 }
 
 /** Explains the signs that are in the picture. */
-export function Legend({ diagram: { marks, phases, waits, arrows } }: { diagram: Diagram }) {
+function Legend({ diagram: { marks, phases, waits, arrows } }: { diagram: Diagram }) {
   const has = (phase: PhaseName) => phases.some((span) => span.phase === phase);
   const signs: [sign: string, says: string, isThere: boolean][] = [
-    ["forced", "forced to disk", marks.some(({ forced }) => forced)],
-    ["noted", "noted, not forced", marks.some(({ forced }) => !forced)],
-    ["phase prepared", "promised, keys locked", has("prepared")],
+    ["forced", "flushed to disk", marks.some(({ forced }) => forced)],
+    ["noted", "logged, not flushed", marks.some(({ forced }) => !forced)],
+    ["phase prepared", "prepared, keys locked", has("prepared")],
     ["phase blocked", "blocked", waits.length > 0],
     ["phase precommitted", "pre-committed, keys locked", has("precommitted")],
     ["phase committed", "committed", has("committed")],
     ["phase aborted", "aborted", has("aborted")],
-    ["lost", "lost: a node was away", arrows.some(({ isLost }) => isLost)],
+    ["lost", "lost", arrows.some(({ isLost }) => isLost)],
     ["on-its-way", "not arrived", arrows.some(({ takenAt, isLost }) => takenAt === undefined && !isLost)],
   ];
   return (
@@ -105,7 +124,7 @@ export function Legend({ diagram: { marks, phases, waits, arrows } }: { diagram:
 
 const TONES = { committed: "good", aborted: "bad", undecided: "warn" } as const;
 
-function Ending({ diagram: { end, source }, isOurs }: { diagram: Diagram; isOurs: boolean }) {
+export function Ending({ diagram: { end, source }, isOurs = false }: { diagram: Diagram; isOurs?: boolean }) {
   const { outcome, sentence, winner, learned, blocked, isSplit } = end;
   const tone = isSplit ? "bad" : TONES[outcome];
   return (

@@ -8,7 +8,7 @@ import { many } from "../parts/amounts.js";
 import { keyText } from "../parts/key.js";
 
 export type Headline = {
-  tone: Tone | "blocked";
+  tone: Tone | "blocked" | "unknown";
   says: string;
   /** What that means, or what to do. */
   so: string;
@@ -27,8 +27,9 @@ export function silentFor(ms: number): Headline {
   return { tone: "bad", says: `No answer for ${spanText(ms)}.`, so };
 }
 
-export function headlineOf(status: Status): Headline {
-  return blocked(status) ?? wrong(status) ?? away(status) ?? well(status);
+/** `ofJobs` is what is wrong with the jobs, or not known yet. */
+export function headlineOf(status: Status, ofJobs?: Headline): Headline {
+  return blocked(status) ?? wrong(status) ?? away(status) ?? ofJobs ?? well(status);
 }
 
 function blocked({ inDoubt, nodes }: Status): Headline | undefined {
@@ -45,7 +46,7 @@ function blocked({ inDoubt, nodes }: Status): Headline | undefined {
     tone: "blocked",
     says: `Blocked: ${what} for ${missing}, which is down.`,
     so:
-      `${promised.join(", ")} ${have} promised to commit, and only ${missing} knows whether that was decided. ` +
+      `${promised.join(", ")} ${have} voted yes, and only the log of ${missing} has the decision. ` +
       `Locked for ${spanText(first.ageMs)}: ${name}.`,
     txn: first.txn,
     restart: missing,
@@ -71,9 +72,10 @@ function away({ nodes, membership }: Status): Headline | undefined {
   if (!first) return undefined;
   const { id, state, role, next } = first;
   if (state === "starting" || state === "catching-up") {
-    return { tone: "warn", says: `${id} is coming back.`, so: "It reads its log, to know what it had promised." };
+    return { tone: "warn", says: `${id} is coming back.`, so: "It is replaying its write-ahead log." };
   }
-  const says = missing.length === 1 ? `${id} is ${stateText(first)}.` : `${many(missing.length, "node")} are away.`;
+  const says =
+    missing.length === 1 ? `${id} is ${stateText(first)}.` : `${many(missing.length, "node")} are unavailable.`;
   const needed = role === "coordinator" || membership === "all";
   const so = next ?? (needed ? `${writesWithout(first)} Reads work.` : "The others go on without it.");
   return { tone: "bad", says, so, ...(state !== "silent" && { restart: id }) };

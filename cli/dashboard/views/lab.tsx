@@ -1,11 +1,13 @@
 /** Guided tours on a cluster of their own, step by step, with the messages between nodes as a picture. */
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { diagramOf } from "../../diagram/diagram.js";
+import { withoutPolls } from "../../diagram/folding.js";
 import type { LabList, LabState } from "../../lab/lab-desk.js";
 import type { StepResult } from "../../lab/tour.js";
 import { ask, part, type Refusal, tell } from "../live/ask.js";
 import { usePolled } from "../live/polled.js";
+import { hrefOf } from "../parts/route.js";
 import { Alert, Lines, Text } from "../parts/text.js";
 import { Drawn } from "./drawn.js";
 import { TourList } from "./tours.js";
@@ -34,88 +36,105 @@ export function LabView() {
   return (
     <section>
       <div class="head">
-        <h1>Guided tours</h1>
-        <p class="faint">
-          Each runs on a small cluster of its own, not on yours. At a shell: <code>ayes lab</code>.
-        </p>
+        <h1>{answer.labs.find(({ lab }) => lab === running?.lab)?.title ?? "Guided tours"}</h1>
+        {running ? (
+          <button type="button" class="quiet" disabled={(busy || isBusy) && !running.over} onClick={() => go("end")}>
+            {running.over ? "All tours" : "Leave the tour"}
+          </button>
+        ) : (
+          <p class="faint">
+            Each runs on a temporary cluster, not on your data. In a terminal: <code>ayes lab</code>.
+          </p>
+        )}
       </div>
       <Alert>{failure}</Alert>
-      {running ? <Running labs={answer} running={running} busy={busy || isBusy} go={go} /> : <TourList labs={answer} />}
+      {running ? (
+        <Running running={running} busy={busy || isBusy} next={() => go("next")} />
+      ) : (
+        <TourList labs={answer} />
+      )}
     </section>
   );
 }
 
-type RunningProps = { labs: LabList; running: LabState; busy: boolean; go(step: "next" | "end"): void };
+type RunningProps = { running: LabState; busy: boolean; next(): void };
 
-function Running({ labs: { labs }, running, busy, go }: RunningProps) {
-  const { lab, taken, steps, next, over, failed } = running;
-  const article = useRef<HTMLElement>(null);
-  const seen = useRef(taken.length);
-  useEffect(() => {
-    if (taken.length > seen.current) article.current?.querySelector(`[data-step="${taken.length}"]`)?.scrollIntoView();
-    seen.current = taken.length;
-  }, [taken.length]);
+/** Shows the latest step. The next step stands directly below the player's controls. */
+function Running(props: RunningProps) {
+  const { lab, taken, id } = props.running;
+  const step = taken.at(-1);
+  const number = taken.length;
+  const trace = step?.trace;
+  // Each poll brings a new copy of the trace, which must not restart the player.
+  const diagram = useMemo(
+    () => trace && diagramOf({ ...trace, steps: trace.steps.flatMap(withoutPolls) }),
+    [id, number],
+  );
+  // A new step begins with its sentence. The player then scrolls only as far as its controls need.
+  useLayoutEffect(() => void scrollTo(0, 0), [number]);
+  const next = <Next {...props} />;
   return (
-    <article ref={article} data-running={lab}>
-      <h2>{labs.find((one) => one.lab === lab)?.title}</h2>
-      {taken.map((step, index) => (
-        <Step key={step.say} step={step} number={index + 1} isLast={index === taken.length - 1} />
-      ))}
-      {next !== undefined && (
-        <div class="card" data-next={taken.length + 1}>
-          <p>
-            <strong>
-              {taken.length + 1} of {steps}.
-            </strong>{" "}
-            {next}
-          </p>
+    <article data-running={lab}>
+      {step && <Step step={step} number={number} />}
+      {diagram ? (
+        <Drawn key={number} diagram={diagram}>
+          {next}
+        </Drawn>
+      ) : (
+        <div class="player">{next}</div>
+      )}
+      {step && step.lines.length > 0 && (
+        <div class="answer" data-lines={number}>
+          <Lines>{step.lines.join("\n")}</Lines>
         </div>
       )}
-      {over && (
-        <p class={failed ? "notice bad" : "notice"} role="status">
-          {failed ? "Something that was said did not come true: please tell us." : "That was all, and all of it held."}
-        </p>
-      )}
-      <p class="actions">
-        <button type="button" disabled={busy && !over} onClick={() => go("end")}>
-          {over ? "All tours" : "Leave"}
-        </button>
-        {!over && (
-          <button type="button" class="strong" disabled={busy} onClick={() => go("next")}>
-            {busy ? "…" : "Do it"}
-          </button>
-        )}
-      </p>
+      {number > 1 && <h2>Earlier steps</h2>}
+      {taken.slice(0, -1).map((earlier, index) => (
+        <Step key={earlier.say} step={earlier} number={index + 1} />
+      ))}
     </article>
   );
 }
 
-/** Only the latest picture is drawn at once: it goes on from the one before. */
-function Step({ step, number, isLast }: { step: StepResult; number: number; isLast: boolean }) {
-  const { say, found, lines, trace } = step;
+function Next({ running: { taken, steps, next: say, failed }, busy, next }: RunningProps) {
+  if (say === undefined) {
+    return (
+      <p class={failed ? "hint bad" : "hint"} role="status">
+        {failed
+          ? "A check of this tour failed. Please report this as a bug."
+          : "The tour is over, and all its checks passed."}{" "}
+        <a href={hrefOf("playground")}>Try it yourself in the playground</a>
+      </p>
+    );
+  }
   return (
-    <div class="card" data-step={number}>
+    <div class="hint next" data-next={taken.length + 1}>
+      <p>
+        <strong>
+          Next, {taken.length + 1} of {steps}.
+        </strong>{" "}
+        {say}
+      </p>
+      <button type="button" class="strong" disabled={busy} onClick={next}>
+        {busy ? "…" : "Do it"}
+      </button>
+    </div>
+  );
+}
+
+function Step({ step: { say, found }, number }: { step: StepResult; number: number }) {
+  return (
+    <div data-step={number}>
       <p>
         <strong>{number}.</strong> {say}
       </p>
       <ul class="claims">
         {found.map(({ that, holds }) => (
           <li key={that} class={holds ? "good" : "bad"}>
-            {holds ? "✓" : "✗ this does not hold:"} <Text>{that}</Text>
+            {holds ? "✓" : "✗ check failed:"} <Text>{that}</Text>
           </li>
         ))}
       </ul>
-      {lines.length > 0 && (
-        <div class="answer">
-          <Lines>{lines.join("\n")}</Lines>
-        </div>
-      )}
-      {trace && (
-        <details open={isLast}>
-          <summary>What nodes said to each other</summary>
-          <Drawn diagram={diagramOf(trace)} />
-        </details>
-      )}
     </div>
   );
 }

@@ -102,7 +102,7 @@ function askToResume(id: string): void {
 export function askToRestart(id: string): void {
   confirm({
     title: `Restart ${id}?`,
-    body: <p>It replays its log, takes its locks again, and asks how what it had promised has ended.</p>,
+    body: <p>It reads its write-ahead log, takes its locks again, and resolves its in-doubt transactions.</p>,
     yes: "Restart",
     act: () => deed(id, "restart"),
   });

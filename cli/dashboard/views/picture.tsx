@@ -13,17 +13,16 @@ type PictureProps = {
   diagram: Diagram;
   chosen: Item | undefined;
   choose(item: Item): void;
-  /** Numbers the rows instead of timing them: while messages are held by hand, each node has a time of its own. */
-  isCounted?: boolean;
   /** The moment that a player is at: what comes later is pale. */
   moment?: Moment | undefined;
 };
 
-export function Picture({ diagram, chosen, choose, isCounted = false, moment }: PictureProps) {
+export function Picture({ diagram, chosen, choose, moment }: PictureProps) {
   const box = useRef<HTMLDivElement>(null);
   const width = useWidth(box);
   const [left, setLeft] = useState(0);
-  const labels = isCounted
+  // In a stepped trace, times only show how long a person waited between two steps.
+  const labels = diagram.trace.stepped
     ? diagram.times.map((_, row) => `${row + 1}`)
     : diagram.times.map((ms) => `+${spanText(ms)}`);
   const gutter = gutterFor(labels);

@@ -3,7 +3,8 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { LabList } from "../../lab/lab-desk.js";
-import { type Refusal, tell } from "../live/ask.js";
+import { ask, part, type Refusal, tell } from "../live/ask.js";
+import { confirm } from "../parts/confirm.js";
 import { hrefOf } from "../parts/route.js";
 import { Alert } from "../parts/text.js";
 
@@ -35,15 +36,28 @@ export function Tours({ labs: all }: { labs: LabList }) {
 /** On the first page. */
 const FIRST = 3;
 
+/** The server runs one tour at a time, so this offers to leave a tour that is still running. */
+async function startTour(lab: string): Promise<void> {
+  const { labs, running } = await ask<LabList>("v1/labs");
+  const start = async () => {
+    await tell("v1/labs", "lab", { lab });
+    location.hash = hrefOf("lab", lab);
+  };
+  if (!running || running.over) return start();
+  confirm({
+    title: `Leave the tour “${labs.find((one) => one.lab === running.lab)?.title}”?`,
+    body: <p>That tour is still running, and only one tour can run at a time.</p>,
+    yes: "Leave it",
+    act: () => tell(`v1/labs/${part(running.id)}`, "lab", { step: "end" }).then(start),
+  });
+}
+
 export function TourList({ labs: { labs, running }, children }: { labs: LabList; children?: ComponentChildren }) {
   const [busy, setBusy] = useState(false);
   const [failure, setFailure] = useState<string | undefined>(undefined);
   const start = async (lab: string) => {
     setBusy(true);
-    const failed = (error: Refusal) => setFailure(error.text);
-    await tell("v1/labs", "lab", { lab }).then(() => {
-      location.hash = hrefOf("lab", lab);
-    }, failed);
+    await startTour(lab).catch((error: Refusal) => setFailure(error.text));
     setBusy(false);
   };
   return (

@@ -2,6 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 import type { Trace, TraceSummary } from "../../../runtime/api/cluster/tracing.js";
+import { titleOf } from "../../../runtime/engines/cluster/tracing/trace-title.js";
 import { type Diagram, diagramOf } from "../../diagram/diagram.js";
 import { ask, part } from "../live/ask.js";
 import { cluster } from "../live/cluster.js";
@@ -23,33 +24,44 @@ export function TransactionView({ txn }: { txn: string }) {
   const [ended, setEnded] = useState(false);
   const { answer: diagram, problem } = usePolled<Diagram>(read, txn, ended ? SELDOM_MS : EVERY_MS);
   useEffect(() => setEnded(diagram !== undefined && hasEnded(diagram)), [diagram]);
+  const summary = useSummary(txn, diagram !== undefined);
+  const title = diagram && titleOf(diagram.trace.steps).title;
   return (
     <section>
       <div class="head">
         <a href={hrefOf("transactions")}>Transactions</a>
         <h1>
-          <Text>{txn}</Text>
+          <Text>{title ?? (diagram || problem ? txn : "Transaction")}</Text>
         </h1>
+        {title !== undefined && (
+          <p class="faint">
+            <Text>{txn}</Text>
+          </p>
+        )}
       </div>
       {problem && !diagram && (
         <p class="notice bad">
           <Text>{problem.message}</Text>
         </p>
       )}
-      <Subject txn={txn} />
+      <Subject summary={summary} />
       {diagram && <RestartButtons diagram={diagram} />}
       {diagram && <Drawn diagram={diagram} isOurs />}
     </section>
   );
 }
 
-/** The keys and files that the transaction is about. */
-function Subject({ txn }: { txn: string }) {
+/** Reads the summary again when the trace has arrived, because a new transaction may not be listed at first. */
+function useSummary(txn: string, isTraced: boolean): TraceSummary | undefined {
   const read = () => ask<{ traces: TraceSummary[] }>("v1/traces", { id: txn });
-  const { answer } = usePolled(read, txn, SELDOM_MS);
-  const found = answer?.traces.find((trace) => trace.txn === txn);
-  const keys = found?.keys ?? [];
-  const files = filesAmong(found?.files);
+  const { answer } = usePolled(read, `${txn} ${isTraced}`, SELDOM_MS);
+  return answer?.traces.find((trace) => trace.txn === txn);
+}
+
+/** The keys and files that the transaction is about. */
+function Subject({ summary }: { summary: TraceSummary | undefined }) {
+  const keys = summary?.keys ?? [];
+  const files = filesAmong(summary?.files);
   const [most, setMost] = useState(NAMED_MOST);
   const more = Math.max(0, keys.length - most) + Math.max(0, files.length - most);
   if (keys.length + files.length === 0) return null;

@@ -43,8 +43,8 @@ function List() {
       <p class="titles" aria-hidden="true">
         <span>begun</span>
         <span>outcome</span>
-        <span>transaction</span>
-        <span>keys and files, and why it was aborted</span>
+        <span>what it did, and why it was aborted</span>
+        <span>id</span>
         <span class="number">took</span>
         <span class="number">messages, forced writes</span>
       </p>
@@ -102,21 +102,21 @@ function Nothing({ isFiltered }: { isFiltered: boolean }) {
 const TONES = { committed: "good", aborted: "bad", undecided: "warn" } as const;
 const KEYS_SHOWN = 3;
 
-function Row({ txn, outcome, why, keys, files, startedAt, tookMs, messages, forcedWrites }: TraceSummary) {
+function Row({ txn, title, outcome, why, keys, files, startedAt, tookMs, messages, forcedWrites }: TraceSummary) {
   const names = [...keys.map(keyText), ...filesAmong(files).map((path) => `file ${path}`)];
   const more = names.length > KEYS_SHOWN ? ` and ${names.length - KEYS_SHOWN} more` : "";
   return (
     <a key={txn} class="row" href={hrefOf("transactions", txn)} data-txn={txn}>
       <span class="at faint">{timeText(startedAt)}</span>
       <span class={`mark ${TONES[outcome]}`}>{outcome}</span>
-      <span class="clip id">
-        <Text>{txn}</Text>
-      </span>
       <span class="about">
         <span class="clip keys">
-          <Text>{names.slice(0, KEYS_SHOWN).join(", ") + more}</Text>
+          <Text>{title ?? names.slice(0, KEYS_SHOWN).join(", ") + more}</Text>
         </span>
         <span class="clip reason faint">{why && <Text>{causeOf(why)}</Text>}</span>
+      </span>
+      <span class="clip id faint">
+        <Text>{txn}</Text>
       </span>
       <span class="number faint">{tookMs === undefined ? "" : spanText(tookMs)}</span>
       <span class="number faint cost">
@@ -180,6 +180,14 @@ export function Filters({ filter, change }: FiltersProps) {
       {choice("outcome", "Outcome", OUTCOMES)}
       {text("reason", "reason")}
       {choice("olderThanMs", "Age", AGES)}
+      <label hidden={cluster.value?.over !== undefined} title="Heartbeats and claims of workers, and expiries">
+        <input
+          type="checkbox"
+          checked={filter.internal === "true"}
+          onChange={({ currentTarget }) => change({ internal: currentTarget.checked ? "true" : "" })}
+        />{" "}
+        internal
+      </label>
     </p>
   );
 }

@@ -161,8 +161,6 @@ export interface Cluster<Joined = NoStores>
   outcome(txn: string): Promise<OutcomeAnswer>;
   /** Returns the state of each node, the in-doubt transactions and the transaction counts. */
   status(): Promise<Status>;
-  /** Returns the metrics in the Prometheus text format, to serve from your own `/metrics` endpoint. */
-  metrics(): Promise<string>;
   /** Reads one page of the keys in a range, like `scan()` but without the values. */
   keys(query: ScanQuery, options?: ReadOptions): Promise<KeyPage>;
   /** Returns the first keys that start with `prefix`, in order. `limit` is 1 to 10,000. Default: 100. */

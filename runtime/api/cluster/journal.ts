@@ -19,6 +19,8 @@ export type JournalLine = {
   messages: { target: Address; body: Message }[];
   /** Whether the turn ended with a durable commit. */
   flushed: boolean;
+  /** If it did: the milliseconds from `at` until the commit was on disk and the messages could leave. */
+  flushedAfterMs?: Millis;
   /** For listeners that run turns again. */
   whole?: Whole;
 };

@@ -56,4 +56,14 @@ export interface Stepping {
    * `not-waiting` if the item cannot be released. Requires `chaos`.
    */
   release(id: number | "next"): Promise<Held | undefined>;
+  /**
+   * Discards a held message, as a network that loses it would. Rejects with `not-waiting` if no message with this id is
+   * held. Requires `chaos`.
+   */
+  drop(id: number): Promise<void>;
+  /**
+   * Moves the stopped clocks of the nodes forward by 1 to 60,000 milliseconds, so that their timeouts can expire. The
+   * deadlines of clients do not move. Rejects with `invalid` if stepping is off. Requires `chaos`.
+   */
+  advance(ms: number): Promise<void>;
 }

@@ -47,6 +47,10 @@ export type Trace = {
 export type TraceSummary = {
   /** The transaction id. */
   txn: string;
+  /** What the transaction did, such as `put stock = 8` or `job for mails`. Absent if its operations are unknown. */
+  title?: string;
+  /** Present if Ayes ran the transaction for itself: a heartbeat or a claim of a worker, or an expiry. */
+  internal?: true;
   /** The commit protocol. */
   protocol: ProtocolName;
   /**
@@ -92,6 +96,8 @@ export type TraceQuery = {
   reason?: string;
   /** The minimum age, in milliseconds. */
   olderThanMs?: number;
+  /** Whether to include internal transactions, such as heartbeats of workers. Default: true. */
+  internal?: boolean;
 };
 
 /** Traces of transactions. Under load only a sample is recorded, and other traces are reconstructed from the logs. */

@@ -13,7 +13,7 @@ import { type Grant, includes, type Role } from "./roles.js";
 type Made =
   | ("get" | "read" | "scan" | "scanAll" | "watch" | "put" | "del" | "clear" | "update" | "transaction" | "files")
   | ("queue" | "send" | "work" | "schedule" | "unschedule")
-  | ("backup" | "compact" | "collection" | "share" | "close" | typeof Symbol.asyncDispose);
+  | ("backup" | "compact" | "collection" | "dashboard" | "share" | "close" | typeof Symbol.asyncDispose);
 type Part = "traffic" | "folders" | "tracing" | "doubt" | "decisions" | "turns" | "keeping" | "nodes";
 
 /** The calls of a cluster and of its parts that are one question and one answer. */
@@ -106,6 +106,8 @@ export const CALLS = {
   step: { ...FAULT, takes: ["any"] },
   held: { ...FAULT, takes: [] },
   release: { ...FAULT, takes: ["any"] },
+  drop: { ...FAULT, takes: ["any"] },
+  advance: { ...FAULT, takes: ["any"] },
   constraints: { ...READ, takes: [] },
   constrain: { ...RULE, takes: ["prefix", "constraintRules", "changeOptions"], deadlineMs: "asked" },
   unconstrain: { ...RULE, takes: ["prefix", "constraintKinds?", "changeOptions"], deadlineMs: "asked" },

@@ -2,7 +2,8 @@
 
 import { setImmediate } from "node:timers/promises";
 import type { Status } from "../../api/cluster/status.js";
-import { jobMetrics } from "../../jobs/metrics.js";
+import { scrape } from "../../diagnostics/scrape.js";
+import { clusterStatsReader, queueMetrics } from "../../jobs/metrics.js";
 import { checkForce, checkNode } from "../../validation/requests.js";
 import type { ClusterAdmin } from "../engine.js";
 import { type Assembly, SERVING_WITHIN_MS } from "./assembly.js";
@@ -18,14 +19,15 @@ export type Guards = { opened(): Assembly; withChaos(): Assembly };
 export function adminOf(parts: Parts, assembly: Assembly, { opened, withChaos }: Guards): ClusterAdmin {
   const { tracing, decisions, folders, backups: keeping, nodes, inspection, faults } = assembly;
   const status = async () => describeCluster(parts, opened());
+  const queues = clusterStatsReader(() => opened().sharing);
   return {
     tracing,
     decisions,
     ...(parts.distance ? distantParts(parts.distance, assembly) : { folders, keeping, nodes }),
     status,
     async metrics() {
-      const { metrics, sharing } = opened();
-      return (await metrics.text(await status())) + (await jobMetrics(sharing));
+      const text = await opened().metrics.text(await status());
+      return `${text}\n${await scrape({ jobs: queueMetrics(queues) })}`;
     },
     share: () => assembly.sharing.share(),
     locks: () => inspection.locks(),
@@ -42,6 +44,8 @@ export function adminOf(parts: Parts, assembly: Assembly, { opened, withChaos }:
     step: async (plan) => withChaos().stepping.step(plan),
     held: () => later(() => withChaos().stepping.held()),
     release: async (id) => withChaos().stepping.release(id),
+    drop: async (id) => withChaos().stepping.drop(id),
+    advance: async (ms) => withChaos().stepping.advance(ms),
     verify: async () => opened().repairs.verify(),
     async restart(node) {
       const { supervisor } = opened();

@@ -4,7 +4,9 @@ import type { NodeDetails, NodeState, NodeStatus, Status } from "../../api/clust
 import { Buckets, type Durations } from "../../diagnostics/histogram.js";
 import type { Metric, Sample, Timing } from "../../diagnostics/prometheus.js";
 import type { Tally } from "../../diagnostics/transaction-counts.js";
-import { StoreReports, type StoreSeen } from "../../participants/recovery/reports.js";
+import { DOUBT_METRICS, TRANSACTION_METRICS } from "../../diagnostics/transaction-metrics.js";
+import { STORE_METRICS } from "../../participants/recovery/metrics.js";
+import { StoreReports } from "../../participants/recovery/reports.js";
 import { VERSION } from "../../support/version.js";
 import { EventLoopDelay, type Measured } from "./node/node-meter.js";
 import { PHASES } from "./node/phases.js";
@@ -14,21 +16,9 @@ import type { Supervisor } from "./supervision/supervisor.js";
 export type ClusterSeen = {
   status: Status;
   version: string;
-  transactions: Readonly<Record<"committed" | "aborted" | "unknown", Durations>>;
   reads: Durations;
   /** Delay of the event loop of the program that has the cluster open. */
   lateness: Durations;
-};
-
-/** Frequent reasons of aborts are listed from the start: a counter that begins at 1 would hide the first abort. */
-const NONE_YET = {
-  conflict: 0,
-  "check-failed": 0,
-  constraint: 0,
-  vetoed: 0,
-  unavailable: 0,
-  overloaded: 0,
-  "disk-full": 0,
 };
 
 export const CLUSTER_METRICS: readonly Metric<ClusterSeen>[] = [
@@ -41,42 +31,10 @@ export const CLUSTER_METRICS: readonly Metric<ClusterSeen>[] = [
     ],
   },
   {
-    name: "ayes_transactions_total",
-    help: "Finished transactions, by outcome. For aborted transactions, the label reason is the error code.",
-    type: "counter",
-    samples: ({ status: { traffic } }) => [
-      { labels: { outcome: "committed", reason: "" }, value: traffic.committed },
-      { labels: { outcome: "unknown", reason: "" }, value: traffic.unknown },
-      ...Object.entries({ ...NONE_YET, ...traffic.aborted }).map(([reason, value]) => ({
-        labels: { outcome: "aborted", reason },
-        value,
-      })),
-    ],
-  },
-  {
-    name: "ayes_transaction_duration_seconds",
-    help: "Transaction latency from request to response, by outcome.",
-    type: "histogram",
-    samples: ({ transactions }) =>
-      Object.entries(transactions).map(([outcome, durations]) => ({ labels: { outcome }, durations })),
-  },
-  {
     name: "ayes_read_duration_seconds",
     help: "Latency of reads of one or more keys.",
     type: "histogram",
     samples: ({ reads }) => [{ durations: reads }],
-  },
-  {
-    name: "ayes_transactions_in_doubt",
-    help: "Transactions that a node has prepared and whose outcome it does not know, including those still in progress.",
-    type: "gauge",
-    samples: ({ status: { inDoubt } }) => [{ value: inDoubt.length }],
-  },
-  {
-    name: "ayes_in_doubt_oldest_seconds",
-    help: "Age of the oldest in-doubt transaction, or 0 if there is none.",
-    type: "gauge",
-    samples: ({ status: { inDoubt } }) => [{ value: Math.max(0, ...inDoubt.map(({ ageMs }) => ageMs)) / 1000 }],
   },
   {
     name: "ayes_forced_outcomes",
@@ -89,55 +47,6 @@ export const CLUSTER_METRICS: readonly Metric<ClusterSeen>[] = [
     help: "Event loop delay of the process that opened the cluster, sampled five times a second.",
     type: "histogram",
     samples: ({ lateness }) => [{ durations: lateness }],
-  },
-];
-
-/** Only of clusters whose programs have stores. */
-export const STORE_METRICS: readonly Metric<readonly StoreSeen[]>[] = [
-  {
-    name: "ayes_store_promised",
-    help: "Prepared transactions in a database or custom participant, including those still in progress.",
-    type: "gauge",
-    samples: (seen) =>
-      seen.map(({ store, promised, strange = [] }) => ({ labels: { store }, value: promised.length + strange.length })),
-  },
-  {
-    name: "ayes_store_oldest_promise_seconds",
-    help: "Age of the oldest prepared transaction in a database or custom participant, or 0 if there is none.",
-    type: "gauge",
-    samples: (seen) =>
-      seen.map(({ store, promised, strange = [] }) => {
-        const ageMs = Math.max(0, ...[...promised, ...strange].map(({ since }) => Date.now() - since));
-        return { labels: { store }, value: ageMs / 1000 };
-      }),
-  },
-  {
-    name: "ayes_store_stuck",
-    help: "Prepared transactions in a database that recovery cannot resolve. The log and `ayes doubt` give the reason.",
-    type: "gauge",
-    samples: (seen) =>
-      seen.map(({ store, promised }) => ({
-        labels: { store },
-        value: promised.filter(({ problem }) => problem !== undefined).length,
-      })),
-  },
-  {
-    name: "ayes_store_awaited",
-    help: "Transactions that the replicas have prepared and that are waiting for the outcome from their deciding database.",
-    type: "gauge",
-    samples: (seen) => seen.map(({ store, awaited }) => ({ labels: { store }, value: awaited })),
-  },
-  {
-    name: "ayes_store_ended_by_recovery_total",
-    help: "Prepared transactions in a database that recovery resolved, because the process that began them did not.",
-    type: "counter",
-    samples: (seen) =>
-      seen.flatMap(({ store, recovered }) =>
-        (["committed", "aborted"] as const).map((outcome) => ({
-          labels: { store, outcome },
-          value: recovered[outcome],
-        })),
-      ),
   },
 ];
 
@@ -290,13 +199,17 @@ export class Metrics {
   async text(status: Status): Promise<string> {
     const nodes = await Promise.all(status.nodes.map((node) => this.#ask(node)));
     const own = {
-      transactions: this.#tally.durations,
       reads: this.#reads.durations,
       lateness: this.#lateness.durations,
     };
     // The library is loaded only when metrics are asked for.
     const { textOf } = await import("../../diagnostics/prometheus.js");
-    const texts = [textOf(CLUSTER_METRICS, { status, version: VERSION, ...own }), textOf(NODE_METRICS, nodes)];
+    const texts = [
+      textOf(CLUSTER_METRICS, { status, version: VERSION, ...own }),
+      textOf(TRANSACTION_METRICS, { traffic: status.traffic, durations: this.#tally.durations }),
+      textOf(DOUBT_METRICS, status.inDoubt),
+      textOf(NODE_METRICS, nodes),
+    ];
     const stores = this.#stores.all;
     if (stores.length > 0) texts.push(textOf(STORE_METRICS, stores));
     return (await Promise.all(texts)).join("\n");

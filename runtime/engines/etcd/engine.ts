@@ -24,6 +24,7 @@ import { EtcdCommits, type Parts } from "./commits.js";
 import { EtcdJudge } from "./decision-log.js";
 import { entriesOf } from "./export.js";
 import { Life } from "./heartbeat.js";
+import { SCOPE } from "./key-layout.js";
 import { requireFit } from "./limits.js";
 import { Moments } from "./reads.js";
 import { History, placeOf } from "./restore-detection.js";
@@ -32,7 +33,12 @@ import { Known } from "./version-cache.js";
 /** What reads name as their replica. */
 const REPLICA = "etcd";
 
-export async function openEtcdEngine(url: string, options: Omit<ConnectOptions, "aborts">): Promise<EtcdEngine> {
+/** With `isReadOnly`, opening writes nothing, and the engine has no lease with which it could commit. */
+export async function openEtcdEngine(
+  url: string,
+  options: Omit<ConnectOptions, "aborts">,
+  isReadOnly = false,
+): Promise<EtcdEngine> {
   const { ca, cert, key, stores, log, ...others } = options;
   const [unknown] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
   if (unknown !== undefined) {
@@ -44,12 +50,13 @@ export async function openEtcdEngine(url: string, options: Omit<ConnectOptions, 
   requireStores(stores ?? {});
   const etcd = new EtcdClient(url, { ca, cert, key });
   try {
-    const scope = await new EtcdJudge(etcd).scope();
+    const scope = await (isReadOnly ? existingScope(etcd) : new EtcdJudge(etcd).scope());
     const known = new Known();
     const history = new History(etcd, () => known.forget());
     const outages = Outages.inLog(log);
     const health = outages.loop("the lease of this process in etcd cannot be renewed");
-    const life = await Life.begin(etcd, { onWake: () => known.forgetRanges(), onSign: () => history.look(), health });
+    const events = { onWake: () => known.forgetRanges(), onSign: () => history.look(), health };
+    const life = isReadOnly ? Life.withoutLease(etcd, events) : await Life.begin(etcd, events);
     const judge = new EtcdJudge(etcd, life);
     const parts = { etcd, life, judge, known, moments: new Moments(etcd, known, history), history, scope, outages };
     const newTxn = () => life.newTxn();
@@ -64,6 +71,14 @@ export async function openEtcdEngine(url: string, options: Omit<ConnectOptions, 
     etcd.close();
     throw error;
   }
+}
+
+async function existingScope(etcd: EtcdClient): Promise<string> {
+  const scope = await etcd.get(SCOPE);
+  if (scope !== undefined) return scope;
+  throw new AyesError("invalid", "etcd holds no Ayes keys or jobs under this prefix", {
+    next: "check the prefix at the end of the URL, or start the application once",
+  });
 }
 
 export class EtcdEngine implements Engine {

@@ -47,6 +47,11 @@ export class Life {
     return life;
   }
 
+  /** For a process that only reads, and may lack the permission to write. */
+  static withoutLease(etcd: EtcdClient, events: LifeEvents): Life {
+    return new Life(etcd, events);
+  }
+
   /** The lease with which everything goes that only matters while this program is alive. */
   get lease(): string {
     return this.#lease;
@@ -87,6 +92,7 @@ export class Life {
     this.#isClosed = true;
     clearTimeout(this.#timer);
     await this.#renewing.running;
+    if (this.#lease === "") return false;
     return revokeLease(this.#etcd, this.#lease).then(
       () => true,
       () => false,

@@ -32,16 +32,19 @@ export type SqlOptions = {
   log?: Log | undefined;
   /** Whether nothing is created in a database before the first write, for commands that only read. */
   isLazy?: boolean;
+  /** Whether recovery and maintenance are left to other processes, so that reads write nothing. It requires `isLazy`. */
+  isReadOnly?: boolean;
   /** Is called last when the engine closes, for pools that were opened for it. */
   onClose?: (() => unknown) | undefined;
 };
 
 /** Rejects with `invalid` if no database can decide, or if one cannot take part. */
-export async function openSqlEngine(stores: Stores, { log, isLazy = false, onClose }: SqlOptions): Promise<SqlEngine> {
+export async function openSqlEngine(stores: Stores, options: SqlOptions): Promise<SqlEngine> {
+  const { log, isLazy = false, isReadOnly = false, onClose } = options;
   requireStores(stores);
   const migration = (member: Member): Promise<string | undefined> => homes.migrationFor(member);
-  const coordinator = new Coordinator({ stores, isAlone: false, log, isLazy, migration });
-  const homes = new KeyHomes(coordinator, isLazy);
+  const coordinator = new Coordinator({ stores, isAlone: false, log, isLazy, isReadOnly, migration });
+  const homes = new KeyHomes(coordinator, isLazy, isReadOnly);
   const engine = new SqlEngine(coordinator, homes, { onClose, log });
   await coordinator.open(async () => {
     await homes.look();

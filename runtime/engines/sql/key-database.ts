@@ -21,14 +21,17 @@ export class KeyHomes {
   readonly #coordinator: Coordinator;
   /** Whether the engine serves a command, which creates nothing before its first write. */
   readonly isLazy: boolean;
+  /** Whether the engine never writes, and so runs no maintenance. */
+  readonly isReadOnly: boolean;
   /** Is awaited when this process has created the key tables, before they are used. It must not reject. */
   afterCreation: ((home: KeyHome) => Promise<unknown>) | undefined;
   #found: KeyHome | undefined;
   readonly #finding = new Lazy(() => this.#find());
 
-  constructor(coordinator: Coordinator, isLazy: boolean) {
+  constructor(coordinator: Coordinator, isLazy: boolean, isReadOnly = false) {
     this.#coordinator = coordinator;
     this.isLazy = isLazy;
+    this.isReadOnly = isReadOnly;
   }
 
   /** The database that holds the keys, once its tables are ready. */
@@ -66,6 +69,7 @@ export class KeyHomes {
   async #find(): Promise<KeyHome> {
     const existing = await this.#having();
     const { member, tables } = existing ?? this.expected;
+    if (this.isReadOnly && (!existing || member.scope === undefined)) throw unreadable(member);
     await member.makeScope();
     const report = (error: unknown) => this.#coordinator.noteTask(member.name, "checking the change feed", error);
     const place = await tables.make().catch((error: unknown) => {
@@ -107,6 +111,16 @@ export class KeyHomes {
       { next },
     );
   }
+}
+
+function unreadable({ label }: Member): AyesError {
+  return new AyesError(
+    "invalid",
+    `no application has used ${label} yet, or this role may not read the tables of Ayes`,
+    {
+      next: "start the application once, and grant this role SELECT on all tables whose names begin with ayes_",
+    },
+  );
 }
 
 async function isThere({ member, tables }: Able, hasOthers: boolean): Promise<boolean> {

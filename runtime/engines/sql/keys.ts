@@ -289,7 +289,7 @@ export class SqlKeys {
       refresh: () => Promise.resolve(tables.refresh?.()).then(() => reader.latest()),
       report: reportOf("key maintenance"),
     });
-    maintenance.wake(0);
+    if (!this.#homes.isReadOnly) maintenance.wake(0);
     this.#found = { ...home, maintenance };
     return this.#found;
   }

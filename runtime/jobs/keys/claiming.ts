@@ -2,7 +2,7 @@
 
 import type { Value as Encoded } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
-import type { Claim, ClaimRequest, KeyAccess } from "../job-store.js";
+import { type Claim, type ClaimRequest, type KeyAccess, workerOf } from "../job-store.js";
 import type { Heartbeats } from "./heartbeat.js";
 import { dataKey, type RunningRow, runningKey } from "./layout.js";
 import { type Allowance, ClaimLimits } from "./limits.js";
@@ -119,6 +119,7 @@ export class Claimer {
         attempt: job.row.attempt + 1,
         since,
         startedAt: since,
+        worker: workerOf(request),
         ...terms.fields,
       };
       return { job, row };
@@ -134,7 +135,10 @@ export class Claimer {
     }
     terms.committed();
     allowance?.committed(jobs.length);
-    return claimed.map(({ job, row }) => leasedJob(this.#queue, job.id, row, result.txn, data.get(job)));
+    return claimed.map(({ job, row }) => ({
+      ...leasedJob(this.#queue, job.id, row, result.txn, data.get(job)),
+      hasHistory: job.row.startedAt !== undefined || job.row.isReplacing === true,
+    }));
   }
 }
 

@@ -114,7 +114,7 @@ function blindWrites(ending: Ending): KeyOperation[] | undefined {
 }
 
 /** An engine can refuse a text alone: its character set may lack a character, or a size may be limited. Each variant stores less. */
-function variantsOf(ending: Ending): Ending[] {
+export function variantsOf(ending: Ending): Ending[] {
   const variants: Ending[] = [ending];
   if (ending.kind === "done" && ending.result !== undefined) variants.push({ ...ending, result: undefined });
   if (ending.kind === "failed") {

@@ -9,10 +9,10 @@ import { blockedJobs } from "./inspection.js";
 import { allOf, idIn, type JobRow, type ReplacementRow, rangeOf, SCHEDULE, WAITING_RANGES } from "./layout.js";
 import { countOf, entriesOf } from "./requests.js";
 
-type Counting = Pick<KeyAccess, "snapshot" | "count">;
+export type Counting = Pick<KeyAccess, "snapshot" | "count">;
 
 /** How many queues are counted concurrently. */
-const CONCURRENCY = 4;
+export const CONCURRENCY = 4;
 /** One request reads this many keys of each range, so a small queue needs no other request. */
 const FIRST_PAGE = 100;
 
@@ -26,7 +26,7 @@ export async function queueStatuses(keys: Counting): Promise<QueueStatus[]> {
 }
 
 /** Skips to the next queue after each page, so the cost does not grow with a backlog. */
-async function queuesUnder(keys: Counting, kind: string): Promise<string[]> {
+export async function queuesUnder(keys: Counting, kind: string): Promise<string[]> {
   const names: string[] = [];
   const all = rangeOf(hiddenKey([kind]));
   for (let { start } = all; ; ) {
@@ -39,7 +39,7 @@ async function queuesUnder(keys: Counting, kind: string): Promise<string[]> {
   }
 }
 
-async function statusOf(keys: Counting, queue: string): Promise<QueueStatus> {
+export async function statusOf(keys: Counting, queue: string): Promise<QueueStatus> {
   const counted = [
     ...(["waiting", "line", "group", "failed"] as const).map((kind) => allOf(kind, queue)),
     allOf("waiting", queue, "schedule"),

@@ -14,6 +14,7 @@ import {
   type ReplacementRow,
   replacementKey,
   waitingKey,
+  withSender,
 } from "./layout.js";
 
 export type KeyTransaction = Pick<JobTransaction, "get" | "read" | "scan" | "put" | "del" | "hasRoomFor" | "snapshot">;
@@ -56,13 +57,18 @@ async function nextInGroup(
   group: string,
   place: number,
 ): Promise<Placed | undefined> {
-  const adjacent = (await t.get<Placed>(lineKey(queue, group, place + 1))).value;
+  const adjacent = placedIn(await t.get(lineKey(queue, group, place + 1)));
   if (adjacent || (await t.get(groupKey(queue, group))).value === place) return adjacent;
   // Cancelled jobs leave gaps. A page is empty if this transaction has deleted its job.
   for (let query: ScanQuery | undefined = { ...lineBehind(queue, group, place), limit: 1 }; query; ) {
     const page: ScanPage = await t.scan(query);
-    if (page.entries[0]) return page.entries[0].value as Placed;
+    if (page.entries[0]) return placedIn(page.entries[0]);
     query = page.next;
   }
   return undefined;
+}
+
+export function placedIn({ value, version }: { value: unknown; version?: string | undefined }): Placed | undefined {
+  const placed = value as Placed | undefined;
+  return placed && { ...placed, row: withSender(placed.row, version) };
 }

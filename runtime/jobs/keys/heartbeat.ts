@@ -6,13 +6,15 @@ import type { KeyOperation } from "../../api/store.js";
 import { eachOf } from "../../async/each-of.js";
 import { newProgram } from "../../encoding/ids.js";
 import type { ClaimedJob, ClaimRequest, KeyAccess, LeaseState } from "../job-store.js";
-import { type RunningRow, runningKey, signKey } from "./layout.js";
+import { type RunningRow, renewalKey, runningKey, signKey } from "./layout.js";
 import { chunksOf, readAll } from "./requests.js";
 import { type LeasedJob, leasedJob, put } from "./rows.js";
 
 /** How far the clocks of the processes may differ where they decide when a key expires. */
 export const CLOCK_SKEW_MS = 60_000;
-const KEYS_PER_COMMIT = 100;
+/** Each heartbeat has two keys. */
+const HEARTBEATS_PER_COMMIT = 50;
+const RENEWAL_KEPT_MS = 7 * 86_400_000;
 const CONCURRENCY = 4;
 
 /** `writtenAt` is when its latest successful write began, by `performance.now()`. */
@@ -60,7 +62,7 @@ export class Heartbeats {
   async renew(jobs: readonly ClaimedJob[]): Promise<LeaseState[]> {
     const renewed = jobs.filter((job) => (job as LeasedJob).row.program !== undefined);
     const heartbeats = new Set(renewed.map(({ queue, leaseMs }) => this.#heartbeatOf(queue, leaseMs)));
-    await eachOf(chunksOf([...heartbeats], KEYS_PER_COMMIT), CONCURRENCY, (some) => this.#write(some));
+    await eachOf(chunksOf([...heartbeats], HEARTBEATS_PER_COMMIT), CONCURRENCY, (some) => this.#write(some));
     const rows = await readAll(
       this.#keys,
       jobs.map(({ queue, id }) => runningKey(queue, id)),
@@ -76,7 +78,10 @@ export class Heartbeats {
     const startedAt = performance.now();
     const deadlineMs = Math.min(LIMITS.deadlineMs, Math.max(2000, ...heartbeats.map(({ leaseMs }) => leaseMs >> 2)));
     const result = await this.#keys.transact(
-      heartbeats.map((heartbeat) => this.#writeOf(heartbeat)),
+      heartbeats.flatMap((heartbeat) => [
+        this.#writeOf(heartbeat),
+        put(renewalKey(heartbeat.name), Date.now() + heartbeat.leaseMs, RENEWAL_KEPT_MS),
+      ]),
       { deadlineMs },
     );
     if (result.outcome !== "committed") throw AyesError.ofResult(result);

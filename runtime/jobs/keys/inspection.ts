@@ -6,7 +6,7 @@ import type { JobState } from "../../api/jobs.js";
 import type { Check } from "../../api/operations.js";
 import type { ReadResult } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
-import type { JobPage, JobRecord, KeyAccess } from "../job-store.js";
+import type { JobPage, JobRecord, KeyAccess, WaitingKind } from "../job-store.js";
 import { type FinishedRow, finishedRecord } from "./history.js";
 import {
   allOf,
@@ -14,14 +14,19 @@ import {
   type FinishedState,
   idIn,
   type JobRow,
+  type KeyRange,
   type Placed,
+  type RunningRow,
+  rangeOf,
+  renewalKey,
   replacementDataKey,
   SCHEDULE,
   WAITING_RANGES,
+  withSender,
 } from "./layout.js";
 import { JobLookup, keysOfId } from "./lookup.js";
 import { byUrgency } from "./polling.js";
-import { chunksOf, entriesOf, type KeyReader, readEncoded } from "./requests.js";
+import { chunksOf, entriesOf, type KeyReader, readAll, readEncoded } from "./requests.js";
 import { inlineData, recordOf } from "./rows.js";
 
 /** The ids whose keys share the first read. A read returns up to 32 MiB, and the data of a job has up to 1 MiB. */
@@ -118,34 +123,45 @@ export async function recordsOf(
   queue: string,
   state: JobState,
   jobs: readonly ListedJob[],
+  isSummary = false,
 ): Promise<JobRecord[]> {
-  const apart = jobs.filter(({ row }) => row.data === undefined);
+  const apart = jobs.filter(({ row }) => !isSummary && row.data === undefined);
   const read = await readEncoded(
     reader,
     apart.map(({ id, dataAt }) => dataAt ?? dataKey(queue, id)),
   );
   const stored = new Map(apart.map((job, index) => [job, read[index]]));
+  const renewals = state === "running" ? await renewalsOf(reader, jobs) : undefined;
   return jobs.flatMap((job) => {
-    const data = inlineData(job.row) ?? stored.get(job);
-    return data === undefined ? [] : recordOf({ queue, ...job }, state, data);
+    const data = isSummary ? "null" : (inlineData(job.row) ?? stored.get(job));
+    if (data === undefined) return [];
+    const record = recordOf({ queue, ...job }, state, data);
+    // Earlier releases record neither their worker nor their renewals.
+    if (!renewals || record.worker === undefined) return record;
+    const { since, limitMs = 0, program } = job.row as RunningRow;
+    return { ...record, leaseExpiresAt: Math.max(since + limitMs, renewals.get(program) ?? 0) };
   });
+}
+
+/** Until when the heartbeats of these running jobs have renewed their leases. */
+async function renewalsOf(reader: KeyReader, jobs: readonly ListedJob[]): Promise<Map<string | undefined, number>> {
+  const names = [...new Set(jobs.flatMap(({ row }) => (row as RunningRow).program ?? []))];
+  const read = await readAll(reader, names.map(renewalKey));
+  return new Map(read.map(({ value = 0 }, index) => [names[index], Number(value)]));
 }
 
 export async function listJobs(
   keys: KeyAccess,
   queue: string,
   state: JobState,
-  { limit, offset, isSummary }: JobPage,
+  { limit, offset, isSummary, only }: JobPage,
 ): Promise<JobRecord[]> {
   const count = offset + limit;
   if (state === "done" || state === "cancelled") return listFinished(keys, queue, state, { limit, offset });
   const jobs = await (state === "waiting"
-    ? firstWaiting(keys, queue, count)
+    ? firstWaiting(keys, queue, count, only)
     : take(rowsUnder(keys, allOf(state, queue), count), count));
-  const page = jobs.slice(offset, count);
-  return isSummary
-    ? page.map((job) => recordOf({ queue, ...job }, state, "null"))
-    : recordsOf(keys, queue, state, page);
+  return recordsOf(keys, queue, state, jobs.slice(offset, count), isSummary);
 }
 
 async function listFinished(
@@ -164,21 +180,38 @@ async function listFinished(
 }
 
 /** Due jobs come first, then delayed jobs, and then the jobs that wait for other jobs. */
-async function firstWaiting(keys: KeyAccess, queue: string, count: number): Promise<ListedJob[]> {
-  const found = await Promise.all(
-    WAITING_RANGES.map((parts) => take(rowsUnder(keys, allOf("waiting", queue, ...parts), count), count)),
-  );
+async function firstWaiting(keys: KeyAccess, queue: string, count: number, only?: WaitingKind): Promise<ListedJob[]> {
   const now = Date.now();
+  const isSelected = ({ row: { dueAt = now, attempt } }: ListedJob): boolean =>
+    only === undefined || only === (dueAt <= now ? "ready" : attempt === 0 ? "delayed" : "retrying");
+  const found = await Promise.all(
+    rangesOf(queue, only, now).map((range) =>
+      take(rowsUnder(keys, range, only === "retrying" ? undefined : count), count, isSelected),
+    ),
+  );
   const dueIn = ({ row: { dueAt = now } }: ListedJob): number => Math.max(0, dueAt - now);
   const jobs = found.flat().sort((left, right) => dueIn(left) - dueIn(right) || byUrgency(left, right));
-  return jobs.length >= count ? jobs : [...jobs, ...(await take(blockedJobs(keys, queue), count - jobs.length))];
+  return jobs.length >= count
+    ? jobs
+    : [...jobs, ...(await take(blockedJobs(keys, queue), count - jobs.length, isSelected))];
+}
+
+/** The ranges that can hold the selected jobs. Those of delayed jobs sort by due time, so they are cut at the present. */
+function rangesOf(queue: string, only: WaitingKind | undefined, now: number): KeyRange[] {
+  return WAITING_RANGES.flatMap((parts) => {
+    const whole = rangeOf(allOf("waiting", queue, ...parts));
+    if (only === undefined) return whole;
+    if (parts.at(-1) === "now") return only === "ready" ? whole : [];
+    const future = allOf("waiting", queue, ...parts, now + 1);
+    return only === "ready" ? { ...whole, end: future } : { ...whole, start: future };
+  });
 }
 
 /** The jobs that wait for earlier jobs of their group, or for the lease of the job that they replace. */
-export async function* blockedJobs(keys: KeyAccess, queue: string): AsyncGenerator<ListedJob> {
+export async function* blockedJobs(keys: Pick<KeyAccess, "snapshot">, queue: string): AsyncGenerator<ListedJob> {
   let group: string | undefined;
-  for await (const { value } of entriesOf<Placed>(keys, { prefix: allOf("line", queue) })) {
-    if (value.row.group === group && !value.isReplacement) yield value;
+  for await (const { value, version } of entriesOf<Placed>(keys, { prefix: allOf("line", queue) })) {
+    if (value.row.group === group && !value.isReplacement) yield { ...value, row: withSender(value.row, version) };
     group = value.row.group;
   }
   for await (const job of rowsUnder(keys, allOf("replacement", queue))) {
@@ -188,13 +221,14 @@ export async function* blockedJobs(keys: KeyAccess, queue: string): AsyncGenerat
 
 /** Leaves out the placeholder of the schedule, and cancelled jobs whose lease has not ended yet. */
 export async function* rowsUnder(
-  keys: KeyAccess,
-  prefix: string,
+  keys: Pick<KeyAccess, "snapshot">,
+  where: string | KeyRange,
   expected: number = Number.POSITIVE_INFINITY,
 ): AsyncGenerator<ListedJob> {
-  for await (const { key, value: row } of entriesOf<JobRow>(keys, { prefix, limit: pageSize(expected) })) {
+  const range = typeof where === "string" ? { prefix: where } : where;
+  for await (const { key, value: row, version } of entriesOf<JobRow>(keys, { ...range, limit: pageSize(expected) })) {
     const id = idIn(key);
-    if (id !== SCHEDULE && !row.isCancelled) yield { id, row };
+    if (id !== SCHEDULE && !row.isCancelled) yield { id, row: withSender(row, version) };
   }
 }
 
@@ -202,8 +236,12 @@ function pageSize(expected: number): number {
   return Math.min(1000, expected + 1);
 }
 
-async function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
+export async function take<T>(
+  items: AsyncIterable<T>,
+  count: number,
+  isSelected = (_: T): boolean => true,
+): Promise<T[]> {
   const taken: T[] = [];
-  for await (const item of items) if (taken.push(item) >= count) break;
+  for await (const item of items) if (isSelected(item) && taken.push(item) >= count) break;
   return taken;
 }

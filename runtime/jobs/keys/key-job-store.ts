@@ -20,6 +20,7 @@ import type {
   LeaseState,
   NewJob,
   QueueListener,
+  QueueStats,
   QueueStatus,
 } from "../job-store.js";
 import { Claimer } from "./claiming.js";
@@ -34,6 +35,7 @@ import { Notifications } from "./notifications.js";
 import { chunksOf, commit, entriesOf } from "./requests.js";
 import { leasedJob } from "./rows.js";
 import { Sender } from "./sending.js";
+import { queueStats } from "./stats.js";
 import { findUnfinished } from "./transfer.js";
 import { Transitions } from "./transitions.js";
 
@@ -124,8 +126,8 @@ export class KeyJobStore implements JobStore {
     return queueStatuses(this.#keys);
   }
 
-  cancel(queue: string, id: string, keepMs: number): Promise<boolean> {
-    return this.#change((transitions) => transitions.cancel(queue, id, keepMs));
+  stats(): Promise<QueueStats[]> {
+    return queueStats(this.#keys);
   }
 
   remove(queue: string, id: string): Promise<boolean> {

@@ -28,11 +28,17 @@ export type JobRow = Position & {
   /** The writer's clock when it computed `dueAt` from a delay or a backoff. Absent if the application gave the time itself. */
   delayedAt?: number | undefined;
   startedAt?: number | undefined;
+  worker?: string | undefined;
+  traceparent?: string | undefined;
+  /** The transaction that sent the job. It cannot know its own id, so it writes `true`, which stands for the version of the key. */
+  txn?: string | true | undefined;
   /** The latest error. Earlier releases write only this field, and not `errors`. */
   error?: string;
   errors?: readonly JobError[] | undefined;
   crashes?: number | undefined;
   isSuspect?: boolean | undefined;
+  /** Whether the job was sent with `replace`. */
+  isReplacing?: boolean | undefined;
   /** Small data of a job with a generated id and no group. All other data is at `dataKey`. */
   data?: Value | undefined;
   /** Whether the job may have an entry at `indexKey`. */
@@ -160,6 +166,16 @@ export function lineKey(queue: string, group: string, place: number): string {
 
 export function signKey(program: string): string {
   return hiddenKey(["program", program]);
+}
+
+/** Holds when the leases of a heartbeat expire. It outlives the heartbeat's own key, so that people can see when a worker died. */
+export function renewalKey(program: string): string {
+  return hiddenKey(["program", program, "renewed"]);
+}
+
+/** Call this before a row is shown, or is written by another transaction than its sender. A key has no version before its commit. */
+export function withSender<Row extends JobRow>(row: Row, version: string | undefined): Row {
+  return row.txn === true && version !== undefined ? { ...row, txn: version } : row;
 }
 
 /** Every claim that has a limit compares and writes this key. */

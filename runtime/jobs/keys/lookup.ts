@@ -4,8 +4,9 @@
  */
 
 import { LIMITS } from "../../api/limits.js";
-import type { SnapshotScan } from "../../api/reads.js";
+import type { ReadResult, SnapshotScan } from "../../api/reads.js";
 import type { JobTransaction, KeyAccess } from "../job-store.js";
+import { placedIn } from "./groups.js";
 import type { Finished, FinishedRow } from "./history.js";
 import {
   allOf,
@@ -27,6 +28,7 @@ import {
   replacementKey,
   runningKey,
   waitingKey,
+  withSender,
 } from "./layout.js";
 import { entriesOf, type KeyReader } from "./requests.js";
 import { type LeasedJob, leasedJob } from "./rows.js";
@@ -86,12 +88,11 @@ export class JobLookup {
     const [leased, replacement, failed, index, data, plain, ...records] = await this.#reader.read(keys);
     // A row that the reader's own transaction has written has no version, but names its lease.
     const running = leased?.value ? this.#leased(leased.value as RunningRow, leased.version ?? "") : undefined;
-    const found: Found = { running, replacement: replacement?.value as ReplacementRow | undefined };
+    const found: Found = { running, replacement: replacement?.value ? rowIn(replacement) : undefined };
     if (running && !running.row.isCancelled) return found;
     if (failed?.value)
       return { ...found, queued: { state: "failed", key: String(failed.key), row: failed.value as JobRow } };
-    if (plain?.value)
-      return { ...found, queued: { state: "waiting", key: String(plain.key), row: plain.value as JobRow } };
+    if (plain?.value) return { ...found, queued: { state: "waiting", key: String(plain.key), row: rowIn(plain) } };
     const entry = index?.value as IndexEntry | undefined;
     const queued = running ? undefined : await this.#queued(entry, data?.value !== undefined);
     if (queued || found.replacement) return { ...found, queued };
@@ -120,7 +121,7 @@ export class JobLookup {
     if (waiting || group === undefined || place === undefined) return waiting;
     const key = lineKey(queue, group, place);
     const [stored] = await this.#reader.read([key]);
-    const placed = stored?.value as Placed | undefined;
+    const placed = stored && placedIn(stored);
     if (placed?.id !== id) return undefined;
     // The first job of a group waits under another key than its index entry says if an earlier release has retried it.
     const [first] = (await this.#keys.snapshot({ scans: [{ prefix: allOf("line", queue, group), limit: 1 }] })).pages;
@@ -131,7 +132,7 @@ export class JobLookup {
 
   async #waitingAt(keys: readonly string[]): Promise<Queued | undefined> {
     const found = (await this.#reader.read([...new Set(keys)])).find(({ value }) => value !== undefined);
-    return found && { state: "waiting", key: String(found.key), row: found.value as JobRow };
+    return found && { state: "waiting", key: String(found.key), row: rowIn(found) };
   }
 
   async #finished(
@@ -167,6 +168,10 @@ export class JobLookup {
     }
     return undefined;
   }
+}
+
+function rowIn({ value, version }: ReadResult): JobRow {
+  return withSender(value as JobRow, version);
 }
 
 function behind(key: string, { row }: Placed): Queued {

@@ -5,7 +5,7 @@ import type { Entry, ScanPage } from "../../api/reads.js";
 import type { KeyCheck } from "../../api/store.js";
 import type { KeyAccess } from "../job-store.js";
 import { ClockCheck } from "./clock-check.js";
-import { allOf, idIn, type JobRow, laterOf, rankedKey, readyOf, SCHEDULE } from "./layout.js";
+import { allOf, idIn, type JobRow, laterOf, rankedKey, readyOf, SCHEDULE, withSender } from "./layout.js";
 import { chunksOf } from "./requests.js";
 import { del, put } from "./rows.js";
 
@@ -129,5 +129,5 @@ function jobsIn(page: ScanPage | undefined): WaitingJob[] {
 }
 
 export function waitingJob({ key, value, version }: Entry<unknown>): WaitingJob {
-  return { key: String(key), version, id: idIn(key), row: value as JobRow };
+  return { key: String(key), version, id: idIn(key), row: withSender(value as JobRow, version) };
 }

@@ -21,7 +21,7 @@ export async function repeatedSends(
   const named = sends.filter(({ job }) => job.isNamed && !job.replace && generatedAt(job.id) !== undefined);
   const repeated = new Set(named.filter(({ job }) => generated.has(`${job.queue} ${job.id}`)));
   // The id of a job that this transaction ends is free again.
-  const ended = new Set(changes.map((one) => (one.kind === "cancel" ? one.id : one.kind === "complete" && one.job.id)));
+  const ended = new Set(changes.map((one) => (one.kind === "cancel" ? one.id : one.kind === "done" && one.job.id)));
   const candidates = named.filter(({ job }) => !ended.has(job.id));
   for (const some of chunksOf(candidates, Math.floor(LIMITS.readKeys / KEYS_PER_JOB))) {
     const { entries } = await scanner.snapshot({ keys: some.flatMap(({ job }) => tracesOf(job)) });

@@ -5,6 +5,7 @@ import type { JobError, JobState } from "../../api/jobs.js";
 import type { WritableValue } from "../../api/operations.js";
 import type { KeyOperation } from "../../api/store.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
+import { compact } from "../../support/defined-properties.js";
 import { type ClaimedJob, type Ending, type JobRecord, withError } from "../job-store.js";
 import {
   type FailedRow,
@@ -33,7 +34,9 @@ export function isKeyJob(job: ClaimedJob): job is LeasedJob {
 export function leasedJob(queue: string, id: string, row: RunningRow, version: string, data?: Encoded): LeasedJob {
   const { attempt, crashes = 0, isSuspect = false, limitMs: leaseMs = RELEASED_LEASE_MS } = row;
   const lease = (isClaimedByEarlierRelease(row) ? undefined : row.lease) ?? version;
-  return { queue, id, lease, leaseMs, attempt, data: data ?? inlineData(row), crashes, isSuspect, row, version };
+  const { sentAt, dueAt = sentAt, since: startedAt } = row;
+  const claim = { lease, leaseMs, attempt, crashes, isSuspect, sentAt, dueAt, startedAt, hasHistory: true };
+  return { queue, id, data: data ?? inlineData(row), traceparent: row.traceparent, ...claim, row, version };
 }
 
 /** Such a worker loses its job when the row is written, and would then retry it. */
@@ -58,7 +61,8 @@ export function isInline(job: { id: string; isNamed: boolean; group?: string | u
 export function plainRow(row: JobRow): JobRow {
   const stored: JobRow & Partial<RunningRow & FailedRow & { isFirst: boolean }> = row;
   const { since, program: _, timer: _t, limitMs: _l, lease: _n, failedAt: _f, isFirst: _i, ...plain } = stored;
-  if (since !== undefined) plain.startedAt = since;
+  // Earlier releases carry along the worker of an earlier attempt.
+  if (since !== undefined && since !== row.startedAt) Object.assign(plain, { startedAt: since, worker: undefined });
   if (row.error !== undefined) plain.errors = errorsOf(row);
   return plain;
 }
@@ -70,9 +74,21 @@ function errorsOf(row: JobRow & Partial<FailedRow>): readonly JobError[] {
 }
 
 export function recordOf({ queue, id, row }: StoredJob, state: JobState, data: Encoded): JobRecord {
-  const { attempt, priority = 0, group, errors = [], sentAt, dueAt, startedAt } = plainRow(row);
+  const {
+    attempt,
+    priority = 0,
+    group,
+    errors = [],
+    sentAt,
+    dueAt,
+    startedAt,
+    worker,
+    traceparent,
+    txn,
+  } = plainRow(row);
+  const origin = compact({ worker, traceparent, txn: txn === true ? undefined : txn });
   const finishedAt = state === "failed" ? (row as FailedRow).failedAt : undefined;
-  return { queue, id, state, attempt, priority, group, data, errors, sentAt, dueAt, startedAt, finishedAt };
+  return { queue, id, state, attempt, priority, group, data, errors, sentAt, dueAt, startedAt, finishedAt, ...origin };
 }
 
 /** Marks a row that is about to wait, unless its key follows from its id. */
@@ -101,13 +117,14 @@ export function rowAfter(running: RunningRow, ending: Exclude<Ending, { kind: "d
     return { ...row, attempt: row.attempt - 1, ...delay };
   }
   const { error, retryMs, crash } = ending;
+  const { startedAt, worker } = row;
   return {
     ...row,
     ...(retryMs !== undefined && { dueAt: now + retryMs, delayedAt: now }),
     ...(crash && { crashes: (row.crashes ?? 0) + 1 }),
     isSuspect: crash?.isSuspect || undefined,
     error,
-    errors: withError(row.errors ?? [], { attempt: row.attempt, at: now, error }),
+    errors: withError(row.errors ?? [], { attempt: row.attempt, at: now, error, ...compact({ startedAt, worker }) }),
   };
 }
 

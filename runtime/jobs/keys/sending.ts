@@ -5,7 +5,14 @@ import { AyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
 import type { FunctionResult } from "../../api/transactions.js";
 import { grouped } from "../../support/text.js";
-import { type JobChange, type JobTransaction, type KeyAccess, LEASE_LOST, type NewJob } from "../job-store.js";
+import {
+  type JobChange,
+  type JobTransaction,
+  type KeyAccess,
+  LEASE_LOST,
+  type NewJob,
+  needsLease,
+} from "../job-store.js";
 import type { KeyTransaction } from "./groups.js";
 import { dataKey, groupKey, runningKey, sentKey } from "./layout.js";
 import { repeatedSends } from "./repeated-ids.js";
@@ -96,17 +103,23 @@ async function apply(t: Writer, transitions: Transitions, change: JobChange): Pr
     case "send":
       return transitions.send(change.job);
     case "cancel":
-      return transitions.cancel(change.queue, change.id, change.keepMs);
-    case "complete":
-      return (await transitions.finish({ ...change, kind: "done" })) || t.abort(LEASE_LOST);
+      return (await transitions.cancel(change.queue, change.id, change.keepMs)) && change.onChange?.();
+    case "wake":
+      return (await transitions.wake(change.queue, change.id)) && change.onChange?.();
+    case "hold": {
+      const job = await transitions.leased(change.job);
+      return (job && !job.row.isCancelled) || t.abort(LEASE_LOST);
+    }
     case "adopt":
       throw new AyesError("assertion", "only a job table can adopt jobs");
+    default:
+      return (await transitions.finish(change)) || t.abort(LEASE_LOST);
   }
 }
 
 /** The keys that a change is certain to read. One request reads them for all changes. */
 function firstReadsOf(change: JobChange): string[] {
-  if (change.kind === "complete") return [runningKey(change.job.queue, change.job.id)];
+  if (needsLease(change)) return [runningKey(change.job.queue, change.job.id)];
   if (change.kind !== "send") return [];
   const { queue, id, isNamed, replace, group } = change.job;
   const keys = group === undefined ? [] : [groupKey(queue, group)];
@@ -114,8 +127,9 @@ function firstReadsOf(change: JobChange): string[] {
   return keys;
 }
 
-/** The keys that every concurrent sender would read and write too. */
+/** The keys that every concurrent sender would read and write too. The parallel steps of a job conflict likewise. */
 function contendedKeysOf(change: JobChange): string[] {
+  if (change.kind === "hold") return [runningKey(change.job.queue, change.job.id)];
   if (change.kind !== "send") return [];
   const { queue, id, replace, group } = change.job;
   return [...(group === undefined ? [] : [groupKey(queue, group)]), ...(replace ? [dataKey(queue, id)] : [])];

@@ -145,7 +145,7 @@ export function sentEntry(queue: string, id: string, deduplicatesUntil: number):
   return { key: sentKey(queue, id), value: deduplicatesUntil - DEDUPLICATION_MS, expiresAt: deduplicatesUntil };
 }
 
-function rowOf({ attempt, sentAt, dueAt, priority, group, startedAt, errors }: JobRecord): JobRow {
+function rowOf({ attempt, sentAt, dueAt, priority, group, startedAt, errors, worker, traceparent }: JobRecord): JobRow {
   const error = errors.at(-1)?.error;
   return {
     attempt,
@@ -154,6 +154,8 @@ function rowOf({ attempt, sentAt, dueAt, priority, group, startedAt, errors }: J
     priority: priority || undefined,
     group,
     startedAt,
+    worker,
+    traceparent,
     ...(error !== undefined && { error, errors }),
   };
 }

@@ -21,6 +21,7 @@ import {
   runningKey,
   sentKey,
   waitingKey,
+  withSender,
 } from "./layout.js";
 import { type Found, JobLookup, type Queued, scannerOf } from "./lookup.js";
 import { readEncoded } from "./requests.js";
@@ -46,10 +47,13 @@ type OptionalWrites = (omitted: (typeof OMISSIONS)[number]) => KeyOperation[];
 export class Transitions {
   readonly #t: KeyTransaction;
   readonly #keys: Pick<KeyAccess, "snapshot">;
+  /** What a new row has as its `txn`. */
+  readonly #txn: true | undefined;
   /** By the index key of their job. Earlier releases did not make these writes, so a transaction must not fail because of them. */
   readonly #optional = new Map<string, OptionalWrites>();
 
-  constructor(t: KeyTransaction, keys: Pick<KeyAccess, "snapshot">) {
+  constructor(t: KeyTransaction, keys: Pick<KeyAccess, "snapshot" | "isCluster">) {
+    this.#txn = keys.isCluster || undefined;
     this.#t = t;
     this.#keys = scannerOf(t, keys);
   }
@@ -84,7 +88,7 @@ export class Transitions {
 
   /** Also writes the data, unless the row holds it. */
   #newRow(job: NewJob): JobRow {
-    const row = firstRow(job);
+    const row = firstRow(job, this.#txn);
     if (isInline(job)) return indexed(job.id, { ...row, data: decodeValue(job.data) });
     this.#t.put(dataKey(job.queue, job.id), decodeValue(job.data));
     return { ...row, isIndexed: true };
@@ -103,17 +107,17 @@ export class Transitions {
     const { queue, id } = job;
     const { queued, running, replacement } = await this.#find(queue, id, false);
     if (replacement) {
-      const row = replacedRow(replacement, job);
+      const row = replacedRow(replacement, firstRow(job, this.#txn));
       updateInGroup(this.#t, queue, { id, row, isReplacement: true });
       this.#putReplacement(job, { ...row, isFirst: replacement.isFirst });
     } else if (queued) {
-      const row = replacedRow(queued.row, job);
+      const row = replacedRow(queued.row, firstRow(job, this.#txn));
       this.#t.del(queued.key);
       this.#t.put(dataKey(queue, id), decodeValue(job.data));
       updateInGroup(this.#t, queue, { id, row });
       this.#wait({ queue, id, row }, !queued.isBehind);
     } else if (running && !isClaimedByEarlierRelease(running.row)) {
-      const follower = { id, row: { ...firstRow(job), isIndexed: true }, isReplacement: true };
+      const follower = { id, row: { ...firstRow(job, this.#txn), isIndexed: true }, isReplacement: true };
       const { row, isFirst } = await enterGroup(this.#t, queue, follower);
       this.#putReplacement(job, { ...row, isFirst });
       this.#updateRunning(running, { isReplaced: true });
@@ -192,6 +196,17 @@ export class Transitions {
     return data;
   }
 
+  /** Makes a delayed job due. Resolves with whether there was one. */
+  async wake(queue: string, id: string): Promise<boolean> {
+    const { queued } = await this.#find(queue, id, true);
+    if (queued?.state !== "waiting" || (queued.row.dueAt ?? 0) <= Date.now()) return false;
+    const { dueAt: _, delayedAt: _d, ...row } = queued.row;
+    this.#t.del(queued.key);
+    updateInGroup(this.#t, queue, { id, row });
+    this.#wait({ queue, id, row }, !queued.isBehind);
+    return true;
+  }
+
   /** Makes a failed job due. Resolves with whether there was one. */
   async retry(queue: string, id: string): Promise<boolean> {
     const { value } = await this.#t.get<JobRow>(failedKey(queue, id));
@@ -237,7 +252,7 @@ export class Transitions {
     const [stored, data] = await this.#t.read([replacementKey(queue, id), replacementDataKey(queue, id)]);
     const replacement = stored?.value as ReplacementRow | undefined;
     if (!replacement) return;
-    const next = plainRow(replacement);
+    const next = plainRow(withSender(replacement, stored?.version));
     this.#t.del(replacementKey(queue, id));
     this.#t.del(replacementDataKey(queue, id));
     this.#t.put(dataKey(queue, id), data?.value ?? null);
@@ -269,14 +284,27 @@ export function applyWrites(t: Pick<KeyTransaction, "put" | "del">, writes: read
   }
 }
 
-function firstRow({ id, isNamed, priority, group, delayMs, at }: NewJob): JobRow {
+function firstRow(
+  { id, isNamed, replace, priority, group, delayMs, at, traceparent }: NewJob,
+  txn: true | undefined,
+): JobRow {
   const now = Date.now();
   // Ids never go back in time, so after the clock has stepped back they are ahead of it.
   const sentAt = Math.min(now + 1000, (isNamed ? undefined : generatedAt(id)) ?? now);
   const due = delayMs === undefined ? { dueAt: at } : { dueAt: now + delayMs, delayedAt: now };
-  return { attempt: 0, sentAt, ...due, priority: priority || undefined, group };
+  return {
+    attempt: 0,
+    sentAt,
+    ...due,
+    priority: priority || undefined,
+    group,
+    isReplacing: replace || undefined,
+    traceparent,
+    txn,
+  };
 }
 
-function replacedRow({ sentAt, group, place }: JobRow, job: NewJob): JobRow {
-  return { ...firstRow(job), sentAt, group, place, isIndexed: true };
+/** The job gets a later `sentAt`, so that it does not inherit the steps of the job that it replaces. */
+function replacedRow({ sentAt, group, place }: JobRow, row: JobRow): JobRow {
+  return { ...row, sentAt: Math.max(row.sentAt, sentAt + 1), group, place, isIndexed: true };
 }

@@ -1,7 +1,7 @@
 /** The table layout as a whole: its version, where it is, and the migration that creates or upgrades it. */
 
 import { AyesError } from "../../api/errors.js";
-import { JOBS_LAYOUT } from "./jobs/layout.js";
+import { JOBS_LAYOUT, JOBS_TABLE } from "./jobs/layout.js";
 
 /** The newest layout that this release knows. */
 export const LAYOUT_VERSION: number = JOBS_LAYOUT;
@@ -32,7 +32,7 @@ export type MigrationOptions = {
 export type Migration = {
   previousVersion: number;
   version: number;
-  /** The names of the new tables, and then those of the new functions, which end with `()`. */
+  /** The names of the new tables and columns, and then those of the new functions, which end with `()`. */
   created: readonly string[];
   /** The schema from which the tables were moved. */
   movedFrom?: string;
@@ -57,8 +57,10 @@ export function stateOf(names: readonly string[], stored: unknown): LayoutState 
   throw new AyesError("other-version", detail, { next: "upgrade Ayes to the release that has migrated the tables" });
 }
 
-export function migrationBetween(before: LayoutState, after: LayoutState): Migration {
-  const added = after.names.filter((name) => !before.names.includes(name)).sort();
+/** `lacked` has the columns that the job table did not have before the migration. */
+export function migrationBetween(before: LayoutState, after: LayoutState, lacked: readonly string[]): Migration {
+  const columns = before.names.includes(JOBS_TABLE) ? lacked.map((column) => `${JOBS_TABLE}.${column}`) : [];
+  const added = [...after.names.filter((name) => !before.names.includes(name)), ...columns].sort();
   const created = [...added.filter((name) => !name.endsWith("()")), ...added.filter((name) => name.endsWith("()"))];
   return { previousVersion: before.version, version: after.version, created };
 }

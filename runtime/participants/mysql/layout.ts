@@ -2,7 +2,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import { DECISIONS_TABLE } from "../database/decision-rows.js";
-import { JOB_TABLES, MIGRATIONS_TABLE } from "../database/jobs/layout.js";
+import { JOB_TABLES, MIGRATIONS_TABLE, missingColumns } from "../database/jobs/layout.js";
 import {
   LAYOUT_VERSION,
   type Layout,
@@ -15,7 +15,8 @@ import {
 } from "../database/layout.js";
 import { type Connection, ON_PRIMARY, type Server } from "./connection.js";
 import { explain } from "./errors.js";
-import { jobTablesIn } from "./jobs/schema.js";
+import { addColumns } from "./jobs/job-tables.js";
+import { ADD_MISSING_COLUMNS, jobTablesIn, listColumnsIn } from "./jobs/schema.js";
 import { createKeyTables, decisionTableIn, keyMigration, mayBeMissing, requireSupported, TABLES } from "./schema.js";
 
 const ATTEMPTS = 5;
@@ -34,7 +35,8 @@ export class MysqlLayout implements Layout {
 
   /** The names are not qualified, so the script works in any database. */
   async script(options: MigrationOptions): Promise<string> {
-    return scriptOf([decisionTableIn(""), ...(options.decisionsOnly ? [] : keyMigration("")), ...granting(options)]);
+    const keysAndJobs = options.decisionsOnly ? [] : [...keyMigration(""), ...ADD_MISSING_COLUMNS];
+    return scriptOf([decisionTableIn(""), ...keysAndJobs, ...granting(options)]);
   }
 
   async migrate(options: MigrationOptions): Promise<Migration> {
@@ -50,8 +52,12 @@ export class MysqlLayout implements Layout {
       const hasJobs = before.version === LAYOUT_VERSION && JOB_TABLES.every((table) => before.names.includes(table));
       if (!hasJobs) await this.#run(jobTablesIn(""));
     }
+    const lacked = options.decisionsOnly
+      ? []
+      : missingColumns(await this.#server.use((connection) => connection.ask(listColumnsIn(""))));
+    if (lacked.length > 0) await this.#retry((connection) => addColumns(connection, ""));
     await this.#run(granting(options));
-    return migrationBetween(before, await this.#server.use(stateIn));
+    return migrationBetween(before, await this.#server.use(stateIn), lacked);
   }
 
   #run(statements: readonly string[]): Promise<void> {

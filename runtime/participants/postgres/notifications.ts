@@ -46,7 +46,8 @@ class Subscription implements Listening {
   readonly #channel: string;
   readonly #hear: Hear;
   readonly #release: () => void;
-  readonly #heard = deferred();
+  /** Present while `start` waits for its test notification. */
+  #onHeard: (() => void) | undefined;
   #listeners: Set<Hear> | undefined;
 
   constructor(reserved: ReservedConnection<SpareConnection>, channel: string, hear: Hear) {
@@ -65,8 +66,10 @@ class Subscription implements Listening {
     const other = (await database.run(BACKEND)).rows[0]?.pid;
     if (other === backend.pid || (await this.#backend())?.pid !== backend.pid || !(await this.#listen())) return false;
     // That comparison can miss a pooler that is busy, so a test notification has the last word.
+    const heard = deferred();
+    this.#onHeard = heard.resolve;
     await database.run(`notify ${this.#channel}`);
-    return (await within(HEARD_MS, this.#heard.promise)) !== TIMED_OUT;
+    return (await within(HEARD_MS, heard.promise)) !== TIMED_OUT;
   }
 
   /** The connection goes on listening while others hold it, and drops what nobody waits for. */
@@ -97,7 +100,8 @@ class Subscription implements Listening {
 
   readonly #receive: Hear = (payload) => {
     if (payload === undefined) this.close();
-    else this.#heard.resolve();
+    else this.#onHeard?.();
+    this.#onHeard = undefined;
     this.#hear(payload);
   };
 }

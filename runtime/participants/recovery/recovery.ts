@@ -53,6 +53,8 @@ export type RecoveryOptions = {
   judge?: Judge;
   /** Whether no other program can have promised anything under this scope. */
   isAlone: boolean;
+  /** Whether prepared transactions are only listed, and decisions are never deleted. */
+  isReadOnly?: boolean;
   /** Whether a transaction is under way here. */
   isLive(txn: string): boolean;
   /** Logs a task that keeps failing. `error` is undefined after a success. */
@@ -221,6 +223,7 @@ export class Recovery {
   }
 
   async #forget(commits: readonly Kept[]): Promise<void> {
+    if (this.#options.isReadOnly) return;
     for (const judge of new Set(commits.map((commit) => commit.judge))) {
       const over = commits.filter((commit) => commit.judge === judge);
       const txns = over.map(({ txn }) => txn);
@@ -303,8 +306,8 @@ export class Recovery {
 
   /** Whether the program that has begun a transaction will not end it any more. */
   #isLeft({ txn, scope }: PreparedBranch, isHeld: boolean | undefined, before: ReadonlyMap<string, number>): boolean {
-    const { isLive, isAlone } = this.#options;
-    if (isLive(txn)) return false;
+    const { isLive, isAlone, isReadOnly } = this.#options;
+    if (isReadOnly || isLive(txn)) return false;
     if ((isAlone && scope === this.#options.scope) || isHeld === false) return true;
     const since = before.get(txn) ?? performance.now();
     this.#firstSeen.set(txn, since);

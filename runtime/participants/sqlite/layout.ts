@@ -13,6 +13,7 @@ import {
 } from "../database/layout.js";
 import type { SqliteFile } from "./connection.js";
 import type { SqliteDatabase } from "./drivers/opener.js";
+import { addColumns } from "./jobs/job-tables.js";
 import { jobTablesIn } from "./jobs/schema.js";
 import { CREATE_DECISIONS, CREATE_KEY_TABLES, PLACE } from "./schema.js";
 
@@ -39,7 +40,7 @@ export class SqliteLayout implements Layout {
     return this.#file.write((db) => {
       const before = stateIn(db);
       for (const statement of statements) db.exec(statement);
-      return migrationBetween(before, stateIn(db));
+      return migrationBetween(before, stateIn(db), options.decisionsOnly ? [] : addColumns(db));
     });
   }
 }

@@ -17,6 +17,7 @@ import {
   type Rights,
   type ScopedCall,
 } from "../../engines/calls/table.js";
+import { jobsIn } from "../../jobs/jobs.js";
 import { ClusterStore } from "../../transactions/cluster-store.js";
 import { isStaged } from "../../transactions/files/files.js";
 import { isFileOperation, SOMETHING_STAGED } from "../../validation/file-operations.js";
@@ -54,7 +55,7 @@ export function restricted(cluster: Cluster, rights: Rights): Cluster {
     record: ifAllowed("record", (hear) => cluster.tracing.record(hear)),
     close: async () => undefined,
   });
-  return new ClusterStore(engine);
+  return new ClusterStore(engine, { meter: jobsIn(cluster).meter });
 }
 
 /** Calls that work with prefixes: one that the table of calls marks as `scoped` does not compile unless it is here. */

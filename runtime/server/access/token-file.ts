@@ -33,7 +33,11 @@ export function tokensPath(folder: string): string {
 
 /** Reads all tokens; none when there is no file. Throws when others may read the file, or it is damaged. */
 export function readTokens(folder: string): Token[] {
-  const path = tokensPath(folder);
+  return readTokenFile(tokensPath(folder));
+}
+
+/** Like `readTokens`, for a file of any name. */
+export function readTokenFile(path: string): Token[] {
   const text = readPrivately(path);
   if (text === undefined) return [];
   // Invalid JSON is reported below, like JSON of another shape.

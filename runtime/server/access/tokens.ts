@@ -5,10 +5,10 @@ import { statSync } from "node:fs";
 import { asAyesError } from "../../api/errors.js";
 import type { Log } from "../../api/log.js";
 import { digestOf } from "./secret.js";
-import { readTokens, type Token, tokensPath } from "./token-file.js";
+import { readTokenFile, type Token } from "./token-file.js";
 
 export class Tokens {
-  readonly #folder: string;
+  readonly #path: string | undefined;
   readonly #log: Log | undefined;
   #tokens: readonly Token[] = [];
   /** Size and time of the file when it was read. */
@@ -16,10 +16,10 @@ export class Tokens {
   /** Why the file cannot be used: then no token is valid. */
   #flaw: string | undefined;
 
-  /** Throws when the file cannot be used. */
-  constructor(folder: string, log?: Log) {
-    this.#folder = folder;
-    this.#tokens = readTokens(folder);
+  /** Throws when the file cannot be used. Without a `path`, there are no tokens. */
+  constructor(path: string | undefined, log?: Log) {
+    this.#path = path;
+    this.#tokens = this.#read();
     this.#stamp = this.#stampNow();
     this.#log = log;
   }
@@ -58,7 +58,7 @@ export class Tokens {
     if (stamp === this.#stamp) return;
     this.#stamp = stamp;
     try {
-      this.#tokens = kept(this.#tokens, readTokens(this.#folder));
+      this.#tokens = kept(this.#tokens, this.#read());
       this.#flaw = undefined;
       const says = `the token file has changed and now has ${this.#tokens.length} ${this.#tokens.length === 1 ? "token" : "tokens"}`;
       this.#log?.({ level: "info", event: "tokens-changed", says, tokens: this.#tokens.length });
@@ -69,10 +69,15 @@ export class Tokens {
     }
   }
 
+  #read(): Token[] {
+    return this.#path === undefined ? [] : readTokenFile(this.#path);
+  }
+
   #stampNow(): string | undefined {
+    if (this.#path === undefined) return undefined;
     try {
       // Runs at each request, where an exception would cost more than all the rest.
-      const found = statSync(tokensPath(this.#folder), { throwIfNoEntry: false });
+      const found = statSync(this.#path, { throwIfNoEntry: false });
       return found && `${found.ino} ${found.size} ${found.mtimeMs} ${found.ctimeMs}`;
     } catch {
       return undefined; // What is no folder has none.

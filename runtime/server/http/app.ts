@@ -2,8 +2,9 @@
 
 import type { HttpBindings } from "@hono/node-server";
 import { Hono } from "hono";
+import { onBehalfOf } from "../../diagnostics/tracing.js";
+import type { Offer } from "../../engines/calls/features.js";
 import type { Grant } from "../../engines/calls/roles.js";
-import { onBehalfOf } from "../../engines/cluster/node/spans.js";
 import type { Authenticator } from "./authenticator.js";
 import { HEALTH_PATHS, mountHealth, type Readiness } from "./health.js";
 import { errorForClient } from "./incidents.js";
@@ -43,6 +44,8 @@ export type PublicOptions = {
   isReady: Readiness;
   /** Whether admins may ask for faults. */
   chaos: boolean;
+  /** Absent for a cluster, which offers everything. */
+  offer?: Offer;
   /** The application for clients with this grant. */
   appFor(grant: Grant): HttpApp;
   /** Served without a token: the page asks for one itself. */
@@ -50,12 +53,12 @@ export type PublicOptions = {
 };
 
 /** Serves health, pages and signing in; then authenticates the client and passes the request on. */
-export function publicApp({ names, authenticator, isReady, chaos, appFor, pages }: PublicOptions): HttpApp {
+export function publicApp({ names, authenticator, isReady, chaos, offer, appFor, pages }: PublicOptions): HttpApp {
   const app = guardedApp(names);
   mountHealth(app, isReady);
   app.get("/", (request, next) => pages?.index(request) ?? next());
   pages?.mount(app);
-  mount(app, sessionRoutes, { authenticator, chaos });
+  mount(app, sessionRoutes, { authenticator, chaos, offer });
   app.all("*", (request) => {
     const { incoming, outgoing } = request.env;
     const client = authenticator.authenticate(incoming);

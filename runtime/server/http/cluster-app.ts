@@ -5,8 +5,8 @@ import { requireRole } from "../access/rights.js";
 import { plainApp } from "./app.js";
 import { documentRoute, OPENAPI_PATH } from "./openapi.js";
 import { ok } from "./protocol/answers.js";
-import { pathOf, type Request } from "./protocol/request.js";
-import { type HttpApp, mount, type Route, type Served } from "./route.js";
+import { isWrite } from "./protocol/request.js";
+import { type ClusterServed, type HttpApp, mount, type Route } from "./route.js";
 import { backupRoutes } from "./routes/backup.js";
 import { ballotRoutes } from "./routes/ballots.js";
 import { constraintRoutes } from "./routes/constraints.js";
@@ -14,9 +14,7 @@ import { doubtRoutes } from "./routes/doubt.js";
 import { type Extra, extraRoute } from "./routes/extra.js";
 import { faultRoutes } from "./routes/faults.js";
 import { fileRoutes } from "./routes/files.js";
-import { jobRoutes } from "./routes/jobs/jobs.js";
-import { scheduleRoutes } from "./routes/jobs/schedules.js";
-import { ticketRoutes } from "./routes/jobs/tickets.js";
+import { allJobRoutes } from "./routes/jobs/all.js";
 import { keyRoutes } from "./routes/keys.js";
 import { metricRoutes } from "./routes/metrics.js";
 import { nodeRoutes } from "./routes/nodes.js";
@@ -55,15 +53,13 @@ const welcomeRoute: Route = {
 };
 
 /** In the order of the OpenAPI document. */
-const ROUTES: readonly Route[] = [
+const ROUTES: readonly Route<ClusterServed>[] = [
   welcomeRoute,
   ...keyRoutes,
   ...readRoutes,
   ...fileRoutes,
   ...transactionRoutes,
-  ...jobRoutes,
-  ...scheduleRoutes,
-  ...ticketRoutes,
+  ...allJobRoutes,
   ...statusRoutes,
   ...watchRoutes,
   ...validatorRoutes,
@@ -87,7 +83,7 @@ export const PATHS: readonly string[] = [
 ];
 
 /** The application that serves a cluster to clients with the same rights. */
-export function clusterApp(served: Served, extras: readonly Extra[]): HttpApp {
+export function clusterApp(served: ClusterServed, extras: readonly Extra[]): HttpApp {
   const app = plainApp();
   // Refuses a reader's write before its body is read. The cluster itself compares everything else with the rights.
   app.use((request, next) => {
@@ -97,8 +93,4 @@ export function clusterApp(served: Served, extras: readonly Extra[]): HttpApp {
   const routes = [...ROUTES, ...extras.map(extraRoute)];
   mount(app, [...routes, documentRoute([...sessionRoutes, ...routes])], served);
   return app;
-}
-
-function isWrite({ req, env }: Request): boolean {
-  return req.method !== "GET" && req.method !== "HEAD" && pathOf(env) !== "/v1/snapshot";
 }

@@ -3,6 +3,7 @@
 import type { Server } from "node:http";
 import type { Log } from "../../api/log.js";
 import type { Metric } from "../../diagnostics/prometheus.js";
+import type { Tokens } from "../access/tokens.js";
 
 /** Something that is good until an instant, in milliseconds since 1970. */
 export type Ending = { is: "certificate" | "authority" | "token"; name: string; since: number; until: number };
@@ -17,6 +18,19 @@ const REMEDIES: Readonly<Record<Ending["is"], string>> = {
   authority: "Create a new certificate authority, and new certificates for all machines",
   token: "Create a new token with `ayes token add`",
 };
+
+/** Watches the expiry of a server's certificates and tokens, until the server closes. */
+export function followEndings(
+  server: Server,
+  certificate: { endings: readonly Ending[] } | undefined,
+  tokens: Tokens,
+  log: Log | undefined,
+): Endings {
+  const ofTokens = (): Ending[] => tokens.ending.map((ending) => ({ is: "token", ...ending }));
+  const endings = new Endings(() => [...(certificate?.endings ?? []), ...ofTokens()], log);
+  endings.follow(server);
+  return endings;
+}
 
 export class Endings {
   readonly all: () => readonly Ending[];

@@ -31,10 +31,15 @@ export function notYet(detail: string): Answer {
 
 /** Asks the nodes of a cluster. */
 export function readinessOf(cluster: Pick<Cluster, "status">): Readiness {
+  return cached(() => cluster.status().then(obstacleIn));
+}
+
+/** The probe needs no token, so a flood of requests must not reach the engine. */
+export function cached(check: Readiness): Readiness {
   let found: { at: number; reason: Promise<string | undefined> } | undefined;
   return () => {
     const now = performance.now();
-    if (!found || now - found.at > FRESH_MS) found = { at: now, reason: cluster.status().then(obstacleIn) };
+    if (!found || now - found.at > FRESH_MS) found = { at: now, reason: check() };
     return found.reason;
   };
 }

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Log } from "../../api/log.js";
-import { type Metric, processText, textOf } from "../../diagnostics/prometheus.js";
+import type { Metric } from "../../diagnostics/prometheus.js";
 import { ENDINGS_TABLE, type Endings } from "./endings.js";
 import { Refusals } from "./refusals.js";
 
@@ -87,6 +87,8 @@ export class HttpTraffic {
     });
     const open = [...this.#open].filter(({ req }) => streams.has(req)).length;
     const seen = { requests: [...this.#counted.values()], connections, links: this.#links(), streams: open };
+    // Routes import this file, and `app.dashboard()` must work in an ES module bundle, in which prom-client cannot be loaded.
+    const { processText, textOf } = await import("../../diagnostics/prometheus.js");
     const endings = await textOf(ENDINGS_TABLE, this.#endings?.all() ?? []);
     return `${await textOf(HTTP_TABLE, seen)}\n${endings}\n${await processText()}`;
   }

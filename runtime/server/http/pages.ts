@@ -8,7 +8,7 @@ import { brotliCompress, constants, gzip } from "node:zlib";
 import { pathOf, type Request } from "./protocol/request.js";
 import type { HttpApp } from "./route.js";
 
-type Asset = { bytes: Buffer; type: string; tag: string; packed: Map<Coding, Promise<Buffer>> };
+type Asset = { bytes: Buffer; type: string; tag: string; policy: string; packed: Map<Coding, Promise<Buffer>> };
 type Coding = "br" | "gzip";
 
 const TYPES: Readonly<Record<string, string>> = {
@@ -43,16 +43,37 @@ const HEADERS = {
   "cross-origin-opener-policy": "same-origin",
 };
 
-/** The files that a build has put into a folder. Later ones are not served. */
+/** The contents of a page's files, by their paths. */
+export type PageFiles = Readonly<Record<string, Buffer | string>>;
+
+/** Reads the files that a build has put into a folder. Later ones are not served. */
+export function pageFilesIn(folder: string): PageFiles {
+  const files: Record<string, Buffer> = {};
+  for (const [index, part] of [
+    [INDEX, folder],
+    [`${ROOM}/${INDEX}`, join(folder, ROOM)],
+  ] as const) {
+    if (existsSync(join(part, INDEX))) files[index] = readFileSync(join(part, INDEX));
+    const assets = join(part, ASSETS);
+    for (const name of existsSync(assets) ? readdirSync(assets) : []) {
+      files[`${ASSETS}/${name}`] = readFileSync(join(assets, name));
+    }
+  }
+  return files;
+}
+
 export class Pages {
   readonly #assets = new Map<string, Asset>();
 
-  constructor(folder: string) {
-    this.#add(folder, INDEX);
-    this.#addAssets(folder);
-    const room = join(folder, ROOM);
-    this.#add(room, INDEX, ROOM);
-    this.#addAssets(room);
+  /** `inlineScript` is the text of the only inline script that may run. */
+  constructor(files: PageFiles, inlineScript?: string) {
+    const hash = inlineScript && createHash("sha256").update(inlineScript).digest("base64");
+    const policy = hash ? POLICY.replace("script-src 'self'", `$& 'sha256-${hash}'`) : POLICY;
+    for (const [name, content] of Object.entries(files)) {
+      const [bytes, type] = [Buffer.from(content), TYPES[extname(name)]];
+      const tag = `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 20)}"`;
+      if (type !== undefined) this.#assets.set(name, { bytes, type, tag, policy, packed: new Map() });
+    }
   }
 
   /** The page itself, if the client prefers HTML to JSON. */
@@ -62,34 +83,24 @@ export class Pages {
     return answer(request, index, "no-cache");
   }
 
-  /** Serves the files of the page. The path `/vote/NODE`, for people who vote, leads to their part of the page. */
-  mount(app: HttpApp): void {
+  mountAssets(app: HttpApp): void {
     app.get(`/${ASSETS}/:name`, (request, next) => {
       const asset = this.#assets.get(pathOf(request.env).slice(1));
       return asset ? answer(request, asset, YEAR) : next();
     });
+  }
+
+  /** Serves the files of the page. The path `/vote/NODE`, for people who vote, leads to their part of the page. */
+  mount(app: HttpApp): void {
+    this.mountAssets(app);
     app.get(`/${ROOM}`, (request, next) => {
-      const room = this.#assets.get(ROOM);
+      const room = this.#assets.get(`${ROOM}/${INDEX}`);
       return room ? answer(request, room, "no-cache") : next();
     });
     app.get("/vote/:node", (request) => {
       const name = pathOf(request.env).slice("/vote/".length);
       return new Response(null, { status: 302, headers: { ...HEADERS, location: `../#/vote/${name}` } });
     });
-  }
-
-  #addAssets(folder: string): void {
-    const assets = join(folder, ASSETS);
-    if (existsSync(assets)) for (const name of readdirSync(assets)) this.#add(folder, `${ASSETS}/${name}`);
-  }
-
-  #add(folder: string, name: string, servedAs = name): void {
-    const path = join(folder, name);
-    const type = TYPES[extname(name)];
-    if (type === undefined || !existsSync(path)) return;
-    const bytes = readFileSync(path);
-    const tag = `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 20)}"`;
-    this.#assets.set(servedAs, { bytes, type, tag, packed: new Map() });
   }
 }
 
@@ -99,10 +110,16 @@ function prefersHtml(accept = ""): boolean {
 }
 
 async function answer(request: Request, asset: Asset, keep: string): Promise<Response> {
-  const { type, tag } = asset;
-  const headers = { ...HEADERS, etag: tag, "cache-control": keep, vary: "accept, accept-encoding" };
+  const { type, tag, policy } = asset;
+  const headers = {
+    ...HEADERS,
+    "content-security-policy": policy,
+    etag: tag,
+    "cache-control": keep,
+    vary: "accept, accept-encoding",
+  };
   if (request.req.header("if-none-match") === tag) return new Response(null, { status: 304, headers });
-  const coding = codingOf(request.req.header("accept-encoding"));
+  const coding = codingOf(request.env.incoming.headers["accept-encoding"]);
   const body = coding ? await packed(asset, coding) : asset.bytes;
   const coded = { ...(coding && { "content-encoding": coding }) };
   return new Response(new Uint8Array(body), { headers: { ...headers, "content-type": type, ...coded } });

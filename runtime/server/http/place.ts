@@ -6,6 +6,7 @@ import { mustBe } from "../../validation/expectations.js";
 import { checkInteger } from "../../validation/numbers.js";
 import { readTokens } from "../access/token-file.js";
 import { Certificate, type TlsFiles } from "./certificate.js";
+import { LOOPBACK_NAMES, type Names } from "./protocol/guard.js";
 
 export type Place = {
   /** 0 takes a free one. */
@@ -19,21 +20,39 @@ export type Place = {
 export type CheckedPlace = { port: number; host: string; certificate: Certificate | undefined };
 
 /** Throws `invalid` before anything is made. `folder`: where the cluster's data are, or will be. */
-export function checkPlace({ port, host = "127.0.0.1", tls }: Place, folder: string): CheckedPlace {
+export function checkPlace(place: Place, folder: string): CheckedPlace {
+  const advice = `create a token with \`ayes token add NAME --role admin --data ${folder}\``;
+  return checkPlaceWith(place, () => (readTokens(folder).length > 0 ? undefined : advice));
+}
+
+/** `adviceOnTokens` says how to get a token, or returns undefined if there is one. */
+export function checkPlaceWith(
+  { port, host = "127.0.0.1", tls }: Place,
+  adviceOnTokens: () => string | undefined,
+): CheckedPlace {
   if (typeof host !== "string" || host === "") throw mustBe("host", "an address of this computer", host);
   checkInteger(port, "port", 0, 65_535);
   const certificate = tls && new Certificate(tls);
-  const provesClients = certificate?.isMutual === true || readTokens(folder).length > 0;
-  if (!isLoopback(host)) requireSafe(host, certificate, provesClients, folder);
+  const advice = certificate?.isMutual ? undefined : adviceOnTokens();
+  if (!isLoopback(host)) requireSafe(host, certificate, advice);
   return { port, host, certificate };
 }
 
-function requireSafe(host: string, certificate: Certificate | undefined, provesClients: boolean, folder: string): void {
+function requireSafe(host: string, certificate: Certificate | undefined, adviceOnTokens: string | undefined): void {
   const missing = [
     ...(certificate ? [] : ["add --tls-cert FILE --tls-key FILE"]),
-    ...(provesClients ? [] : [`create a token with \`ayes token add NAME --role admin --data ${folder}\``]),
+    ...(adviceOnTokens === undefined ? [] : [adviceOnTokens]),
   ];
   if (missing.length === 0) return;
   const detail = `${host} is reachable from other computers, so the server needs a TLS certificate and a token`;
   throw new AyesError("invalid", detail, { next: missing.join(", and ") });
+}
+
+/** A server that only this computer reaches also has the loopback names. */
+export function namesOf({ host, certificate }: CheckedPlace): Names {
+  if (!certificate || !isLoopback(host)) return certificate ?? LOOPBACK_NAMES;
+  return {
+    isOurs: (name) => LOOPBACK_NAMES.isOurs(name) || certificate.isOurs(name),
+    known: `${LOOPBACK_NAMES.known}, ${certificate.known}`,
+  };
 }

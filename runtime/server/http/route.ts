@@ -18,14 +18,14 @@ import { queryOf, type Request, readObject, subjectOf, typeOf } from "./protocol
 /** An application that answers requests of Node's HTTP server. */
 export type HttpApp = Hono<{ Bindings: HttpBindings }>;
 
-/** Dependencies of the routes of a cluster. */
-export type Served = {
-  cluster: Cluster;
-  rights: Rights;
+/** What a route can use in every server, and in `app.dashboard()`. */
+export type Served = { cluster: Cluster; rights: Rights; traffic: Pick<HttpTraffic, "text"> };
+
+/** What a route can use in a cluster's own server. */
+export type ClusterServed = Served & {
   bodies: Bodies;
   /** How long a client may take for the next part of a file. */
   patienceMs: number;
-  traffic: HttpTraffic;
   room: Room;
 };
 

@@ -7,21 +7,21 @@ import type { History } from "../../engines/cluster/history/types.js";
 import { LINK_PATH } from "../../engines/remote/wire-format.js";
 import { isLoopback } from "../../support/loopback.js";
 import { requireCall } from "../access/rights.js";
+import { tokensPath } from "../access/token-file.js";
 import { Tokens } from "../access/tokens.js";
 import { Room } from "../room/room.js";
 import { publicApp } from "./app.js";
 import { Authenticator } from "./authenticator.js";
 import { Availability } from "./availability.js";
 import { PATHS } from "./cluster-app.js";
-import { Endings } from "./endings.js";
+import { followEndings } from "./endings.js";
 import { HEALTH_PATHS, readinessOf } from "./health.js";
 import { HttpTraffic } from "./http-traffic.js";
 import { logIncidents } from "./incidents.js";
 import { endServer, listen, serverOf } from "./listening.js";
-import { Pages } from "./pages.js";
-import { type CheckedPlace, checkPlace, type Place } from "./place.js";
+import { Pages, pageFilesIn } from "./pages.js";
+import { checkPlace, namesOf, type Place } from "./place.js";
 import { type Limits, PATIENCE_MS } from "./protocol/connection-limits.js";
-import { LOOPBACK_NAMES, type Names } from "./protocol/guard.js";
 import type { Extra } from "./routes/extra.js";
 import { pastApp } from "./routes/past.js";
 import { acceptLinks, type OnLine } from "./upgrade.js";
@@ -97,13 +97,10 @@ export async function listenFirst(
     const { cluster: name, delayMs } = await cluster.status();
     const isPublic = !isLoopback(place.host);
     const isMutual = place.certificate?.isMutual === true;
-    const tokens = new Tokens(folder, log);
+    const tokens = new Tokens(tokensPath(folder), log);
     const authenticator = new Authenticator(tokens, { cluster: name, isPublic, isMutual, log });
     authenticator.follow(server);
-    const tokensThatEnd = () => tokens.ending.map((ending) => ({ is: "token" as const, ...ending }));
-    const endings = new Endings(() => [...(place.certificate?.endings ?? []), ...tokensThatEnd()], log);
-    endings.follow(server);
-    traffic.show(endings);
+    traffic.show(followEndings(server, place.certificate, tokens, log));
     const views = new Views(cluster, { chaos, patienceMs, extras, traffic, room });
     const appFor = (grant: Grant) => views.of(grant).http;
     const isReady = readinessOf(cluster);
@@ -124,7 +121,7 @@ export async function listenFirst(
 export async function servePast(history: History, options: PastOptions): Promise<Serving> {
   const { cluster, place: folder } = history.past;
   const place = checkPlace({ port: options.port }, folder);
-  const authenticator = new Authenticator(new Tokens(folder), { cluster, isPublic: false });
+  const authenticator = new Authenticator(new Tokens(tokensPath(folder)), { cluster, isPublic: false });
   const app = pastApp(history);
   const appFor = (grant: Grant) => {
     requireCall({ grant, chaos: false }, "log");
@@ -138,15 +135,6 @@ export async function servePast(history: History, options: PastOptions): Promise
   return { ...listening, close: () => endServer(server, new Set()) };
 }
 
-/** A server that only this computer reaches also has the loopback names. */
-function namesOf({ host, certificate }: CheckedPlace): Names {
-  if (!certificate || !isLoopback(host)) return certificate ?? LOOPBACK_NAMES;
-  return {
-    isOurs: (name) => LOOPBACK_NAMES.isOurs(name) || certificate.isOurs(name),
-    known: `${LOOPBACK_NAMES.known}, ${certificate.known}`,
-  };
-}
-
 function pagesIn({ pages }: Pick<ServeOptions, "pages">): Pages | undefined {
-  return pages === undefined ? undefined : new Pages(pages);
+  return pages === undefined ? undefined : new Pages(pageFilesIn(pages));
 }

@@ -5,12 +5,12 @@ import type { Grant } from "../../engines/calls/roles.js";
 import { restricted } from "../access/restricted.js";
 import { clusterApp } from "./cluster-app.js";
 import { Bodies } from "./protocol/body-stream.js";
-import type { HttpApp, Served } from "./route.js";
+import type { ClusterServed, HttpApp } from "./route.js";
 import type { Extra } from "./routes/extra.js";
 
 export type View = { cluster: Cluster; http: HttpApp };
 
-type Shared = Pick<Served, "patienceMs" | "traffic" | "room"> & { extras: readonly Extra[] };
+type Shared = Pick<ClusterServed, "patienceMs" | "traffic" | "room"> & { extras: readonly Extra[] };
 
 /** Each takes some hundred kilobytes of memory. */
 const VIEWS_MOST = 64;

@@ -15,11 +15,13 @@ const BACKLOG = 20_000;
 const LATENCY_SAMPLES = 200;
 const ORDER_CLIENTS = 8;
 const SLICE_MS = 300;
+const WARM_UP_SLICES = 10;
+const SLICES_PER_ROUND = 30;
 const IDLE_SECONDS = 60;
 const MILLION = 1_000_000;
 const HELD_MS = 120_000;
 
-async function startServer(): Promise<PostgresServer> {
+export async function startServer(): Promise<PostgresServer> {
   // The idle pools of all worker processes need more than the default of 100 connections.
   const server = await PostgresServer.start({ fsync: "on", max_prepared_transactions: 0, max_connections: 300 });
   const pool = new Pool(server.options);
@@ -85,7 +87,7 @@ async function peerRows({ options }: PostgresServer, rounds: number): Promise<Ro
   return rows;
 }
 
-/** Short alternating slices, because the rate of a disk that flushes drifts within seconds. */
+/** Short alternating slices, because the rate of a disk that flushes drifts within seconds. That drift cancels in the totals. */
 async function outboxRow({ options }: PostgresServer, rounds: number): Promise<Row> {
   const pool = new Pool(options);
   await pool.query(
@@ -94,14 +96,19 @@ async function outboxRow({ options }: PostgresServer, rounds: number): Promise<R
   const app = await join({ db: postgres(pool, { schema: "ayes" }) }, { aborts: "throw" });
   const receipts = app.queue("receipts");
   const insert = "insert into outbox (queue, data) values ($1, $2)";
-  const [ours, byHand]: [number[], number[]] = [[], []];
-  for (let slice = 0; slice < 15 * rounds; slice += 1) {
-    ours.push(await rateOf(() => inTransaction(pool, (transaction) => receipts.send({ order: 7 }, { transaction }))));
-    byHand.push(await rateOf(() => inTransaction(pool, (client) => client.query(insert, ["receipts", { order: 7 }]))));
-  }
+  const inTurn = async (slices: number) => {
+    let [ours, byHand] = [0, 0];
+    for (let slice = 0; slice < slices; slice += 1) {
+      ours += await rateOf(() => inTransaction(pool, (transaction) => receipts.send({ order: 7 }, { transaction })));
+      byHand += await rateOf(() => inTransaction(pool, (client) => client.query(insert, ["receipts", { order: 7 }])));
+    }
+    return { ours: ours / slices, byHand: byHand / slices };
+  };
+  await inTurn(WARM_UP_SLICES);
+  const { ours, byHand } = await inTurn(SLICES_PER_ROUND * rounds);
   await app.close();
   await pool.end();
-  return ratio("an order with { transaction } / an outbox row", median(ours), median(byHand), 0.9);
+  return ratio("an order with { transaction } / an outbox row", ours, byHand, 0.9);
 }
 
 async function rateOf(order: () => Promise<unknown>): Promise<number> {

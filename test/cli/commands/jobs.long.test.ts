@@ -1,8 +1,13 @@
 /** Every subcommand of `ayes jobs`, in every engine. */
 
+import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { createRequire } from "node:module";
+import type { AddressInfo } from "node:net";
 import t, { type Test } from "tap";
+import { jobsText, queuesText } from "../../../cli/commands/jobs/output.js";
+import type { View } from "../../../cli/terminal/view.js";
 import { join, type Store, sqlite } from "../../../runtime/client.js";
 import { inCluster, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
@@ -57,9 +62,11 @@ async function sendAndInspect(t: Test, ayes: Ayes, open: Place["open"]): Promise
   const waiting = { waiting: 3, ready: 1, delayed: 1, retrying: 1 };
   t.same(await ayes("counts mails"), { code: 0, ...waiting, running: 0, failed: 1, done: 1, cancelled: 0 });
   t.same(await ayes("get mails ann"), { code: 0, ...(await mails.get("ann")) });
-  t.same(await idsOf(ayes("list mails")), ["bad", "next", "late", "flaky"], "done jobs are not listed unasked");
+  const unfinished = [{ id: "bad" }, { id: "next", data: 1 }, { id: "late", data: "new" }, { id: "flaky" }];
+  t.match((await ayes("list mails")).jobs, { ...unfinished, length: 4 }, "done jobs are not listed unasked");
   t.same(await idsOf(ayes("list mails --state all")), ["bad", "next", "late", "flaky", "ann"]);
   t.same(await idsOf(ayes("list mails --state waiting --limit 1 --offset 1")), ["late"]);
+  t.same(await idsOf(ayes("list mails --state retrying")), ["flaky"]);
   t.same(await ayes("result mails ann"), { code: 0, id: "ann", result: [{ to: "ann" }] });
   t.match(await ayes("result mails bad"), { code: 1, error: { code: "job-failed", next: /ayes jobs retry/ } });
   t.match(await ayes("result mails late --deadline 100ms"), { code: 4, error: { code: "timeout" } });
@@ -168,6 +175,7 @@ t.test("text, files and mistakes", async (t) => {
   t.match(before, { code: 0, out: /"failed":1/ }, "options may stand before the subcommand");
   const mistakes: Record<string, RegExp> = {
     "cancle mails a": /Did you mean cancel/,
+    mails: /unknown action "mails"\. .*`ayes jobs list mails`/,
     "get mails": /usage: ayes jobs get QUEUE ID/,
     "list --state done": /require a queue/,
     "list mails --offset 1": /requires a single state/,
@@ -178,4 +186,65 @@ t.test("text, files and mistakes", async (t) => {
     "schedule mails never": /cron pattern/,
   };
   for (const [line, err] of Object.entries(mistakes)) t.match(await type(...line.split(" ")), { code: 2, err }, line);
+});
+
+t.test("without --url, a missing cluster leads to the option for a database", async (t) => {
+  const server = createServer((_, response) => response.end());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.teardown(() => void server.close());
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  t.match(await runAyes(folder, ["jobs"], { AYES_URL: url }), { code: 3, err: /--url postgres:\/\/\.\.\./ });
+  t.match(await ayesAt(url)("list"), { code: 3, error: { code: "no-cluster", next: /^check the URL/ } });
+});
+
+t.test("states, sagas and mistyped queues", async (t) => {
+  const { url, open } = await placeOf(t, inCluster());
+  const app = await open();
+  const type = (line: string) => runAyes(folder, ["jobs", ...line.split(" ")], { AYES_URL: url });
+  const mails = app.queue("mails");
+  await mails.send(null, { id: "flaky" });
+  await mails.drain(() => Promise.reject(new Error("try later")), { backoffMs: 1e9 });
+  await mails.send(null, { id: "orphan" });
+  await fetch(`${url}/v1/tickets`, { method: "POST", body: JSON.stringify({ queue: "mails", deadlineMs: 1 }) });
+  await mails.schedule("0 3 1 1 *", { timeZone: "Europe/Berlin" });
+  const { out: listed } = await type("list mails --state all");
+  t.match(listed, /^orphan\trunning\t.*\tlease expired at 2\S+Z\t$/m);
+  t.match(listed, /^flaky\twaiting\t1\t.*\tretrying at 2\S+Z\tError: try later$/m);
+  t.match((await type("list mails")).out, /^flaky\twaiting\t1\t\S+\t-\tError: try later$/m, "the released columns");
+  t.match((await type("list")).out, /^mails\t1\t1\t0\t-$/m, "the released columns");
+  const terminal = { json: false, quiet: false, terminal: true, colour: false } as View;
+  const factsOf = async (line: string) => JSON.parse((await type(`${line} --json`)).out);
+  t.match(
+    jobsText(terminal, (await factsOf("list mails")).jobs, undefined),
+    /^- +scheduled .* 0 3 1 1 \*, Europe\/Berlin/m,
+  );
+  t.match(queuesText(terminal, (await factsOf("list")).queues), /^mails +1 +1 +0 +- +0 +0 +1$/m);
+  t.match(await type("run mails flaky"), { code: 0 });
+  t.match(await mails.counts(), { ready: 1, retrying: 0 });
+
+  const hint = /did you mean "mails"\?/i;
+  t.match(await type("retry mail"), { code: 0, out: /^0 jobs/, err: hint });
+  t.match(await type("list mail --json"), { code: 0, out: '{"jobs":[]}', err: hint });
+  t.match(await type("cancel mail flaky"), { code: 1, err: hint });
+  t.same(await type("retry mails"), { code: 0, out: "0 jobs will be retried\n", err: "" });
+
+  const checkout = app.queue("checkout");
+  const drain = () =>
+    checkout.drain(async (job) => {
+      await job.step("reserve", () => 7, { undo: { queue: "restock" } });
+      job.fail(await job.waitFor("review"));
+    });
+  await checkout.send(null, { id: "order" });
+  await drain();
+  t.match((await type("list checkout --state all")).out, /\twaiting for the event "review"\t$/m);
+  t.match((await type("get checkout order")).out, /^step\tstep reserve: done.*\n\t {2}result: 7\n\t {2}undo: held/m);
+  t.match(await type("notify checkout order review rejected"), { code: 0 });
+  await drain();
+  await app.queue("restock").drain((job) => job.fail("no shelf"));
+  const { out } = await type("get checkout order");
+  t.match(out, /^status\tfailed and a compensation is dead-lettered$/m);
+  t.match(out, /^step\twait for review: done.*\n\t {2}result: "?rejected/m);
+  const [, undo] = /undo: failed, job (\S+) in queue restock/.exec(out) ?? [];
+  t.match((await type(`get restock ${undo}`)).out, /^undoes\tstep reserve of job order in queue checkout$/m);
+  t.match(await type("retry checkout"), { code: 0, err: /1 failed job cannot be retried, because .* compensation/ });
 });

@@ -62,30 +62,30 @@ function saysAt(film: Film, number: number): Record<string, string> {
 t.test("what does not follow from each other happens in one moment", async (t) => {
   const film = filmOf(committed(["n1", "n2", "n3"]));
   t.same(captionsOf(film), [
-    "The client sends begin to c1",
-    "c1 gets begin and sends 3 × prepare",
-    "n1, n2 and n3 get prepare and force “prepared” to disk",
-    "c1 gets 3 × vote yes and forces “decided committed” to disk",
-    "The client gets outcome committed; n1, n2 and n3 get decide committed and force “concluded committed” to disk",
-    "c1 gets 3 × ack",
+    "The client sends the transaction to c1.",
+    "Coordinator c1 receives the transaction from the client and sends PREPARE to n1, n2 and n3.",
+    "Participants n1, n2 and n3 receive PREPARE from c1, flush a prepare record and vote YES.",
+    "Coordinator c1 receives YES from n1, n2 and n3, flushes a commit record and sends COMMIT to n1, n2 and n3, and “committed” to the client.",
+    "The client receives “committed” from c1. Participants n1, n2 and n3 receive COMMIT from c1, flush a commit record and send ACK to c1.",
+    "Coordinator c1 receives ACK from n1, n2 and n3.",
   ]);
 });
 
 t.test("each says what it knows, keeps locked and has written", async (t) => {
   const film = filmOf(committed(["n1", "n2"]));
   t.same(saysAt(film, 0), {
-    client: "waits for the answer",
-    c1: "knows nothing of it",
-    n1: "knows nothing of it",
-    n2: "knows nothing of it",
+    client: "waiting for a reply",
+    c1: "idle",
+    n1: "idle",
+    n2: "idle",
   });
-  t.match(saysAt(film, 1), { c1: "waits for votes" });
+  t.match(saysAt(film, 1), { c1: "waiting for votes" });
   const promised = sceneAt(film, 2);
   t.same(promised.underWay.map(({ arrow }) => `${arrow.source} ${arrow.note}`).sort(), ["n1 vote yes", "n2 vote yes"]);
   const [, , n1] = promised.members;
-  t.match(n1, { says: "has promised to commit", locked: ["tea"], fresh: 1 });
-  t.match(saysAt(film, 3), { c1: "knows: committed", n1: "has promised to commit", client: "waits for the answer" });
-  t.match(sceneAt(film, 4).members[2], { says: "knows: committed", locked: [], log: { length: 2 } });
+  t.match(n1, { says: "prepared: in doubt", locked: ["tea"], fresh: 1 });
+  t.match(saysAt(film, 3), { c1: "committed", n1: "prepared: in doubt", client: "waiting for a reply" });
+  t.match(sceneAt(film, 4).members[2], { says: "committed", locked: [], log: { length: 2 } });
 });
 
 t.test("who is down is dark, what is said to it is lost, and others cannot know", async (t) => {
@@ -101,10 +101,10 @@ t.test("who is down is dark, what is said to it is lost, and others cannot know"
     .turn("n2", { takes: [["n1", asks]] });
   const film = filmOf(story.told("c1", "n1", "n2"));
   const last = film.moments.length;
-  t.equal(captionOf(film, last - 2).says, "c1 goes down");
+  t.equal(captionOf(film, last - 2).says, "Coordinator c1 crashes.");
   const { members, underWay } = sceneAt(film, last - 1);
   t.match(members[1], { lane: "c1", state: "down" });
-  t.match(members[2], { state: "blocked", says: "cannot know what c1 decided", locked: ["tea"] });
+  t.match(members[2], { state: "blocked", says: "in doubt: blocked", locked: ["tea"] });
   t.same(
     underWay.flatMap(({ arrow }) => (arrow.body.kind === "inquire" ? [[arrow.target, arrow.isLost]] : [])),
     [
@@ -154,19 +154,20 @@ function recovered(tellsBeforeDeath = false): Diagram {
 t.test("a killed coordinator plays from the first message to the recovery, and no moment is idle", async (t) => {
   const film = filmOf(folded(recovered()));
   t.match(captionsOf(film).slice(4), [
-    "c1 goes down",
-    "n1, n2 and n3 send 3 × inquire",
-    "n1, n2 and n3 get 2 × inquire and send 2 × undecided",
-    "n1, n2 and n3 get 2 × undecided",
-    /^The same again: asked 81 more times in 8/,
-    "c1 starts, and reads its log",
-    "c1 is up again",
-    "n1, n2 and n3 get decide committed and force “concluded committed” to disk",
-    "c1 gets 3 × ack and forces “ended committed” to disk",
+    "Coordinator c1 crashes.",
+    "Participants n1, n2 and n3 send “OUTCOME?”.",
+    "Participants n1, n2 and n3 receive “OUTCOME?” and send DON'T KNOW.",
+    "Participants n1, n2 and n3 receive DON'T KNOW.",
+    /^Nothing changes: asked 81 more times in 8/,
+    "Coordinator c1 restarts and reads its write-ahead log.",
+    "Coordinator c1 is up again.",
+    "Coordinator c1 sends COMMIT to n1, n2 and n3.",
+    "Participants n1, n2 and n3 receive COMMIT from c1, flush a commit record and send ACK to c1.",
+    "Coordinator c1 receives ACK from n1, n2 and n3 and flushes an end record.",
   ]);
-  t.equal(film.moments.length, 12);
-  t.equal(saysAt(film, 7).client, "waits for the answer");
-  t.equal(saysAt(film, 12).client, "does not know the outcome", "its deadline is over");
+  t.equal(film.moments.length, 13);
+  t.equal(saysAt(film, 7).client, "waiting for a reply");
+  t.equal(saysAt(film, 13).client, "outcome unknown", "its deadline is over");
   t.match(film.diagram.end.sentence, "to commit. n1, n2 and n3 were blocked for 10 s, until c1 was back.");
   t.same(film.diagram.end.learned, [
     "n1, n2 and n3 asked for the outcome.",
@@ -176,7 +177,7 @@ t.test("a killed coordinator plays from the first message to the recovery, and n
 
 t.test("what a coordinator had not let go when it died is not on its way while others are blocked", async (t) => {
   const film = filmOf(folded(recovered(true)));
-  const wait = captionsOf(film).findIndex((says) => says.startsWith("The same again"));
+  const wait = captionsOf(film).findIndex((says) => says.startsWith("Nothing changes"));
   t.same(sceneAt(film, wait).underWay, []);
 });
 
@@ -194,13 +195,25 @@ t.test("a participant claims nothing about nodes that it does not see", async (t
   const story = new Story().turn("n1", { takes: [["c1", prepare]], writes: [PROMISE], sends: [["c1", YES]] });
   story.becomes("c1", "silent").turn("n1", { takes: [["n2", INQUIRE]], sends: [["n2", UNDECIDED]] });
   const film = filmOf(story.told("c1", "n1", "n2"));
-  t.match(captionsOf(film), ["c1 sends prepare to n1", /^n1 gets prepare/, "c1 is out of reach"]);
-  t.match(saysAt(film, film.moments.length), { c1: "is out of reach", n2: "what it knows is not seen here" });
+  t.match(captionsOf(film), ["c1 sends PREPARE to n1", /n1 receives PREPARE/, "c1 is unreachable"]);
+  t.match(saysAt(film, film.moments.length), { c1: "unreachable", n2: "not traced here" });
   t.match(film.diagram.end.sentence, /because coordinator c1 is unreachable\. Its keys/);
   t.notOk(
     film.diagram.arrows.some(({ isLost }) => isLost),
     "c1 may have taken the vote",
   );
+});
+
+t.test("a crash comes before the reaction to it, even if its time was noted later", async (t) => {
+  const { trace } = decided(THREE, false)
+    .says("n1", "n2", INQUIRE)
+    .becomes("c1", "down")
+    .told("c1", ...THREE);
+  const report = { kind: "peer", node: "c1", up: false, epoch: 1 } as const;
+  const steps = trace.steps.map((step) =>
+    step.messages[0]?.body.kind === "inquire" ? { ...step, inputs: [report] } : step,
+  );
+  t.match(captionsOf(filmOf(diagramOf({ ...trace, steps }))).slice(4), ["c1 crashes", "n1 sends “OUTCOME?”"]);
 });
 
 t.test("a node that was never away is not up again", async (t) => {
@@ -231,7 +244,7 @@ t.test("a transaction that was refused is not under way, until it is sent again"
   const first = story.told("c1", "n1");
   t.equal(listed(first), "aborted");
   t.match(first.end, { outcome: "aborted", sentence: /^Refused before it began: .*n1 is down\.$/ });
-  t.same(saysAt(filmOf(first), 2), { client: "knows: refused", c1: "has asked nobody" });
+  t.same(saysAt(filmOf(first), 2), { client: "refused", c1: "refused it" });
   const again = story.turn("c1", { takes: [["gateway", begin]] }).told("c1", "n1");
   t.same([listed(again), again.end.outcome], ["undecided", "undecided"]);
 });
@@ -241,7 +254,11 @@ t.test("each moment of a simulated run has something to tell", async (t) => {
   const seen: Seen = { lines: [], lives: [] };
   simulate(plan, undefined, seen);
   const traces = tracesIn(seen, [...plan.coordinators, ...plan.replicas]).filter(({ steps }) => steps.length < 200);
-  const mute = traces.filter((trace) => captionsOf(filmOf(folded(diagramOf(trace)))).includes(""));
+  const mute = traces.filter((trace) =>
+    captionsOf(filmOf(folded(diagramOf(trace))))
+      .slice(1)
+      .includes("The transaction has not begun."),
+  );
   t.ok(traces.length > 0);
   t.same(
     mute.map(({ txn }) => txn),

@@ -5,7 +5,7 @@ import { type Reply, textOf } from "../../../cli/statements/reply.js";
 import { pointAt } from "../../../cli/terminal/problem.js";
 import { table } from "../../../cli/terminal/table.js";
 import { colouredOnly, paint, type View, viewOf } from "../../../cli/terminal/view.js";
-import { widthOf, wrapped } from "../../../cli/terminal/width.js";
+import { widthOf, wrapped, wrappedExceptCommands } from "../../../cli/terminal/width.js";
 
 const TERMINAL: View = { json: false, quiet: false, terminal: true, colour: true, prefix: "" };
 const PIPE: View = { ...TERMINAL, terminal: false, colour: false };
@@ -103,6 +103,8 @@ t.test("long lines end between words", async (t) => {
   t.equal(wrapped("  put  set a key now\nshort", 14), "  put  set a\n       key now\nshort");
   t.equal(wrapped(`a ${"x".repeat(20)} b`, 10), `a\n${"x".repeat(20)}\nb`);
   t.equal(wrapped("any width", undefined), "any width");
+  const command = "  ayes participant --id B --port 8001";
+  t.equal(wrappedExceptCommands(`run this line there:\n${command}`, 16), `run this line\nthere:\n${command}`);
 });
 
 t.test("a narrow table says once what rows have in common, unless that is nothing or there is one row", async (t) => {

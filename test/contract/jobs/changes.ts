@@ -1,7 +1,7 @@
 /** The rules for cancelling, replacing, listing and counting jobs. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ClaimedJob } from "../../../runtime/jobs/job-store.js";
+import type { ClaimedJob, WaitingKind } from "../../../runtime/jobs/job-store.js";
 import { dataOf, HOUR_MS, KEEP_MS, numbers, type Rules } from "./scene.js";
 
 const REPLACE = { id: "report", replace: true } as const;
@@ -78,7 +78,7 @@ export const CHANGE_RULES: Rules = {
     t.match(await s.get(id), { state: "cancelled" });
     t.strictSame(await s.list("running"), []);
     t.strictSame(await s.store.renew([job]), ["cancelled"]);
-    t.match(await s.write([{ kind: "complete", job, result: "1", keepMs: KEEP_MS }]), { why: { code: "declined" } });
+    t.match(await s.write([{ kind: "done", job, result: "1", keepMs: KEEP_MS }]), { why: { code: "declined" } });
     t.strictSame(await s.claim(), [], "its group waits for the lease");
     t.equal(await s.fail(job, 0), false);
     t.match(await s.get(id), { state: "cancelled" });
@@ -127,7 +127,7 @@ export const CHANGE_RULES: Rules = {
     t.strictSame(await s.counts(), { running: 1, waiting: 1, ready: 1 });
     t.strictSame(await s.claim(), [], "not before the lease has ended");
     t.strictSame(await s.store.renew([first]), ["held"]);
-    t.match(await s.write([{ kind: "complete", job: first, result: "1", keepMs: KEEP_MS }]), { outcome: "committed" });
+    t.match(await s.write([{ kind: "done", job: first, result: "1", keepMs: KEEP_MS }]), { outcome: "committed" });
     t.strictSame(await s.drain(), [3]);
     await s.send(4, REPLACE);
     await s.store.finish([{ kind: "done", job: await s.claimOne(), result: "4", keepMs: KEEP_MS }]);
@@ -142,9 +142,9 @@ export const CHANGE_RULES: Rules = {
     t.strictSame(await s.counts(), { cancelled: 1, waiting: 1, ready: 1 });
     const job = await s.claimOne();
     t.match(job, { data: "2", attempt: 1 });
-    await s.write([s.sending(3, REPLACE), { kind: "complete", job, result: undefined, keepMs: KEEP_MS }]);
+    await s.write([s.sending(3, REPLACE), { kind: "done", job, result: undefined, keepMs: KEEP_MS }]);
     const third = await s.claimOne();
-    await s.write([{ kind: "complete", job: third, result: undefined, keepMs: KEEP_MS }, s.sending(4, REPLACE)]);
+    await s.write([{ kind: "done", job: third, result: undefined, keepMs: KEEP_MS }, s.sending(4, REPLACE)]);
     t.strictSame(await s.drain(), [4]);
   },
 
@@ -219,6 +219,29 @@ export const CHANGE_RULES: Rules = {
     );
   },
 
+  "ready, delayed and retrying jobs are listed apart": async (t, s) => {
+    for (const name of ["retrying", "due again"]) await s.send(name, { id: name });
+    const [retrying, dueAgain] = (await s.claim()) as [ClaimedJob, ClaimedJob];
+    await s.fail(retrying, 3 * HOUR_MS);
+    await s.fail(dueAgain, 1);
+    const sends = {
+      plain: {},
+      overdue: { at: 1, priority: 1 },
+      first: { delayMs: HOUR_MS, group: "g" },
+      behind: { group: "g" },
+      last: { delayMs: 4 * HOUR_MS, group: "g" },
+      urgent: { delayMs: 2 * HOUR_MS, priority: 1 },
+    };
+    for (const [id, options] of Object.entries(sends)) await s.send(id, { id, ...options });
+    await sleep(5);
+    const list = async (only: WaitingKind, limit = 100, offset = 0) =>
+      (await s.other.list(s.queue, "waiting", { limit, offset, only })).map(({ id }) => id);
+    t.strictSame((await list("ready")).sort(), ["behind", "due again", "overdue", "plain"]);
+    t.strictSame(await list("delayed"), ["first", "urgent", "last"]);
+    t.strictSame(await list("delayed", 1, 1), ["urgent"]);
+    t.strictSame(await list("retrying", 1), ["retrying"]);
+  },
+
   "a queue with only finished jobs is not listed, and the age is that of the oldest ready job": async (t, s) => {
     const statusOf = async () => (await s.other.queues()).find(({ queue }) => queue === s.queue);
     await s.send("a");
@@ -228,6 +251,39 @@ export const CHANGE_RULES: Rules = {
     t.equal(await statusOf(), undefined);
     await s.send("b", { delayMs: HOUR_MS });
     t.match(await statusOf(), { waiting: 1, oldestMs: 0 });
+  },
+
+  "the statistics tell ready, delayed and retrying jobs apart, and describe the recent jobs": async (t, s) => {
+    const statsOf = async () => (await s.other.stats()).find(({ queue }) => queue === s.queue);
+    await s.send("done");
+    await sleep(50);
+    const job = await s.claimOne();
+    await sleep(30);
+    await s.complete(job);
+    const { recent, ...counts } = (await statsOf()) ?? {};
+    t.match(counts, { waiting: 0, running: 0, failed: 0, oldestMs: 0 }, "a queue with only done jobs is listed");
+    t.equal(recent?.donePerMinute, 1, "one job within its keepMs of a minute");
+    t.ok((recent?.waitMs ?? 0) >= 45 && (recent?.runMs ?? 0) >= 25, JSON.stringify(recent));
+    for (const retryMs of [HOUR_MS, undefined]) {
+      await s.send("fails");
+      await s.fail(await s.claimOne(), retryMs);
+    }
+    await s.send("runs", { group: "g" });
+    await s.claimOne();
+    await s.send("blocked", { group: "g" });
+    for (const priority of [0, 1]) await s.send("delayed", { delayMs: HOUR_MS, priority });
+    await s.send("oldest", { priority: -1 });
+    await sleep(50);
+    await s.send("urgent", { priority: 5 });
+    const stats = await statsOf();
+    t.match(stats, { waiting: 6, ready: 3, delayed: 2, retrying: 1, running: 1, failed: 1 });
+    t.ok(stats && stats.oldestMs >= 0 && stats.oldestMs < HOUR_MS);
+  },
+
+  "a queue with only a cancelled job has statistics": async (t, s) => {
+    await s.write([{ kind: "cancel", queue: s.queue, id: await s.send("a"), keepMs: KEEP_MS }]);
+    const stats = (await s.other.stats()).find(({ queue }) => queue === s.queue);
+    t.match(stats, { waiting: 0, running: 0, recent: { donePerMinute: 0, waitMs: undefined } });
   },
 
   "an object that is no transaction is refused": async (t, s) => {

@@ -1,5 +1,6 @@
 /** The rules for leases: how they end, are renewed and expire. */
 
+import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { poll } from "../../../cli/terminal/polling.js";
 import { type ClaimedJob, type Ending, type JobStore, LEASE_LOST } from "../../../runtime/jobs/job-store.js";
@@ -20,6 +21,35 @@ function crashed(job: ClaimedJob, isSuspect: boolean): Ending {
 }
 
 export const LEASE_RULES: Rules = {
+  "a job records the worker and the start of each attempt, and keeps its trace": async (t, s) => {
+    const worker = `${hostname()}:${process.pid}`;
+    const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`;
+    await s.send("replaced", { id: "a", traceparent: traceparent.replace("b", "c") });
+    await s.send("a", { id: "a", replace: true, traceparent });
+    t.match(await s.get("a"), { worker: undefined, leaseExpiresAt: undefined });
+    const first = await s.claimOne({ isRenewed: false });
+    await s.fail(first, 0);
+    const second = await s.claimOne();
+    t.strictSame([first.traceparent, second.traceparent], [traceparent, traceparent]);
+    await s.complete(second);
+    const errors = [{ attempt: 1, worker: "http", startedAt: first.startedAt }];
+    t.match(await s.get("a"), { worker, startedAt: second.startedAt, traceparent, errors, leaseExpiresAt: undefined });
+  },
+
+  "a running job shows when its lease expires, also after it has expired": async (t, s) => {
+    const id = await s.send("a");
+    const job = await s.claimOne({ leaseMs: 500 });
+    t.equal((await s.get(id))?.leaseExpiresAt, job.startedAt + 500);
+    await sleep(20);
+    await s.store.renew([job]);
+    const renewed = (await s.get(id))?.leaseExpiresAt ?? 0;
+    t.ok(renewed > job.startedAt + 500 && renewed <= Date.now() + 500);
+    await sleep(550);
+    const page = { limit: 1, offset: 0, isSummary: true };
+    t.match(await s.other.list(s.queue, "running", page), [{ leaseExpiresAt: renewed }]);
+    await s.complete(job);
+  },
+
   "a done job keeps its data and its result for keepMs": async (t, s) => {
     const large = JSON.stringify("y".repeat(300_000));
     const ids = [await s.send(1), await s.send("x".repeat(300_000), { id: "large" }), await s.send(3), await s.send(4)];
@@ -116,7 +146,7 @@ export const LEASE_RULES: Rules = {
   "a transaction completes a job once, and only under its lease": async (t, s) => {
     const id = await s.send("a", { group: "g" });
     const job = await s.claimOne();
-    const changes = [s.sending("b", { group: "g" }), { kind: "complete", job, result: "7", keepMs: KEEP_MS } as const];
+    const changes = [s.sending("b", { group: "g" }), { kind: "done", job, result: "7", keepMs: KEEP_MS } as const];
     t.match(await s.write(changes, (tx) => tx.add(s.queue, 1)), { outcome: "committed" });
     const late = await s.write(changes, (tx) => tx.add(s.queue, 1));
     t.match(late, { outcome: "aborted", why: { code: "declined", detail: LEASE_LOST } });

@@ -19,6 +19,7 @@ import type {
   NewJob,
 } from "../../../runtime/jobs/job-store.js";
 import { KeyJobStore } from "../../../runtime/jobs/keys/key-job-store.js";
+import type { SagaStore } from "../../../runtime/jobs/sagas/saga-store.js";
 import { EngineStore } from "../../../runtime/transactions/store.js";
 
 export const KEEP_MS = 60_000;
@@ -27,7 +28,7 @@ export const HOUR_MS = 3_600_000;
 export const PATIENCE_MS = 15_000;
 
 export type Rules = Record<string, (t: Test, scene: Scene) => Promise<void>>;
-type Process = { keys: EngineStore; store: JobStore; open(): JobStore };
+type Process = { keys: EngineStore; store: SagaStore; open(): JobStore };
 
 export class Processes {
   readonly warnings: string[] = [];
@@ -60,8 +61,8 @@ let queues = 0;
 
 export class Scene {
   readonly queue = `queue-${++queues}`;
-  readonly store: JobStore;
-  readonly other: JobStore;
+  readonly store: SagaStore;
+  readonly other: SagaStore;
   readonly keys: EngineStore;
   readonly #processes: readonly [Process, Process];
 

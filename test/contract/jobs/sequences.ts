@@ -3,7 +3,7 @@
 import { deepStrictEqual, ok } from "node:assert";
 import { randomFrom } from "../../../cli/prove/simulation/random.js";
 import { poll } from "../../../cli/terminal/polling.js";
-import type { ClaimedJob, Ending, JobChange, JobStore, NewJob } from "../../../runtime/jobs/job-store.js";
+import type { ClaimedJob, Ending, JobChange, NewJob } from "../../../runtime/jobs/job-store.js";
 import { rounds } from "../../sample.js";
 import { type ModelJob, QueueModel } from "./model.js";
 import { HOUR_MS, numbers, PATIENCE_MS, type Rules, type Scene } from "./scene.js";
@@ -14,7 +14,7 @@ const IDS = ["a", "b", "c", "d"];
 const GROUPS = [undefined, undefined, "g", "g", "h"];
 const DELAYS = [undefined, undefined, undefined, 0, HOUR_MS];
 
-type Held = { claimed: ClaimedJob; job: ModelJob; store: JobStore };
+type Held = { claimed: ClaimedJob; job: ModelJob; store: Scene["store"] };
 
 class Sequence {
   readonly calls: string[] = [];
@@ -49,7 +49,7 @@ class Sequence {
     return items[Math.floor(this.#random() * items.length)] as Item;
   }
 
-  #store(): JobStore {
+  #store(): Scene["store"] {
     return this.#pick([this.#scene.store, this.#scene.other]);
   }
 
@@ -79,7 +79,7 @@ class Sequence {
     return job;
   }
 
-  async #send(store: JobStore): Promise<void> {
+  async #send(store: Scene["store"]): Promise<void> {
     deepStrictEqual((await store.send(this.#newJob())).outcome, "committed");
   }
 
@@ -90,7 +90,7 @@ class Sequence {
     this.#note("begin", { completes: held?.job.id });
     if (held) {
       const done = { job: held.claimed, result: String(this.calls.length), keepMs: HOUR_MS };
-      changes.push({ kind: "complete", ...done });
+      changes.push({ kind: "done", ...done });
       this.#end(held, { kind: "done", ...done });
     }
     for (const _ of numbers(this.#pick([1, 2, 3]))) {
@@ -106,7 +106,7 @@ class Sequence {
   }
 
   /** A store may claim fewer jobs than are due, and chooses among those of one priority. So this claims all, or the highest priority. */
-  async #claim(store: JobStore): Promise<void> {
+  async #claim(store: Scene["store"]): Promise<void> {
     const due = this.#model.claimable();
     const takesAll = this.#pick([true, false]);
     const wanted = due.filter(({ priority }) => takesAll || priority === due[0]?.priority);
@@ -147,19 +147,19 @@ class Sequence {
     return this.#model.finish(held.job, ending);
   }
 
-  async #cancel(store: JobStore): Promise<void> {
+  async #cancel(store: Scene["store"]): Promise<void> {
     const id = this.#id();
     this.#note("cancel", { id });
     deepStrictEqual(await store.cancel(this.#scene.queue, id, HOUR_MS), this.#model.cancel(id));
   }
 
-  async #retry(store: JobStore): Promise<void> {
+  async #retry(store: Scene["store"]): Promise<void> {
     const id = this.#pick([undefined, this.#id(), this.#id()]);
     this.#note("retry", { id });
     deepStrictEqual(await store.retry(this.#scene.queue, id), this.#model.retry(id));
   }
 
-  async #compare(store: JobStore): Promise<void> {
+  async #compare(store: Scene["store"]): Promise<void> {
     const { queue } = this.#scene;
     const ids = [...new Set([...IDS, ...this.#model.jobs.map(({ id }) => id)])];
     const lineOf = (job: (Omit<ModelJob, "isDelayed" | "isLeased" | "group"> & { group?: unknown }) | undefined) =>

@@ -149,7 +149,7 @@ export async function startServer(command: string[], env = {}, cwd?: string) {
     const response = await fetch(`${origin}/orders/${id}`, { method: "PUT", headers, body: JSON.stringify(order) });
     return [response.status, await response.json().catch(() => undefined)];
   };
-  return { ...running, put, isListening };
+  return { ...running, origin, put, isListening };
 }
 
 /** Blocks writes to `orders`, so that a request stays in progress until `release` is called. */
@@ -168,7 +168,7 @@ export async function lockOrders(database: Database) {
 /** Runs a worker for the queue "emails" in the test's process. The result lists the orders of the jobs that it has processed. */
 export async function startWorker(database: Database): Promise<() => string[]> {
   const pool = new Pool({ connectionString: database.url }).on("error", () => undefined);
-  const app = await joinDatabases({ db: postgres(pool) }, { log: () => undefined });
+  const app = await joinDatabases({ db: postgres(pool, { schema: "ayes" }) }, { log: () => undefined });
   onTestFinished(() => app.close().then(() => pool.end()));
   const orderIds: string[] = [];
   app.work<{ orderId: string }>("emails", (job) => void orderIds.push(job.data.orderId));

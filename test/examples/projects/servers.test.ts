@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "ayes";
 import { describe, expect, test } from "vitest";
 import { NO_POSTGRES } from "../../servers/postgres-server.js";
+import { checkDashboard } from "./dashboard/check.js";
 import {
   compiled,
   lockOrders,
@@ -59,6 +60,11 @@ describe.skipIf(NO_POSTGRES)("web servers", { timeout: TIMEOUT_MS }, () => {
     expect(await other.put("2", { item: "tea", count: 1 }), "a refusal is not kept").toMatchObject([200, { count: 1 }]);
     expect(await database.query("select id from orders order by id")).toEqual([{ id: "1" }, { id: "2" }, { id: "4" }]);
     await expect.poll(await startWorker(database), POLLING).toEqual(["1", "2", "4"]);
+  });
+
+  test.for(["express", "hono"])("the dashboard in %s", async (name) => {
+    const { env } = await createDatabase();
+    await checkDashboard((await startServer([process.execPath, compiled(`dashboard/${name}`)], env)).origin);
   });
 
   test("NestJS", async () => {

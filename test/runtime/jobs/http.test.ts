@@ -65,7 +65,9 @@ t.test("a result reaches a waiting reader, and done jobs are shown only on reque
   t.match(await ask("DELETE jobs/done?id=a"), { status: 404 });
   t.same((await ask("GET jobs/done")).jobs, []);
   t.same((await ask("GET jobs")).queues, []);
-  t.notMatch(await (await fetchAs(reader, "/metrics")).text(), /ayes_jobs/);
+  const metrics = await (await fetchAs(reader, "/metrics")).text();
+  t.match(metrics, 'ayes_jobs_waiting{queue="done"} 0');
+  t.match(metrics, 'ayes_job_attempts_total{queue="done",outcome="done"} 1');
   const job = await cluster.queue("done").get("a");
   t.same((await ask("GET jobs/done?id=a&state=all")).jobs, [job]);
   t.same((await ask("GET jobs/done?state=done")).jobs, [job]);
@@ -118,6 +120,48 @@ t.test("priorities, replacement and limits", async (t) => {
   for (const { ticket } of first) await ask(`DELETE tickets/${ticket}`);
   t.match(await waiting, { length: 1 }, "a completion makes room for a request that waits");
   t.same(await take("limited", limits), [], "the rate limit is reached");
+});
+
+t.test("a job is found, told from other waiting jobs, and run now", async (t) => {
+  await ask(`DELETE ${await claimed("finished", "wanted")}`);
+  await cluster.send("hurried", 1, { id: "wanted", delayMs: 1e9 });
+  const found = [
+    { queue: "finished", waiting: 0, recent: { donePerMinute: 0.2 } },
+    { queue: "hurried", delayed: 1, expiredLeases: 0 },
+  ];
+  t.match((await ask("GET queues?job=wanted")).queues, { ...found, length: 2 });
+  t.match(await ask("GET jobs/hurried?state=delayed"), { jobs: [{ id: "wanted" }], now: Number });
+  t.same((await ask("GET jobs/hurried?state=ready")).jobs, []);
+  t.same(await ask("POST runs", { queue: "hurried", id: "wanted" }), { status: 200, due: "wanted" });
+  t.match(await take("hurried"), [{ id: "wanted" }]);
+  t.match(await ask("POST runs", { queue: "hurried", id: "wanted" }), {
+    status: 404,
+    error: { message: /is running/ },
+  });
+});
+
+t.test("a saga shows its steps and takes an event, and its compensation is claimed with its step", async (t) => {
+  const drain = () =>
+    cluster.queue("saga").drain(async (job) => {
+      await job.call("charge", () => Uint8Array.of(1), { undo: { queue: "refund" } });
+      await job.waitFor("review");
+      await job.waitFor("never");
+    });
+  const event = { queue: "saga", id: "a", name: "review", value: "ok" };
+  t.match(await ask("POST events", event), { status: 404 }, "a mistyped id is reported");
+  await cluster.send("saga", null, { id: "a" });
+  await drain();
+  t.match((await ask("GET jobs/saga")).jobs, [{ waitingFor: [{ kind: "wait", name: "review" }] }]);
+  t.same(await ask("POST events", event), { status: 200, notified: "a" });
+  t.match(await ask("POST events", event), { status: 400, error: { message: /has an event review waiting/ } });
+  await drain();
+  await ask("POST cancellations", { queue: "saga", id: "a" });
+  t.match(await ask("POST events", event), { status: 404, error: { message: /its state is cancelled/ } });
+  const [job] = (await ask("GET jobs/saga?id=a&state=all")).jobs;
+  t.match(job, { compensation: "running", steps: [{ undo: { state: "waiting" } }, { result: "ok" }] });
+  const key = (await cluster.queue("saga").get("a"))?.steps?.[0]?.key;
+  const [undo] = await take("refund", { waitMs: 30_000 });
+  t.strictSame(undo?.undoing, { step: "charge", key, queue: "saga", id: "a", resultBytes: "AQ==" });
 });
 
 t.test("schedules", async (t) => {
@@ -178,6 +222,11 @@ t.test("mistakes and roles", async (t) => {
     ["GET jobs/wrong?state=gone"],
     ["GET jobs/wrong?state=all&offset=1"],
     ["GET jobs/wrong?id=a&offset=1"],
+    ["GET jobs/wrong?id=a&state=ready"],
+    ["GET queues?job="],
+    ["POST runs", { queue: "wrong" }],
+    ["POST events", { queue: "wrong", id: "a" }],
+    ["POST events", { queue: "wrong", id: "a", name: "x", value: 1, bytes: "AQ==" }],
     ["GET results/wrong"],
     ["GET results/wrong?id=a&deadlineMs=60001"],
     ["GET counts/a%20b"],
@@ -194,6 +243,8 @@ t.test("mistakes and roles", async (t) => {
   for (const [line, body] of mistakes) t.match(await ask(line, body), { status: 400 }, line);
   const writes: [string, object?][] = [
     ["POST cancellations", { queue: "wrong", id: "a" }],
+    ["POST runs", { queue: "wrong", id: "a" }],
+    ["POST events", { queue: "wrong", id: "a", name: "x" }],
     ["PUT schedules/wrong", { pattern: "0 3 * * *" }],
     ["DELETE schedules/order"],
     [`POST ${ticket}`, {}],
@@ -201,7 +252,7 @@ t.test("mistakes and roles", async (t) => {
   for (const [line, body] of writes) {
     for (const token of [reader, scoped]) t.match(await ask(line, body, token), { status: 403 }, line);
   }
-  for (const path of ["results/wrong?id=a", "counts/wrong", "schedules", "jobs/wrong?state=all"]) {
+  for (const path of ["results/wrong?id=a", "counts/wrong", "queues", "schedules", "jobs/wrong?state=all"]) {
     t.match(await ask(`GET ${path}`, undefined, scoped), { status: 403 }, path);
   }
   t.match(await cluster.queue("wrong").get("a"), { state: "running" });

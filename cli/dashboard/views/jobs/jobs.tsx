@@ -1,84 +1,107 @@
-/** Jobs: the queues, how many jobs of each wait, run and have failed; and each queue with its jobs. */
+/** The entry of the pages for jobs, and the table of all queues. */
 
-import type { QueueStatus } from "../../../../runtime/jobs/inspection.js";
-import { spanText } from "../../../diagram/spans.js";
-import { ask } from "../../live/ask.js";
+import type { QueueOverview } from "../../../../runtime/jobs/overview.js";
 import { usePolled } from "../../live/polled.js";
 import { countText, many } from "../../parts/amounts.js";
 import { Cell } from "../../parts/cell.js";
-import { hrefOf } from "../../parts/route.js";
+import { route } from "../../parts/route.js";
 import { Scroller } from "../../parts/scroller.js";
 import { Alert, Text } from "../../parts/text.js";
-import { QueueView } from "./jobs-queue.js";
+import { FindJob } from "./find.js";
+import { JobView } from "./job.js";
+import { figuresOf, QueueView } from "./queue.js";
+import { POLL_MS, queueHref, readQueues } from "./requests.js";
+import { Schedules } from "./schedules.js";
 
-const EVERY_MS = 2000;
+const STATES = [
+  { state: "ready", title: "Ready", tone: "" },
+  { state: "delayed", title: "Delayed", tone: "" },
+  { state: "retrying", title: "Retrying", tone: "warn" },
+  { state: "running", title: "Running", tone: "" },
+  { state: "failed", title: "Failed", tone: "bad" },
+] as const;
 
 export function JobsView({ subject }: { subject: string | undefined }) {
-  return subject === undefined ? <Queues /> : <QueueView queue={subject} />;
+  if (subject === undefined) return <Queues />;
+  const id = route.value.query.get("job");
+  return id === null ? (
+    <QueueView key={subject} queue={subject} />
+  ) : (
+    <JobView key={`${subject} ${id}`} queue={subject} id={id} />
+  );
 }
 
 function Queues() {
-  const { answer, problem } = usePolled(() => ask<{ queues: QueueStatus[] }>("v1/jobs"), "queues", EVERY_MS);
-  const queues = answer?.queues;
+  const { answer: queues, problem } = usePolled(readQueues, "queues", POLL_MS);
   return (
     <section>
       <div class="head">
         <h1>Jobs</h1>
         <p class="faint" role="status">
-          {queues ? many(queues.length, "queue") : "asking…"}
+          {queues ? many(queues.length, "queue") : "loading…"}
         </p>
+        <FindJob />
       </div>
       <Alert>{problem?.text}</Alert>
       {queues?.length === 0 && (
         <p class="empty">
-          There are no jobs. <code>t.send</code> sends one with its transaction: it is done exactly if that commits.
+          There are no jobs. <code>t.send()</code> enqueues a job if its transaction commits.
         </p>
       )}
-      {queues !== undefined && queues.length > 0 && (
+      {queues?.[0] && (
         <Scroller class="wide stacked">
-          <table class="facts">
+          <table class="facts queues">
             <thead>
               <tr>
                 <th scope="col">Queue</th>
-                {["Waiting", "Running", "Failed", "Oldest"].map((name) => (
-                  <th key={name} scope="col" class="number">
-                    {name}
+                {[...STATES, ...figuresOf(queues[0])].map(({ title }) => (
+                  <th key={title} scope="col" class="number">
+                    {title}
                   </th>
                 ))}
               </tr>
             </thead>
             <tbody>
-              {queues.map((status) => (
-                <Queue key={status.queue} status={status} />
+              {queues.map((overview) => (
+                <Queue key={overview.queue} overview={overview} />
               ))}
             </tbody>
           </table>
         </Scroller>
       )}
+      <Schedules />
     </section>
   );
 }
 
-function Queue({ status: { queue, waiting, running, failed, oldestMs } }: { status: QueueStatus }) {
+function Queue({ overview }: { overview: QueueOverview }) {
+  const { queue, expiredLeases } = overview;
   return (
     <tr data-queue={queue}>
       <th scope="row">
-        <a href={hrefOf("jobs", queue)}>
+        <a href={queueHref(queue)}>
           <Text>{queue}</Text>
         </a>
       </th>
-      <Cell name="Waiting" number>
-        {countText(waiting)}
-      </Cell>
-      <Cell name="Running" number>
-        {countText(running)}
-      </Cell>
-      <Cell name="Failed" number>
-        <span class={failed > 0 ? "bad" : undefined}>{countText(failed)}</span>
-      </Cell>
-      <Cell name="Oldest" number>
-        {oldestMs === 0 ? "–" : spanText(oldestMs)}
-      </Cell>
+      {STATES.map(({ state, title, tone }) => (
+        <Cell key={state} name={title} number>
+          {overview[state] === 0 ? (
+            <span class="faint">0</span>
+          ) : (
+            <a class={tone} href={queueHref(queue, state)}>
+              {countText(overview[state])}
+            </a>
+          )}
+          {state === "running" && expiredLeases > 0 && (
+            <span class="why bad">{many(expiredLeases, "lease")} expired</span>
+          )}
+        </Cell>
+      ))}
+      {figuresOf(overview).map(({ title, text, meaning }) => (
+        <Cell key={title} name={title} number>
+          <span title={meaning}>{text}</span>
+        </Cell>
+      ))}
     </tr>
   );
 }

@@ -55,6 +55,8 @@ export type Offer = { hear: Hear; end(): void };
  * examiner, or for a copy of the data, which replaces one of this incarnation. Other participants say where they are.
  */
 type Wish = Greeting & { enrolment?: Enrolment; begins?: true; contents?: true; examine?: true } & {
+  /** The coordinator was given only this participant's address. */
+  asksName?: true;
   copyAfter?: number;
   at?: MachineAddress;
 };
@@ -123,7 +125,9 @@ export class Post {
       try {
         // A line that comes after the others were ended would never end.
         if (this.#ending.signal.aborted) throw new AyesError("unavailable", `${this.#options.id} is shutting down`);
-        hear = this.#greet(line, bearer, frame);
+        const greeting: Wish = readGreeting(frame);
+        if (greeting.asksName) line.send({ name: this.#options.id });
+        else hear = this.#greet(line, bearer, greeting);
       } catch (error) {
         line.refuse(asAyesError(error));
       }
@@ -152,15 +156,14 @@ export class Post {
     this.#options.enrolled(enrolment);
   }
 
-  #greet(line: Line, bearer: NodeId | undefined, frame: unknown): Hear {
-    const greeting = readGreeting(frame);
+  #greet(line: Line, bearer: NodeId | undefined, greeting: Wish): Hear {
     const { source, target, cluster } = greeting;
     const { id } = this.#options;
     if (bearer !== undefined && bearer !== source) {
       throw new AyesError("invalid", `${source} presented the certificate of ${bearer}`);
     }
     if (target !== id) throw new AyesError("foreign-store", `the participant at this address is ${id}, not ${target}`);
-    const { enrolment, begins, contents, examine, copyAfter, at } = greeting as Wish;
+    const { enrolment, begins, contents, examine, copyAfter, at } = greeting;
     if (enrolment) return this.#serveCoordinator(line, source, enrolment);
     if (begins) return this.#tellVacant(line, cluster);
     const known = this.#enrolment;

@@ -60,7 +60,7 @@ export class SystemClock implements Clock {
  */
 export class PausableClock implements Clock {
   readonly #clock: Clock;
-  /** By how much it is behind. */
+  /** How far the clock is behind. After `skip` it can be ahead, and then it stays ahead, because it never runs backwards. */
   #lostMs = 0;
   #pausedAt: Millis | undefined;
   #alarm: { at: Millis | undefined; work: () => void } | undefined;
@@ -86,9 +86,14 @@ export class PausableClock implements Clock {
   /** While paused, only an alarm that was due already rings. Without an alarm it may jump: no deadline would pass by that. */
   alarm(at: Millis | undefined, work: () => void): void {
     this.#alarm = { at, work };
-    if (at === undefined && this.#pausedAt === undefined) this.#lostMs = 0;
+    if (at === undefined && this.#pausedAt === undefined) this.#lostMs = Math.min(0, this.#lostMs);
     const rings = at !== undefined && at <= (this.#pausedAt ?? at);
     this.#clock.alarm(rings ? at + this.#lostMs : undefined, work);
+  }
+
+  /** Moves a paused clock forward. The caller runs what has become due. */
+  skip(ms: Millis): void {
+    if (this.#pausedAt !== undefined) this.#pausedAt += ms;
   }
 
   /** Pauses or resumes it. */

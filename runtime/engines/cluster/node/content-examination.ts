@@ -5,7 +5,7 @@ import { contentIn, type Digest, type FileRow, markIn, pathIn } from "../../../.
 import type { Key } from "../../../../actors/transaction.js";
 import { decodeStored } from "../../../../storage/codec.js";
 import { ContentReader } from "../../../../storage/contents/content-reader.js";
-import { contentsFolder } from "../../../../storage/contents/contents.js";
+import { contentsFolder, DRAFT } from "../../../../storage/contents/contents.js";
 import type { Snapshot } from "../../../../storage/maintenance/snapshot.js";
 import { CHUNK_BYTES, type Content, chunkDigests, chunkSize, sha256 } from "../../../encoding/file-contents.js";
 import { tryOr } from "../../../support/thrown-values.js";
@@ -65,8 +65,9 @@ export async function examineContents(
 
 function orphansIn(folder: string, needed: readonly Needed[], promised: readonly Key[]): string[] {
   const wanted = new Set([...needed.map(({ content }) => content.digest), ...promised.flatMap(digestIn)]);
+  // A running node has a draft for a moment during each write, and a node that starts removes it.
   return namesIn(contentsFolder(folder))
-    .filter((name) => !wanted.has(name))
+    .filter((name) => !wanted.has(name) && name !== DRAFT)
     .slice(0, ORPHANS_MOST);
 }
 

@@ -67,6 +67,10 @@ export interface NodeControl {
   held(limit: number): { held: HeldAtNode[]; count: number };
   /** Lets go of one that is held. False when it is not held, or another one has to go first. */
   release(number: number): boolean;
+  /** Discards a held message. Returns false if the message is not held. */
+  drop(number: number): boolean;
+  /** Moves the paused clock forward, and runs the timeouts that expire. */
+  advance(ms: number): void;
   /** Crashes between two turns. */
   crash(): void;
   /** Stops in order: what is pending becomes durable, and the store is closed. */

@@ -314,7 +314,9 @@ export class Loop {
     const keys = writes.map(({ key }) => key);
     const { whole, ...happened } = turn;
     const line = { node: self, epoch: storage.epoch, turn: this.counts.turns, records, keys, ...happened };
-    journal.write({ ...line, messages: released(messages), ...(journal.whole && { whole }) });
+    const flushedAfterMs = turn.flushed ? (this.flushedAt ?? 0) - turn.at : 0;
+    const timed = flushedAfterMs > 0 && { flushedAfterMs };
+    journal.write({ ...line, ...timed, messages: released(messages), ...(journal.whole && { whole }) });
   }
 
   #schedule(): void {

@@ -1,52 +1,15 @@
-/**
- * Records transactions as spans of OpenTelemetry, through its API alone: the program brings the library that keeps
- * them. Without one nothing is measured for it.
- */
+/** Records the transactions of a cluster as OpenTelemetry spans. */
 
-import { createRequire } from "node:module";
-import type { Context, Span, Tracer } from "@opentelemetry/api";
+import type { Context, Span } from "@opentelemetry/api";
 import type { NodeId, ProtocolName, TxnId } from "../../../../actors/transaction.js";
 import type { Result } from "../../../api/operations.js";
-import { VERSION } from "../../../support/version.js";
+import { type Api, tracerOf, tracing } from "../../../diagnostics/tracing.js";
 import type { TimedPhase } from "./phases.js";
 
 export type About = { protocol: ProtocolName; replicas: readonly NodeId[]; operations: number };
 
 /** Transactions whose acknowledgements are waited for: they come when the client has long been answered. */
 const OPEN_MOST = 10_000;
-
-type Api = typeof import("@opentelemetry/api");
-
-/** Where libraries that keep spans register with the API, also with another copy of it. */
-const REGISTERED = Symbol.for("opentelemetry.js.api.1");
-let loaded: { api: Api; nobody: unknown } | undefined;
-
-/** The API, if this program keeps spans. Loaded only then: its many files take a twentieth of what it costs to open a cluster. */
-function tracing(): Api | undefined {
-  if (!(REGISTERED in globalThis)) return undefined;
-  loaded ??= load();
-  const { api, nobody } = loaded;
-  const provider = api.trace.getTracerProvider();
-  return provider instanceof api.ProxyTracerProvider && provider.getDelegate() === nobody ? undefined : api;
-}
-
-function load(): { api: Api; nobody: unknown } {
-  const api = createRequire(import.meta.url)("@opentelemetry/api") as Api;
-  return { api, nobody: new api.ProxyTracerProvider().getDelegate() };
-}
-
-/** Whether this program keeps spans. */
-export function isTraced(): boolean {
-  return tracing() !== undefined;
-}
-
-/** Runs `work` below the span that these headers name (`traceparent`). */
-export function onBehalfOf<T>(headers: Readonly<Record<string, unknown>>, work: () => T): T {
-  const api = tracing();
-  if (!api) return work();
-  const { context, propagation } = api;
-  return context.with(propagation.extract(context.active(), headers), work);
-}
 
 export class Spans {
   /** The span of each transaction, under which its phases stand. */
@@ -91,10 +54,6 @@ export class Spans {
     const [oldest] = this.#open.keys();
     if (this.#open.size > OPEN_MOST && oldest !== undefined) this.#open.delete(oldest);
   }
-}
-
-function tracerOf({ trace }: Api): Tracer {
-  return trace.getTracer("ayes", VERSION);
 }
 
 /** Ends a span. An abort is an answer, not a failure. */

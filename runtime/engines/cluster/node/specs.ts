@@ -5,9 +5,9 @@ import { SETTINGS, type Settings } from "../../../../actors/timeouts.js";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Validator } from "../../../../actors/validator.js";
 import type { Shape } from "../../../api/cluster/shape.js";
+import { isTraced } from "../../../diagnostics/tracing.js";
 import { readEpochs, readShape } from "../data-folder/cluster-file.js";
 import type { NodeSpec, RegisterPlace } from "./node-spec.js";
-import { isTraced } from "./spans.js";
 
 export type SpecParts = {
   folder: string;

@@ -37,6 +37,11 @@ export class Stepper {
     return { held: all.slice(0, limit).map(shownHeld), count: all.length };
   }
 
+  advance(ms: number): void {
+    this.#clock.skip(ms);
+    this.#loop.turn();
+  }
+
   /** Lets one go. False when it is not held, or another one has to go first. */
   release(number: number): boolean {
     // Takes in what is not held first, so that the next turn is about this message alone.

@@ -97,6 +97,11 @@ export class SteppingGate {
     return held?.envelope;
   }
 
+  /** Discards a held message. Returns false if no message has this number. */
+  drop(number: number): boolean {
+    return this.#turn?.number !== number && this.let(number) !== undefined;
+  }
+
   #holds(body: Message): boolean {
     if (this.#plan === undefined || !HELD.has(body.kind)) return false;
     return this.#plan.txn === undefined || ("txn" in body && body.txn === this.#plan.txn);

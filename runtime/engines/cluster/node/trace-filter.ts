@@ -68,7 +68,9 @@ export function partOf(journal: JournalLine, isMeant: (txn: TxnId | undefined) =
   const records = line.records.filter(({ record }) => isMeant(subjectOf(record)));
   const messages = line.messages.filter(({ body }) => isMeant(subjectOf(body)));
   if (inputs.length + records.length + messages.length === 0) return undefined;
-  return { ...line, inputs, records, messages, keys: [] };
+  // A reported crash belongs to no transaction, but it may be the cause of this step.
+  const causes = line.inputs.filter((event) => (event.kind === "peer" ? !event.up : isMeant(txnIn(event))));
+  return { ...line, inputs: causes, records, messages, keys: [] };
 }
 
 /** The transactions that a line is about. */

@@ -6,7 +6,8 @@
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Held, HeldList, StepPlan } from "../../../api/cluster/stepping.js";
 import { AyesError } from "../../../api/errors.js";
-import { checkHeldId, checkStepPlan } from "../../../validation/requests.js";
+import { checkInteger } from "../../../validation/numbers.js";
+import { checkHeldId, checkHeldNumber, checkStepPlan } from "../../../validation/requests.js";
 import type { PausableClock } from "../node/clock.js";
 import type { HeldAtNode } from "../node/stepper.js";
 import { type Child, callIfUp } from "./child.js";
@@ -17,6 +18,7 @@ const LISTED = 500;
 /** How long to wait for the next one: it follows from the last that was released. */
 const PATIENCE_MS = 1000;
 const PAUSE_MS = 10;
+const LONGEST_ADVANCE_MS = 60_000;
 
 /** Where something is held: the node, its incarnation, and the number there. */
 type Place = { node: NodeId; epoch: number; number: number };
@@ -70,6 +72,24 @@ export class StepControl {
     const done = await this.#supervisor.host(node)?.control.call((control) => control.release(number));
     if (done) return found;
     throw new AyesError("not-waiting", `step ${found.id} is no longer held at ${node}`, { node });
+  }
+
+  async drop(asked: unknown): Promise<void> {
+    const id = checkHeldNumber(asked);
+    const place = this.#places.get(id);
+    const child = place && this.#supervisor.child(place.node);
+    // A node that has restarted uses the same numbers for other messages.
+    const isHeld = place !== undefined && child !== undefined && (child.epoch ?? 0) === place.epoch;
+    if (isHeld && (await callIfUp(child, (control) => control.drop(place.number)))) return;
+    throw new AyesError("not-waiting", `step ${id} is not a held message, so nothing was dropped`);
+  }
+
+  async advance(ms: number): Promise<void> {
+    checkInteger(ms, "the time to advance", 1, LONGEST_ADVANCE_MS);
+    if (!this.isOn) {
+      throw new AyesError("invalid", "the clocks can be advanced only during stepping", { next: "call step() first" });
+    }
+    await Promise.all(this.#supervisor.children().map((child) => callIfUp(child, (control) => control.advance(ms))));
   }
 
   async #found(id: number): Promise<Held> {

@@ -8,6 +8,7 @@ import { isTurnedAway, shownLocks, shownWhy } from "../../../encoding/user-keys.
 import { isStoreLane } from "../../../participants/recovery/reports.js";
 import { checkTraceQuery, fitsTraceQuery } from "../../../validation/traces.js";
 import { cutLine } from "../node/trace-filter.js";
+import { titleOf } from "./trace-title.js";
 
 type Findings = {
   protocol: ProtocolName | undefined;
@@ -70,8 +71,13 @@ export function summaryOf(txn: TxnId, steps: readonly Step[], nodes: readonly No
   const outcome = outcomeOf(found);
   // A request that was refused at first may commit when it is sent again.
   const why = outcome === "committed" ? undefined : (found.toldWhy ?? found.why);
+  const { title, internal } = titleOf(steps);
+  // A transaction in which a database takes part belongs to the application, whatever it writes here.
+  const isInternal = internal && !steps.some(({ node }) => isStoreLane(node));
   return {
     txn,
+    ...(title !== undefined && { title }),
+    ...(isInternal && { internal }),
     protocol,
     outcome,
     keys,
@@ -96,10 +102,10 @@ function outcomeOf({ outcome, answeredAt, waiting, isRefused }: Findings): Trace
   return outcome ?? (isRefused ? "aborted" : "undecided");
 }
 
-function note({ node, at, inputs, records, messages }: Step, found: Findings): void {
+function note({ node, at, flushedAfterMs = 0, inputs, records, messages }: Step, found: Findings): void {
   for (const event of inputs) if (event.kind === "message") noteInput(event.body, node, found);
   for (const { record } of records) noteRecord(record, node, found);
-  for (const { body } of messages) if (body.kind === "outcome") noteAnswer(body, at, found);
+  for (const { body } of messages) if (body.kind === "outcome") noteAnswer(body, at + flushedAfterMs, found);
 }
 
 function noteRecord(logged: LogRecord, node: NodeId, found: Findings): void {

@@ -6,6 +6,7 @@ import type { NewJob } from "../../../jobs/job-store.js";
 import type { ApplicationTransaction, Backend } from "../../../participants/database/connections.js";
 import { DECISIONS_TABLE } from "../../../participants/database/decision-rows.js";
 import type { Creation } from "../../../participants/database/jobs/job-tables.js";
+import { missingColumns } from "../../../participants/database/jobs/layout.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import { insertStatements } from "./inserts.js";
 import type { JobDatabase, JobHome } from "./job-database.js";
@@ -29,6 +30,8 @@ export class ApplicationSends {
 
   send(given: unknown, job: NewJob): Promise<void> | undefined {
     const { home } = this.#database;
+    const direct = home && isUnnamedText(job) ? home.adapter.jobs.shortcuts?.insertDirectly(job, given) : undefined;
+    if (home && direct) return direct.catch((error: unknown) => refuse(home, error));
     const transaction = (home ?? this.#database.expected).adapter.connections.transactionOf(given);
     return home ? this.#insert(transaction, job, home) : this.#sendFirst(transaction, job);
   }
@@ -60,16 +63,10 @@ export class ApplicationSends {
     home: JobHome,
     creation?: Creation,
   ): Promise<void> | undefined {
-    const { member, adapter } = home;
+    const { member } = home;
     const scope = (this.#newScope?.replaces === member.scope ? this.#newScope?.scope : undefined) ?? member.scope ?? "";
     const hasKeyIds =
       job.isNamed && !job.replace && (creation ? this.#database.expected.hasKeyTables : this.#database.hasKeyIds);
-    const refuse = (error: unknown): never => {
-      if (adapter.jobs.isTooNew?.(error)) throw tooNew(member.label);
-      if (!adapter.jobs.isMissing(error)) throw error;
-      adapter.jobs.noteMissing?.();
-      throw elsewhere(member.label, error);
-    };
     let sent: Promise<boolean> | boolean = false;
     try {
       sent = runScript(
@@ -77,11 +74,14 @@ export class ApplicationSends {
         (texts) => transaction.ask(texts),
       );
     } catch (error) {
-      refuse(error);
+      refuse(home, error);
     }
     if (sent === true) return undefined;
     if (sent === false) throw elsewhere(member.label);
-    return sent.then((isSent) => (isSent ? undefined : this.#retry(transaction, job, home, scope)), refuse);
+    return sent.then(
+      (isSent) => (isSent ? undefined : this.#retry(transaction, job, home, scope)),
+      (error: unknown) => refuse(home, error),
+    );
   }
 
   /** Tests empty all tables, and then another process may give the decision log a new scope. */
@@ -109,7 +109,11 @@ function* inserting(job: NewJob, setting: Setting): Script<boolean> {
   const lock = sql.beginWriting?.(creation ? place + DECISIONS_TABLE : sql.jobs);
   const [[isElsewhere, isHeld] = []] = yield lock ? [lock, check] : [check];
   if (Number(isElsewhere) !== 0) return false;
-  if (Number(isHeld) === 0) yield [...(creation?.statements ?? []), ...insertStatements(sql, [job])];
+  if (Number(isHeld) !== 0) return true;
+  // The statements leave a table of an earlier release as it is.
+  if (creation)
+    sql.hasAddedColumns = missingColumns(yield [...creation.statements, sql.listColumns(place)]).length === 0;
+  yield insertStatements(sql, [job]);
   return true;
 }
 
@@ -122,6 +126,17 @@ function shortcutFor(job: NewJob, { home, scope, hasKeyIds, backend }: Setting):
     scope,
     backend,
   );
+}
+
+function isUnnamedText(job: NewJob): job is NewJob & { data: string } {
+  return !job.isNamed && typeof job.data === "string";
+}
+
+function refuse({ member, adapter }: JobHome, error: unknown): never {
+  if (adapter.jobs.isTooNew?.(error)) throw tooNew(member.label);
+  if (!adapter.jobs.isMissing(error)) throw error;
+  adapter.jobs.noteMissing?.();
+  throw elsewhere(member.label, error);
 }
 
 function elsewhere(label: string, cause?: unknown): AyesError {

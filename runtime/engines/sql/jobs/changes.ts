@@ -2,13 +2,14 @@
 
 import { AyesError } from "../../../api/errors.js";
 import { hiddenKey } from "../../../encoding/hidden-keys.js";
-import { type JobChange, LEASE_LOST, type NewJob } from "../../../jobs/job-store.js";
+import { type ClaimedJob, type JobChange, LEASE_LOST, type NewJob, needsLease } from "../../../jobs/job-store.js";
+import { OWNER, STAGE } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
 import { keyIn } from "../../../participants/database/key-tables.js";
-import { cancelStatement, completing, leaseOf } from "./endings.js";
+import { cancelStatement, IS_CANCELLABLE, underLease } from "./endings.js";
 import { adoptStatements, insertStatements } from "./inserts.js";
 import { amongKeys, keysHolding } from "./key-jobs.js";
-import { columns, type Sql, update, withNumbers } from "./sql.js";
+import { assign, columns, type Sql, withIds } from "./sql.js";
 
 /** The keys to lock before the inserts draw their numbers. Then the numbers within a group follow the order of the commits. */
 export function groupLocksOf(changes: readonly JobChange[]): string[] {
@@ -32,8 +33,8 @@ export function* statementsFor(sql: Sql, changes: readonly JobChange[], hasKeyId
     if (change.kind === "send" && !duplicates?.has(change.job)) sent.push(change.job);
     if (change.kind === "send" || change.kind === "adopt") continue;
     statements.push(...insertStatements(sql, sent.splice(0)));
-    if (change.kind === "cancel") statements.push(cancelStatement(sql, change.queue, change.id, change.keepMs));
-    else statements.push(yield* completion(sql, change, changes.slice(0, index)));
+    if (needsLease(change)) statements.push(...(yield* fenced(sql, change, changes.slice(0, index))));
+    else statements.push(yield* byId(sql, change));
   }
   return [...statements, ...insertStatements(sql, sent)];
 }
@@ -45,18 +46,30 @@ function* heldByKeys(sql: Sql, jobs: readonly NewJob[]): Script<Set<NewJob>> {
 }
 
 /** The lock on the row keeps the lease until the commit. It is taken before the vote, so a refusal is never an unknown outcome. */
-function* completion(
+function* fenced(
   sql: Sql,
-  { job, result, keepMs }: JobChange & { kind: "complete" },
+  change: Extract<JobChange, { job: ClaimedJob }>,
   earlier: readonly JobChange[],
-): Script<string> {
-  const { number, lease } = leaseOf(job);
-  const isCancelled = earlier.some(
-    (change) => change.kind === "cancel" && change.queue === job.queue && change.id === job.id,
-  );
-  const rows = yield [
-    `select 1 as one ${withNumbers(sql, [number])} and lease = ${lease} and state = 'running' ${sql.forUpdate}`,
+): Script<string[]> {
+  const { job } = change;
+  const isCancelled = earlier.some((one) => one.kind === "cancel" && one.queue === job.queue && one.id === job.id);
+  const statements = yield* underLease(sql, job, change.kind === "hold" ? undefined : change);
+  if (!statements || isCancelled) throw new AyesError("declined", LEASE_LOST);
+  return statements;
+}
+
+/** It locks the rows before the commit locks any key, as a step does. The opposite order could deadlock with that step. */
+function* byId(sql: Sql, change: JobChange & { kind: "cancel" | "wake" }): Script<string> {
+  const { kind, queue, id, onChange } = change;
+  const isDelayed = `reserved = ${OWNER} and state = 'waiting' and due_at > ${sql.now}`;
+  const found = yield [
+    `select ${columns(`case when ${isDelayed} then 1 else 0 end`)} ${withIds(sql, queue, [id])} and ${IS_CANCELLABLE} ${sql.forUpdate}`,
   ];
-  if (rows.length === 0 || isCancelled) throw new AyesError("declined", LEASE_LOST);
-  return update(sql, [number], completing(sql, result, keepMs));
+  if (found.some(([delayed]) => kind === "cancel" || Number(delayed) === 1)) onChange?.();
+  if (change.kind === "cancel") return cancelStatement(sql, queue, id, change.keepMs);
+  const due = assign({
+    sort_at: `case when stage = ${STAGE.pending} then ${sql.now} else sort_at end`,
+    due_at: sql.now,
+  });
+  return `update ${sql.jobs} ${sql.using("id")} set ${due} where id = ${sql.text(id)} and queue = '${queue}' and ${isDelayed}`;
 }

@@ -1,14 +1,16 @@
 /** Claims jobs within a transaction: settles the queue, applies the limits, and leases the first ready jobs. */
 
 import { randomInt } from "node:crypto";
-import type { Claim, ClaimedJob, ClaimRequest } from "../../../jobs/job-store.js";
-import type { JobShortcuts, Taken, Wanted } from "../../../participants/database/jobs/job-tables.js";
-import { STAGE } from "../../../participants/database/jobs/layout.js";
+import { type Claim, type ClaimedJob, type ClaimRequest, workerOf } from "../../../jobs/job-store.js";
+import type { Row } from "../../../participants/database/adapter.js";
+import type { JobShortcuts, Taken, TakenJob, Wanted } from "../../../participants/database/jobs/job-tables.js";
+import { HAS_HISTORY, STAGE } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
 import { ClaimLog } from "./claim-log.js";
 import { leaseText } from "./endings.js";
 import { settling } from "./settling.js";
 import {
+  assignAdded,
   columns,
   encodedIn,
   INDEX_ORDER,
@@ -17,8 +19,10 @@ import {
   numberIn,
   numbersWithin,
   type Sql,
+  selectAdded,
   selectEncoded,
   sizeOf,
+  textIn,
   update,
   withNumbers,
 } from "./sql.js";
@@ -39,8 +43,16 @@ export function mayUnblock(job: ClaimedJob): boolean {
   return !("hasGroup" in job) || job.hasGroup === true;
 }
 
-export function wantedBy({ queue, limit, leaseMs, allowsSuspects }: ClaimRequest): Wanted {
-  return { queue, limit, leaseMs, allowsSuspects, bytes: CLAIM_BYTES, lease: randomInt(1, 2 ** 48) };
+export function wantedBy({ queue, limit, leaseMs, allowsSuspects, isRenewed }: ClaimRequest): Wanted {
+  return {
+    queue,
+    limit,
+    leaseMs,
+    allowsSuspects,
+    worker: workerOf({ isRenewed }),
+    bytes: CLAIM_BYTES,
+    lease: randomInt(1, 2 ** 48),
+  };
 }
 
 export function isLimited({ globalConcurrency, rateLimit }: ClaimRequest): boolean {
@@ -56,9 +68,7 @@ export function claimOf({ queue, limit, lease, leaseMs }: Wanted, { jobs, pendin
   const mayHaveMore = jobs.length === limit || (isLeft && jobs.length > 0);
   const pendingWaitMs = pendingMs === undefined || pendingMs <= 0 ? IDLE_MS : pendingMs;
   return {
-    jobs: jobs.map(({ number, id, attempt, crashes, isSuspect, hasGroup, data }) => {
-      return { queue, id, lease: leaseText({ number, lease }), leaseMs, attempt, data, crashes, isSuspect, hasGroup };
-    }),
+    jobs: jobs.map((job) => Object.assign(job, { queue, lease: leaseText({ number: job.number, lease }), leaseMs })),
     nextMs: mayHaveMore ? 0 : Math.min(pendingWaitMs, isWithheld ? LOCKED_MS : IDLE_MS),
     isWithheld,
   };
@@ -126,8 +136,9 @@ function* probing(sql: Sql, wanted: Wanted, looksForReady: boolean): Script<Omit
 
 function* taking(sql: Sql, wanted: Wanted, now: number): Script<Taken> {
   const { limit, bytes, lease, leaseMs } = wanted;
+  const history = `case when ${HAS_HISTORY} then 1 else 0 end`;
   const found = yield [
-    `select ${columns("number", sizeOf(sql, "data"))} ${readyIn(sql, wanted)} limit ${limit} ${sql.skipLocked}`,
+    `select ${columns("number", sizeOf(sql, "data"), history)} ${readyIn(sql, wanted)} limit ${limit} ${sql.skipLocked}`,
   ];
   const numbers = numbersWithin(found, bytes);
   const leasing = {
@@ -138,27 +149,39 @@ function* taking(sql: Sql, wanted: Wanted, now: number): Script<Taken> {
     stage: STAGE.leased,
     sort_rank: 0,
     sort_at: now + leaseMs,
+    ...assignAdded(sql, { worker: wanted.worker }),
   };
+  const times = ["sent_at", "due_at"];
+  const state = ["attempt", "crashes", "suspect", "turn"];
   const selected = columns(
     "number",
     sql.storedText("id"),
-    "attempt",
-    "crashes",
-    "suspect",
-    "turn",
+    ...state,
+    ...times,
     ...selectEncoded(sql, "data"),
+    selectAdded(sql, "traceparent"),
   );
   const rows =
     numbers.length > 0 ? yield [update(sql, numbers, leasing), `select ${selected} ${withNumbers(sql, numbers)}`] : [];
-  const jobs = inOrderOf(numbers, rows).map(([number, id, attempt, crashes, suspect, turn, text, hex]) => ({
+  const jobs = inOrderOf(numbers, rows).map((row, index) => takenJob(sql, row, now, Number(found[index]?.[2]) === 1));
+  if (jobs.length === limit) return { jobs, pendingMs: undefined, isLeft: false };
+  return { jobs, ...(yield* probing(sql, wanted, true)) };
+}
+
+function takenJob(sql: Sql, row: Row, startedAt: number, hasHistory: boolean): TakenJob {
+  const [number, id, attempt, crashes, suspect, turn, sentAt, dueAt, text, hex, traceparent] = row;
+  return {
     number: Number(number),
     id: sql.idIn(id),
     attempt: Number(attempt),
     crashes: Number(crashes),
     isSuspect: suspect !== null,
     hasGroup: turn !== null,
+    hasHistory,
+    sentAt: Number(sentAt),
+    dueAt: Number(dueAt),
+    startedAt,
+    traceparent: textIn(traceparent),
     data: encodedIn(text, hex) ?? "null",
-  }));
-  if (jobs.length === limit) return { jobs, pendingMs: undefined, isLeft: false };
-  return { jobs, ...(yield* probing(sql, wanted, true)) };
+  };
 }

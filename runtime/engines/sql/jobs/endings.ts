@@ -9,6 +9,7 @@ import { type ClaimedJob, type Ending, withError } from "../../../jobs/job-store
 import type { Row } from "../../../participants/database/adapter.js";
 import { OWNER, REPLACED, STAGE } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
+import { compact } from "../../../support/defined-properties.js";
 import {
   type Assignments,
   assign,
@@ -16,6 +17,8 @@ import {
   literalsOf,
   numberIn,
   type Sql,
+  selectAdded,
+  textIn,
   update,
   updateEach,
   withNumbers,
@@ -44,8 +47,7 @@ export function* finishing(sql: Sql, endings: readonly Ending[]): Script<Map<End
   const results = new Map<Ending, boolean>();
   if (endings.length === 0) return results;
   const numbers = endings.map(({ job }) => leaseOf(job).number);
-  const selected = columns("number", "lease", "state", "reserved", "crashes", sql.storedText("errors"), sql.now);
-  const locked = byLease(yield [`select ${selected} ${withNumbers(sql, numbers)} ${sql.skipLocked}`]);
+  const locked = byLease(yield [`select ${endingColumns(sql)} ${withNumbers(sql, numbers)} ${sql.skipLocked}`]);
   const isMissed = endings.some(({ job }) => !locked.has(job.lease));
   const held = isMissed ? byLease(yield [`select ${columns("number", "lease")} ${withNumbers(sql, numbers)}`]) : locked;
   const updates: Updates = { errors: new Map(), closed: new Map(), open: new Map() };
@@ -61,6 +63,32 @@ export function* finishing(sql: Sql, endings: readonly Ending[]): Script<Map<End
   const statements = Object.values(updates).flatMap((rows) => updateEach(sql, rows));
   if (statements.length > 0) yield statements;
   return results;
+}
+
+function endingColumns(sql: Sql): string {
+  return columns(
+    "number",
+    "lease",
+    "state",
+    "reserved",
+    "crashes",
+    sql.storedText("errors"),
+    sql.now,
+    "started_at",
+    selectAdded(sql, "worker"),
+  );
+}
+
+/** Locks the row of a job that is running under its lease, and returns the statements of the ending. Undefined if there is no such row. */
+export function* underLease(sql: Sql, job: ClaimedJob, ending?: Ending): Script<string[] | undefined> {
+  const { number, lease } = leaseOf(job);
+  const [row] = yield [
+    `select ${endingColumns(sql)} ${withNumbers(sql, [number])} and lease = ${lease} and state = 'running' ${sql.forUpdate}`,
+  ];
+  if (!row) return undefined;
+  const updates: Updates = { errors: new Map(), closed: new Map(), open: new Map() };
+  if (ending) addEnding(sql, updates, ending, row);
+  return Object.values(updates).flatMap((rows) => updateEach(sql, rows));
 }
 
 /**
@@ -103,7 +131,7 @@ function byLease(rows: readonly Row[]): Map<string, Row> {
   return new Map(rows.map((row) => [leaseText({ number: Number(row[0]), lease: numberIn(row[1]) ?? -1 }), row]));
 }
 
-export function completing(sql: Sql, result: Encoded | undefined, keepMs: number): Assignments {
+function completing(sql: Sql, result: Encoded | undefined, keepMs: number): Assignments {
   return leaving(sql, "done", `${sql.now} + ${keepMs}`, sql.now, result);
 }
 
@@ -161,9 +189,10 @@ function reopening({ now }: Sql, ending: Exclude<Ending, { kind: "done" }>): Ass
 export const NEGATED_PRIORITY = "priority * (4294967296 - 4294967297)";
 
 function failureOf(sql: Sql, { job, error, crash }: Ending & { kind: "failed" }, row: Row): Assignments {
-  const [, , , , crashes, errors, now] = row;
+  const [, , , , crashes, errors, now, startedAt, worker] = row;
+  const start = compact({ startedAt: numberIn(startedAt), worker: textIn(worker) });
   return {
-    ...errorColumns(sql, withError(errorsIn(errors), { attempt: job.attempt, at: Number(now), error })),
+    ...errorColumns(sql, withError(errorsIn(errors), { attempt: job.attempt, at: Number(now), error, ...start })),
     crashes: Number(crashes) + (crash ? 1 : 0),
     suspect: crash === undefined ? "suspect" : crash.isSuspect ? 1 : null,
   };

@@ -9,6 +9,7 @@ import { errorColumns } from "./endings.js";
 import {
   type Assignments,
   assign,
+  assignAdded,
   columns,
   groupBy,
   IS_FINISHED,
@@ -67,7 +68,9 @@ function rowOf(sql: Sql, job: NewJob): Assignments {
   return {
     ...sharedColumns(sql, job),
     state: "'waiting'",
+    ...assignAdded(sql, { traceparent: job.traceparent }),
     attempt: 0,
+    crashes: job.replace ? 0 : null,
     sent_at: now,
     due_at: dueAt ?? now,
     ...placeOf(job.priority, now, dueAt ?? (job.group !== undefined || job.replace ? now : undefined)),
@@ -112,14 +115,23 @@ function replacing(sql: Sql): Assignments {
     "data_bytes",
     "priority",
     "attempt",
+    "crashes",
     "sent_at",
     "due_at",
     "stage",
     "sort_rank",
     "sort_at",
     "deduplicates_until",
+    ...(sql.hasAddedColumns ? ["traceparent"] : []),
   ];
-  const cleared = ["crashes", "suspect", "error", "errors", "started_at", "finished_at"];
+  const cleared = [
+    "suspect",
+    "error",
+    "errors",
+    "started_at",
+    "finished_at",
+    ...(sql.hasAddedColumns ? ["worker"] : []),
+  ];
   const inPlace = (column: string, value: string) => [
     column,
     `case when ${isInPlace} then ${value} else ${stored(column)} end`,
@@ -167,6 +179,7 @@ function adoptedRow(sql: Sql, job: JobRecord, isOwner: boolean): Assignments {
     ...sharedColumns(sql, job),
     ...errorColumns(sql, job.errors),
     ...adoptedState(job),
+    ...assignAdded(sql, { worker: job.worker, traceparent: job.traceparent }),
     attempt: job.attempt,
     result,
     result_bytes,

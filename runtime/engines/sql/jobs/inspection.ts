@@ -4,8 +4,9 @@ import { AyesError } from "../../../api/errors.js";
 import type { JobCounts, JobState } from "../../../api/jobs.js";
 import type { JobPage, JobRecord, QueueStatus } from "../../../jobs/job-store.js";
 import type { Row } from "../../../participants/database/adapter.js";
-import { OWNER, STAGE } from "../../../participants/database/jobs/layout.js";
+import { ADDED_COLUMNS, JOBS_TABLE, OWNER, STAGE } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
+import { compact } from "../../../support/defined-properties.js";
 import { errorsIn } from "./endings.js";
 import {
   columns,
@@ -15,8 +16,10 @@ import {
   numberIn,
   numbersWithin,
   type Sql,
+  selectAdded,
   selectEncoded,
   sizeOf,
+  textIn,
   withIds,
   withNumbers,
 } from "./sql.js";
@@ -50,6 +53,11 @@ function isKept(sql: Sql): string {
   return `(kept_until is null or kept_until > ${sql.now})`;
 }
 
+/** The field of `JobCounts` that a row counts for. */
+function kindOf(sql: Sql): string {
+  return `case when state <> 'waiting' then state when due_at <= ${sql.now} then 'ready' when attempt = 0 then 'delayed' else 'retrying' end`;
+}
+
 export function* getting(sql: Sql, queue: string, ids: readonly string[]): Script<(JobRecord | undefined)[]> {
   if (ids.length === 0) return [];
   const rows = yield sql.onPrimary(
@@ -60,10 +68,13 @@ export function* getting(sql: Sql, queue: string, ids: readonly string[]): Scrip
 }
 
 export function* listing(sql: Sql, queue: string, state: JobState, page: JobPage): Script<JobRecord[]> {
-  const { limit, offset, isSummary } = page;
+  const { limit, offset, isSummary, only } = page;
   const direction = state === "done" || state === "cancelled" ? " desc" : "";
   const order = ["stage", "queue", "sort_rank", "sort_at", "number"].map((column) => column + direction).join(", ");
-  const where = `${inStage(sql, STAGES[state], `'${queue}'`)} and state = '${state}' and ${isKept(sql)}`;
+  // Jobs that are not due are never in the stage `ready`, so a backlog does not slow their listing down.
+  const stages = STAGES[state].filter((stage) => stage !== STAGE.ready || (only ?? "ready") === "ready");
+  const selected = only === undefined ? "" : ` and (stage = ${STAGE.ready} or ${kindOf(sql)} = '${only}')`;
+  const where = `${inStage(sql, stages, `'${queue}'`)} and state = '${state}' and ${isKept(sql)}${selected}`;
   const sized = yield sql.onPrimary(
     `select ${sizeColumns(sql, isSummary)} ${where} order by ${order} limit ${limit} offset ${offset}`,
   );
@@ -115,7 +126,10 @@ function* fetching(
 }
 
 function recordColumns(sql: Sql, isSummary = false): string {
-  const texts = ["id", "group_name", "errors"].map(sql.storedText);
+  const texts = [
+    ...["id", "group_name", "errors"].map(sql.storedText),
+    ...ADDED_COLUMNS.map((column) => selectAdded(sql, column)),
+  ];
   const values = [...selectEncoded(sql, "data"), ...selectEncoded(sql, "result")].map((value) =>
     isSummary ? "null" : value,
   );
@@ -126,13 +140,23 @@ function recordColumns(sql: Sql, isSummary = false): string {
     "finished_at",
     "kept_until",
     `case when reserved = ${OWNER} then deduplicates_until end`,
+    ...leaseColumns(sql),
   ];
   return columns("number", "queue", "state", "attempt", "priority", ...texts, ...values, ...times);
 }
 
+/** Until when the claim and the last heartbeat have leased a running job. */
+function leaseColumns({ leases, mayReadLeases }: Sql): string[] {
+  const renewed = `(select expires_at from ${leases} l where l.number = ${JOBS_TABLE}.number and l.lease = ${JOBS_TABLE}.lease)`;
+  return mayReadLeases ? ["sort_at", renewed].map((time) => `case when state = 'running' then ${time} end`) : [];
+}
+
 function recordIn(sql: Sql, row: Row): JobRecord {
-  const [, queue, state, attempt, priority, id, group, errors, data, dataHex, result, resultHex, ...times] = row;
-  const [sentAt = 0, dueAt = 0, startedAt, finishedAt, keptUntil, deduplicatesUntil] = times.map(numberIn);
+  const [, queue, state, attempt, priority, id, group, errors, worker, traceparent, ...values] = row;
+  const [data, dataHex, result, resultHex, ...times] = values;
+  const [sentAt = 0, dueAt = 0, startedAt, finishedAt, keptUntil, deduplicatesUntil, leasedUntil, renewedUntil = 0] =
+    times.map(numberIn);
+  const leaseExpiresAt = leasedUntil && Math.max(leasedUntil, renewedUntil);
   return {
     queue: String(queue),
     id: sql.idIn(id),
@@ -149,6 +173,7 @@ function recordIn(sql: Sql, row: Row): JobRecord {
     finishedAt,
     keptUntil,
     deduplicatesUntil,
+    ...compact({ worker: textIn(worker), traceparent: textIn(traceparent), leaseExpiresAt }),
   };
 }
 
@@ -157,8 +182,7 @@ export function* counting(sql: Sql, queue: string): Script<JobCounts> {
   const whole = (name: keyof JobCounts & keyof typeof STAGE, condition = "") =>
     `select ${columns(`'${name}'`, "count(*)")} ${inStage(sql, STAGE[name], `'${queue}'`)}${condition}`;
   const kept = ` and sort_rank = 0 and sort_at > ${sql.now}`;
-  const kind = `case when state <> 'waiting' then state when due_at <= ${sql.now} then 'ready' when attempt = 0 then 'delayed' else 'retrying' end`;
-  const mixed = `select ${columns(kind)} ${inStage(sql, [STAGE.pending, STAGE.blocked, STAGE.leased], `'${queue}'`)} and ${isKept(sql)}`;
+  const mixed = `select ${columns(kindOf(sql))} ${inStage(sql, [STAGE.pending, STAGE.blocked, STAGE.leased], `'${queue}'`)} and ${isKept(sql)}`;
   const parts = [
     `select c0, count(*) as c1 from (${mixed}) m group by c0`,
     whole("ready"),

@@ -13,6 +13,7 @@ import { reasonIn } from "../../../participants/error-causes.js";
 import { factsOf, namedError } from "../../../participants/error-labels.js";
 import type { Member } from "../../../participants/member.js";
 import type { KeyHome, KeyHomes } from "../key-database.js";
+import { AddedColumns, type JobHome } from "./added-columns.js";
 import { hasKeyIds } from "./key-jobs.js";
 import { type Sql, sqlOf } from "./sql.js";
 
@@ -21,10 +22,10 @@ const ATTEMPTS = 4;
 const BACKOFF_MS = 20;
 /** How long the answer to whether ids are stored as keys is used before it is checked again. */
 const KEY_IDS_MS = 10_000;
-const UNREADABLE =
-  "this role may not read the table ayes_jobs, so any jobs in that table are left out. Grant it SELECT on ayes_jobs";
+const DENIED = "this role may not read the table ayes_jobs";
+const UNREADABLE = `${DENIED}, so any jobs in that table are left out. Grant it SELECT on ayes_jobs`;
 
-export type JobHome = { member: Member; adapter: DecidingAdapter<unknown>; place: string; sql: Sql };
+export type { JobHome };
 
 export class JobDatabase {
   /** Throws `closed` once the engine is closed. */
@@ -32,6 +33,7 @@ export class JobDatabase {
   readonly #coordinator: Coordinator;
   readonly #homes: KeyHomes;
   readonly #log: Log | undefined;
+  readonly #columns: AddedColumns;
   readonly #opening = new Lazy(() => this.#open());
   #home: JobHome | undefined;
   #isRefused = false;
@@ -44,6 +46,7 @@ export class JobDatabase {
     this.requireOpen = requireOpen;
     this.#coordinator = coordinator;
     this.#homes = homes;
+    this.#columns = new AddedColumns(coordinator, !homes.isLazy, log);
     // Otherwise a first transaction that reads a key and sends a job would be retried. The first use of jobs reports a failure.
     homes.afterCreation = (home) => this.#findOrCreate(home).catch(() => undefined);
   }
@@ -90,21 +93,39 @@ export class JobDatabase {
   /** Like `findExisting`, but also for a role that may only read the jobs. */
   async findReadable(): Promise<JobHome | undefined> {
     const home = (await this.findExisting()) ?? this.#readable;
-    const { found, isLazy } = this.#homes;
+    const { found, isLazy, isReadOnly } = this.#homes;
     if (home || !found) return home;
     return this.#explaining(found.member, async () => {
       const candidate = await homeIn(found);
-      const access = await candidate.adapter.jobs.readAccess?.(candidate.place);
+      const { jobs } = candidate.adapter;
+      // A database without roles has no `readAccess`.
+      const access =
+        (await jobs.readAccess?.(candidate.place)) ?? (isReadOnly && (await jobs.find(candidate.place)) && "granted");
+      // A dashboard that leaves out the table would say that all is well.
+      if (access === "denied" && isReadOnly)
+        throw new AyesError("invalid", DENIED, { next: "grant it SELECT on ayes_jobs" });
       // An application with such a role keeps its jobs as keys. A command is expected to show the jobs of all applications.
       if (access === "denied" && isLazy) warnOnce("AYES_SCHEMA", UNREADABLE);
-      if (access === "granted") this.#readable = candidate;
-      return this.#readable;
+      if (access !== "granted") return undefined;
+      await this.#examineReadable(candidate);
+      this.#readable = candidate;
+      return candidate;
+    });
+  }
+
+  async #examineReadable(home: JobHome): Promise<void> {
+    const { adapter, member, sql } = home;
+    await this.#columns.find(home);
+    await adapter.keys.ask(sql.onPrimary(`select 1 as one from ${sql.leases} where 1 = 0`)).catch((error: unknown) => {
+      if (this.#coordinator.explain(member.name, error)?.code === "unavailable") throw error;
+      sql.mayReadLeases = false;
     });
   }
 
   /** Runs work in the database, and retries it after a conflict. */
   async use<Result>(work: (home: JobHome) => Promise<Result>, known = this.#home): Promise<Result> {
     const home = known ?? (await this.open());
+    this.#columns.refresh(home);
     for (let attempt = 1; ; attempt += 1) {
       this.requireOpen();
       try {
@@ -164,6 +185,7 @@ export class JobDatabase {
   }
 
   async #open(): Promise<JobHome> {
+    if (this.#homes.isReadOnly) throw new AyesError("forbidden", "jobs cannot be changed in read-only mode");
     const found = await this.#homes.find().catch((error: unknown) => {
       throw error instanceof AyesError ? error : this.explain(this.#homes.expected.member, error);
     });
@@ -175,9 +197,10 @@ export class JobDatabase {
   }
 
   async #find(found: KeyHome): Promise<JobHome | undefined> {
-    if (this.#home) return this.#home;
+    if (this.#home || this.#homes.isReadOnly) return this.#home;
     const home = await homeIn(found);
     if (!(await home.adapter.jobs.find(home.place))) return undefined;
+    await this.#columns.ensure(home);
     await this.#checkKeyIds(home);
     this.#home ??= home;
     return this.#home;

@@ -104,7 +104,8 @@ export class TableLeases {
 }
 
 function leaseColumns(sql: Sql): string {
-  return columns("number", "lease", sql.storedText("id"), "sort_at - started_at", "attempt", "crashes", "suspect");
+  const counted = ["sort_at - started_at", "attempt", "crashes", "suspect"];
+  return columns("number", "lease", sql.storedText("id"), ...counted, "sent_at", "due_at", "started_at");
 }
 
 function leaseIn([number, lease]: Row): string {
@@ -112,7 +113,9 @@ function leaseIn([number, lease]: Row): string {
 }
 
 function claimedIn(sql: Sql, queue: string, row: Row): ClaimedJob {
-  const [, , id, leaseMs, attempt, crashes, suspect] = row;
+  const [, , id, leaseMs, attempt, crashes, suspect, sentAt, dueAt, startedAt] = row;
   const counted = { leaseMs: Number(leaseMs), attempt: Number(attempt), crashes: Number(crashes) };
-  return { queue, id: sql.idIn(id), lease: leaseIn(row), data: undefined, isSuspect: suspect !== null, ...counted };
+  const times = { sentAt: Number(sentAt), dueAt: Number(dueAt), startedAt: Number(startedAt) };
+  const flags = { isSuspect: suspect !== null, hasHistory: true };
+  return { queue, id: sql.idIn(id), lease: leaseIn(row), data: undefined, ...flags, ...counted, ...times };
 }

@@ -1,4 +1,4 @@
-/** Cancels, removes and retries jobs, each in a transaction of its own. */
+/** Removes and retries jobs, each in a transaction of its own. */
 
 import { STAGE, TURN } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
@@ -7,7 +7,7 @@ import { columns, IS_FINISHED, inStage, type Sql, update, withIds } from "./sql.
 
 const RETRY_BATCH = 1000;
 
-export function* cancelling(sql: Sql, queue: string, id: string, keepMs: number): Script<boolean> {
+function* cancelling(sql: Sql, queue: string, id: string, keepMs: number): Script<boolean> {
   const query = `select ${columns("number")} ${withIds(sql, queue, [id])} and ${IS_CANCELLABLE}`;
   // A locking read misses the replacement that commits while it waits. The update after it does not.
   if ((yield [`${query} ${sql.forUpdate}`]).length === 0) return false;

@@ -3,11 +3,23 @@
 import type { Value as Encoded } from "../../../../actors/transaction.js";
 import type { Dialect, Row } from "../../../participants/database/adapter.js";
 import type { JobDialect } from "../../../participants/database/jobs/job-tables.js";
-import { JOBS_TABLE, LEASES_TABLE, QUEUES_TABLE } from "../../../participants/database/jobs/layout.js";
+import {
+  type ADDED_COLUMNS,
+  JOBS_TABLE,
+  LEASES_TABLE,
+  QUEUES_TABLE,
+} from "../../../participants/database/jobs/layout.js";
 import { KEYS_TABLE } from "../../../participants/database/key-tables.js";
 
 /** Both dialects, and the qualified names of the tables. `clock` moves on within a message, unlike `now`. */
-export type Sql = Omit<Dialect, "now"> & JobDialect & Record<"clock" | "jobs" | "leases" | "queues" | "keys", string>;
+export type Sql = Omit<Dialect, "now"> &
+  JobDialect &
+  Record<"clock" | "jobs" | "leases" | "queues" | "keys", string> & {
+    /** Whether the job table is known to have the `ADDED_COLUMNS`. It can become true at any time. */
+    hasAddedColumns: boolean;
+    /** False for a role that may read only the job table. */
+    mayReadLeases: boolean;
+  };
 
 /**
  * Expressions by column. MySQL evaluates assignments from left to right, with the new values. So a column must come after all
@@ -25,7 +37,23 @@ export function sqlOf(keys: Dialect, jobs: JobDialect, place: string): Sql {
     queues: place + QUEUES_TABLE,
     keys: place + KEYS_TABLE,
   };
-  return { ...keys, ...jobs, ...tables, clock: keys.now };
+  return { ...keys, ...jobs, ...tables, clock: keys.now, hasAddedColumns: false, mayReadLeases: true };
+}
+
+type AddedColumn = (typeof ADDED_COLUMNS)[number];
+
+export function selectAdded(sql: Sql, column: AddedColumn): string {
+  return sql.hasAddedColumns ? sql.storedText(column) : "null";
+}
+
+/** The values are dropped if the table lacks the columns. */
+export function assignAdded(sql: Sql, values: Partial<Record<AddedColumn, string | undefined>>): Assignments {
+  if (!sql.hasAddedColumns) return {};
+  return Object.fromEntries(Object.entries(values).map(([column, value]) => [column, value ? sql.text(value) : null]));
+}
+
+export function textIn(selected: unknown): string | undefined {
+  return selected === null ? undefined : String(selected);
 }
 
 /** Names the columns of a query, because most drivers return a row as an object. */

@@ -19,8 +19,10 @@ import type {
   LeaseState,
   NewJob,
   QueueListener,
+  QueueStats,
   QueueStatus,
 } from "../../../jobs/job-store.js";
+import { needsLease } from "../../../jobs/job-store.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import { ApplicationSends } from "./application-sends.js";
 import { mayUnblock } from "./claims.js";
@@ -31,10 +33,11 @@ import { Exchange } from "./exchange.js";
 import { counting, getting, listing, listingQueues, NO_JOBS } from "./inspection.js";
 import type { JobDatabase } from "./job-database.js";
 import { TableLeases } from "./leases.js";
-import { cancelling, removing, retryingBatch, retryingOne } from "./operations.js";
+import { removing, retryingBatch, retryingOne } from "./operations.js";
 import { Reserve } from "./reserve.js";
 import { SendBatches } from "./send-batches.js";
 import { groupBy, type Sql } from "./sql.js";
+import { gatheringStats } from "./stats.js";
 import { Subscriptions } from "./subscriptions.js";
 
 export class TableJobStore implements JobStore {
@@ -156,12 +159,15 @@ export class TableJobStore implements JobStore {
     return (await this.#read(listingQueues)) ?? [];
   }
 
-  cancel(queue: string, id: string, keepMs: number): Promise<boolean> {
-    return this.#cancel(queue, id, (sql) => cancelling(sql, queue, id, keepMs));
+  async stats(): Promise<QueueStats[]> {
+    return (await this.#read(gatheringStats)) ?? [];
   }
 
-  remove(queue: string, id: string): Promise<boolean> {
-    return this.#cancel(queue, id, (sql) => removing(sql, queue, id));
+  async remove(queue: string, id: string): Promise<boolean> {
+    const hasChanged =
+      (await this.#mayChange(queue, id)) && (await this.database.transaction((sql) => removing(sql, queue, id)));
+    if (hasChanged) this.#noteCancelled(queue);
+    return hasChanged;
   }
 
   async retry(queue: string, id?: string): Promise<number> {
@@ -178,6 +184,10 @@ export class TableJobStore implements JobStore {
       until = batch.until;
     }
     return total;
+  }
+
+  async requireChangeable(queue: string, id: string): Promise<void> {
+    await this.#mayChange(queue, id);
   }
 
   prepare(): void {
@@ -213,20 +223,14 @@ export class TableJobStore implements JobStore {
     );
   }
 
-  async #cancel(queue: string, id: string, script: (sql: Sql) => Script<boolean>): Promise<boolean> {
-    const hasChanged = (await this.#mayChange(queue, id)) && (await this.database.transaction(script));
-    if (hasChanged) this.#noteCancelled(queue);
-    return hasChanged;
-  }
-
   #onCommit(changes: readonly JobChange[]): void {
     const ready = new Set<string>();
     for (const change of changes) {
       if (change.kind === "cancel") this.#noteCancelled(change.queue);
-      else if (change.kind !== "complete") ready.add(change.job.queue);
-      else {
+      else if (!needsLease(change)) ready.add(change.kind === "wake" ? change.queue : change.job.queue);
+      else if (change.kind !== "hold") {
         this.#reserve.delete(change.job);
-        this.#noteEnded(change.job.queue, mayUnblock(change.job));
+        this.#noteEnded(change.job.queue, change.kind !== "done" || mayUnblock(change.job));
       }
     }
     for (const queue of ready) this.#subscriptions.notifications.announce("ready", queue);

@@ -17,6 +17,8 @@ export interface JobTables {
   readAccess?(place: string): Promise<ReadAccess>;
   /** Creates what is missing. Rejects with the driver's error, or with `invalid` for a server that is too old. */
   create(place: string): Promise<void>;
+  /** Adds the `ADDED_COLUMNS`. It waits for the lock of the table for a second at most. Rejects with the driver's error. */
+  addColumns(place: string): Promise<void>;
   /** Where an open transaction of the application excludes all other connections: what creates the tables inside it. */
   creationIn?(transaction: ApplicationTransaction): Promise<Creation | undefined> | Creation;
   /** A condition that holds in every other database that has our tables. `scope` is that of the decision log. */
@@ -43,6 +45,8 @@ export type Creation = { place: string; statements: readonly string[] };
 export type JobDialect = {
   /** Like `Dialect.now`, but constant within a statement, so that it can bound an index scan. */
   now: string;
+  /** A query with a row for each column of the job table, which starts with the name of the column. */
+  listColumns(place: string): string;
   /** The clause that locks the selected rows and waits for others, and the one that skips locked rows. */
   forUpdate: string;
   skipLocked: string;
@@ -91,6 +95,8 @@ export interface JobShortcuts {
   readonly canInsert: boolean;
   /** Inserts a job in a transaction of the application. Returns false instead if the database has another scope. */
   insert(job: Insertion, scope: string, backend: Backend | undefined): Script<boolean>;
+  /** Like `insert`, for a connection that is known to lead to our database. Returns undefined, and sends nothing, for any other. */
+  insertDirectly(job: Insertion, transaction: unknown): Promise<void> | undefined;
 }
 
 /** Results are JSON texts. */
@@ -107,6 +113,7 @@ export type Wanted = {
   lease: number;
   leaseMs: number;
   allowsSuspects: boolean;
+  worker: string;
 };
 
 export type TakenJob = {
@@ -116,7 +123,12 @@ export type TakenJob = {
   crashes: number;
   isSuspect: boolean;
   hasGroup: boolean;
+  hasHistory: boolean;
+  sentAt: number;
+  dueAt: number;
+  startedAt: number;
   data: Value;
+  traceparent: string | undefined;
 };
 
 export type Taken = {
@@ -136,5 +148,6 @@ export type Insertion = {
   group: string | undefined;
   delayMs: number | undefined;
   at: number | undefined;
-  heldKeys: readonly string[] | undefined;
+  heldKeys?: readonly string[] | undefined;
+  traceparent?: string | undefined;
 };

@@ -6,6 +6,7 @@
  * - `stage`, `sort_rank` and `sort_at` place the row in the index `ayes_jobs_stage`, which serves every scan. See `STAGE`.
  * - `reserved` is `OWNER` while the row owns its id, `REPLACED` while a replacement waits for its lease to end, and null afterwards.
  * - `turn` orders the unfinished jobs of a group, before `number`. See `TURN`.
+ * - `crashes` counts expired leases. It starts at zero instead of null in a job that was sent with `replace`. See `HAS_HISTORY`.
  * - `lease` is a random number that each claim writes.
  * - `kept_until` ends the retention of a done or cancelled job, and `deduplicates_until` that of an id which the application has chosen.
  *
@@ -22,6 +23,17 @@ export const JOB_TABLES: readonly string[] = [JOBS_TABLE, LEASES_TABLE, QUEUES_T
 
 /** The version of the table layout that has the job tables. Version 1 stands for the key tables alone. */
 export const JOBS_LAYOUT = 2;
+
+/**
+ * The first tables of version 2 lack these columns of `ayes_jobs`. They are nullable, so releases that do not know them keep working, and
+ * the version stays the same. `worker` is the process of the latest claim, and `traceparent` the context of the span that sent the job.
+ */
+export const ADDED_COLUMNS = ["worker", "traceparent"] as const;
+
+/** `listed` has the name of a column in the first field of each row. */
+export function missingColumns(listed: readonly (readonly unknown[])[]): string[] {
+  return ADDED_COLUMNS.filter((column) => !listed.some(([name]) => String(name) === column));
+}
 
 /** `sort_rank` is zero unless the job is ready. */
 export const STAGE = {
@@ -40,6 +52,9 @@ export const STAGE = {
   /** The data are deleted, and the row only deduplicates its id. */
   forgotten: 8,
 } as const;
+
+/** Whether a waiting job was claimed before, or may have replaced another. */
+export const HAS_HISTORY = "(started_at is not null or crashes is not null)";
 
 export const OWNER = 1;
 export const REPLACED = 2;
@@ -66,7 +81,8 @@ export function columnsWith(types: ColumnTypes): Record<"jobs" | "leases" | "que
       data ${text}, data_bytes ${bytes}, result ${text}, result_bytes ${bytes}, error ${text}, errors ${text},
       sent_at bigint not null, due_at bigint not null, started_at bigint, finished_at bigint,
       stage smallint not null, sort_rank bigint not null, sort_at bigint not null, reserved smallint, turn smallint,
-      lease bigint, crashes integer, suspect smallint, kept_until bigint, deduplicates_until bigint`,
+      lease bigint, crashes integer, suspect smallint, kept_until bigint, deduplicates_until bigint,
+      worker ${text}, traceparent ${text}`,
     leases: "number bigint not null, lease bigint not null, expires_at bigint not null, primary key (number, lease)",
     queues: `queue ${queue} not null primary key, claims ${text}`,
     migrations: "version integer not null primary key",

@@ -7,19 +7,21 @@ import { JOB_TABLES, JOBS_TABLE } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
 import { insert } from "../../database/statements.js";
 import { reasonIn } from "../../error-causes.js";
-import { limit, ON_PRIMARY, type Server, unlimit } from "../connection.js";
+import { type Connection, limit, ON_PRIMARY, type Server, unlimit } from "../connection.js";
 import { DIALECT, NOW } from "../dialect.js";
 import { numberOf, SERVER_ERRORS } from "../errors.js";
 import { mayBeMissing } from "../schema.js";
-import { jobTablesIn } from "./schema.js";
+import { addColumnsIn, jobTablesIn, listColumnsIn } from "./schema.js";
 
 const SYNTAX_ERROR = 1064;
+const DUPLICATE_COLUMN = 1060;
 /** No such database, and no such table. */
 const MISSING: readonly unknown[] = [1049, 1146];
 const TABLE_CHANGED: readonly unknown[] = [159, 1412];
 
 const JOB_DIALECT: JobDialect = {
   now: NOW,
+  listColumns: listColumnsIn,
   forUpdate: "for update",
   skipLocked: "for update skip locked",
   using: (index) => `force index (${index === "primary" ? index : `${JOBS_TABLE}_${index}`})`,
@@ -88,6 +90,10 @@ export class MysqlJobs implements JobTables {
     });
   }
 
+  addColumns(place: string): Promise<void> {
+    return this.#server.use((connection) => addColumns(connection, place));
+  }
+
   /** A plain read would start the snapshot of the application's transaction earlier than the application expects. */
   isElsewhere(place: string, scope: string): string {
     const row = `txn = '${SCOPE_ROW}' and said <> ${DIALECT.text(scope)}`;
@@ -114,4 +120,14 @@ export class MysqlJobs implements JobTables {
       return result;
     });
   }
+}
+
+/** While ALTER TABLE waits for its lock, all other users of the table wait behind it. A failure closes the connection with its setting. */
+export async function addColumns(connection: Connection, place: string): Promise<void> {
+  await connection.send(["rollback", ON_PRIMARY, "set @ayes_lock_wait = @@lock_wait_timeout, lock_wait_timeout = 1"]);
+  await connection.ask(addColumnsIn(place)).catch((error: unknown) => {
+    // Another process was faster.
+    if (numberOf(error) !== DUPLICATE_COLUMN) throw error;
+  });
+  await connection.send(["set lock_wait_timeout = @ayes_lock_wait", "commit"]);
 }

@@ -1,6 +1,7 @@
 /** The job tables in MariaDB and MySQL. database/jobs/layout.ts explains their columns. */
 
 import {
+  ADDED_COLUMNS,
   columnsWith,
   INDEXED,
   JOBS_LAYOUT,
@@ -10,13 +11,14 @@ import {
   QUEUES_TABLE,
 } from "../../database/jobs/layout.js";
 
+const TEXT = "longtext character set utf8mb4 collate utf8mb4_bin";
 const COLUMNS = columnsWith({
   number: "bigint auto_increment primary key",
   queue: "varchar(64) character set ascii collate ascii_bin",
   // The collations that both servers have ignore trailing spaces.
   name: "varbinary(512)",
   state: "varchar(16) character set ascii collate ascii_bin",
-  text: "longtext character set utf8mb4 collate utf8mb4_bin",
+  text: TEXT,
   bytes: "longblob",
 });
 
@@ -32,3 +34,22 @@ export function jobTablesIn(place: string): string[] {
     `insert ignore into ${place}${MIGRATIONS_TABLE} (version) values (${JOBS_LAYOUT})`,
   ];
 }
+
+export function listColumnsIn(place: string): string {
+  return `show columns from ${place}${JOBS_TABLE}`;
+}
+
+/** Both servers add the columns without copying the table. It fails if the columns exist, because MySQL lacks `if not exists`. */
+export function addColumnsIn(place: string): string {
+  return `alter table ${place}${JOBS_TABLE} ${ADDED_COLUMNS.map((column) => `add column ${column} ${TEXT}`).join(", ")}`;
+}
+
+/** The same for a script, which must be safe to run again. */
+export const ADD_MISSING_COLUMNS: readonly string[] = [
+  `set @ayes_statement = if(exists (select 1 from information_schema.columns
+    where table_schema = database() and table_name = '${JOBS_TABLE}' and column_name = '${ADDED_COLUMNS[0]}'),
+    'do 0', '${addColumnsIn("")}')`,
+  "prepare ayes_statement from @ayes_statement",
+  "execute ayes_statement",
+  "deallocate prepare ayes_statement",
+];

@@ -57,14 +57,15 @@ export function backendOf(given: unknown): Backend | undefined {
   return typeof propertyAt(client, "processID") === "number" ? (client as Backend) : undefined;
 }
 
+/** False if the client of `pg` cannot tell: its status is out of date while a query is running, and older versions do not have it. */
+export function isInTransaction(client: { readyForQuery?: boolean; getTransactionStatus?(): unknown }): boolean {
+  return client.readyForQuery === true && client.getTransactionStatus?.() === "T";
+}
+
 function inPgClient(client: object, name: LibraryName, run: Run = (text) => call(client, "query", text)): Ask {
   if ("totalCount" in client) throw notATransaction(name);
-  return (statements) => {
-    // The status is out of date while a query is running, and older versions of pg do not have it.
-    const isKnown = propertyAt(client, "readyForQuery") === true && hasAll(client, ["getTransactionStatus"]);
-    const isOpen = isKnown && call(client, "getTransactionStatus") === "T";
-    return inOneMessage(isOpen ? statements : [...REQUIRE_TRANSACTION, ...statements], run);
-  };
+  return (statements) =>
+    inOneMessage(isInTransaction(client) ? statements : [...REQUIRE_TRANSACTION, ...statements], run);
 }
 
 function inPostgresJs(sql: object, name: LibraryName, run: Run = (text) => call(sql, "unsafe", text)): Ask {

@@ -19,11 +19,13 @@ import { literalOf } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
 import { locking, ORDER_LOCKS } from "../keys/advisory-locks.js";
 import { claimFunctionIn } from "./claim-function.js";
-import { jobFunctionsIn, jobTablesIn } from "./schema.js";
+import { addColumnsIn, hasColumnsIn, jobFunctionsIn, jobTablesIn, listColumnsIn } from "./schema.js";
 import { hasOtherScope, insertFunctionIn } from "./send-functions.js";
 import { PostgresShortcuts } from "./shortcuts.js";
 
 const CREATE_MS = 10_000;
+/** While ALTER TABLE waits for its lock, all other users of the table wait behind it. */
+const LOCK_MS = 500;
 /** A migration that has dropped the functions gets this long to create them again. */
 const SEARCH_MS = 10_000;
 /** All processes that create tables take this lock. */
@@ -34,6 +36,7 @@ const MISSING: readonly unknown[] = ["42P01", "42883", "3F000"];
 export class PostgresJobs implements JobTables {
   readonly dialect: JobDialect = {
     ...STANDARD_SQL,
+    listColumns: listColumnsIn,
     now: "floor(date_part('epoch', statement_timestamp()) * 1000)::bigint",
     forUpdate: "for update",
     skipLocked: "for update skip locked",
@@ -77,8 +80,10 @@ export class PostgresJobs implements JobTables {
     if (!(await this.#holds([...exists, ...mayUse]))) return false;
     this.#decisions = await this.#findDecisions();
     this.#place = place;
-    await this.#findShortcuts(place);
-    this.#searchAt = Number.POSITIVE_INFINITY;
+    // The functions need the columns, which a migration can add at any time.
+    const hasColumns = await this.#holds([hasColumnsIn(place)]);
+    if (hasColumns) await this.#findShortcuts(place);
+    this.#searchAt = hasColumns ? Number.POSITIVE_INFINITY : performance.now() + SEARCH_MS;
     return true;
   }
 
@@ -96,6 +101,14 @@ export class PostgresJobs implements JobTables {
       const { rows } = await session.run(`select 1 as one from pg_class where ${missing.join(" or ")} limit 1`);
       await session.commit(rows.length > 0 ? jobTablesIn(place) : []);
     });
+  }
+
+  async addColumns(place: string): Promise<void> {
+    await inTransaction(this.#database, "make", CREATE_MS, async (session) => {
+      await session.ask([`set local lock_timeout = ${LOCK_MS}`, addColumnsIn(place)]);
+      await session.commit();
+    });
+    await this.find(place);
   }
 
   /** A library such as Drizzle does not show that PGlite is behind it. */

@@ -11,6 +11,7 @@ import type { Insertion } from "../../database/jobs/job-tables.js";
 import { JOBS_TABLE, OWNER, STAGE } from "../../database/jobs/layout.js";
 import type { Script } from "../../database/jobs/script.js";
 import { NOW } from "../dialect.js";
+import { isInTransaction } from "../drivers/application-transactions.js";
 import { PLAIN_COLUMNS } from "./send-functions.js";
 
 /** The proofs cost round trips, so they are made only once in this many sends of a connection. */
@@ -18,6 +19,8 @@ const SENDS_PER_CHECK = 20;
 
 /** A connection is `off` while one of its statements is in flight, and stays so if that statement fails. */
 type State = { phase: "new" | "prepared" | "proven" | "off"; sends: number };
+
+type Client = Backend & { query(text: string): Promise<unknown> };
 
 export class PreparedInsert {
   /** Several instances of Ayes can share a connection. */
@@ -35,11 +38,20 @@ export class PreparedInsert {
   *insert(job: Insertion, backend: Backend): Script<boolean> {
     const state = this.#states.get(backend);
     if (state?.phase !== "proven" || !isPlain(job)) return false;
-    const { text } = this.#dialect;
     state.phase = "off";
-    yield [`execute ${this.#name}('${job.queue}', ${text(job.id)}, ${text(job.data)}, ${job.priority})`];
+    yield [this.#execution(job)];
     state.phase = "proven";
     return true;
+  }
+
+  /** Like `insert`, for a transaction that is the client of `pg` itself. It skips the layers that all libraries share, for speed. */
+  insertDirectly(job: Insertion, transaction: unknown): Promise<void> | undefined {
+    const state = this.#states.get(transaction as Backend);
+    if (state?.phase !== "proven" || !isPlain(job) || !isInTransaction(transaction as Client)) return undefined;
+    state.phase = "off";
+    return (transaction as Client).query(this.#execution(job)).then(() => {
+      state.phase = "proven";
+    });
   }
 
   /** Call this when the procedure has inserted a job, which shows that the connection leads to our database. */
@@ -62,12 +74,17 @@ export class PreparedInsert {
     state.phase = hasOutlived === "true" ? "proven" : "prepared";
   }
 
+  #execution({ queue, id, data, priority }: Insertion): string {
+    const { text } = this.#dialect;
+    return `execute ${this.#name}('${queue}', ${text(id)}, ${text(data)}, ${priority})`;
+  }
+
   #preparation(): string {
     return `prepare ${this.#name} (text, text, text, integer) as insert into ${this.#place}${JOBS_TABLE} (${PLAIN_COLUMNS})
       select $1, $2, 'waiting', 0, $4, $3, sent, sent, ${STAGE.ready}, -$4::bigint, sent, ${OWNER} from (select ${NOW} as sent) clock`;
   }
 }
 
-function isPlain({ group, delayMs, at, heldKeys }: Insertion): boolean {
-  return group === undefined && delayMs === undefined && at === undefined && heldKeys === undefined;
+function isPlain({ group, delayMs, at, heldKeys, traceparent }: Insertion): boolean {
+  return (group ?? delayMs ?? at ?? heldKeys ?? traceparent) === undefined;
 }

@@ -1,6 +1,7 @@
 /** The job tables and their functions in PostgreSQL. database/jobs/layout.ts explains the columns. */
 
 import {
+  ADDED_COLUMNS,
   columnsWith,
   INDEXED,
   JOBS_LAYOUT,
@@ -9,6 +10,7 @@ import {
   MIGRATIONS_TABLE,
   QUEUES_TABLE,
 } from "../../database/jobs/layout.js";
+import { literalOf } from "../dialect.js";
 import { claimFunctionIn } from "./claim-function.js";
 import { insertFunctionIn, sendFunctionsIn } from "./send-functions.js";
 import type { StoredFunction } from "./stored-function.js";
@@ -45,6 +47,20 @@ export function jobTablesIn(place: string): string[] {
     `create table if not exists ${place}${MIGRATIONS_TABLE} (${COLUMNS.migrations})`,
     `insert into ${place}${MIGRATIONS_TABLE} (version) values (${JOBS_LAYOUT}) on conflict do nothing`,
   ];
+}
+
+/** It changes only the catalog, but needs an exclusive lock on the table for a moment. */
+export function addColumnsIn(place: string): string {
+  return `alter table ${place}${JOBS_TABLE} ${ADDED_COLUMNS.map((column) => `add column if not exists ${column} text`).join(", ")}`;
+}
+
+export function listColumnsIn(place: string): string {
+  return `select attname::text as name from pg_attribute where attrelid = to_regclass(${literalOf(place + JOBS_TABLE)})`;
+}
+
+/** A condition that holds if the job table has all `ADDED_COLUMNS`. */
+export function hasColumnsIn(place: string): string {
+  return `array['${ADDED_COLUMNS.join("', '")}'] <@ array(${listColumnsIn(place)})`;
 }
 
 /** Functions cannot move to another schema with their tables. They are dropped and created again. */

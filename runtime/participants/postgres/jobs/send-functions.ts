@@ -72,6 +72,7 @@ export function insertFunctionIn(place: string): StoredFunction {
       "delay_ms bigint",
       "at_ms bigint",
       "held_keys bytea[]",
+      "job_traceparent text",
     ],
     body: `
 declare
@@ -85,8 +86,8 @@ begin
     end if;
   end if;
   if held_keys is null and job_group is null and delay_ms is null and at_ms is null then
-    insert into ${place}${JOBS_TABLE} (${PLAIN_COLUMNS})
-      values (job_queue, job_id, 'waiting', 0, job_priority, job_data, sent, sent, ${STAGE.ready}, -job_priority::bigint, sent, ${OWNER});
+    insert into ${place}${JOBS_TABLE} (${PLAIN_COLUMNS}, traceparent)
+      values (job_queue, job_id, 'waiting', 0, job_priority, job_data, sent, sent, ${STAGE.ready}, -job_priority::bigint, sent, ${OWNER}, job_traceparent);
     return;
   end if;
   due := coalesce(at_ms, sent + delay_ms);
@@ -97,7 +98,7 @@ begin
       return;
     end if;
   end if;
-${insertionIn(place)}
+${insertionIn(place, true)}
 end`,
   });
 }
@@ -107,18 +108,22 @@ export function hasOtherScope(place: string, scope: string): string {
   return `exists (select from ${place}${DECISIONS_TABLE} where txn = '${SCOPE_ROW}' and said <> ${scope})`;
 }
 
-/** A duplicate neither fails nor locks the earlier job. `due` is null for a job without a delay. */
-function insertionIn(place: string): string {
+/**
+ * A duplicate neither fails nor locks the earlier job. `due` is null for a job without a delay. `ayes_send` is not traced, so it also works
+ * on a table without the column `traceparent`.
+ */
+function insertionIn(place: string, isTraced = false): string {
+  const [column, value] = isTraced ? [", traceparent", ", job_traceparent"] : ["", ""];
   const owner = `id = job_id and queue = job_queue and reserved = ${OWNER}`;
   const isReady = "due is null and job_group is null";
   return `  if is_named then
     update ${place}${JOBS_TABLE} set reserved = null
       where ${owner} and state in ('done', 'cancelled') and lease is null and coalesce(deduplicates_until, 0) <= sent;
   end if;
-  insert into ${place}${JOBS_TABLE} (${PLAIN_COLUMNS}, group_name, turn, deduplicates_until)
+  insert into ${place}${JOBS_TABLE} (${PLAIN_COLUMNS}, group_name, turn, deduplicates_until${column})
     select job_queue, job_id, 'waiting', 0, job_priority, job_data, sent, coalesce(due, sent),
       case when ${isReady} then ${STAGE.ready} else ${STAGE.pending} end, case when ${isReady} then -job_priority::bigint else 0 end,
       coalesce(due, sent), ${OWNER},
-      job_group, case when job_group is not null then ${TURN.sent} end, case when is_named then sent + ${DEDUPLICATION_MS} end
+      job_group, case when job_group is not null then ${TURN.sent} end, case when is_named then sent + ${DEDUPLICATION_MS} end${value}
     where not (is_named and exists (select from ${place}${JOBS_TABLE} where ${owner})) on conflict do nothing;`;
 }

@@ -58,6 +58,10 @@ export class PostgresShortcuts implements JobShortcuts {
     return this.#parts.insert !== undefined;
   }
 
+  insertDirectly(job: Insertion, transaction: unknown): Promise<void> | undefined {
+    return this.#prepared.insertDirectly(job, transaction);
+  }
+
   *insert(job: Insertion, scope: string, backend: Backend | undefined): Script<boolean> {
     if (backend && (yield* this.#prepared.insert(job, backend))) return true;
     const { insert, dialect } = this.#parts;
@@ -76,20 +80,21 @@ export class PostgresShortcuts implements JobShortcuts {
     const starts = isFromFront ? undefined : cursor?.starts;
     const values = [done ? completionValues(done, dialect) : "null, null, null, null"];
     if (wanted) {
-      const { queue, limit, bytes, lease, leaseMs, allowsSuspects } = wanted;
+      const { queue, limit, bytes, lease, leaseMs, allowsSuspects, worker } = wanted;
       const cursors = starts ? `'{${starts.map(({ rank, dueAt, number }) => `${rank},${dueAt},${number}`)}}'` : null;
+      const expectsOne = !done && settledAt === undefined && cursor?.takeUntimed() === true;
       values.push(
-        `'${queue}', ${limit}, ${bytes}, ${lease}, ${leaseMs}, ${allowsSuspects}, ${cursors}, ${settledAt ?? null}`,
+        `'${queue}', ${limit}, ${bytes}, ${lease}, ${leaseMs}, ${allowsSuspects}, ${cursors}, ${settledAt ?? null}, ${dialect.text(worker)}, ${expectsOne}`,
       );
     }
     const read = (rows: readonly Row[]): Exchanged => {
       const [head = "", ...records] = String(rows[0]?.[0]).split(RECORD);
       const [completed, now, pendingAt, isLeft, tookUs] = head.split(FIELD);
-      const jobs = records.map((record) => jobIn(record, dialect)).sort(inIndexOrder);
+      const jobs = records.map((record) => jobIn(record, Number(now), dialect)).sort(inIndexOrder);
       const isShort = wanted !== undefined && jobs.length < wanted.limit;
-      // The duration is missing if the function has not scanned.
+      // The duration is missing if the function has not scanned, or has not timed its scan.
       if (cursor && tookUs) {
-        if (!starts) cursor.noteFrontScan(Number(tookUs) / 1000);
+        if (!starts) cursor.noteFrontScan(Number(tookUs) / 1000, jobs.length);
         const bytes = jobs.reduce((sum, { data }) => sum + data.length, 0);
         // A character has up to three bytes.
         cursor.advance(jobs.map(positionOf), isShort && bytes * 3 < wanted.bytes, Number(now));
@@ -122,8 +127,9 @@ function completionValues({ jobs, keepMs }: Completions, { text }: Dialect): str
   return `'{${jobs.map(({ number }) => number)}}', '{${jobs.map(({ lease }) => lease)}}', ${results}, ${keepMs}`;
 }
 
-function jobIn(record: string, { idIn }: Dialect): TakenJob & Position {
-  const [number, id, attempt, crashes, suspect, turn, priority, dueAt, text, hex = ""] = record.split(FIELD);
+function jobIn(record: string, startedAt: number, { idIn }: Dialect): TakenJob & Position {
+  const [number, id, attempt, crashes, suspect, turn, priority, dueAt, delayMs, known, traceparent, text, hex = ""] =
+    record.split(FIELD);
   return {
     number: Number(number),
     id: idIn(id),
@@ -131,6 +137,10 @@ function jobIn(record: string, { idIn }: Dialect): TakenJob & Position {
     crashes: Number(crashes),
     isSuspect: suspect !== "",
     hasGroup: turn !== "",
+    hasHistory: known !== "",
+    sentAt: Number(dueAt) - Number(delayMs),
+    startedAt,
+    traceparent: traceparent || undefined,
     data: text || new Uint8Array(Buffer.from(hex, "hex")),
     rank: -Number(priority) || 0,
     dueAt: Number(dueAt),
@@ -147,7 +157,7 @@ function inIndexOrder(one: Position, other: Position): number {
 }
 
 function insertionValues({ text, bytes }: Dialect, job: Insertion): string {
-  const { queue, id, data, priority, group, delayMs = null, at = null, heldKeys } = job;
+  const { queue, id, data, priority, group, delayMs = null, at = null, heldKeys, traceparent } = job;
   const held = heldKeys ? `array[${heldKeys.map((key) => bytes(Buffer.from(key)))}]::bytea[]` : null;
-  return `'${queue}', ${text(id)}, ${text(data)}, ${priority}, ${group === undefined ? null : text(group)}, ${delayMs}, ${at}, ${held}`;
+  return `'${queue}', ${text(id)}, ${text(data)}, ${priority}, ${group === undefined ? null : text(group)}, ${delayMs}, ${at}, ${held}, ${traceparent === undefined ? null : text(traceparent)}`;
 }

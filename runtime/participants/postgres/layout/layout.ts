@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../../api/errors.js";
 import { DECISIONS_TABLE } from "../../database/decision-rows.js";
-import { MIGRATIONS_TABLE } from "../../database/jobs/layout.js";
+import { MIGRATIONS_TABLE, missingColumns } from "../../database/jobs/layout.js";
 import { KEYS_TABLE } from "../../database/key-tables.js";
 import {
   type Layout,
@@ -15,9 +15,10 @@ import {
   SCRIPT_HEAD,
   stateOf,
 } from "../../database/layout.js";
-import { type Database, inTransaction, type Session } from "../connection.js";
+import { type Database, inTransaction, rowsOf, type Session } from "../connection.js";
 import { literalOf } from "../dialect.js";
 import { stateOf as sqlStateOf } from "../errors.js";
+import { listColumnsIn } from "../jobs/schema.js";
 import { locking } from "../keys/advisory-locks.js";
 import { requireSupported } from "../keys/requirements.js";
 import { CREATE_MS, EXPLICIT_NOTE, SEND_ALIAS, TABLES } from "../schema.js";
@@ -106,11 +107,16 @@ export class PostgresLayout implements Layout {
     const stray = this.schema && (await session.run(straySchemas(this.schema, options.from))).rows[0];
     const movedFrom = stray ? String(stray.name) : undefined;
     if (options.from !== undefined && movedFrom === undefined) requireMoved(survey, options.from);
-    const before = await stateIn(session, movedFrom === undefined ? survey : await surveyOf(session, movedFrom));
+    const source = movedFrom === undefined ? survey : await surveyOf(session, movedFrom);
+    const before = await stateIn(session, source);
+    const lacked = missingColumns(rowsOf(await session.run(listColumnsIn(source.home?.place ?? ""))));
     await session.run(blockOf(plan));
     const after = await stateIn(session, await surveyOf(session, this.schema));
     await session.commit();
-    return { ...migrationBetween(before, after), ...(movedFrom !== undefined && { movedFrom }) };
+    return {
+      ...migrationBetween(before, after, options.decisionsOnly ? [] : lacked),
+      ...(movedFrom !== undefined && { movedFrom }),
+    };
   }
 
   /** With `from`, tables may move back to a schema that they have left. */
@@ -120,9 +126,10 @@ export class PostgresLayout implements Layout {
     return survey;
   }
 
-  #planOf({ home, decisions }: Survey, options: MigrationOptions, mayMove: boolean): Plan {
+  #planOf({ home, decisions }: Survey, options: MigrationOptions, isMigration: boolean): Plan {
     const isExplicit = this.schema !== undefined;
-    if (home && decisions) return { ...options, home, decisions, isExplicit, moves: isExplicit && mayMove };
+    if (home && decisions)
+      return { ...options, home, decisions, isExplicit, moves: isExplicit && isMigration, alters: isMigration };
     throw new AyesError("invalid", "the search_path names no schema that exists and that this role may use", {
       next: "pass --schema, or correct the search_path",
     });

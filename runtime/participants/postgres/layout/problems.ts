@@ -66,6 +66,6 @@ export function warningsOf({ tables, home }: Survey): string[] {
   const tool = isBeside(PRISMA_TABLE) ? "Prisma" : (hasDrizzle || isBeside(DRIZZLE_TABLE)) && "Drizzle";
   if (!tool) return [];
   return [
-    `${here}, which ${tool} manages. Its migrations will report them as drift, and offer to drop them with all jobs. Pass { schema: "ayes" } to the adapter, and move existing tables with \`ayes migrate --schema ayes\``,
+    `${here}, which ${tool} manages. Its migrations will report them as drift, and offer to drop them with all jobs. Pass { schema: "ayes" } to the adapter, and move existing tables with \`ayes migrate --url "$DATABASE_URL" --schema ayes\``,
   ];
 }

@@ -9,7 +9,7 @@ import { CHANGES_TABLE, KEYS_TABLE } from "../../database/key-tables.js";
 import { LAYOUT_VERSION, type MigrationOptions } from "../../database/layout.js";
 import { literalOf } from "../dialect.js";
 import { CLAIM_FUNCTION } from "../jobs/claim-function.js";
-import { jobFunctionsIn, jobTablesIn } from "../jobs/schema.js";
+import { addColumnsIn, hasColumnsIn, jobFunctionsIn, jobTablesIn } from "../jobs/schema.js";
 import { INSERT_FUNCTION, SEND_FUNCTION } from "../jobs/send-functions.js";
 import { ORDER_LOCKS } from "../keys/advisory-locks.js";
 import {
@@ -31,6 +31,8 @@ export type Plan = MigrationOptions & {
   isExplicit: boolean;
   /** Whether tables on the search path are moved into the schema. An application never moves them. */
   moves: boolean;
+  /** Whether columns are added. An application does that separately, because it can work without them. */
+  alters: boolean;
 };
 
 /** Only one process at a time creates tables, in all releases. */
@@ -69,6 +71,7 @@ function keysAndJobs(plan: Plan): string[] {
       ...jobTables.slice(0, -1),
       inheriting(home),
     ]),
+    ...(plan.alters ? [when(`not (${hasColumnsIn(home.place)})`, [addColumnsIn(home.place)])] : []),
     ...[...functions].map(([name, statements]) => when(lacksFunction(home, name), statements)),
     // This records the version, also after a tool has emptied all tables.
     ...jobTables.slice(-1),

@@ -2,13 +2,15 @@
 
 import { messageOf } from "../../../support/thrown-values.js";
 import { type Creation, type JobDialect, type JobTables, STANDARD_SQL } from "../../database/jobs/job-tables.js";
-import { JOB_TABLES, JOBS_TABLE } from "../../database/jobs/layout.js";
+import { JOB_TABLES, JOBS_TABLE, missingColumns } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
 import { MAIN_FILE, rowsOf, type SqliteFile } from "../connection.js";
 import { DIALECT, NOW } from "../dialect.js";
+import type { SqliteDatabase } from "../drivers/opener.js";
 import { PLACE } from "../schema.js";
 import { jobTablesIn } from "./schema.js";
 
+const LIST_COLUMNS = `select name from pragma_table_info('${JOBS_TABLE}', 'main')`;
 const FIND = `select 1 from ${PLACE}sqlite_master where type = 'table' and name in ('${JOB_TABLES.join("', '")}')`;
 
 export class SqliteJobs implements JobTables {
@@ -16,6 +18,7 @@ export class SqliteJobs implements JobTables {
   readonly dialect: JobDialect = {
     ...STANDARD_SQL,
     now: NOW,
+    listColumns: () => LIST_COLUMNS,
     forUpdate: "",
     skipLocked: "",
     // The statistics of an ANALYZE on an almost empty table would favor a full scan.
@@ -37,6 +40,10 @@ export class SqliteJobs implements JobTables {
     await this.#file.write((db) => rowsOf(db, jobTablesIn(place)));
   }
 
+  async addColumns(): Promise<void> {
+    await this.#file.write(addColumns);
+  }
+
   creationIn(): Creation {
     return { place: PLACE, statements: jobTablesIn(PLACE) };
   }
@@ -53,4 +60,11 @@ export class SqliteJobs implements JobTables {
   transaction<Result>(script: () => Script<Result>): Promise<Result> {
     return this.#file.write((db) => runScript(script(), (statements) => rowsOf(db, statements)) as Result);
   }
+}
+
+/** Returns the columns that it has added. A script cannot do this, because SQLite has no conditional ALTER TABLE. */
+export function addColumns(db: SqliteDatabase): string[] {
+  const missing = missingColumns(rowsOf(db, [LIST_COLUMNS]));
+  for (const column of missing) db.exec(`alter table ${PLACE}${JOBS_TABLE} add column ${column} text`);
+  return missing;
 }

@@ -35,6 +35,21 @@ export function refusalOf(incoming: IncomingMessage, names: Names = LOOPBACK_NAM
   return isNear || isVisit(incoming) ? undefined : foreign(String(site));
 }
 
+/**
+ * The same for `app.dashboard()`, where a proxy may have changed the host and the scheme. Browsers send `sec-fetch-site` only over
+ * HTTPS and to localhost. Without it, the origin must have the host of the request. With HTTP/2, that host is only in the URL.
+ */
+export function refusalOfOtherSite(incoming: IncomingMessage, urlHost: string): Answer | undefined {
+  const { host, origin, "sec-fetch-site": site } = incoming.headers;
+  if (site !== undefined) {
+    return site === "same-origin" || site === "none" || isVisit(incoming) ? undefined : foreign(origin ?? String(site));
+  }
+  if (origin === undefined) return undefined;
+  if (origin.toLowerCase().split("://")[1] === (host ?? urlHost).toLowerCase()) return undefined;
+  const message = `the origin ${JSON.stringify(origin.slice(0, 80))} is not the host of this request, so it counts as cross-site`;
+  return refusal(403, message, "behind a proxy, use HTTPS or pass the host header unchanged");
+}
+
 function isRead({ method }: IncomingMessage): boolean {
   return method === "GET" || method === "HEAD";
 }

@@ -107,3 +107,8 @@ export function typeOf(request: Request): string {
   const [type = ""] = (request.env.incoming.headers["content-type"] ?? "").split(";");
   return type.trim().toLowerCase();
 }
+
+/** Whether a request may change something. A snapshot is posted, but only reads. */
+export function isWrite({ req, env }: Request): boolean {
+  return req.method !== "GET" && req.method !== "HEAD" && pathOf(env) !== "/v1/snapshot";
+}

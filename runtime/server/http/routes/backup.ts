@@ -5,7 +5,7 @@ import { z } from "@hono/zod-openapi";
 import { checkNode } from "../../../validation/requests.js";
 import { type Request, readObject } from "../protocol/request.js";
 import { sendPieces } from "../protocol/send-file.js";
-import { fromBody, type Route } from "../route.js";
+import { type ClusterServed, fromBody, type Route } from "../route.js";
 import { BAD, EMPTY, json, media, NOT_JSON, Problem } from "../schemas.js";
 
 const Compacted = z
@@ -17,7 +17,7 @@ const Compacted = z
   })
   .openapi("Compacted");
 
-export const backupRoutes: readonly Route[] = [
+export const backupRoutes: readonly Route<ClusterServed>[] = [
   {
     operationId: "backup",
     method: "post",

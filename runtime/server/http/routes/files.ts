@@ -32,7 +32,7 @@ import {
 } from "../protocol/request.js";
 import { sendFile } from "../protocol/send-file.js";
 import { declaredIn } from "../protocol/upload-headers.js";
-import { fromQuery, type Route, type Served } from "../route.js";
+import { type ClusterServed, fromQuery, type Route } from "../route.js";
 import {
   BAD,
   Committed,
@@ -105,7 +105,7 @@ const SLOW = { 408: json(Problem, "The request body arrived too slowly.") };
 
 const Wrote = Committed.extend({ path: Path, size: Size, digest: Digest, etag: Tag });
 
-export const fileRoutes: readonly Route[] = [
+export const fileRoutes: readonly Route<ClusterServed>[] = [
   {
     operationId: "listFiles",
     method: "get",
@@ -222,7 +222,7 @@ export const fileRoutes: readonly Route[] = [
   },
 ];
 
-async function read(request: Request, { cluster, patienceMs }: Served, path: string): Promise<Response> {
+async function read(request: Request, { cluster, patienceMs }: ClusterServed, path: string): Promise<Response> {
   const options = readOptionsOf(queryOf(request, READ_FIELDS));
   const { headers } = request.env.incoming;
   if (request.req.method === "HEAD") {
@@ -241,7 +241,7 @@ async function read(request: Request, { cluster, patienceMs }: Served, path: str
   }
 }
 
-async function write(request: Request, { cluster, bodies }: Served, path: string): Promise<Answer> {
+async function write(request: Request, { cluster, bodies }: ClusterServed, path: string): Promise<Answer> {
   const { headers } = request.env.incoming;
   const options = writeOptionsFrom(queryOf(request, WRITE_FIELDS));
   const { type, ...declared } = declaredIn(headers);
@@ -260,7 +260,7 @@ async function write(request: Request, { cluster, bodies }: Served, path: string
 }
 
 /** The transaction finds out whether the file exists. */
-async function remove(request: Request, { cluster }: Served, path: string): Promise<Answer> {
+async function remove(request: Request, { cluster }: ClusterServed, path: string): Promise<Answer> {
   const options = writeOptionsFrom(queryOf(request, WRITE_FIELDS));
   const conditions = preconditionsIn(request.env.incoming.headers);
   const checks = await checksOf(cluster, conditions, path, options);

@@ -1,10 +1,11 @@
 /** The route for Prometheus: all figures of the cluster and of the server in front of it. */
 
 import { z } from "@hono/zod-openapi";
-import { CONTENT_TYPE } from "../../../diagnostics/prometheus.js";
 import { queryOf } from "../protocol/request.js";
 import type { Route } from "../route.js";
 import { media } from "../schemas.js";
+
+const CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 export const metricRoutes: readonly Route[] = [
   {

@@ -2,6 +2,7 @@
 
 import { z } from "@hono/zod-openapi";
 import { AyesError } from "../../../api/errors.js";
+import { FEATURES, type Offer } from "../../../engines/calls/features.js";
 import { ROLES } from "../../../engines/calls/roles.js";
 import { SESSION_MS } from "../../access/sessions.js";
 import type { Authenticator, Client } from "../authenticator.js";
@@ -22,6 +23,11 @@ const Who = z
       .describe("If present, the token can access only keys and files with these prefixes."),
     name: z.string().optional().describe("The name of the token. Absent if the server requires no token."),
     expiresAt: z.int().optional().describe("When the token expires, in milliseconds since the Unix epoch."),
+    features: z
+      .array(z.enum(FEATURES))
+      .optional()
+      .describe("What is served besides keys and jobs. Absent for a cluster's own server, which has all features."),
+    readOnly: z.boolean().optional().describe("If true, all changes are refused, whatever the role."),
   })
   .openapi("Who");
 const STRANGER = {
@@ -31,7 +37,7 @@ const STRANGER = {
 const path = "/v1/session";
 
 /** `chaos`: whether admins may ask for faults. */
-type Session = { authenticator: Authenticator; chaos: boolean };
+type Session = { authenticator: Authenticator; chaos: boolean; offer?: Offer | undefined };
 
 export const sessionRoutes: readonly Route<Session>[] = [
   {
@@ -40,7 +46,7 @@ export const sessionRoutes: readonly Route<Session>[] = [
     path,
     summary: "Get the caller's role and permissions",
     responses: { 200: json(Who, "The caller's role and permissions."), ...STRANGER, ...BAD },
-    answer: async ({ env }, { authenticator, chaos }) => ok(rightsOf(authenticator.authenticate(env.incoming), chaos)),
+    answer: async ({ env }, server) => ok(rightsOf(server.authenticator.authenticate(env.incoming), server)),
   },
   {
     operationId: "signIn",
@@ -49,14 +55,15 @@ export const sessionRoutes: readonly Route<Session>[] = [
     summary: "Sign in: exchange a token for a session cookie",
     request: { body: { content: { "application/json": { schema: z.object({ token: z.string() }) } } } },
     responses: { 200: json(Who, "Signed in. The cookie is valid for 12 hours."), ...STRANGER, ...BAD },
-    async answer(request, { authenticator, chaos }) {
+    async answer(request, server) {
+      const { authenticator } = server;
       const { token } = await readObject(request, ["token"], BODY_BYTES.token);
       if (typeof token !== "string") throw new AyesError("invalid", "token must be a string");
       const { incoming } = request.env;
       const client = authenticator.clientWith(token.trim(), incoming);
       const name = client.token ? authenticator.sessions.begin(client.token) : "";
       const cookie = cookieFor(incoming, authenticator.cookie, name, SESSION_MS);
-      return { ...ok(rightsOf(client, chaos)), headers: { "set-cookie": cookie } };
+      return { ...ok(rightsOf(client, server)), headers: { "set-cookie": cookie } };
     },
   },
   {
@@ -72,7 +79,7 @@ export const sessionRoutes: readonly Route<Session>[] = [
   },
 ];
 
-function rightsOf({ grant: { role, prefixes }, token }: Client, chaos: boolean): object {
+function rightsOf({ grant: { role, prefixes }, token }: Client, { chaos, offer }: Session): object {
   const named = token && { name: token.name, expiresAt: token.expiresAt };
-  return { role, chaos, ...(prefixes && { prefixes }), ...named };
+  return { role, chaos, ...(prefixes && { prefixes }), ...named, ...offer };
 }

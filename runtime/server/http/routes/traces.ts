@@ -16,7 +16,7 @@ import { BAD, DOWN, IdPath, json, Key, media, Problem } from "../schemas.js";
 const BATCH_MS = 100;
 /** A slow reader misses events, so that they do not fill the memory. */
 const BACKLOG_MOST = 5000;
-const FIELDS = ["limit", "olderThanMs", "id", "key", "node", "outcome", "reason"];
+const FIELDS = ["limit", "olderThanMs", "id", "key", "node", "outcome", "reason", "internal"];
 const HEARTBEAT_MS = 15_000;
 
 const Step = z.object({
@@ -28,6 +28,7 @@ const Step = z.object({
   records: z.array(z.object({ record: z.unknown(), forced: z.boolean() })),
   messages: z.array(z.object({ target: z.string(), body: z.unknown() })),
   flushed: z.boolean(),
+  flushedAfterMs: z.number().optional().describe("The time from `at` until the step's records were on disk."),
 });
 const Life = z.object({
   node: z.string(),
@@ -51,6 +52,8 @@ const Trace = z
 const Summary = z
   .object({
     txn: z.string(),
+    title: z.string().optional().describe("What the transaction did, such as `put stock = 8`."),
+    internal: z.boolean().optional().describe("True for a transaction that Ayes ran for itself."),
     protocol: z.enum(["2pc", "3pc"]),
     way: z
       .enum(["counted", "alone", "register", "store"])
@@ -77,6 +80,7 @@ const Query = z
     outcome: z.enum(["committed", "aborted", "undecided"]),
     reason: z.string().describe("A substring of the reason for an abort."),
     olderThanMs: z.int(),
+    internal: z.boolean().describe("Whether to include heartbeats, claims and expiries. Default: true."),
   })
   .partial();
 
@@ -129,8 +133,12 @@ export const traceRoutes: readonly Route<{ cluster: Traced }>[] = [
 
 /** The cluster checks the query. */
 function traceQueryOf(request: Request): TraceQuery {
-  const { limit, olderThanMs, ...texts } = queryOf(request, FIELDS);
-  return { ...texts, ...compact({ limit: numberOf(limit), olderThanMs: numberOf(olderThanMs) }) } as TraceQuery;
+  const { limit, olderThanMs, internal: word, ...texts } = queryOf(request, FIELDS);
+  const internal = word === "true" || (word === "false" ? false : word);
+  return {
+    ...texts,
+    ...compact({ limit: numberOf(limit), olderThanMs: numberOf(olderThanMs), internal }),
+  } as TraceQuery;
 }
 
 /** Streams events until the reader leaves. `missed` tells how many were dropped because it was too slow. */

@@ -6,7 +6,7 @@ import { Pool } from "pg";
 @Injectable()
 class AyesService {
   private readonly pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.error);
-  readonly ready = join({ db: postgres(this.pool) }, { aborts: "throw" });
+  readonly ready = join({ db: postgres(this.pool, { schema: "ayes" }) }, { aborts: "throw" });
 
   async onApplicationBootstrap() {
     const app = await this.ready;

@@ -4,6 +4,7 @@ import { appendFileSync, cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, expect, test } from "vitest";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
+import { checkDashboard } from "../dashboard/check.js";
 import {
   ORDERS,
   POLLING,
@@ -54,7 +55,7 @@ describe.skipIf(NO_POSTGRES)("Next.js", { timeout: 2 * TIMEOUT_MS }, () => {
     expect(await run([...NEXT, "build"], unreachable, folder)).toMatchObject({ status: 0 });
     const database = await createDatabase(ORDERS);
     const env = { ...database.env, AYES_URL: await startCluster() };
-    const { put } = await startServer([...NEXT, "start", ...LOOPBACK], env, folder);
+    const { put, origin } = await startServer([...NEXT, "start", ...LOOPBACK], env, folder);
 
     await database.allowConnections(false);
     expect((await put("1", { item: "tea" }))[0], "the first call of join fails").toBe(500);
@@ -62,6 +63,7 @@ describe.skipIf(NO_POSTGRES)("Next.js", { timeout: 2 * TIMEOUT_MS }, () => {
     for (const orderId of ["1", "1", "2"]) expect(await put(orderId, { item: "tea" })).toEqual([200, { orderId }]);
     expect(await database.query("select id from orders order by id")).toEqual([{ id: "1" }, { id: "2" }]);
     await expect.poll(await startWorker(database), POLLING).toEqual(["1", "2"]);
+    await checkDashboard(origin);
 
     for (const entry of ["join", "connect", "open"])
       expect(await put("extra", entry), entry).toEqual([200, "tea paid"]);

@@ -110,7 +110,7 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
 
   test("TypeORM's synchronize ignores the tables", async () => {
     const database = await createDatabase(ORDERS);
-    await runRecipe("typeorm", database);
+    await useWithoutSchema(database);
     const tables = await tablesIn("public", database);
     const entities = [new EntitySchema({ name: "customers", columns: { id: { type: "text", primary: true } } })];
     const source = new DataSource({ type: "postgres", url: database.url, entities, synchronize: true });

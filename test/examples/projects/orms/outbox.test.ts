@@ -30,15 +30,15 @@ describe.skipIf(NO_POSTGRES)("transactional outbox", { timeout: TIMEOUT_MS }, ()
     expect(orders).toEqual([{ id: confirmed()[0], item: "tea" }]);
 
     await database.disconnectClients();
-    await send(database, "later", ["prisma", "drizzle"].includes(name) ? "ayes" : undefined);
+    await send(database, "later");
     await expect.poll(confirmed, POLLING).toContain("later");
     expect(confirmed(), "the refused transaction left no job").toEqual([orders[0]?.id, "later"]);
   });
 });
 
-async function send({ url }: Database, orderId: string, schema: string | undefined): Promise<void> {
+async function send({ url }: Database, orderId: string): Promise<void> {
   const pool = new Pool({ connectionString: url });
-  const app = await join({ db: postgres(pool, { schema }) }, { aborts: "throw" });
+  const app = await join({ db: postgres(pool, { schema: "ayes" }) }, { aborts: "throw" });
   await app.send("emails", { orderId });
   await app.close();
   await pool.end();

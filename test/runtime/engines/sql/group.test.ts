@@ -102,6 +102,7 @@ t.test("of several databases that cannot promise, each transaction may use one",
     t.same([...stock.committed], [["of-cart", 1]]);
     t.match([...stock.promises.values()], [{ scope: "of-others" }]);
     t.match(await shop.doubt.list(), [{ stores: [{ scope: "of-others" }] }]);
+    t.match(await shop.metrics(), /^ayes_transactions_in_doubt 1$.*^ayes_store_promised\{store="\w+"\} 1$/ms);
   });
 
   const write = async (...names: readonly ("orders" | "cart" | "stock" | "early")[]) => {

@@ -149,7 +149,7 @@ t.test("etcd", { skip: NO_ETCD }, async (t) => {
     const complete = async (puts: number): Promise<unknown> => {
       const id = await s.send(1);
       const work = (tx: { put(key: string, value: number): void }) => numbers(puts).map((n) => tx.put(`key ${n}`, n));
-      const change = { kind: "complete", job: await s.claimOne(), result: large, keepMs: KEEP_MS } as const;
+      const change = { kind: "done", job: await s.claimOne(), result: large, keepMs: KEEP_MS } as const;
       t.match(await s.write([change], work), { outcome: "committed" });
       const record = await s.get(id);
       return [record?.state, record?.result?.length];

@@ -7,8 +7,9 @@ import { until } from "../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
 import { open } from "../../../../runtime/client.js";
 import { connectLink } from "../../../../runtime/connect-link.js";
-import { STORE_METRICS } from "../../../../runtime/engines/cluster/metrics.js";
 import { JOB_METRICS } from "../../../../runtime/jobs/metrics.js";
+import { ATTEMPT_METRICS } from "../../../../runtime/jobs/observability/attempt-meter.js";
+import { STORE_METRICS } from "../../../../runtime/participants/recovery/metrics.js";
 import { listenFirst } from "../../../../runtime/server/http/server.js";
 import { textOf } from "../../../documents/pages.js";
 import { temporaryFolder } from "../../../storage/folder.js";
@@ -69,7 +70,10 @@ t.test("from before there is a cluster until after it", async (t) => {
 
   await t.test("the dashboard, the alerts and the documents speak of what is exported", async (t) => {
     const { types } = readExposition((await ask("/metrics")).text);
-    const exported = new Set([...types.keys(), ...[...STORE_METRICS, ...JOB_METRICS].map(({ name }) => name)]);
+    const exported = new Set([
+      ...types.keys(),
+      ...[...STORE_METRICS, ...JOB_METRICS, ...ATTEMPT_METRICS].map(({ name }) => name),
+    ]);
     const isKnown = (name: string) => exported.has(name) || exported.has(name.replace(/_(bucket|sum|count)$/, ""));
     for (const file of [".grafana/dashboard.json", ".grafana/alerts.yml", "docs/reference/metrics.md"]) {
       const named = textOf(file).match(/\b(ayes|process|nodejs)_[a-z_]+[a-z]\b/g) ?? [];

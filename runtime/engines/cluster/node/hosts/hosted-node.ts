@@ -250,6 +250,14 @@ export class HostedNode implements NodeControl {
     return this.#stepper?.release(number) ?? false;
   }
 
+  drop(number: number): boolean {
+    return this.#gate.drop(number);
+  }
+
+  advance(ms: number): void {
+    this.#stepper?.advance(ms);
+  }
+
   crash(): void {
     this.#loop?.halt(false);
     this.#parts.host.die("after-release");

@@ -22,8 +22,10 @@ import type {
   LeaseState,
   NewJob,
   QueueListener,
+  QueueStats,
   QueueStatus,
 } from "../../../../jobs/job-store.js";
+import { needsLease } from "../../../../jobs/job-store.js";
 import { KeyJobStore } from "../../../../jobs/keys/key-job-store.js";
 import { generatedAt } from "../../../../jobs/keys/layout.js";
 import { isKeyJob } from "../../../../jobs/keys/rows.js";
@@ -31,7 +33,7 @@ import type { JobCommits } from "../commits.js";
 import type { JobDatabase } from "../job-database.js";
 import { TableJobStore } from "../table-job-store.js";
 import { Adoption } from "./adoption.js";
-import { joinLists, sumOfCounts, sumOfQueues } from "./merging.js";
+import { joinLists, sumOfCounts, sumOfQueues, sumOfStats } from "./merging.js";
 import { Subscribers } from "./subscribers.js";
 
 /** How often a process without the job table checks whether `ayes migrate` has created it. */
@@ -70,26 +72,26 @@ export class SqlJobStore implements JobStore {
   }
 
   #mayConcernKeys(change: JobChange): boolean {
-    if (change.kind === "complete") return isKeyJob(change.job);
-    if (change.kind !== "send") return change.kind === "cancel";
+    if (needsLease(change)) return isKeyJob(change.job);
+    if (change.kind !== "send") return change.kind !== "adopt";
     if (!change.job.replace) return false;
     return !this.#database.home || this.#database.hasKeyIds || generatedAt(change.job.id) !== undefined;
   }
 
-  /** A cancellation goes to both places, and a replacement to where its job is. A queue without key jobs costs one read. */
+  /** A change by id goes to both places, and a replacement to where its job is. A queue without key jobs costs one read. */
   async #writeBoth(t: JobTransaction, changes: readonly JobChange[]): Promise<void> {
     const queues = new Map<string, boolean>();
     const inKeys = new Set<JobChange>();
     for (const change of changes.filter((one) => this.#mayConcernKeys(one))) {
-      const { queue } = change.kind === "cancel" ? change : change.job;
-      if (change.kind !== "complete" && !queues.has(queue)) queues.set(queue, await this.#keys.hasUnfinished(t, queue));
-      const isThere = change.kind === "complete" || queues.get(queue);
+      const { queue } = "job" in change ? change.job : change;
+      if (!needsLease(change) && !queues.has(queue)) queues.set(queue, await this.#keys.hasUnfinished(t, queue));
+      const isThere = needsLease(change) || queues.get(queue);
       if (isThere && (change.kind !== "send" || (await this.#keys.isUnfinished(t, change.job)))) inKeys.add(change);
     }
     await this.#keys.write(t, [...inKeys]);
     this.#table.write(
       t,
-      changes.filter((change) => change.kind === "cancel" || !inKeys.has(change)),
+      changes.filter((change) => !("job" in change) || !inKeys.has(change)),
     );
   }
 
@@ -209,9 +211,9 @@ export class SqlJobStore implements JobStore {
     return sumOfQueues(this.#hasKeyTables ? await this.#keys.queues() : [], await this.#table.queues());
   }
 
-  async cancel(queue: string, id: string, keepMs: number): Promise<boolean> {
-    const inKeys = (await this.#hasKeysOf(queue)) && (await this.#keys.cancel(queue, id, keepMs));
-    return (await this.#table.cancel(queue, id, keepMs)) || inKeys;
+  async stats(): Promise<QueueStats[]> {
+    await this.#database.findExisting();
+    return sumOfStats(this.#hasKeyTables ? await this.#keys.stats() : [], await this.#table.stats());
   }
 
   async remove(queue: string, id: string): Promise<boolean> {
@@ -223,6 +225,10 @@ export class SqlJobStore implements JobStore {
     const inKeys = (await this.#hasKeysOf(queue)) ? await this.#keys.retry(queue, id) : 0;
     if (inKeys > 0) this.#adoption.note(queue);
     return inKeys + (await this.#table.retry(queue, id));
+  }
+
+  requireChangeable(queue: string, id: string): Promise<void> {
+    return this.#table.requireChangeable(queue, id);
   }
 
   prepare(): void {

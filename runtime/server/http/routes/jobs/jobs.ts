@@ -1,10 +1,23 @@
-/** Routes that send jobs, inspect them, wait for their results, and cancel, retry or remove them. */
+/** Routes that send jobs, inspect them, wait for their results, notify them, and run, cancel, retry or remove them. */
 
 import { z } from "@hono/zod-openapi";
 import { AyesError } from "../../../../api/errors.js";
 import type { SendOptions } from "../../../../api/jobs.js";
 import { LIMITS } from "../../../../api/limits.js";
-import { awaitResult, cancel, jobBody, jobOf, listing, queuesOf, remove, retry } from "../../../../jobs/inspection.js";
+import {
+  awaitResult,
+  cancel,
+  jobBody,
+  jobOf,
+  listing,
+  notify,
+  queuesOf,
+  remove,
+  retry,
+  runNow,
+} from "../../../../jobs/inspection.js";
+import { WAITING_KINDS } from "../../../../jobs/job-store.js";
+import { overviewOf } from "../../../../jobs/overview.js";
 import { DEFAULT_RESULT_MS } from "../../../../jobs/results.js";
 import { MAX_WAIT_MS } from "../../../../jobs/tickets.js";
 import { JOB_STATES } from "../../../../jobs/validation.js";
@@ -15,6 +28,7 @@ import { numberOf, queryOf, readObject } from "../../protocol/request.js";
 import { fromBody, fromQuery, type Route } from "../../route.js";
 import { BAD, Bytes, DOWN, Id, Json, json, LARGE, LATE, Limit, Problem, WRITTEN } from "../../schemas.js";
 import { disconnectOf, JobId, Queue, QueuePath, Time, valueIn } from "./requests.js";
+import { Counts, Job, QueueOverview, QueueStatus, Result } from "./schemas.js";
 
 const Sent = z
   .object({
@@ -36,40 +50,19 @@ const Sent = z
   })
   .partial()
   .openapi("SentJob");
-const Result = z.object({ result: Json, resultBytes: Bytes }).partial();
-const Job = z
-  .object({
-    id: JobId,
-    state: z.enum([...JOB_STATES, "scheduled"]),
-    attempt: z.int().describe("The number of attempts that have started."),
-    sentAt: Time,
-    dueAt: Time.optional(),
-    group: z.string().optional(),
-    error: z.string().optional().describe("The error of the latest failed attempt."),
-    data: Json.optional(),
-    bytes: Bytes.optional(),
-    queue: Queue.optional(),
-    priority: z.int().optional(),
-    errors: z.array(z.object({ attempt: z.int(), at: Time, error: z.string() })).optional(),
-    startedAt: Time.optional(),
-    finishedAt: Time.optional(),
-    ...Result.shape,
-  })
-  .openapi("Job");
-const QueueStatus = z.object({
-  queue: Queue,
-  waiting: z.int(),
-  running: z.int(),
-  failed: z.int(),
-  oldestMs: z.number().describe("How long the oldest ready job has been waiting for a worker."),
-});
-const Counts = z.object({
-  ...Object.fromEntries(JOB_STATES.map((state) => [state, z.int()])),
-  ready: z.int().describe("Waiting jobs that are due."),
-  delayed: z.int().describe("Waiting jobs that are not due yet, and have used no attempt."),
-  retrying: z.int().describe("Waiting jobs that are not due yet, and have used an attempt."),
-});
 const State = z.enum([...JOB_STATES, "all"]).describe("Default: failed, running and waiting jobs.");
+const ListedState = z
+  .enum([...JOB_STATES, ...WAITING_KINDS, "all"])
+  .describe(
+    "Default: failed, running and waiting jobs. Without `id`, ready, delayed and retrying select some waiting jobs.",
+  );
+const Event = z.object({
+  queue: Queue,
+  id: JobId,
+  name: z.string().meta({ description: "The name that the job passes to waitFor().", example: "review" }),
+  value: Json.optional().describe("Default: null."),
+  bytes: Bytes.optional(),
+});
 const Offset = z.int().min(0).describe("The number of jobs to skip. It requires a single `state`.");
 const Wait = z.int().min(1).max(MAX_WAIT_MS).describe(`How long to wait. Default: ${DEFAULT_RESULT_MS}.`);
 
@@ -92,6 +85,20 @@ export const jobRoutes: readonly Route[] = [
     answer: fromQuery([], async (_, { cluster }) => ({ queues: await queuesOf(cluster) })),
   },
   {
+    operationId: "readQueueStatistics",
+    method: "get",
+    path: "/v1/queues",
+    summary: "List all job queues with their throughput and waiting time, or find a job",
+    request: {
+      query: z.object({ job: JobId.optional().describe("Lists only the queues that have a job with this id.") }),
+    },
+    responses: {
+      200: json(z.object({ queues: z.array(QueueOverview) }), "The queues that have a schedule or a job in any state."),
+      ...READ,
+    },
+    answer: fromQuery(["job"], async ({ job }, { cluster }) => ({ queues: await overviewOf(cluster, job) })),
+  },
+  {
     operationId: "readJobs",
     method: "get",
     path: "/v1/jobs/{queue}",
@@ -101,20 +108,24 @@ export const jobRoutes: readonly Route[] = [
       "With `state`, it has everything that is stored about each job, including its data, result and errors.",
     request: {
       params: QueuePath,
-      query: z.object({ limit: Limit, id: JobId, state: State, offset: Offset }).partial(),
+      query: z.object({ limit: Limit, id: JobId, state: ListedState, offset: Offset }).partial(),
     },
     responses: {
-      200: json(z.object({ jobs: z.array(Job) }), "The jobs, failed ones first. With `id`, that job with its data."),
+      200: json(
+        z.object({ jobs: z.array(Job), now: Time.optional().describe("With `state`, the server's time of the read.") }),
+        "The jobs, failed ones first. With `id`, that job with its data.",
+      ),
       ...MISSING,
       ...READ,
     },
     answer: fromQuery(["limit", "id", "state", "offset"], async ({ limit, id, state, offset }, { cluster }, queue) => {
+      const time = state === undefined ? {} : { now: Date.now() };
       if (id === undefined) {
         const jobs = await listing(cluster, queue, { state, limit: numberOf(limit), offset: numberOf(offset) });
-        return { jobs: jobs.map(jobBody) };
+        return { jobs: jobs.map(jobBody), ...time };
       }
       if (offset !== undefined) throw new AyesError("invalid", "the parameters id and offset cannot be used together");
-      return { jobs: [jobBody(await jobOf(cluster, queue, id, state))] };
+      return { jobs: [jobBody(await jobOf(cluster, queue, id, state))], ...time };
     }),
   },
   {
@@ -197,5 +208,30 @@ export const jobRoutes: readonly Route[] = [
     answer: fromBody(["queue", "id"], async ({ queue, id }, { cluster }) => ({
       retried: await retry(cluster, queue, id),
     })),
+  },
+  {
+    operationId: "runJobNow",
+    method: "post",
+    path: "/v1/runs",
+    summary: "Run a delayed or retrying job now",
+    request: { body: json(z.object({ queue: Queue, id: JobId }), "The job.") },
+    responses: { 200: json(z.object({ due: JobId }), "The job is due."), ...CHANGED },
+    answer: fromBody(["queue", "id"], async ({ queue, id }, { cluster }) => {
+      await runNow(cluster, queue, id);
+      return { due: id };
+    }),
+  },
+  {
+    operationId: "notifyJob",
+    method: "post",
+    path: "/v1/events",
+    summary: "Send an event to a saga",
+    request: { body: json(Event, "The job and the event. An event that comes before waitFor() is kept.") },
+    responses: { 200: json(z.object({ notified: JobId }), "The event is stored."), ...CHANGED, ...LARGE },
+    async answer(request, { cluster }) {
+      const body = await readObject(request, Object.keys(Event.shape), BODY_BYTES.value);
+      await notify(cluster, body.queue, body.id, body.name, valueIn(body, "value", "bytes"));
+      return ok({ notified: body.id });
+    },
   },
 ];

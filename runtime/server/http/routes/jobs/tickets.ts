@@ -12,6 +12,7 @@ import { readObject } from "../../protocol/request.js";
 import { fromBody, fromQuery, type Route } from "../../route.js";
 import { BAD, Bytes, DOWN, Json, json, LARGE, LATE, Problem } from "../../schemas.js";
 import { disconnectOf, JobId, Queue, Time, valueIn } from "./requests.js";
+import { Undoing } from "./schemas.js";
 
 const Positive = z.int().min(1);
 const Duration = z.int().min(0).max(LIMITS.ttlMs);
@@ -38,6 +39,7 @@ const Claimed = z.object({
   attempt: Positive,
   data: Json.optional(),
   bytes: Bytes.optional(),
+  undoing: Undoing.optional(),
 });
 const Completion = z
   .object({

@@ -95,3 +95,10 @@ t.test("a stranger among the contents is named and left alone", async (t) => {
   t.match({ whole, n1: nodes[1] }, { whole: true, n1: { orphans: ["notes"] } });
   t.same(readdirSync(join(data, "nodes", "n1", "contents")), ["notes"]);
 });
+
+t.test("the draft of a write in progress is no orphan", async (t) => {
+  const { data, cluster } = await clusterOfFiles(t);
+  writeFileSync(join(data, "nodes", "n1", "contents", "draft"), "half");
+  const { nodes } = await cluster.verify();
+  t.equal(nodes[1]?.orphans, undefined);
+});

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { COMMITTED, opened } from "../validators/ruled-cluster.js";
-import { heldAt, holds, kindsIn, letGo } from "./steps.js";
+import { heldAt, holds, idOf, kindsIn, letGo } from "./steps.js";
 
 t.test("the coordinator dies while a vote is held: in doubt, until it is back", async (t) => {
   const cluster = await opened(t, { temporary: true });
@@ -73,6 +73,26 @@ t.test("time stands still for nodes, clients and people, and goes on from there"
   t.match(await result, COMMITTED);
   const late = await cluster.put("a", 1, { deadlineMs: 2500 });
   t.match(late, { why: { code: "vetoed", detail: /did not answer in time/ } }, "time goes on");
+});
+
+t.test("a dropped message is lost, and the coordinator times out when the clocks are advanced", async (t) => {
+  const cluster = await opened(t, { temporary: true });
+  await t.rejects(cluster.advance(1000), { code: "invalid" });
+  await cluster.step({});
+  const result = cluster.put("a", 1, { id: "t", deadlineMs: 2000 });
+  await holds(cluster, "c1: begin t");
+  await letGo(cluster, "c1: begin t");
+  await holds(cluster, "n1: prepare t", "n2: prepare t");
+  await letGo(cluster, "n1: prepare t");
+  await t.rejects(cluster.drop((await idOf(cluster, "n1! prepared t")) ?? 0), { code: "not-waiting" }, "a flush");
+  await cluster.drop((await idOf(cluster, "n2: prepare t")) ?? 0);
+  await holds(cluster, "n1! prepared t");
+  await t.rejects(cluster.advance(0), { code: "invalid" });
+  await cluster.advance(30_000);
+  t.match(await result, { outcome: "aborted" });
+  await cluster.step("off");
+  await until("no key is locked", async () => (await cluster.locks()).length === 0);
+  t.match(await cluster.put("a", 2), COMMITTED);
 });
 
 t.test("once nothing waits any more, the clocks of nodes are right again", async (t) => {

@@ -8,7 +8,11 @@ import { serve } from "../../../../../../runtime/server/http/server.js";
 import { runAyes } from "../../../../../cli/ayes.js";
 import { KINDS, SKIP, startSqlServer } from "../../../../../servers/sql-servers.js";
 import { temporaryFolder } from "../../../../../storage/folder.js";
+import { keepSpans } from "../../../cluster/tracing/span-keeper.js";
 import "../../../../jobs/warnings.js";
+
+// The jobs then have a trace, which must be carried along too.
+keepSpans();
 
 const HOUR_MS = 3_600_000;
 const IDS = ["done", "failed", "retrying", "cancelled", "delayed", "urgent", "bytes", "g1", "g2", "g3"];
@@ -87,6 +91,7 @@ for (const kind of KINDS) {
     const gate = deferred<void>();
     const ids = [...IDS, await fill(app, gate.promise)];
     const expected = await Promise.all(ids.map((id) => app.queue("mails").get(id)));
+    t.match(expected[0], { worker: String, traceId: String });
     await copy(source.url, serving.url).finally(() => gate.resolve());
     await check(t, cluster, ids, expected);
     await copy(serving.url, target.url);

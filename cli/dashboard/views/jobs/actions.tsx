@@ -1,0 +1,190 @@
+/** What operators do with jobs. Each action asks first, and says what it will cause. */
+
+import type { ScheduleStatus } from "../../../../runtime/jobs/inspection.js";
+import { part, Refusal, tell } from "../../live/ask.js";
+import { may } from "../../live/session.js";
+import { many } from "../../parts/amounts.js";
+import { confirm } from "../../parts/confirm.js";
+import { visible } from "../../parts/text.js";
+import type { ShownJob } from "./requests.js";
+
+type Action = {
+  label: string;
+  /** The button that confirms. It differs from the dialog's own "Cancel". */
+  yes: string;
+  question(subject: string): string;
+  explanation: string;
+  applies(job: ShownJob, now: number): boolean;
+  run(job: ShownJob): Promise<unknown>;
+};
+
+const RETRY: Action = {
+  label: "Retry",
+  yes: "Retry",
+  question: (subject) => `Retry ${subject}?`,
+  explanation: "A retried job starts again from its first attempt. Fix the cause of the failure first.",
+  applies: ({ state, compensation }) => state === "failed" && compensation === undefined,
+  run: ({ queue, id }) => tell("v1/retries", "jobs", { queue, id }),
+};
+
+const RUN_NOW: Action = {
+  label: "Run now",
+  yes: "Run now",
+  question: (subject) => `Run ${subject} now?`,
+  explanation: "The rest of the delay or backoff is skipped. A job in a group still waits for the earlier jobs.",
+  applies: ({ state, dueAt = 0, waitingFor }, now) => state === "waiting" && dueAt > now && waitingFor === undefined,
+  run: ({ queue, id }) => tell("v1/runs", "jobs", { queue, id }),
+};
+
+const CANCEL: Action = {
+  label: "Cancel",
+  yes: "Yes, cancel",
+  question: (subject) => `Cancel ${subject}?`,
+  explanation:
+    "A cancelled job cannot be retried. If it is running, its signal is aborted and its transaction can no longer " +
+    "commit. If it is a saga, the compensations that have not run yet will run. If it is a compensation, its step is not undone.",
+  applies: ({ state }) => state !== "done" && state !== "cancelled",
+  run: ({ queue, id }) => tell("v1/cancellations", "jobs", { queue, id }),
+};
+
+const REMOVE: Action = {
+  label: "Remove",
+  yes: "Remove",
+  question: (subject) => `Remove ${subject}?`,
+  explanation:
+    "The job is deleted with its data and its history. If it is an unfinished saga, its compensations run. If it is a compensation, its step is not undone.",
+  applies: () => true,
+  run: ({ queue, id, state }) => tell(`v1/jobs/${part(queue)}?id=${part(id)}&state=${state}`, "jobs", {}, "DELETE"),
+};
+
+const ACTIONS: readonly Action[] = [RETRY, RUN_NOW, CANCEL];
+
+type Changing = { now: number; changed(): void };
+
+export function mayChangeJobs(): boolean {
+  return may("transact");
+}
+
+export function JobButtons({ job, now, changed, mayRemove }: Changing & { job: ShownJob; mayRemove?: boolean }) {
+  const actions = [...ACTIONS, ...(mayRemove ? [REMOVE] : [])].filter(({ applies }) => applies(job, now));
+  return (
+    <div class="buttons">
+      {actions.map((action) => (
+        <button
+          key={action.label}
+          type="button"
+          aria-label={`${action.label} ${job.id}`}
+          onClick={() => askTo(action, [job], changed)}
+        >
+          {action.label}
+        </button>
+      ))}
+    </div>
+  );
+}
+
+type SelectionProps = Changing & { jobs: readonly ShownJob[]; done(id: string): void };
+
+/** Each button acts on those of the selected jobs whose state allows it, and shows their number. */
+export function SelectionButtons({ jobs, now, changed, done }: SelectionProps) {
+  return (
+    <>
+      {ACTIONS.map((action) => {
+        const fitting = jobs.filter((job) => action.applies(job, now));
+        return (
+          <button
+            key={action.label}
+            type="button"
+            disabled={fitting.length === 0}
+            onClick={() => askTo(action, fitting, changed, done)}
+          >
+            {fitting.length === 0 ? action.label : `${action.label} (${fitting.length})`}
+          </button>
+        );
+      })}
+    </>
+  );
+}
+
+function askTo(action: Action, jobs: readonly ShownJob[], changed: () => void, done?: (id: string) => void): void {
+  // After a partial failure the dialog stays open, and a second confirmation repeats only the failed requests.
+  const left = new Set(jobs);
+  const act = async (): Promise<void> => {
+    const refusals: Refusal[] = [];
+    for (const job of left) {
+      try {
+        await action.run(job);
+        left.delete(job);
+        done?.(job.id);
+      } catch (error) {
+        refusals.push(error as Refusal);
+        if ((error as Refusal).code === "unreachable") break;
+      }
+    }
+    changed();
+    const [first] = refusals;
+    if (!first) return;
+    const progress = jobs.length > 1 ? `${jobs.length - left.size} of ${jobs.length} jobs were changed, but ` : "";
+    throw new Refusal(first.code, progress + first.message, first.next);
+  };
+  const subject = jobs.length === 1 ? `job ${visible(jobs[0]?.id ?? "")}` : many(jobs.length, "job");
+  confirm({ title: action.question(subject), body: <p>{action.explanation}</p>, yes: action.yes, act });
+}
+
+export function askToRetryAll(queue: string, changed: () => void): void {
+  confirm({
+    title: `Retry all failed jobs of ${queue}?`,
+    body: <p>{RETRY.explanation} Sagas whose compensation has begun are left out.</p>,
+    yes: "Retry",
+    act: () => tell("v1/retries", "jobs", { queue }).then(changed),
+  });
+}
+
+export function askToUnschedule({ queue, name }: ScheduleStatus, changed: () => void): void {
+  const path = `v1/schedules/${part(queue)}${name === undefined ? "" : `?name=${part(name)}`}`;
+  confirm({
+    title: `Remove the schedule ${name ?? ""} of ${queue}?`,
+    body: <p>Jobs that it has sent are kept. An application that calls schedule() at startup will set it again.</p>,
+    yes: "Remove",
+    act: () => tell(path, "jobs", {}, "DELETE").then(changed),
+  });
+}
+
+/** `suggested` is the name of an event that the job is waiting for. */
+export function askToNotify({ queue, id }: ShownJob, suggested: string, changed: () => void): void {
+  const typed = { name: suggested, value: "" };
+  const field = (key: keyof typeof typed) => ({
+    defaultValue: typed[key],
+    onInput: ({ currentTarget }: { currentTarget: { value: string } }) => {
+      typed[key] = currentTarget.value;
+    },
+  });
+  confirm({
+    title: `Send an event to job ${visible(id)}?`,
+    body: (
+      <div class="job-event">
+        <p>job.waitFor() with this name resolves with the value. An event that comes early is kept.</p>
+        <label>
+          Name <input required {...field("name")} />
+        </label>
+        <label>
+          Value, as JSON <textarea class="mono" rows={3} placeholder="null" {...field("value")} />
+        </label>
+      </div>
+    ),
+    yes: "Send",
+    act: async () => {
+      await tell("v1/events", "jobs", { queue, id, name: typed.name, value: parsed(typed.value) });
+      changed();
+    },
+  });
+}
+
+/** A typing error in an object must not reach a saga as a string, so only JSON is accepted. */
+function parsed(text: string): unknown {
+  try {
+    return text.trim() === "" ? null : JSON.parse(text);
+  } catch {
+    throw new Refusal("invalid", "The value is not JSON, so nothing was sent", 'put text in quotes, such as "ok"');
+  }
+}

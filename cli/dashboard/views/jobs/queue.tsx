@@ -1,0 +1,101 @@
+/** The page of a queue: its throughput and waiting time, and its jobs by state. */
+
+import { useState } from "preact/hooks";
+import type { JobCounts } from "../../../../runtime/api/jobs.js";
+import type { QueueOverview } from "../../../../runtime/jobs/overview.js";
+import { ask, part } from "../../live/ask.js";
+import { usePolled } from "../../live/polled.js";
+import { countText } from "../../parts/amounts.js";
+import { hrefOf, route } from "../../parts/route.js";
+import { Text } from "../../parts/text.js";
+import { FindJob } from "./find.js";
+import { JobList } from "./job-list.js";
+import { optionalSpanText, throughputText } from "./labels.js";
+import { POLL_MS, queueHref, readQueues } from "./requests.js";
+import { Schedules } from "./schedules.js";
+
+/** Each filter with the explanation that its tab has as a tooltip. */
+const FILTERS = {
+  all: "Failed jobs come first, then running, waiting and finished jobs",
+  ready: "Due, and waiting for a worker or for an earlier job of the same group",
+  delayed: "Not due yet. This includes sagas that sleep or wait for an event",
+  retrying: "An attempt has failed, and the backoff has not passed yet",
+  running: "Claimed by a worker",
+  failed: "Dead-lettered",
+  done: "Completed, and kept until keepMs has passed",
+  cancelled: "Cancelled, and kept until keepMs has passed",
+} as const;
+
+type Filter = keyof typeof FILTERS;
+type Figure = { title: string; text: string; meaning: string };
+
+/** Exact counts cost time in proportion to the jobs, so a large queue is counted less often. */
+const LARGE_QUEUE = 10_000;
+const LARGE_QUEUE_POLL_MS = 15_000;
+
+export function figuresOf({ recent, oldestMs }: QueueOverview): Figure[] {
+  return [
+    { title: "Throughput", text: throughputText(recent), meaning: "jobs done, last 5 minutes" },
+    { title: "Waiting time", text: optionalSpanText(recent.waitMs), meaning: "median, from due to started" },
+    { title: "Run time", text: optionalSpanText(recent.runMs), meaning: "median of the last attempts" },
+    { title: "Oldest ready", text: optionalSpanText(oldestMs || undefined), meaning: "waiting for a worker now" },
+  ];
+}
+
+export function QueueView({ queue }: { queue: string }) {
+  const { query } = route.value;
+  const filter = (Object.keys(FILTERS) as Filter[]).find((name) => name === query.get("state")) ?? "all";
+  const page = filter === "all" ? 1 : Math.max(1, Number.parseInt(query.get("page") ?? "", 10) || 1);
+  const { counts, again } = useCounts(queue);
+  const overview = usePolled(readQueues, queue, POLL_MS).answer?.find((one) => one.queue === queue);
+  return (
+    <section>
+      <div class="head">
+        <h1>
+          <a href={hrefOf("jobs")}>Jobs</a> / <Text>{queue}</Text>
+        </h1>
+        <FindJob preferred={queue} />
+      </div>
+      {overview && (
+        <ul class="queue-figures">
+          {figuresOf(overview).map(({ title, text, meaning }) => (
+            <li key={title} class="card" data-figure={title}>
+              {title} <b>{text}</b> <span class="means">{meaning}</span>
+            </li>
+          ))}
+        </ul>
+      )}
+      <nav class="job-filters" aria-label="States">
+        {(Object.keys(FILTERS) as Filter[]).map((name) => (
+          <a key={name} href={queueHref(queue, name)} title={FILTERS[name]} aria-current={name === filter}>
+            {name} {counts && <b>{countText(countOf(counts, name))}</b>}
+          </a>
+        ))}
+      </nav>
+      <JobList
+        key={`${filter} ${page}`}
+        place={{ queue, filter, page }}
+        total={counts && countOf(counts, filter)}
+        hasFailed={counts !== undefined && counts.failed > 0}
+        changed={again}
+      />
+      <Schedules queue={queue} />
+    </section>
+  );
+}
+
+function useCounts(queue: string): { counts: JobCounts | undefined; again(): void } {
+  const [everyMs, setEveryMs] = useState(POLL_MS);
+  const read = async (): Promise<JobCounts> => {
+    const counts = await ask<JobCounts>(`v1/counts/${part(queue)}`);
+    setEveryMs(countOf(counts, "all") > LARGE_QUEUE ? LARGE_QUEUE_POLL_MS : POLL_MS);
+    return counts;
+  };
+  const { answer, again } = usePolled(read, queue, everyMs);
+  return { counts: answer, again };
+}
+
+function countOf(counts: JobCounts, filter: Filter): number {
+  const { waiting, running, failed, done, cancelled } = counts;
+  return filter === "all" ? waiting + running + failed + done + cancelled : counts[filter];
+}

@@ -1,0 +1,50 @@
+/** What the pages for jobs read from the HTTP API, and their addresses. */
+
+import type { JobInfo } from "../../../../runtime/api/jobs.js";
+import type { QueueOverview } from "../../../../runtime/jobs/overview.js";
+import { ask, part, Refusal } from "../../live/ask.js";
+import { hrefOf } from "../../parts/route.js";
+
+export const POLL_MS = 2000;
+
+/** A job as it comes over HTTP, where binary values are base64. */
+export type ShownJob = JobInfo & { bytes?: string; resultBytes?: string; undoing?: { resultBytes?: string } };
+
+/** `now` is the server's time of the read. Leases and due times are judged by it, because the browser's clock may be wrong. */
+export type JobListing = { jobs: ShownJob[]; now: number };
+
+export function readJobs(queue: string, query: Record<string, string | undefined>): Promise<JobListing> {
+  return ask<JobListing>(`v1/jobs/${part(queue)}`, query);
+}
+
+/** Resolves with an empty listing if there is no such job. */
+export async function readJob(queue: string, id: string): Promise<JobListing> {
+  try {
+    return await readJobs(queue, { id, state: "all" });
+  } catch (error) {
+    if (isNotFound(error)) return { jobs: [], now: Date.now() };
+    throw error;
+  }
+}
+
+export async function readQueues(query: { job?: string } = {}): Promise<QueueOverview[]> {
+  try {
+    return (await ask<{ queues: QueueOverview[] }>("v1/queues", query)).queues;
+  } catch (error) {
+    // The database has no tables for jobs yet.
+    if (isNotFound(error)) return [];
+    throw error;
+  }
+}
+
+function isNotFound(error: unknown): boolean {
+  return error instanceof Refusal && error.code === "not-found";
+}
+
+export function queueHref(queue: string, state?: string): string {
+  return hrefOf("jobs", queue, state === undefined ? {} : { state });
+}
+
+export function jobHref({ queue, id }: { queue: string; id: string }): string {
+  return hrefOf("jobs", queue, { job: id });
+}

@@ -1,0 +1,149 @@
+/** Turns what is stored about a job into the entries of its timeline, in the order in which they happened. */
+
+import type { JobError } from "../../../../runtime/api/jobs.js";
+import type { StepInfo } from "../../../../runtime/api/sagas.js";
+import { hasExpiredLease, STEP_KINDS, type Status, type Tone } from "../../../diagram/job-status.js";
+import { clockText, jobStatusOf } from "./labels.js";
+import type { ShownJob } from "./requests.js";
+
+export type Entry = {
+  kind: "job" | "attempt" | "step" | "compensation";
+  title: string;
+  /** The name of a step, which the application has chosen. */
+  name?: string;
+  status?: Status;
+  /** Undefined for what has not happened yet. */
+  from?: number | undefined;
+  /** Undefined for an instant. */
+  to?: number | undefined;
+  /** Whether it is still going on at `to`. */
+  isOpen?: boolean;
+  facts?: Readonly<Record<string, string | undefined>>;
+  error?: string | undefined;
+  /** The job of a compensation that has been sent. */
+  link?: { queue: string; id: string } | undefined;
+};
+
+/** A job, the compensations of its steps that have been sent, and the server's time. */
+export type History = { job: ShownJob; compensations: readonly ShownJob[]; now: number };
+
+const STEP_TONES: Readonly<Record<StepInfo["state"], Tone>> = {
+  started: "accent",
+  waiting: "accent",
+  done: "good",
+  failed: "bad",
+  "timed-out": "warn",
+};
+
+export function entriesOf(history: History): Entry[] {
+  const { job, now } = history;
+  const steps = job.steps ?? [];
+  const past = [
+    ...job.errors.map((error) => failedAttempt(error, job)),
+    ...latestAttempt(job, now),
+    ...steps.map((step) => stepEntry(step, history)),
+  ];
+  return [
+    { kind: "job", title: "Sent", from: job.sentAt },
+    ...past.sort((one, other) => (one.from ?? 0) - (other.from ?? 0)),
+    ...ending(job, now),
+    ...steps.toReversed().flatMap((step) => compensationEntry(step, history)),
+  ];
+}
+
+function plain(label: string, tone: Tone, detail = ""): Status {
+  return { label, tone, detail };
+}
+
+function failedAttempt({ attempt, startedAt, at, worker, error }: JobError, job: ShownJob): Entry {
+  const times = startedAt === undefined ? { from: at } : { from: startedAt, to: at };
+  const status = plain("failed", "bad");
+  return {
+    kind: "attempt",
+    title: attemptTitle(attempt, startedAt ?? 0, job),
+    status,
+    ...times,
+    facts: { worker },
+    error,
+  };
+}
+
+/** A failed attempt is among the errors. So this is the attempt that is running, has succeeded, or was cut short by a cancellation. */
+function latestAttempt(job: ShownJob, now: number): Entry[] {
+  const { state, attempt, startedAt, finishedAt, worker, leaseExpiresAt } = job;
+  if (startedAt === undefined || state === "waiting" || state === "failed") return [];
+  if (state === "cancelled" && attempt <= (job.errors.at(-1)?.attempt ?? 0)) return [];
+  const isExpired = hasExpiredLease(job, now);
+  return [
+    {
+      kind: "attempt",
+      title: attemptTitle(attempt, startedAt, job),
+      status: state === "cancelled" ? plain(state, "faint") : jobStatusOf(job, now),
+      from: startedAt,
+      to: isExpired ? leaseExpiresAt : (finishedAt ?? now),
+      isOpen: state === "running" && !isExpired,
+      facts: { worker },
+    },
+  ];
+}
+
+/** A sleep or a wait does not end an attempt. Only the part of the attempt after the last suspension is stored. */
+function attemptTitle(attempt: number, startedAt: number, { errors, steps = [] }: ShownJob): string {
+  const since = errors.findLast((error) => error.at <= startedAt && error.startedAt !== startedAt)?.at ?? 0;
+  const suspensions = steps.filter(({ kind }) => kind === "sleep" || kind === "wait");
+  const isResumed = suspensions.some((step) => step.startedAt >= since && step.startedAt < startedAt);
+  return `Attempt ${attempt}${isResumed ? ", resumed" : ""}`;
+}
+
+function stepEntry(step: StepInfo, { job, now }: History): Entry {
+  const { kind, name, state, startedAt, finishedAt, until, key, result, error } = step;
+  const isUnfinished = state === "started" || state === "waiting";
+  const isOpen = isUnfinished && job.finishedAt === undefined;
+  const title = STEP_KINDS[kind].replace(/^./, (first) => first.toUpperCase());
+  const detail = isOpen && until !== undefined ? `until ${clockText(until)}` : "";
+  const interrupted = plain("interrupted", "faint", kind === "call" ? "and may have acted" : "");
+  return {
+    kind: "step",
+    title,
+    name,
+    status: isUnfinished && !isOpen ? interrupted : plain(state.replace("-", " "), STEP_TONES[state], detail),
+    from: startedAt,
+    to: finishedAt ?? job.finishedAt ?? now,
+    isOpen,
+    facts: { result: result === undefined ? undefined : JSON.stringify(result), "idempotency key": key },
+    error,
+  };
+}
+
+function ending(job: ShownJob, now: number): Entry[] {
+  const { state, attempt, finishedAt, waitingFor } = job;
+  if (state === "running" || (state === "waiting" && waitingFor !== undefined)) return [];
+  if (state === "waiting") return [{ kind: "attempt", title: `Attempt ${attempt + 1}`, status: jobStatusOf(job, now) }];
+  const titles = { done: "Done", failed: "Dead-lettered", cancelled: "Cancelled" };
+  return [{ kind: "job", title: titles[state], from: finishedAt }];
+}
+
+function compensationEntry({ name, undo }: StepInfo, { job, compensations, now }: History): Entry[] {
+  if (undo === undefined) return [];
+  const { queue, id, state } = undo;
+  const entry = { kind: "compensation", title: "Undo", name, facts: { queue } } as const;
+  if (state === "dropped") return [{ ...entry, status: plain("not needed", "faint") }];
+  if (state === "held") {
+    const detail = job.compensation ? "until the compensations above are done" : "unless the job fails or is cancelled";
+    return [{ ...entry, status: plain("held", "faint", detail) }];
+  }
+  const sent = compensations.find((other) => other.queue === queue && other.id === id);
+  if (!sent) return [{ ...entry, status: plain(state, state === "done" ? "good" : "faint"), link: undo }];
+  return [
+    {
+      ...entry,
+      status: jobStatusOf(sent, now),
+      from: sent.sentAt,
+      to: sent.finishedAt ?? now,
+      isOpen: sent.finishedAt === undefined,
+      facts: { queue, worker: sent.worker },
+      error: sent.state === "done" ? undefined : sent.error,
+      link: undo,
+    },
+  ];
+}

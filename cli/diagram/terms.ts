@@ -1,0 +1,99 @@
+/** The textbook's names for messages, log records and roles, as the player and the dashboard's diagrams show them. */
+
+import type { Message, OutcomeReport } from "../../actors/message.js";
+import type { LogRecord } from "../../actors/record.js";
+import type { Outcome } from "../../actors/transaction.js";
+import { REGISTER } from "../../actors/two-phase/register.js";
+import { isTurnedAway } from "../../runtime/encoding/user-keys.js";
+import { CLIENT } from "./causality.js";
+import type { Diagram, Fold } from "./diagram.js";
+
+export type Role = "client" | "coordinator" | "participant" | "decision log";
+
+export const DECISIONS: Readonly<Record<Outcome, string>> = { committed: "commit", aborted: "abort" };
+
+const VOTES = { yes: "YES", no: "NO", read: "READ-ONLY" } as const;
+
+const MESSAGES: Readonly<Partial<Record<Message["kind"], string>>> = {
+  begin: "transaction",
+  ask: "outcome?",
+  inquire: "OUTCOME?",
+  consult: "OUTCOME?",
+  undecided: "DON'T KNOW",
+  precommit: "PRE-COMMIT",
+  "precommit-ack": "ACK",
+  "state-request": "STATE?",
+  consider: "vote?",
+};
+
+/** Messages between nodes are in capitals. Messages to and from the client are not. */
+export function messageLabel(body: Message): string {
+  switch (body.kind) {
+    case "vote":
+      return VOTES[body.vote];
+    case "decide":
+      return DECISIONS[body.outcome].toUpperCase();
+    case "claim":
+      return `${DECISIONS[body.outcome].toUpperCase()}?`;
+    case "state-report":
+      return body.precommitted ? "PRE-COMMITTED" : "IN DOUBT";
+    case "outcome":
+      return replyLabel(body);
+    case "verdict":
+      return body.yes ? "yes" : "no";
+    default:
+      return MESSAGES[body.kind] ?? body.kind.toUpperCase();
+  }
+}
+
+function replyLabel(report: OutcomeReport): string {
+  const { state } = report.standing;
+  if (state === "committed" || state === "aborted") return state;
+  return isTurnedAway(report) ? "refused" : "unknown";
+}
+
+export function recordLabel(record: LogRecord): string {
+  switch (record.kind) {
+    case "prepared":
+      return "prepare";
+    case "precommitted":
+      return "pre-commit";
+    case "decided":
+    case "concluded":
+      return DECISIONS[record.outcome];
+    case "ended":
+      return "end";
+    case "regrouped":
+    case "survived":
+      return "survivors";
+    case "claimed":
+      return "proposal";
+    case "forced":
+      return `heuristic ${DECISIONS[record.outcome]}`;
+    case "mismatched":
+      return "mismatch";
+    case "forgotten":
+      return "forget";
+  }
+}
+
+/** A node that coordinates and also holds data is shown as the coordinator. */
+export function roleOf(lane: string, { coordinator }: Diagram): Role {
+  if (lane === CLIENT) return "client";
+  if (lane === REGISTER) return "decision log";
+  return lane === coordinator ? "coordinator" : "participant";
+}
+
+export function foldLabel({ says }: Fold): string {
+  return says.replace(/^\S+ sent/, "sent");
+}
+
+/** The terminal keeps the names that `ayes log` and the journal use. */
+export function inTextbookTerms(diagram: Diagram): Diagram {
+  return {
+    ...diagram,
+    arrows: diagram.arrows.map((arrow) => ({ ...arrow, note: messageLabel(arrow.body) })),
+    marks: diagram.marks.map((mark) => ({ ...mark, note: recordLabel(mark.record) })),
+    folds: diagram.folds.map((fold) => ({ ...fold, says: foldLabel(fold) })),
+  };
+}

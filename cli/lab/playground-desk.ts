@@ -1,0 +1,105 @@
+/** Serves playgrounds over HTTP. Each one has its own temporary cluster, and has no access to the cluster that is served. */
+
+import { AyesError } from "../../runtime/api/errors.js";
+import { newId } from "../../runtime/encoding/ids.js";
+import type { Extra } from "../../runtime/server/http/routes/extra.js";
+import { checkChoice, mustBe } from "../../runtime/validation/expectations.js";
+import { checkHeldNumber, checkNode } from "../../runtime/validation/requests.js";
+import { type Action, Playground, type PlaygroundState } from "./playground.js";
+import type { TourOptions } from "./tour.js";
+
+/** A playground as a page sees it. */
+export type PlaygroundReply = PlaygroundState & { id: string };
+
+type Entry = { playground: Promise<Playground>; idle: NodeJS.Timeout };
+
+/** Each playground runs four threads. A further one replaces the playground that was used least recently. */
+const OPEN_MOST = 4;
+const IDLE_MS = 10 * 60_000;
+const ACTIONS = ["read", "end", "step", "kill", "restart", "vote-no", "deliver", "drop", "delay"] as const;
+
+export class PlaygroundDesk {
+  readonly #open: TourOptions["open"];
+  /** The least recently used playground comes first. */
+  readonly #entries = new Map<string, Entry>();
+  readonly #closing = new Set<Promise<void>>();
+
+  constructor(open: TourOptions["open"]) {
+    this.#open = open;
+  }
+
+  readonly extras: readonly Extra[] = [
+    {
+      name: "startPlayground",
+      path: "/v1/playgrounds",
+      summary: "Start a transaction on a temporary cluster, to step through it",
+      word: "lab",
+      answer: ({ protocol = "2pc" }) => this.start(protocol),
+    },
+    {
+      name: "actInPlayground",
+      path: "/v1/playgrounds/{id}",
+      summary: "Take a step in a playground, inject a fault, or end it",
+      word: "lab",
+      answer: (body, id = "") => this.act(id, body),
+    },
+  ];
+
+  async start(asked: unknown): Promise<PlaygroundReply> {
+    const protocol = checkChoice(asked, ["2pc", "3pc"] as const, "protocol");
+    const [oldest] = this.#entries.keys();
+    const room = oldest !== undefined && this.#entries.size >= OPEN_MOST ? this.#end(oldest) : Promise.resolve();
+    const id = newId();
+    const playground = room.then(() => Playground.start(this.#open, protocol));
+    this.#entries.set(id, { playground, idle: setTimeout(() => void this.#end(id), IDLE_MS).unref() });
+    try {
+      return { id, ...(await playground).state };
+    } catch (error) {
+      await this.#end(id);
+      throw error;
+    }
+  }
+
+  async act(id: string, body: Record<string, unknown>): Promise<PlaygroundReply> {
+    const action = checkChoice(body.action, ACTIONS, "action");
+    const entry = this.#entries.get(id);
+    if (!entry) {
+      const detail = "this playground was closed, because it was idle or because newer ones were started";
+      throw new AyesError("not-found", detail, { next: "start over" });
+    }
+    this.#entries.delete(id);
+    this.#entries.set(id, entry);
+    entry.idle.refresh();
+    const playground = await entry.playground;
+    if (action === "end") await this.#end(id);
+    if (action === "read" || action === "end") return { id, ...playground.state };
+    return { id, ...(await playground.act(actionOf(action, body))) };
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#closing, ...[...this.#entries.keys()].map((id) => this.#end(id))]);
+  }
+
+  #end(id: string): Promise<void> {
+    const entry = this.#entries.get(id);
+    if (!entry) return Promise.resolve();
+    this.#entries.delete(id);
+    clearTimeout(entry.idle);
+    // A playground that failed to start has closed its cluster, and its caller has received the error.
+    const closing: Promise<void> = entry.playground
+      .then(
+        (playground) => playground.close(),
+        () => undefined,
+      )
+      .finally(() => this.#closing.delete(closing));
+    this.#closing.add(closing);
+    return closing;
+  }
+}
+
+function actionOf(action: Action["action"], { node, messages }: Record<string, unknown>): Action {
+  if (action === "step") return { action };
+  if (action === "kill" || action === "restart" || action === "vote-no") return { action, node: checkNode(node) };
+  if (!Array.isArray(messages)) throw mustBe("messages", "an array of message ids", messages);
+  return { action, messages: messages.map(checkHeldNumber) };
+}

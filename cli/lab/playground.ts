@@ -1,0 +1,235 @@
+/**
+ * Runs one transaction on a temporary cluster, one action at a time. The nodes are real, but they hold every message and
+ * their clocks stand still, so nothing happens between two actions.
+ */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ProtocolName } from "../../actors/transaction.js";
+import type { Cluster } from "../../runtime/api/cluster/cluster.js";
+import { VOTE_NO } from "../../runtime/api/cluster/crash-points.js";
+import type { Held } from "../../runtime/api/cluster/stepping.js";
+import { AyesError } from "../../runtime/api/errors.js";
+import type { PlayedTrace } from "../diagram/causality.js";
+import { until } from "../terminal/polling.js";
+import { PlaygroundRecorder } from "./playground-recorder.js";
+import type { TourOptions } from "./tour.js";
+
+/** `step` delivers all messages that are not delayed. If there are none, it lets time pass until the next timeout. */
+export type Action =
+  | { action: "step" }
+  | { action: "kill" | "restart" | "vote-no"; node: string }
+  | { action: "deliver" | "drop" | "delay"; messages: readonly number[] };
+
+/** A message that was sent and has not been received. A message that `isNext` is the oldest one on its link. */
+export type InFlight = {
+  id: number;
+  source: string;
+  target: string;
+  kind: string;
+  isDelayed: boolean;
+  isNext: boolean;
+};
+
+export type PlaygroundState = {
+  protocol: ProtocolName;
+  trace: PlayedTrace;
+  inFlight: InFlight[];
+  /** The participants that were told to vote no. */
+  refusing: string[];
+  /** Whether more steps would change nothing: the transaction is finished, or it waits for a node that is down. */
+  isSettled: boolean;
+};
+
+type HeldMessage = Extract<Held, { kind: "message" }>;
+
+export const TXN = "order-1";
+/** The coordinator's timeout is the shortest, so a lost PREPARE or vote leads straight to an abort. */
+const VOTE_TIMEOUT_MS = 2000;
+const RETRY_MS = 3000;
+/** A delayed message outlasts every timeout. */
+const DELAY_MS = 4000;
+const TICK_MS = 500;
+const LONGEST_WAIT_MS = 6000;
+/** A message reaches the mailbox of its target a moment after the sender's step has ended. */
+const QUIET_MS = 10;
+/** Drawing a trace takes quadratic time. */
+const STEPS_MOST = 600;
+
+export class Playground {
+  readonly cluster: Cluster;
+  readonly #protocol: ProtocolName;
+  readonly #recorder: PlaygroundRecorder;
+  readonly #refusing = new Set<string>();
+  /** The cluster time until which each delayed message is held. */
+  readonly #delayed = new Map<number, number>();
+  #held: HeldMessage[] = [];
+  #elapsedMs = 0;
+  /** The recorder's progress when time last passed. */
+  #progressAtWait: number | undefined;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  private constructor(cluster: Cluster, protocol: ProtocolName, nodes: readonly string[]) {
+    this.cluster = cluster;
+    this.#protocol = protocol;
+    this.#recorder = new PlaygroundRecorder(TXN, nodes);
+    cluster.tracing.observe((event) => this.#recorder.observe(event));
+  }
+
+  /** Resolves when the coordinator has sent PREPARE. */
+  static async start(open: TourOptions["open"], protocol: ProtocolName): Promise<Playground> {
+    const settings = { resendAfterMs: RETRY_MS, inquireAfterMs: RETRY_MS };
+    const cluster = await open({ temporary: true, chaos: true, trace: true, coordinators: 1, protocol, settings });
+    try {
+      const nodes = (await cluster.status()).nodes.map(({ id }) => id);
+      const playground = new Playground(cluster, protocol, nodes);
+      await cluster.step({ txn: TXN });
+      // The picture shows the reply. Reading the outcome here prevents the warning about an unchecked abort.
+      cluster.put("stock", 8, { id: TXN, deadlineMs: VOTE_TIMEOUT_MS }).then(
+        ({ outcome }) => outcome,
+        () => undefined,
+      );
+      await until("the coordinator has the transaction", async () => (await cluster.held()).held.length > 0);
+      await playground.#settle();
+      return playground;
+    } catch (error) {
+      await cluster.close();
+      throw error;
+    }
+  }
+
+  get state(): PlaygroundState {
+    const inFlight = this.#held.map(({ id, source, node, body, after }) => {
+      return {
+        id,
+        source,
+        target: node,
+        kind: body.kind,
+        isDelayed: this.#delayed.has(id),
+        isNext: after === undefined,
+      };
+    });
+    const isSettled = inFlight.length === 0 && this.#progressAtWait === this.#recorder.progress;
+    return {
+      protocol: this.#protocol,
+      trace: this.#recorder.trace,
+      inFlight,
+      refusing: [...this.#refusing],
+      isSettled,
+    };
+  }
+
+  /** Runs the actions of all callers in order. */
+  act(action: Action): Promise<PlaygroundState> {
+    const result = this.#queue.then(async () => {
+      if (this.#recorder.trace.steps.length > STEPS_MOST) {
+        throw new AyesError("too-large", `this transaction has more than ${STEPS_MOST} steps`, { next: "start over" });
+      }
+      this.#recorder.beginAction();
+      await this.#run(action).finally(() => this.#settle());
+      return this.state;
+    });
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+
+  async close(): Promise<void> {
+    await this.#queue;
+    await this.cluster.close();
+  }
+
+  async #run(asked: Action): Promise<void> {
+    const { cluster } = this;
+    switch (asked.action) {
+      case "step":
+        return this.#step();
+      case "kill":
+        // A node forgets in a crash that it was told to vote no.
+        this.#refusing.delete(asked.node);
+        return cluster.crash(asked.node, { restart: false });
+      case "restart":
+        return this.#restart(asked.node);
+      case VOTE_NO:
+        await cluster.crash(asked.node, { at: VOTE_NO });
+        return void this.#refusing.add(asked.node);
+      case "deliver":
+        return this.#deliver(this.#find(asked.messages));
+      case "delay":
+        for (const { id } of this.#find(asked.messages)) this.#delayed.set(id, this.#elapsedMs + DELAY_MS);
+        return;
+      case "drop":
+        for (const { id, source, node, body } of this.#find(asked.messages)) {
+          await cluster.drop(id);
+          this.#recorder.lose(source, node, body.kind);
+        }
+    }
+  }
+
+  async #restart(node: string): Promise<void> {
+    const { nodes } = await this.cluster.status();
+    if (nodes.some(({ id, state }) => id === node && state === "up")) return;
+    await this.cluster.restart(node);
+    await this.#settle();
+    this.#recorder.removeUnsent(node, this.#held);
+  }
+
+  #find(ids: readonly number[]): HeldMessage[] {
+    const missing = ids.find((id) => !this.#held.some((message) => message.id === id));
+    if (missing !== undefined) throw new AyesError("not-waiting", `message ${missing} is no longer in flight`);
+    return this.#held.filter(({ id }) => ids.includes(id));
+  }
+
+  async #step(): Promise<void> {
+    const [progress, events] = [this.#recorder.progress, this.#recorder.events];
+    for (let waitedMs = 0; waitedMs < LONGEST_WAIT_MS; waitedMs += TICK_MS) {
+      const ready = this.#ready();
+      if (ready.length > 0) return this.#deliver(ready);
+      this.#progressAtWait = progress;
+      this.#elapsedMs += TICK_MS;
+      await this.#recorder.timing(() => this.cluster.advance(TICK_MS).then(() => this.cluster.held()));
+      if (this.#recorder.events > events) return;
+    }
+  }
+
+  /** A link keeps its order, so a delayed message also holds back the later messages on its link. */
+  #ready(): HeldMessage[] {
+    const isDelayed = ({ id }: HeldMessage) => (this.#delayed.get(id) ?? 0) > this.#elapsedMs;
+    return this.#held.filter(({ id, source, node }) => {
+      return !this.#held.some((one) => one.source === source && one.node === node && one.id <= id && isDelayed(one));
+    });
+  }
+
+  async #deliver(messages: readonly HeldMessage[]): Promise<void> {
+    // Decisions arrive first, so that no node answers "don't know" in the frame in which it learns the outcome.
+    const decisions = messages.filter(({ body }) => body.kind === "decide");
+    const rank = ({ source, node }: HeldMessage) =>
+      decisions.some((one) => one.source === source && one.node === node) ? 0 : 1;
+    for (const { id } of messages.toSorted((one, other) => rank(one) - rank(other))) {
+      await this.cluster.release(id);
+      await this.#releaseUnseen();
+    }
+  }
+
+  /** Releases the flushes and the client's requests. A crash before a flush looks like a crash before the message arrived. */
+  async #releaseUnseen(): Promise<Held[]> {
+    const { nodes } = this.#recorder.trace;
+    for (;;) {
+      const { held } = await this.cluster.held();
+      const unseen = held.find(
+        (item) => item.after === undefined && (item.kind === "commit" || !nodes.includes(item.source)),
+      );
+      if (!unseen) return held;
+      await this.cluster.release(unseen.id);
+    }
+  }
+
+  /** Waits until two polls in a row find the same held messages and the same trace. */
+  async #settle(): Promise<void> {
+    for (let before = ""; ; await sleep(QUIET_MS)) {
+      const held = await this.#releaseUnseen();
+      this.#held = held.filter((item) => item.kind === "message");
+      const now = JSON.stringify([this.#recorder.events, held.map(({ id }) => id)]);
+      if (now === before) return;
+      before = now;
+    }
+  }
+}

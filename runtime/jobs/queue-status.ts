@@ -1,0 +1,58 @@
+/** What all job stores share when they describe a queue: its recent jobs, and its schedules. */
+
+import type { Store } from "../api/store.js";
+import type { QueueStats, QueueStatus, RecentJobs } from "./job-store.js";
+import { readSchedules } from "./schedule-keys.js";
+
+/** How many of the newest done jobs of a queue are examined. */
+export const SAMPLE_SIZE = 1000;
+const WINDOW_MS = 5 * 60_000;
+
+export const NO_STATUS: Omit<QueueStatus, "queue"> = { waiting: 0, running: 0, failed: 0, oldestMs: 0 };
+export const NO_STATS: Omit<QueueStats, "queue"> = {
+  ...NO_STATUS,
+  ready: 0,
+  delayed: 0,
+  retrying: 0,
+  recent: { donePerMinute: 0 },
+};
+
+/** A done job. `ageMs` is the time since it finished. */
+export type DoneSample = { ageMs: number; keepMs: number; waitMs: number; runMs: number };
+
+export function recentOf(newest: readonly DoneSample[]): RecentJobs {
+  // Jobs that are older than their `keepMs` have been deleted, so the rate is that of a shorter time.
+  const keptMs = Math.min(WINDOW_MS, Math.max(0, ...newest.map(({ keepMs }) => keepMs)));
+  const recent = newest.filter(({ ageMs }) => ageMs < keptMs);
+  if (recent.length === 0) return { donePerMinute: 0 };
+  const windowMs = recent.length < SAMPLE_SIZE ? keptMs : Math.max(1, ...recent.map(({ ageMs }) => ageMs));
+  return {
+    donePerMinute: (recent.length * 60_000) / windowMs,
+    waitMs: medianOf(recent.map(({ waitMs }) => waitMs)),
+    runMs: medianOf(recent.map(({ runMs }) => runMs)),
+  };
+}
+
+/** The clocks of two processes can make a duration negative. */
+function medianOf(durations: number[]): number {
+  return Math.max(0, durations.sort((one, other) => one - other)[durations.length >> 1] ?? 0);
+}
+
+/** Adds the queues that have only a schedule. An overdue schedule counts for `oldestMs`, because only a worker can send its job. */
+export async function withSchedules<Status extends QueueStatus>(
+  counting: Promise<Status[]>,
+  keys: Pick<Store, "snapshot">,
+  empty: Omit<Status, "queue">,
+): Promise<Status[]> {
+  const [queues, schedules] = await Promise.all([counting, readSchedules(keys)]);
+  const byName = new Map(queues.map((status) => [status.queue, status]));
+  for (const { queue, plan } of schedules) {
+    const status = byName.get(queue) ?? ({ queue, ...empty } as Status);
+    byName.set(queue, { ...status, oldestMs: Math.max(status.oldestMs, Date.now() - plan.dueAt) });
+  }
+  return sortedByQueue(byName.values());
+}
+
+export function sortedByQueue<Status extends QueueStatus>(statuses: Iterable<Status>): Status[] {
+  return [...statuses].sort((one, other) => (one.queue < other.queue ? -1 : 1));
+}

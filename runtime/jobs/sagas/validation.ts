@@ -1,0 +1,76 @@
+/** Checks the arguments of a job's steps. */
+
+import type { Value as Encoded } from "../../../actors/transaction.js";
+import { AyesError } from "../../api/errors.js";
+import { LIMITS } from "../../api/limits.js";
+import type { CallContext } from "../../api/sagas.js";
+import type { StoreFunction, StoreFunctionOptions } from "../../api/store.js";
+import { decodeValue, encodeValue } from "../../encoding/values.js";
+import { mustBe } from "../../validation/expectations.js";
+import { checkInteger } from "../../validation/numbers.js";
+import { checkId, requireObject } from "../../validation/transactions.js";
+import { checkJobId, DAY_MS, namedQueue, requireValidData } from "../validation.js";
+import type { JobEvent } from "./layout.js";
+
+const DEFAULT_CALL_MS = 30_000;
+const STEP_FIELDS = ["undo", "deadlineMs", "maxAttempts", "protocol", "replica", "signal"];
+
+export type CheckedUndo = { queue: string; data: Encoded };
+type Step = { work: StoreFunction<unknown>; undo: CheckedUndo | undefined; options: StoreFunctionOptions };
+type Call = { work(context: CallContext): unknown; undo: CheckedUndo | undefined; deadlineMs: number };
+
+/** Adds the name to those that this run of the handler has used. */
+export function checkStepName(given: unknown, used: Set<string>): string {
+  const name = checkId(given, "the name of a step");
+  if (used.size < used.add(name).size) return name;
+  throw new AyesError("invalid", `the step name "${name}" is used twice in one job. The second step did not run`, {
+    next: "give each step its own name. In a loop, add the index or the item's id",
+  });
+}
+
+export async function checkStep(work: unknown, given: unknown = {}): Promise<Step> {
+  if (typeof work !== "function") throw mustBe("the second argument of job.step()", "a function", work);
+  const { undo, ...options } = requireObject(given, "the options of a step", STEP_FIELDS);
+  return { work: work as Step["work"], undo: await checkUndo(undo), options };
+}
+
+export async function checkCall(work: unknown, given: unknown = {}): Promise<Call> {
+  if (typeof work !== "function") throw mustBe("the second argument of job.call()", "a function", work);
+  const { undo, deadlineMs = DEFAULT_CALL_MS } = requireObject(given, "the options of a call", ["undo", "deadlineMs"]);
+  const checked = checkInteger(deadlineMs, "deadlineMs", 1, DAY_MS);
+  return { work: work as Call["work"], undo: await checkUndo(undo), deadlineMs: checked };
+}
+
+async function checkUndo(undo: unknown): Promise<CheckedUndo | undefined> {
+  if (undo === undefined) return undefined;
+  if (typeof undo === "function") {
+    throw new AyesError("invalid", "undo must be { queue, data }, not a function. The step did not run", {
+      next: "move the code into the handler of another queue, which still exists after a crash or a deployment",
+    });
+  }
+  const { queue, data = null } = requireObject(undo, "undo", ["queue", "data"]);
+  const named = namedQueue(queue);
+  const checked = { queue: named.name, data: encodeValue(data, "the data of undo") };
+  await requireValidData(named, data);
+  return checked;
+}
+
+export function checkSleep(ms: unknown): number {
+  return checkDuration(ms, "the duration of job.sleep()");
+}
+
+export function checkWait(options: unknown = {}): number | undefined {
+  const { timeoutMs } = requireObject(options, "the options of a wait", ["timeoutMs"]);
+  return timeoutMs === undefined ? undefined : checkDuration(timeoutMs, "timeoutMs");
+}
+
+/** A duration that is computed from a date can be fractional, or lie in the past. */
+export function checkDuration(ms: unknown, name: string): number {
+  return checkInteger(typeof ms === "number" ? Math.max(0, Math.ceil(ms)) : ms, name, 0, LIMITS.ttlMs);
+}
+
+/** A missing value becomes null, because undefined is the answer of a timeout. */
+export function checkEvent(id: unknown, name: unknown, value: unknown = null): JobEvent {
+  const copy = decodeValue(encodeValue(value, "the event's value"));
+  return { id: checkJobId(id), name: checkId(name, "the name of an event"), value: copy };
+}

@@ -1,0 +1,60 @@
+/** The server of `ayes dashboard`: the page and the HTTP API for a database or etcd, with the access rules of a cluster's server. */
+
+import { FILES } from "#dashboard-page";
+import type { Log } from "../../../api/log.js";
+import type { Grant } from "../../../engines/calls/roles.js";
+import { Tokens } from "../../access/tokens.js";
+import { publicApp } from "../app.js";
+import { Authenticator } from "../authenticator.js";
+import { followEndings } from "../endings.js";
+import { cached, HEALTH_PATHS } from "../health.js";
+import { HttpTraffic } from "../http-traffic.js";
+import { logIncidents } from "../incidents.js";
+import { endServer, listen, serverOf } from "../listening.js";
+import { Pages } from "../pages.js";
+import { type CheckedPlace, namesOf } from "../place.js";
+import type { HttpApp } from "../route.js";
+import { sessionRoutes } from "../routes/session.js";
+import type { Serving } from "../server.js";
+import { offerOf, routesOf, type Shown, storeApp } from "./store-app.js";
+
+/** With a `tokenFile`, every client needs a token, even after the last token was removed. */
+export type DashboardServerOptions = { place: CheckedPlace; tokenFile: string | undefined; log: Log };
+
+const READY_WITHIN_MS = 2000;
+
+/** Rejects with `port-taken`. Closing the server leaves the store open. */
+export async function serveDashboard(shown: Shown, options: DashboardServerOptions): Promise<Serving> {
+  const { place, tokenFile, log } = options;
+  const tokens = new Tokens(tokenFile, log);
+  const cluster = `dashboard-${place.port}`;
+  const isMutual = place.certificate?.isMutual === true;
+  const authenticator = new Authenticator(tokens, { cluster, isPublic: tokenFile !== undefined, isMutual, log });
+  const traffic = new HttpTraffic(() => 0, log);
+  const apps = new WeakMap<Grant, HttpApp>();
+  const appFor = (grant: Grant): HttpApp => {
+    const app = apps.get(grant) ?? storeApp(shown, grant, traffic);
+    apps.set(grant, app);
+    return app;
+  };
+  const app = publicApp({
+    ...{ names: namesOf(place), authenticator, appFor, chaos: false, offer: offerOf(shown), pages: new Pages(FILES) },
+    isReady: cached(() => obstacleOf(shown)),
+  });
+  const server = serverOf(app, place, { log });
+  const listening = await listen(server, place);
+  authenticator.follow(server);
+  traffic.attend(server);
+  traffic.serves([...[...routesOf(shown), ...sessionRoutes].map(({ path }) => path), ...HEALTH_PATHS]);
+  traffic.show(followEndings(server, place.certificate, tokens, log));
+  server.once("close", logIncidents(log));
+  return { ...listening, close: () => endServer(server, new Set(), traffic) };
+}
+
+/** The probe needs no token, so it does not get the driver's message, which may name hosts and users. */
+function obstacleOf({ store }: Shown): Promise<string | undefined> {
+  return store.keys({ limit: 1 }, { deadlineMs: READY_WITHIN_MS }).then(
+    () => undefined,
+    () => "the engine cannot be read",
+  );
+}

@@ -1,0 +1,113 @@
+/** The HTTP API that `ayes dashboard` and `app.dashboard()` serve: the routes of a cluster's server that the store's engine has. */
+
+import { z } from "@hono/zod-openapi";
+import { AyesError } from "../../../api/errors.js";
+import type { EngineStatus, Offer } from "../../../engines/calls/features.js";
+import type { Grant } from "../../../engines/calls/roles.js";
+import type { Engine } from "../../../engines/engine.js";
+import { VERSION } from "../../../support/version.js";
+import { ClusterStore } from "../../../transactions/cluster-store.js";
+import type { EngineStore } from "../../../transactions/store.js";
+import { restricted } from "../../access/restricted.js";
+import { requireRole } from "../../access/rights.js";
+import { plainApp } from "../app.js";
+import { documentRoute, OPENAPI_PATH } from "../openapi.js";
+import { ok } from "../protocol/answers.js";
+import { isWrite } from "../protocol/request.js";
+import { type HttpApp, mount, type Route, type Served } from "../route.js";
+import { doubtRoutes } from "../routes/doubt.js";
+import { allJobRoutes } from "../routes/jobs/all.js";
+import { keyRoutes } from "../routes/keys.js";
+import { metricRoutes } from "../routes/metrics.js";
+import { readRoutes } from "../routes/reads.js";
+import { statusRoutes } from "../routes/status.js";
+import { traceRoutes } from "../routes/traces.js";
+import { transactionRoutes } from "../routes/transactions.js";
+import { watchRoutes } from "../routes/watch.js";
+import { json } from "../schemas.js";
+
+/** `name` says for people where the data is. */
+export type Shown = { store: EngineStore; engine: Engine; readOnly: boolean; name?: string };
+
+const WELCOME = { name: "ayes", version: VERSION, links: { status: "/v1/status", openapi: OPENAPI_PATH } };
+const Status = z.object({ engine: z.enum(["sql", "etcd"]), name: z.string() }).openapi("EngineStatus");
+
+/** Reading a key or a job would create the tables for them. */
+const DATA_ROUTES: readonly Route[] = [
+  ...keyRoutes,
+  ...readRoutes,
+  ...transactionRoutes,
+  ...allJobRoutes,
+  ...watchRoutes,
+];
+
+export function offerOf({ store, readOnly }: Shown): Offer {
+  return { features: store instanceof ClusterStore ? ["nodes", "traces"] : [], readOnly };
+}
+
+export function routesOf(shown: Shown): Route[] {
+  const welcome = async () => ({ ...ok(WELCOME), headers: { vary: "accept" } });
+  // A cluster takes heuristic decisions only through its own server, which knows whether `--chaos` allows them.
+  const own =
+    shown.store instanceof ClusterStore
+      ? [...statusRoutes, ...traceRoutes, ...doubtRoutes.filter(({ method }) => method === "get")]
+      : [statusRoute(shown), ...doubtRoutes];
+  const routes: Route[] = [
+    { method: "get", path: "/", hide: true, responses: {}, answer: welcome },
+    ...DATA_ROUTES.map((route) => withoutCreation(route, shown.engine)),
+    ...own,
+    ...metricRoutes,
+  ];
+  return [...routes, documentRoute(routes)];
+}
+
+/** The application for clients with the same grant. */
+export function storeApp(shown: Shown, grant: Grant, traffic: Served["traffic"]): HttpApp {
+  const { store, readOnly } = shown;
+  const rights = { grant, chaos: true };
+  // Without a cluster, `routesOf` has chosen routes that use only the calls of a store.
+  const whole = store as ClusterStore;
+  // A restricted cluster keeps jobs as hidden keys, and would not find the job table. A token with prefixes has no jobs anyway.
+  const cluster = grant.prefixes ? restricted(whole, rights) : whole;
+  const app = plainApp();
+  app.use((request, next) => {
+    if (isWrite(request) && readOnly) throw refusedAsReadOnly();
+    if (isWrite(request)) requireRole(grant, "client");
+    return next();
+  });
+  mount(app, routesOf(shown), { cluster, rights, traffic });
+  return app;
+}
+
+function refusedAsReadOnly(): AyesError {
+  return new AyesError("forbidden", "this dashboard is read-only, so nothing was changed", {
+    next: "use `ayes jobs`, or a dashboard without --read-only or the option readOnly",
+  });
+}
+
+function statusRoute({ engine, name }: Shown): Route {
+  const isSql = engine.capabilities.hasTables !== undefined;
+  const labels = isSql ? engine.capabilities.participants?.members.map(({ label }) => label) : undefined;
+  const status: EngineStatus = { engine: isSql ? "sql" : "etcd", name: name ?? labels?.join(", ") ?? engine.name };
+  return {
+    operationId: "readStatus",
+    method: "get",
+    path: "/v1/status",
+    summary: "Get the kind and the name of the engine",
+    responses: { 200: json(Status, "The engine, which is not contacted for this.") },
+    answer: async () => ok(status),
+  };
+}
+
+/** Looking at the dashboard must not create tables in the database of an application that uses no keys or jobs. */
+function withoutCreation(route: Route, { capabilities }: Engine): Route {
+  return {
+    ...route,
+    async answer(request, ...rest) {
+      if (isWrite(request) || (await capabilities.hasTables?.()) !== false) return route.answer(request, ...rest);
+      throw new AyesError("not-found", "this database holds no keys or jobs yet", {
+        next: "they appear when the application writes its first key or sends its first job",
+      });
+    },
+  };
+}

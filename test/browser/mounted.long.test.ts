@@ -1,0 +1,117 @@
+/** The dashboard of an application on `join`, behind its login: the first page, keys, and the read-only mode. */
+
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { Readable } from "node:stream";
+import t from "tap";
+import { type DashboardHandler, join, open, sqlite } from "../../runtime/client.js";
+import "../runtime/jobs/warnings.js";
+import { DECLINED, fillShop } from "../runtime/server/http/dashboard/shop.js";
+import { NO_SQLITE, openSqlite } from "../servers/sqlite-file.js";
+import { temporaryFolder } from "../storage/folder.js";
+import { browserFor, Visit } from "./browser.js";
+
+const browser = NO_SQLITE ? void t.pass("no SQLite", { skip: NO_SQLITE }) : await browserFor(t);
+if (browser) {
+  const folder = temporaryFolder(t);
+  const app = await join({ db: sqlite(() => openSqlite(`${folder}/shop.db`)) });
+  const cluster = await open({ temporary: true, replicas: 1 });
+  const handlers: Record<string, DashboardHandler> = {
+    ops: app.dashboard({ base: "/ops" }),
+    view: app.dashboard({ base: "/view", readOnly: true }),
+    cluster: cluster.dashboard({ base: "/cluster" }),
+  };
+  let isSignedIn = true;
+  const server = createServer(async (incoming, outgoing) => {
+    const { url = "", method = "GET" } = incoming;
+    const handler = handlers[url.split("/")[1] ?? ""];
+    if (!handler) return void outgoing.writeHead(200, { "content-type": "text/html" }).end("<h1>Login</h1>");
+    if (!isSignedIn) return void outgoing.writeHead(302, { location: "/login" }).end();
+    const body = method === "GET" ? null : Buffer.concat(await incoming.toArray());
+    const headers = incoming.headers as Record<string, string>;
+    const response = await handler(new Request(`http://internal.test${url}`, { method, headers, body }));
+    outgoing.writeHead(response.status, Object.fromEntries(response.headers));
+    const stream = Readable.from(response.body ?? []);
+    stream.pipe(outgoing).once("close", () => stream.destroy());
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.teardown(async () => {
+    server.close().closeAllConnections();
+    await Promise.all([app.close(), cluster.close()]);
+  });
+  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const visit = await Visit.beginAt(browser, origin, 1280);
+  const { page } = visit;
+  const missing: string[] = [];
+  page.on("response", (response) => response.status() === 404 && missing.push(response.url()));
+  const fits = (): Promise<boolean> => page.evaluate("document.documentElement.scrollWidth <= innerWidth");
+
+  t.test("the first page names a dead-lettered job, at an address without a slash", async (t) => {
+    await page.goto(`${origin}/ops`);
+    await visit.see("[data-tone=good] h1", "All is well");
+    await fillShop(app);
+    await visit.see("[data-tone=bad] h1", "Job order-7 in mails is dead-lettered.");
+    await visit.see('[data-job="order-7"]', DECLINED);
+    t.same(await visit.texts("nav a"), ["Overview", "In doubt", "Keys", "Jobs"]);
+    t.same(await visit.texts(".totals b"), ["0", "1", "0", "0", "1", "0"]);
+    missing.length = 0;
+    await visit.wear({ width: 390, scheme: "dark" });
+    t.ok(await fits());
+    await page.getByRole("link", { name: "In doubt", exact: true }).click();
+    await visit.see(".empty", "no key is locked");
+  });
+
+  t.test("the first page names a queue whose only worker has died", async () => {
+    await page.goto(`${origin}/ops/`);
+    await app.queue("mails").cancel("order-7");
+    await app.send("videos", null);
+    const claim = { method: "POST", body: JSON.stringify({ queue: "videos", deadlineMs: 1 }) };
+    await fetch(`${origin}/ops/v1/tickets`, claim);
+    await visit.see("[data-tone=warn] h1", "1 lease in videos has expired.");
+  });
+
+  t.test("keys are edited, unless the application was faster", async (t) => {
+    await page.goto(`${origin}/ops/#/data?prefix=orders/`);
+    const edit = async (meanwhile?: () => Promise<unknown>): Promise<void> => {
+      await visit.press("Edit orders/7");
+      await page.getByLabel("Value").fill('{"total": 75}');
+      await meanwhile?.();
+      await visit.press("Save");
+    };
+    await edit(() => app.put("orders/7", { total: 71 }));
+    await visit.see("dialog [role=alert]");
+    await visit.press("Cancel");
+    await visit.see(".keys", '{"total":71}');
+    t.ok(await fits());
+    await edit();
+    await visit.see(".keys", '{"total":75}');
+    t.same((await app.get("orders/7")).value, { total: 75 });
+  });
+
+  t.test("a change after the end of the login does not look like a success", async (t) => {
+    await visit.press("Delete orders/7");
+    isSignedIn = false;
+    await visit.press("Delete", "dialog");
+    await visit.see("dialog [role=alert]", "not signed in");
+    await visit.see(".notice[role=status]", "Reload the page");
+    isSignedIn = true;
+    t.ok((await app.get("orders/7")).value);
+  });
+
+  t.test("a read-only dashboard offers no changes", async (t) => {
+    await page.goto(`${origin}/view#/data`);
+    await visit.see(".keys", "orders/7");
+    await visit.see(".bar", "read-only");
+    t.equal(await page.locator("main button").count(), 0);
+  });
+
+  t.test("a cluster shows its nodes and its dead-lettered jobs, and nothing that needs its own server", async (t) => {
+    await fillShop(cluster);
+    await page.goto(`${origin}/cluster`);
+    await visit.see("[data-tone=bad] h1", "Job order-7 in mails is dead-lettered.");
+    await visit.see('[data-node="n1"] [data-state="up"]');
+    t.same(await visit.texts("nav a"), ["Cluster", "Transactions", "In doubt", "Keys", "Jobs"]);
+    t.same([...missing, ...visit.wrongs], []);
+  });
+}

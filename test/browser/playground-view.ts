@@ -1,0 +1,76 @@
+/** The playground in a browser: a live transaction is paused, disturbed inside the picture, and continued. */
+
+import { join } from "node:path";
+import type { Test } from "tap";
+import type { Visit } from "./browser.js";
+import { keep, LOOKS, PICTURES } from "./pictures.js";
+import type { Stage } from "./stage.js";
+
+/** The texts of cards and captions that do not fit into their boxes. */
+const CUT_OFF = `[...document.querySelectorAll(".member, .member .identity, .member .holds, .caption")]
+  .filter((box) => box.scrollHeight > box.clientHeight + 1 || box.scrollWidth > box.clientWidth + 1)
+  .map((box) => box.textContent)`;
+
+async function choose(visit: Visit, item: string, choice: string): Promise<void> {
+  await visit.see(".playground[aria-busy=false]");
+  await visit.press(item, ".stage");
+  await visit.press(choice, ".choices");
+}
+
+async function step(visit: Visit, caption: string): Promise<void> {
+  await visit.see(".playground[aria-busy=false]");
+  await visit.press("One step forward");
+  await visit.see(".caption", caption);
+}
+
+export async function commitIsDisturbed(t: Test, visit: Visit, stage: Stage): Promise<void> {
+  const { page } = visit;
+  await page.emulateMedia({ reducedMotion: "reduce" });
+  await visit.open("cluster");
+  await page.getByRole("link", { name: "Open the playground" }).click();
+  await visit.see(".caption", "sends PREPARE to n1, n2 and n3");
+  await visit.press("Play");
+  await visit.see(".caption", "vote YES");
+  await visit.press("Pause");
+  await page.reload();
+  await visit.see("[data-member=n1]", "prepared: in doubt");
+  // On a slow machine the next step may have begun before the pause.
+  if ((await page.locator("[data-message=COMMIT]").count()) === 0) await step(visit, "flushes a commit record");
+  await choose(visit, "COMMIT from c1 to n3", "Drop");
+  await visit.see(".caption", "The network loses COMMIT from c1 to n3.");
+  await choose(visit, "COMMIT from c1 to n2", "Delay");
+  await visit.see("[data-badge=delayed]");
+  await choose(visit, "COMMIT from c1 to n1", "Deliver now");
+  await visit.see("[data-member=n1] .says", "committed");
+  await choose(visit, "coordinator c1", "Kill");
+  await visit.see("[data-member=c1] .says", "down");
+  await visit.see(".caption", "OUTCOME?");
+  await step(visit, "COMMIT to n2 and n3");
+  await takePictures(t, visit);
+  await visit.press("Play");
+  await visit.see("[data-member=n3] .says", "committed");
+  await choose(visit, "coordinator c1", "Restart");
+  await visit.see("[data-member=c1] .says", "committed");
+  await visit.press("Three-phase");
+  await visit.see(".card h2", "Three-phase commit");
+  t.notMatch(await stage.run("get stock"), /8/, "the served cluster is untouched");
+  await page.emulateMedia({ reducedMotion: "no-preference" });
+}
+
+async function takePictures(t: Test, visit: Visit): Promise<void> {
+  const { page } = visit;
+  await visit.see(".playground[aria-busy=false]");
+  for (const look of LOOKS) {
+    await visit.wear(look);
+    await visit.see(look.width < 640 ? ".stage.is-narrow" : ".stage:not(.is-narrow)");
+    await visit.press("coordinator c1", ".stage");
+    await visit.see(".choices button", "Restart");
+    t.same(await page.evaluate(CUT_OFF), [], `all text is whole at ${look.width} pixels`);
+    await keep(t, visit, "playground", look);
+    if (look.width === 1280 && look.scheme === "light") {
+      await page.locator(".player").screenshot({ path: join(PICTURES, "player.png") });
+    }
+    await page.keyboard.press("Escape");
+  }
+  await visit.wear({ width: 1280, scheme: "light" });
+}

@@ -1,0 +1,17 @@
+import { getRequestListener } from "@hono/node-server";
+import { join, postgres } from "ayes";
+import express from "express";
+import { Pool } from "pg";
+import { isAdmin } from "./login.js";
+
+const pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.error);
+const app = await join({ db: postgres(pool, { schema: "ayes" }) });
+
+const routes = express();
+routes.use("/admin", (request, response, next) =>
+  isAdmin(request.headers.cookie) ? next() : response.redirect("/login"),
+);
+routes.use("/admin/ayes", getRequestListener(app.dashboard(), { overrideGlobalObjects: false }));
+routes.use(express.json());
+
+routes.listen(Number(process.env.PORT ?? 3000));

@@ -1,0 +1,4 @@
+/** Stands in for the login of an application. */
+export function isAdmin(cookie: string | null | undefined): boolean {
+  return cookie === "session=admin";
+}

@@ -1,0 +1,69 @@
+/** Two instances of an application with a queue for sagas and one for compensations. */
+
+import type { Test } from "tap";
+import { until } from "../../../../cli/terminal/polling.js";
+import type { JobInfo, Queue, Store, Undoing } from "../../../../runtime/client.js";
+import { hiddenKey } from "../../../../runtime/encoding/hidden-keys.js";
+import { jobsIn } from "../../../../runtime/jobs/jobs.js";
+import { runOf } from "../../../../runtime/jobs/sagas/layout.js";
+
+export const HOUR_MS = 3_600_000;
+
+export type Cases = Record<string, (t: Test, scene: Scene) => Promise<void>>;
+
+let scenes = 0;
+
+export class Scene {
+  readonly name = `saga-${++scenes}`;
+  readonly app: Store;
+  readonly other: Store;
+  readonly queue: Queue;
+  readonly remote: Queue;
+  readonly undos: Queue;
+
+  constructor([app, other]: readonly [Store, Store]) {
+    this.app = app;
+    this.other = other;
+    this.queue = app.queue(this.name);
+    this.remote = other.queue(this.name);
+    this.undos = other.queue(`${this.name}.undo`);
+  }
+
+  undo(data: unknown = null) {
+    return { undo: { queue: this.undos.name, data } };
+  }
+
+  /** Runs the compensations that are due, and resolves with what each was told. */
+  async undone(): Promise<(Undoing & { data: unknown })[]> {
+    const seen: (Undoing & { data: unknown })[] = [];
+    await this.undos.drain(({ undoing, data }) => void seen.push({ ...(undoing as Undoing), data }));
+    return seen;
+  }
+
+  async undoneSteps(): Promise<string[]> {
+    return (await this.undone()).map(({ step }) => step);
+  }
+
+  async get(id = "a"): Promise<JobInfo> {
+    return (await this.remote.get(id)) as JobInfo;
+  }
+
+  reaches(state: string, id = "a"): Promise<void> {
+    return until(`job ${id} is ${state}`, async () => (await this.get(id))?.state === state);
+  }
+
+  isSuspended(id = "a"): Promise<void> {
+    return until(`job ${id} is suspended`, async () => (await this.get(id))?.waitingFor !== undefined);
+  }
+
+  /** The number of hidden keys that the saga of a job has. */
+  async keysOf({ id, sentAt }: JobInfo): Promise<number> {
+    const run = runOf({ queue: this.name, id, sentAt });
+    const prefixes = [
+      ...["saga", "inbox"].map((kind) => hiddenKey([kind, this.name])),
+      ...["step", "step-value", "step-undo"].map((kind) => hiddenKey([kind, run])),
+    ];
+    const { pages } = await jobsIn(this.app).keys.snapshot({ scans: prefixes.map((prefix) => ({ prefix })) });
+    return pages.flatMap(({ entries }) => entries).length;
+  }
+}

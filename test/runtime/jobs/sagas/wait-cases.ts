@@ -1,0 +1,161 @@
+/** Sleeps and events. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../../cli/terminal/polling.js";
+import { deferred } from "../../../../runtime/async/deferred.js";
+import type { Job } from "../../../../runtime/client.js";
+import { runNow } from "../../../../runtime/jobs/inspection.js";
+import { takeWarning } from "../warnings.js";
+import { type Cases, HOUR_MS } from "./scene.js";
+
+export const WAIT_CASES: Cases = {
+  async "a sleep holds no slot, uses no attempt, and cannot be caught"(t, s) {
+    const seen: string[] = [];
+    const handler = async (job: Job) => {
+      const before = await job.call("before", () => Date.now());
+      try {
+        await job.sleep("nap", job.id === "long" ? HOUR_MS : 400);
+      } catch {
+        seen.push("caught");
+      } finally {
+        seen.push(`finally ${job.id}`);
+      }
+      return [job.attempt, Date.now() - before >= 390];
+    };
+    for (const id of ["long", "a"]) await s.queue.send(null, { id });
+    const options = { concurrency: 1, globalConcurrency: 1, maxAttempts: 1 };
+    await s.queue.drain(handler, options);
+    await s.remote.notify("long", "nap", "an event does not end a sleep");
+    t.equal(await runNow(s.other, s.name, "long"), true);
+    await s.queue.drain(handler, options);
+    await using _ = s.remote.work(handler, options);
+    t.strictSame([await s.queue.result("a"), seen], [[1, true], ["finally a"]]);
+    await s.isSuspended("long");
+    t.match(await s.get("long"), { attempt: 0, waitingFor: [{ kind: "sleep", name: "nap", until: Number }] });
+    t.match(await s.queue.counts(), { running: 0, delayed: 1, done: 1 });
+    t.match((await s.get()).steps, [{}, { kind: "sleep", state: "done" }]);
+  },
+
+  async "an event is kept if it is early, and wakes the job if it is late"(t, s) {
+    await s.remote.notify("a", "unsent", new Uint8Array([1]));
+    await s.app.transaction((t) => {
+      t.send(s.queue, null, { id: "a" });
+      t.notify(s.queue, "a", "with the job");
+    });
+    t.strictSame([await s.queue.notify("a", "twice", 1), await s.remote.notify("a", "twice", 2)], [true, false]);
+    const names = ["unsent", "with the job", "twice", "late", "in a transaction"];
+    await using _ = s.queue.work(async (job) => {
+      const values: unknown[] = [];
+      for (const name of names) values.push(await job.waitFor(name));
+      return values;
+    });
+    await s.isSuspended();
+    const { outcome } = await s.other.transaction((t) => {
+      t.notify(s.name, "a", "late", "aborted");
+      t.abort("no");
+    });
+    t.equal(outcome, "aborted");
+    await s.remote.notify("a", "late", false);
+    await s.other.transaction((t) => t.notify(s.name, "a", "in a transaction", { ok: 1 }));
+    t.strictSame(await s.remote.result("a"), [new Uint8Array([1]), null, 1, false, { ok: 1 }]);
+    t.equal(await s.queue.notify("a", "late"), false);
+  },
+
+  async "a timeout is final, and sees an event that has committed before it"(t, s) {
+    const handler = async (job: Job) => {
+      const answer = await job.waitFor("review", { timeoutMs: 150 });
+      await job.waitFor("end");
+      return [answer ?? "none"];
+    };
+    await s.queue.send(null, { id: "a" });
+    await using _ = s.queue.work(handler);
+    await until("it has timed out", async () => (await s.get()).steps?.[0]?.state === "timed-out");
+    await s.remote.notify("a", "review", "too late");
+    await s.remote.notify("a", "end");
+    t.strictSame(await s.queue.result("a"), ["none"]);
+    await _.close();
+
+    await s.queue.send(null, { id: "b" });
+    const notifying = async (job: Job) => {
+      await job.step("notify", (t) => t.notify(s.name, "b", "own", "found"));
+      return job.waitFor("own", { timeoutMs: 0 });
+    };
+    t.same(await s.queue.drain(notifying, { concurrency: 1 }), { done: 1, failed: 0 });
+    t.equal(await s.queue.result("b"), "found");
+  },
+
+  async "no event is lost when it races with the suspension"(t, s) {
+    const ids = Array.from({ length: 16 }, (_, index) => `${index}`);
+    await using _ = s.queue.work((job) => job.waitFor("go"));
+    for (const id of ids) {
+      await s.queue.send(null, { id });
+      await sleep(Number(id));
+      await (Number(id) % 2
+        ? s.remote.notify(id, "go", id)
+        : s.other.transaction((t) => t.notify(s.name, id, "go", id)));
+    }
+    t.strictSame(await Promise.all(ids.map((id) => s.queue.result(id))), ids);
+  },
+
+  async "a wait suspends the job only once it is awaited, and hides no error"(t, s) {
+    await s.queue.send(null, { id: "a" });
+    await s.queue.drain(async (job) => {
+      const reply = job.waitFor("reply");
+      await sleep(100);
+      await job.call("ask", () => s.remote.notify("a", "reply", "yes"));
+      return reply;
+    });
+    t.equal(await s.queue.result("a"), "yes");
+
+    await s.queue.send(null, { id: "b" });
+    const cleansUp = (job: Job) =>
+      Promise.all([job.waitFor("reply"), job.call("ask", () => Promise.reject(new Error("no line")))]).finally(() =>
+        sleep(300),
+      );
+    await s.queue.drain(cleansUp, { maxAttempts: 1 });
+    t.match(await s.get("b"), { state: "failed", error: /no line/ });
+
+    await s.queue.send(null, { id: "c" });
+    const suspended = deferred();
+    await s.queue.drain((job) =>
+      Promise.all([job.waitFor("reply"), suspended.promise.then(() => job.call("late", () => 1))]),
+    );
+    suspended.resolve();
+    t.match(await takeWarning(`job c of queue ${s.name} was suspended`), /reached step "late"/);
+  },
+
+  async "a replacement gets neither the events nor the wake-up of the job that it replaces"(t, s) {
+    const handler = async (job: Job) => [
+      await job.waitFor("go"),
+      (await job.waitFor("approved", { timeoutMs: 0 })) ?? "no",
+    ];
+    await s.queue.send(null, { id: "a" });
+    await s.queue.drain(handler);
+    await s.remote.notify("a", "approved", "for the old job");
+    await s.remote.send(null, { id: "a", replace: true, delayMs: HOUR_MS });
+    await s.remote.notify("a", "go", 1);
+    t.same(await s.queue.drain(handler), { done: 0, failed: 0 });
+    await runNow(s.app, s.name, "a");
+    await s.queue.drain(handler);
+    t.strictSame(await s.queue.result("a"), [1, "no"]);
+  },
+
+  async "a job is suspended only when its running steps have ended"(t, s) {
+    let calls = 0;
+    await s.queue.send(null, { id: "a", group: "g" });
+    await s.queue.send(null, { id: "behind", group: "g" });
+    const handler = (job: Job) =>
+      job.id === "behind" ||
+      Promise.all([
+        job.waitFor("go", { timeoutMs: HOUR_MS }),
+        job.call("slow", () => sleep(150, ++calls)).then(() => job.step("next", () => "next")),
+        job.sleep("short", 10),
+      ]).then(([event, next]) => [event ?? null, next]);
+    await s.queue.drain(handler);
+    t.match(await s.get(), { state: "waiting", waitingFor: { length: 1, 0: { kind: "wait", name: "go" } } });
+    t.match(await s.get("behind"), { state: "waiting" });
+    await s.remote.notify("a", "go", 1);
+    t.same(await s.remote.drain(handler), { done: 2, failed: 0 });
+    t.strictSame([await s.queue.result("a"), calls], [[1, "next"], 1]);
+  },
+};

@@ -1,0 +1,83 @@
+/** An application with something for the dashboard to show, and a client for the dashboard's HTTP API. */
+
+import type { Test } from "tap";
+import { until } from "../../../../../cli/terminal/polling.js";
+import type { Store } from "../../../../../runtime/client.js";
+
+export type Shop = Pick<Store, "put" | "get" | "send" | "queue" | "work" | "dashboard">;
+
+export const DECLINED = "the card was <b>declined</b>";
+
+/** Leaves two keys, the waiting job `later` in `reports`, and the dead-lettered job `order-7` in `mails`. */
+export async function fillShop(app: Shop): Promise<void> {
+  await app.put("orders/7", { total: 70 });
+  await app.put("secret", "of another team");
+  await app.send("reports", null, { id: "later", delayMs: 3_600_000 });
+  await app.send("mails", { order: 7 }, { id: "order-7" });
+  const worker = app.work("mails", (job) => job.fail(DECLINED));
+  await until("the job is dead-lettered", async () => (await app.queue("mails").counts()).failed === 1);
+  await worker.close();
+}
+
+export type Reply = { status: number; body: unknown };
+export type Ask = (method: string, path: string, body?: unknown, headers?: Record<string, string>) => Promise<Reply>;
+
+export function clientOf(url: string, send: (request: Request) => Promise<Response> = fetch): Ask {
+  return async (method, path, body, headers = {}) => {
+    const sent = body === undefined ? {} : { body: JSON.stringify(body) };
+    const request = new Request(url + path, {
+      method,
+      ...sent,
+      headers: { "content-type": "application/json", ...headers },
+    });
+    const response = await send(request);
+    const isJson = response.headers.get("content-type")?.includes("json");
+    return { status: response.status, body: await (isJson ? response.json() : response.text()) };
+  };
+}
+
+/** Makes each kind of read that the page makes. */
+export async function checkReads(t: Test, ask: Ask): Promise<void> {
+  const expected = {
+    "/v1/jobs": {
+      queues: [
+        { queue: "mails", failed: 1 },
+        { queue: "reports", waiting: 1 },
+      ],
+    },
+    "/v1/jobs/mails?state=failed": { jobs: [{ id: "order-7", data: { order: 7 }, error: DECLINED }] },
+    "/v1/jobs/mails?state=all&id=order-7": { jobs: [{ state: "failed" }] },
+    "/v1/jobs/reports?state=delayed": { jobs: [{ id: "later" }] },
+    "/v1/queues?job=later": { queues: [{ queue: "reports", delayed: 1, expiredLeases: 0 }] },
+    "/v1/counts/reports": { delayed: 1 },
+    "/v1/schedules": { schedules: [] },
+    "/v1/scan?prefix=orders/": { entries: [{ key: "orders/7", value: { total: 70 } }] },
+    "/v1/keys/orders/7": { value: { total: 70 } },
+    "/v1/doubt": { doubts: [] },
+    "/metrics": /^ayes_jobs_failed\{queue="mails"\} 1$/m,
+    "/v1/openapi.json": { paths: { "/v1/retries": Object } },
+  };
+  for (const [path, body] of Object.entries(expected)) t.match(await ask("GET", path), { status: 200, body }, path);
+  t.match(await ask("POST", "/v1/snapshot", { keys: ["orders/7"] }), { body: { entries: [{ value: { total: 70 } }] } });
+  t.match(await ask("GET", "/v1/files"), { status: 404 });
+  t.match(await ask("GET", "/", undefined, { accept: "text/html" }), { status: 200, body: /<title>Ayes/ });
+}
+
+export async function checkReadOnly(t: Test, ask: Ask, app: Shop): Promise<void> {
+  t.match(await ask("GET", "/v1/session"), { body: { readOnly: true } });
+  const refused = { status: 403, body: { error: { code: "forbidden", message: /read-only/ } } };
+  t.match(await ask("POST", "/v1/retries", { queue: "mails" }), refused);
+  t.match(await ask("POST", "/v1/tickets", { queue: "mails" }), refused);
+  t.match(await ask("DELETE", "/v1/keys/secret"), refused);
+  t.match(await app.queue("mails").counts(), { failed: 1 });
+}
+
+export async function checkWrites(t: Test, ask: Ask, app: Shop): Promise<void> {
+  t.match(await ask("POST", "/v1/retries", { queue: "mails", id: "order-7" }), { status: 200, body: { retried: 1 } });
+  t.match(await ask("POST", "/v1/jobs/mails", { data: 8 }), { status: 200 });
+  t.match(await app.queue("mails").counts(), { failed: 0, waiting: 2 });
+  t.match(await ask("POST", "/v1/runs", { queue: "reports", id: "later" }), { status: 200 });
+  t.match(await app.queue("reports").counts(), { ready: 1, delayed: 0 });
+  t.match(await ask("PUT", "/v1/keys/orders/8", { total: 80 }), { status: 200 });
+  t.match(await app.get("orders/8"), { value: { total: 80 } });
+}
