@@ -7,6 +7,15 @@ import { ServerProcess } from "./server-process.js";
 
 const PACKAGES = "/usr/lib/postgresql";
 
+/** With `mmap`, dynamic shared memory is in the data folder. A killed server would leave a megabyte in `/dev/shm`. */
+const DEFAULTS = { fsync: "off", max_prepared_transactions: 100, dynamic_shared_memory_type: "mmap" };
+
+/**
+ * A killed server leaves its System V segment, whose id is in the seventh line of `postmaster.pid`. Linux allows 4,096 segments,
+ * and no PostgreSQL starts once they are used up.
+ */
+const REMOVE_SEGMENT = `ipcrm -m "$(awk 'NR == 7 { print $2 }' "$1/data/postmaster.pid")"`;
+
 /** Where the programs of the newest installed version are. */
 const programs = existsSync(PACKAGES)
   ? readdirSync(PACKAGES)
@@ -52,12 +61,13 @@ export class PostgresServer extends ServerProcess {
 
   async #run(settings: Readonly<Record<string, string | number>>, ready: RegExp): Promise<void> {
     const data = join(this.folder, "data");
-    const set = Object.entries({ fsync: "off", max_prepared_transactions: 100, ...settings });
+    const set = Object.entries({ ...DEFAULTS, ...settings });
     await this.startWith({
       program: join(programs ?? "", "postgres"),
       words: ["-D", data, "-h", "", "-k", this.folder, ...set.flatMap(([name, value]) => ["-c", `${name}=${value}`])],
       ready,
-      stillThere: /lock file|shared memory/,
+      stillThere: /lock file|pre-existing shared memory/,
+      release: REMOVE_SEGMENT,
     });
   }
 

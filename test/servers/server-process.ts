@@ -1,6 +1,6 @@
 /** A database server of a test's own, in a temporary folder: killed, started again, and gone with the test, however that ends. */
 
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { chownSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -16,10 +16,12 @@ export type ServerParts = {
   ready: RegExp;
   /** What it says when one that was killed is still there: then it is tried again. */
   stillThere: RegExp;
+  /** A shell command that frees what the killed server leaves outside of its folder. `$1` is the folder. */
+  release?: string;
 };
 
 /** Kills the server when the test is gone, which closes this input, and clears up. */
-const GUARD = 'read _; kill -9 "$0"; umount -l "$1" 2>/dev/null; rm -rf "$1"';
+const GUARD = 'read _; kill -9 "$0"; eval "$2"; umount -l "$1" 2>/dev/null; rm -rf "$1"';
 
 export class ServerProcess {
   /** Holds the data, and the socket: the server listens nowhere else. */
@@ -118,7 +120,7 @@ export class ServerProcess {
   #watch({ pid }: ChildProcess): void {
     this.#guard?.kill("SIGKILL");
     if (pid === undefined) return;
-    const words = ["-c", GUARD, String(pid), this.folder];
+    const words = ["-c", GUARD, String(pid), this.folder, this.#parts?.release ?? ""];
     const guard = spawn("sh", words, { stdio: ["pipe", "ignore", "ignore"], detached: true });
     guard.unref();
     (guard.stdin as Socket).unref();
@@ -128,6 +130,7 @@ export class ServerProcess {
   readonly #clear = (): void => {
     this.#guard?.kill("SIGKILL");
     this.#process?.kill("SIGKILL");
+    if (this.#parts?.release) spawnSync("sh", ["-c", this.#parts.release, "sh", this.folder], { stdio: "ignore" });
     if (this.#hasDisk) execFileSync("umount", ["-l", this.folder]);
     this.#hasDisk = false;
     rmSync(this.folder, { recursive: true, force: true });
