@@ -7,7 +7,7 @@ import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { TAKE_ALL } from "./sample.js";
 
-/** When a file is taken to hang; the slowest one takes a minute on a busy machine. */
+/** A file that runs this long is taken to hang. The slowest files take four to five minutes on a busy machine. */
 const LIMIT_S = 420;
 /** With `--every-case`, the faults of etcd alone take a quarter of an hour. */
 const EVERY_CASE_LIMIT_S = 3600;

@@ -6,8 +6,8 @@ import { type Database, nameOf } from "./configurations.js";
 import { plansOfCi } from "./covering.js";
 import { reasonToSkip, Servers } from "./servers.js";
 
-/** The number of files for each database. A file should take less than three minutes on a busy machine. */
-export const SHARDS: Readonly<Record<Database, number>> = { PostgreSQL: 6, PGlite: 2, MariaDB: 2, MySQL: 2, SQLite: 1 };
+/** The number of files for each database. A file should take about half of its time limit on a busy machine. */
+export const SHARDS: Readonly<Record<Database, number>> = { PostgreSQL: 6, PGlite: 3, MariaDB: 2, MySQL: 2, SQLite: 1 };
 
 /** Adds a test for each configuration of a shard. Shards count from 1. */
 export function testShard(t: Test, database: Database, shard: number): void {
