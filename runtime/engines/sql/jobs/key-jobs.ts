@@ -51,6 +51,16 @@ export function keyProbes(sql: Sql, [plan, start = "", end = "", ...bounds]: rea
   ];
 }
 
+/** The literals that `hasKeysOfGroup` needs. */
+export function groupLiteralsOf(sql: Sql, queue: string, group: string): string[] {
+  return boundsOf(sql, ["line", queue, group]);
+}
+
+/** The expression is 1 if the group has unfinished jobs as keys, and 0 otherwise. */
+export function hasKeysOfGroup(sql: Sql, bounds: readonly string[]): string {
+  return `case when ${firstKey(sql, bounds)} is null then 0 else 1 end`;
+}
+
 /** The order makes the database use the index, whatever its statistics say. */
 function firstKey(sql: Sql, [start, end]: readonly string[], condition?: string): string {
   const where = `encoded >= ${start} and encoded < ${end}${condition ? ` and ${condition}` : ""}`;

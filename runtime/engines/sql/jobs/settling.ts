@@ -9,6 +9,7 @@ import type { Row } from "../../../participants/database/adapter.js";
 import { OWNER, REPLACED, STAGE, TURN } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
 import { NEGATED_PRIORITY } from "./endings.js";
+import { groupLiteralsOf, hasKeysOfGroup } from "./key-jobs.js";
 import {
   type Assignments,
   columns,
@@ -25,6 +26,8 @@ import {
 const BATCH = 1000;
 /** Each group costs a subquery. */
 const MAX_GROUPS = 200;
+/** When to check again whether a group still has jobs as keys. An earlier release ends such a job without touching the table. */
+const KEY_JOBS_MS = 1000;
 
 type Settled = {
   number: number;
@@ -36,13 +39,15 @@ type Settled = {
   isOwner: boolean;
   isNamed: boolean;
   dueAt: number;
+  /** The job is the first of its group in the table, but older jobs of the group are keys. Adoption leaves a running job there. */
+  isBehindKeys?: boolean;
 };
 
 /** `hasMore` says that the batch was full. */
 export type Settlement = { hasPromoted: boolean; hasMore: boolean };
 
 /** A job that `cause` may unblock, because it is the first of its group or replaces `cause`. */
-type Dependent = { number: number; cause: number; isNextInGroup: boolean };
+type Dependent = { number: number; cause: number; isNextInGroup: boolean; hasKeyJobs?: boolean };
 
 export function* settling(sql: Sql, queue: string, now: number): Script<Settlement> {
   const selected = columns(
@@ -102,7 +107,7 @@ function withinGroupLimit(rows: readonly Settled[]): readonly Settled[] {
   return end < 0 ? rows : rows.slice(0, end);
 }
 
-/** The first job of each group that has no head. */
+/** The first job of each group that has no head. One statement reads both tables, so it cannot miss a job that is being adopted. */
 function* nextInGroups(sql: Sql, queue: string, pending: readonly Settled[]): Script<Dependent[]> {
   const causes = new Map(
     pending.flatMap(({ group, turn, number }) => (group === undefined || turn === TURN.head ? [] : [[group, number]])),
@@ -111,11 +116,24 @@ function* nextInGroups(sql: Sql, queue: string, pending: readonly Settled[]): Sc
   const first = (group: unknown) =>
     `(select case when turn > ${TURN.head} then number end from ${sql.jobs} ${sql.using("group")}
       where group_name = ${group} and queue = '${queue}' and turn is not null order by turn, number limit 1)`;
-  const literals = [...causes].map(([group, cause]) => [String(cause), sql.text(group)]);
-  const rows = yield [sql.forEach(literals, ([cause = "", group]) => columns(cause, first(group)))];
-  return rows.flatMap(([cause, number]) =>
-    number === null ? [] : [{ number: Number(number), cause: Number(cause), isNextInGroup: true }],
-  );
+  const literals = [...causes].map(([group, cause]) => [
+    String(cause),
+    sql.text(group),
+    ...groupLiteralsOf(sql, queue, group),
+  ]);
+  const rows = yield [
+    sql.forEach(literals, ([cause = "", group, ...bounds]) =>
+      columns(cause, first(group), hasKeysOfGroup(sql, bounds)),
+    ),
+  ];
+  return rows
+    .filter(([, number]) => number !== null)
+    .map(([cause, number, keys]) => ({
+      number: Number(number),
+      cause: Number(cause),
+      isNextInGroup: true,
+      hasKeyJobs: Number(keys) === 1,
+    }));
 }
 
 /** The blocked jobs that replace those whose lease has ended. */
@@ -132,10 +150,11 @@ function* replacements(sql: Sql, queue: string, pending: readonly Settled[]): Sc
 /** Adds the dependents to `rows`, and takes out the causes of those that are locked or have changed since they were read. */
 function promote(rows: Map<number, Settled>, dependents: readonly Dependent[], locked: readonly Settled[]): void {
   const available = new Map([...rows.values(), ...locked].map((row) => [row.number, row]));
-  for (const { number, cause, isNextInGroup } of dependents) {
+  for (const { number, cause, isNextInGroup, hasKeyJobs } of dependents) {
     const row = available.get(number);
     const isUnchanged = isNextInGroup ? row?.turn !== undefined : row?.state === "waiting";
     if (!row || !isUnchanged) rows.delete(cause);
+    else if (hasKeyJobs && row.turn === TURN.sent) rows.set(number, Object.assign(row, { isBehindKeys: true }));
     else rows.set(number, Object.assign(row, isNextInGroup && { turn: TURN.head }));
   }
 }
@@ -150,7 +169,7 @@ function* stillRunning(sql: Sql, queue: string, rows: readonly Settled[]): Scrip
   return new Set(found.map(([id]) => sql.idIn(id)));
 }
 
-function placeOf({ state, turn, dueAt }: Settled, isReplacing: boolean, now: number): Assignments {
+function placeOf({ state, turn, dueAt, isBehindKeys }: Settled, isReplacing: boolean, now: number): Assignments {
   const at = (stage: number, sort_at: string, sort_rank: string | number = 0) => ({
     stage,
     sort_rank,
@@ -159,6 +178,7 @@ function placeOf({ state, turn, dueAt }: Settled, isReplacing: boolean, now: num
   });
   if (state === "done" || state === "cancelled") return at(STAGE[state], "kept_until");
   if (state === "failed") return at(STAGE.failed, "finished_at");
+  if (isBehindKeys) return at(STAGE.pending, String(now + KEY_JOBS_MS));
   if (isReplacing || (turn ?? TURN.head) !== TURN.head) return at(STAGE.blocked, "due_at");
   return dueAt > now ? at(STAGE.pending, "due_at") : at(STAGE.ready, "due_at", NEGATED_PRIORITY);
 }

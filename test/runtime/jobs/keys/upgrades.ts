@@ -115,6 +115,31 @@ const CASES: Record<string, (t: Test, pair: Pair) => Promise<void>> = {
     t.equal(await queue.result("01ARZ3NDEKTSV4RRFFQ69G5FAV", PATIENT), 2);
   },
 
+  async "a new job waits for its group, whose first job a worker was running when it died"(t, { old, shop }) {
+    const first = await idOf(old.send("headless", "first", { group: "g" }));
+    await old.send("headless", "second", { group: "g" });
+    const { key = "", value } = (await old.scan({ prefix: hiddenKey(["waiting", "headless"]) })).entries[0] ?? {};
+    await old.transaction((t) => {
+      t.del(key);
+      t.put(hiddenKey(["running", "headless", first]), {
+        ...Object(value),
+        attempt: 1,
+        since: Date.now(),
+        program: "DEAD",
+      });
+    }, PATIENT);
+    const queue = shop.queue("headless");
+    const cancelled = await idOf(queue.send("cancelled", { group: "g" }));
+    const last = await idOf(queue.send("third", { group: "g" }));
+    const other = await idOf(queue.send("other group", { group: "h" }));
+    const seen: unknown[] = [];
+    await using _ = queue.work(({ data }) => void seen.push(data), { backoffMs: 0 });
+    await queue.result(other, PATIENT);
+    await queue.cancel(cancelled);
+    await queue.result(last, PATIENT);
+    t.strictSame(seen, ["other group", "first", "second", "third"]);
+  },
+
   async "live workers keep their leases"(t, { old, shop }) {
     const runs: unknown[] = [];
     const gate = deferred<void>();
