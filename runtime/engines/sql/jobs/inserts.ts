@@ -28,15 +28,9 @@ export function insertStatements(sql: Sql, jobs: readonly NewJob[]): string[] {
     const [first] = run;
     if (!first?.isNamed) return [insert(sql.jobs, names, rows)];
     // The first statement inserts a new id. If it retires the row that has the id instead, the second one inserts.
-    const upsert = sql.upsert(
-      sql.jobs,
-      names,
-      rows,
-      INDEXED.id,
-      assign(first.replace ? replacing(sql) : retiring(sql)),
-    );
-    const single = rows.length === 1 ? sql.insertAfterChange?.(sql.jobs, names, String(rows[0])) : undefined;
-    return [upsert, single ?? sql.upsert(sql.jobs, names, rows, INDEXED.id)];
+    const assignments = assign(first.replace ? replacing(sql) : retiring(sql));
+    if (rows.length === 1 && sql.upsertTwice) return sql.upsertTwice(sql.jobs, names, String(rows[0]), assignments);
+    return [assignments, undefined].map((some) => sql.upsert(sql.jobs, names, rows, INDEXED.id, some));
   });
 }
 

@@ -58,8 +58,8 @@ export type JobDialect = {
   beginWriting?(table: string): string;
   /** Inserts rows. For a row whose unique `key` is taken, it runs the assignments on the stored row instead, if there are any. */
   upsert(table: string, columns: readonly string[], rows: readonly string[], key: string, assignments?: string): string;
-  /** Like an `upsert` of one row without assignments, but it does nothing unless the statement before has changed a stored row. */
-  insertAfterChange?(table: string, columns: readonly string[], row: string): string;
+  /** The same as an `upsert` of one job with these assignments followed by one without, but with fewer locks. */
+  upsertTwice?(table: string, columns: readonly string[], row: string, assignments: string): string[];
   /** The value that an upsert would have inserted. */
   proposed(column: string): string;
   /** Selects one row for each list of literals, which starts with a number. `columns` gets expressions for them, which may be used in subqueries. */

@@ -30,10 +30,14 @@ const JOB_DIALECT: JobDialect = {
   // INSERT IGNORE would also ignore other errors.
   upsert: (table, columns, rows, _key, assignments = `${columns[0]} = ${columns[0]}`) =>
     `${insert(table, columns, rows)} on duplicate key update ${assignments}`,
-  // Meeting a duplicate locks the gaps around it in the index, even if it is the row that the transaction has just inserted.
-  insertAfterChange: (table, columns, row) =>
-    `insert into ${table} (${columns.join(", ")}) select ${row.slice(1, -1)} from dual where row_count() = 2
-      on duplicate key update ${columns[0]} = ${columns[0]}`,
+  // A duplicate in the index of ids locks the gaps around it, even if the transaction has just inserted that row. So unless the first
+  // statement has changed a stored row, the second one meets its duplicate in the primary key. A conditional INSERT ... SELECT would
+  // take MariaDB's AUTO-INC lock on the whole table. IGNORE hides no other error, because the first statement had the same values.
+  upsertTwice: (table, columns, row, assignments) => [
+    `${insert(table, columns, [row])} on duplicate key update number = last_insert_id(number), ${assignments}`,
+    `insert ignore into ${table} (number, ${columns.join(", ")})
+      values (if(row_count() = 2, null, last_insert_id()), ${row.slice(1)}`,
+  ],
   proposed: (column) => `values(${column})`,
   // A subquery cannot use a range of an index if the bounds come from the outer query.
   forEach: (rows, columns) => rows.map((row) => `select ${columns(row)}`).join(" union all "),

@@ -71,6 +71,31 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
     t.strictSame(await drained(queue), [new Uint8Array([1]), ...[0, 1, 4, 5, 6].map((index) => `commit ${index}`)]);
   },
 
+  async "transactions that replace different jobs commit, or get the library's error for a deadlock"(t, server, kind) {
+    const database = await server.database();
+    const queue = (await appOn(t, database)).queue("q");
+    await drained(queue);
+    for (const cart of numbers(8)) await queue.send(0, { id: `cart-${cart}`, delayMs: 3_600_000 });
+    const debounce = async (cart: number): Promise<void> => {
+      const transaction = await begin(t, database, "repeatable read");
+      for (let round = 0; round < 50; ) {
+        try {
+          await queue.send(round, { id: `cart-${cart}`, replace: true, delayMs: 3_600_000, transaction });
+          await queue.send(round, { transaction });
+          round += 1;
+        } catch (error) {
+          // InnoDB locks the gaps next to an existing id. It has rolled the transaction back.
+          if (kind === "PostgreSQL" || Object(error).code !== "ER_LOCK_DEADLOCK") throw error;
+        }
+        await transaction.query("commit and chain");
+      }
+      await transaction.query("commit");
+    };
+    await Promise.all(numbers(8).map(debounce));
+    t.match(await queue.counts(), { delayed: 8, ready: 400 });
+    t.match(await queue.get("cart-0"), { data: 49 });
+  },
+
   async "a transaction that is older than the tables can send, or is asked to retry"(t, server, kind) {
     const database = await server.database();
     const app = await appOn(t, database);
