@@ -29,6 +29,8 @@ export interface Database<Handle> {
   run(statement: string): Promise<Answer>;
   /** Whether there is one connection for all, and nothing ends the wait for a lock: then no prepared transaction may be left in doubt. */
   readonly isSingle?: boolean;
+  /** Is set if the application has passed an object of such a library. */
+  readonly schemaTool?: SchemaTool | undefined;
   spares(): Spares;
   /** See `Participant`. */
   isExhausted(): boolean;
@@ -37,6 +39,9 @@ export interface Database<Handle> {
   /** Whether a pooler between here and the server gives each transaction any of its connections, where that can be seen. */
   isMultiplexed?(): Promise<boolean>;
 }
+
+/** The libraries whose migrations drop the tables that they do not know. */
+export type SchemaTool = "Prisma" | "Drizzle";
 
 /** Where the reserved connection comes from, if the library can provide one. postgres.js listens by itself. */
 export type Spares = {

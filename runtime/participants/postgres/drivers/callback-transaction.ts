@@ -12,6 +12,7 @@ import {
   type Database,
   LEAVE_STANDBY,
   opening,
+  type SchemaTool,
   type Session,
   type Settings,
   type Spares,
@@ -29,6 +30,7 @@ export type Library<Tx extends object> = {
   isExhausted?(): boolean;
   spares?(): Spares;
   readonly isSingle?: boolean;
+  readonly schemaTool?: SchemaTool | undefined;
 };
 
 /** How long the probe for a shared connection waits. A pool of one connection answers only after the probe's transaction. */
@@ -38,12 +40,14 @@ const PROBE_DEADLINE_MS = 10_000;
 export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   readonly #library: Library<Tx>;
   readonly isSingle: boolean;
+  readonly schemaTool: SchemaTool | undefined;
   /** Where there is one connection for all: the session that keeps it after a promise. */
   #sharing: Session<Tx> | undefined;
 
   constructor(library: Library<Tx>) {
     this.#library = library;
     this.isSingle = library.isSingle ?? false;
+    this.schemaTool = library.schemaTool;
   }
 
   async begin(settings: Settings, options: BranchOptions): Promise<Begun<Tx>> {

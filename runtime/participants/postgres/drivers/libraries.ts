@@ -5,7 +5,7 @@ import type { BranchOptions } from "../../../api/participants.js";
 import { call, hasAll, runKysely } from "../../database/library-objects.js";
 import type { Gate } from "../../database/statement-gate.js";
 import { SHARED } from "../check.js";
-import type { Answer } from "../connection.js";
+import type { Answer, SchemaTool } from "../connection.js";
 import { plainly } from "../errors.js";
 import type { Library } from "./callback-transaction.js";
 import { beginDrizzle } from "./drizzle.js";
@@ -20,6 +20,7 @@ type Work = (tx: object) => Promise<void>;
 type Way = {
   /** Names that only this library has together. */
   shape: readonly string[];
+  schemaTool?: SchemaTool;
   begin(db: object, work: Work, options: BranchOptions, gate: Gate): unknown;
   /** Runs a text in a transaction, or outside of any. */
   run(at: object, text: string): unknown;
@@ -33,6 +34,7 @@ type Way = {
 const WAYS: Readonly<Record<string, Way>> = {
   prisma: {
     shape: ["$transaction", "$queryRawUnsafe"],
+    schemaTool: "Prisma",
     begin: beginPrisma,
     run: (at, text) => call(at, "$queryRawUnsafe", text),
     guard: (tx) => tx,
@@ -49,6 +51,7 @@ const WAYS: Readonly<Record<string, Way>> = {
   drizzle: {
     // The last one is known to PostgreSQL alone.
     shape: ["transaction", "execute", "refreshMaterializedView"],
+    schemaTool: "Drizzle",
     begin: (db, work, { isolation }) => beginDrizzle(db, work, isolation && { isolationLevel: isolation }),
     run: (at, text) => call(at, "execute", text),
     guard: guardDrizzle,
@@ -105,6 +108,7 @@ export function libraryOf<Tx extends object>(db: object): Library<Tx> | undefine
       run: (tx, text) => plainly(async () => answerIn(await way.run(tx ?? db, text))),
       guard: (tx, gate) => way.guard(tx, gate) as Tx,
       spares: () => sparesOf(db),
+      schemaTool: way.schemaTool,
       isExhausted: () => isWaitedFor(way.poolOf?.(db)),
     }
   );

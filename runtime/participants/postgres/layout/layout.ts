@@ -53,7 +53,7 @@ export class PostgresLayout implements Layout {
     await versionIn(this.#database, survey).catch((error: unknown) => {
       if (sqlStateOf(error) !== NOT_ALLOWED) throw error;
     });
-    return this.schema === undefined ? warningsOf(survey) : [];
+    return this.schema === undefined ? warningsOf(survey, this.#database.schemaTool) : [];
   }
 
   async elsewhere(): Promise<readonly OtherInstallation[]> {

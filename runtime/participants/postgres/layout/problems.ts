@@ -4,6 +4,7 @@ import { AyesError } from "../../../api/errors.js";
 import { DECISIONS_TABLE } from "../../database/decision-rows.js";
 import { KEYS_TABLE } from "../../database/key-tables.js";
 import { shellWord } from "../../database/layout.js";
+import type { SchemaTool } from "../connection.js";
 import { literalOf } from "../dialect.js";
 import { EXPLICIT_NOTE } from "../schema.js";
 import { DRIZZLE_TABLE, PRISMA_TABLE, type Runner, type Survey, straySchemas } from "./survey.js";
@@ -50,7 +51,7 @@ export async function requireAccess(runner: Runner, schema: string): Promise<voi
 }
 
 /** For an adapter without the option. Other schemas can belong to tenants or to other applications, so nothing is refused. */
-export function warningsOf({ tables, home }: Survey): string[] {
+export function warningsOf({ tables, home }: Survey, given: SchemaTool | undefined): string[] {
   const logs = tables.filter(({ name, note }) => name === DECISIONS_TABLE && note === EXPLICIT_NOTE);
   if (!home || logs.some(({ schema }) => schema === home.schema)) return [];
   const here = `the database keeps the tables of Ayes in the schema "${home.schema}"`;
@@ -63,7 +64,9 @@ export function warningsOf({ tables, home }: Survey): string[] {
   const isBeside = (name: string) => tables.some((table) => table.name === name && table.schema === home.schema);
   // Drizzle keeps its table in a schema of its own, and manages `public` by default.
   const hasDrizzle = home.schema === "public" && tables.some(({ name }) => name === DRIZZLE_TABLE);
-  const tool = isBeside(PRISMA_TABLE) ? "Prisma" : (hasDrizzle || isBeside(DRIZZLE_TABLE)) && "Drizzle";
+  const migrated = isBeside(PRISMA_TABLE) ? "Prisma" : (hasDrizzle || isBeside(DRIZZLE_TABLE)) && "Drizzle";
+  // A push creates no table of migrations, so there the client is the only sign of the tool.
+  const tool = migrated || (home.schema === "public" && given);
   if (!tool) return [];
   return [
     `${here}, which ${tool} manages. Its migrations will report them as drift, and offer to drop them with all jobs. Pass { schema: "ayes" } to the adapter, and move existing tables with \`ayes migrate --url "$DATABASE_URL" --schema ayes\``,

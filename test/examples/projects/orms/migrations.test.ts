@@ -3,6 +3,7 @@
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { join as joinDatabases, type LogEntry, postgres } from "ayes";
+import { drizzle } from "drizzle-orm/node-postgres";
 import { Pool } from "pg";
 import { DataSource, EntitySchema } from "typeorm";
 import { describe, expect, test } from "vitest";
@@ -108,6 +109,13 @@ describe.skipIf(NO_POSTGRES)("migrations", { timeout: TIMEOUT_MS }, () => {
     expect((await push()).output).toMatch(/No changes detected/);
   });
 
+  test("a Drizzle client causes the warning after a push, which leaves no table of migrations", async () => {
+    const database = await createShop();
+    await projectOn(database).push();
+    expect(await useWithoutSchema(database)).toEqual([]);
+    expect(await useWithoutSchema(database, drizzle)).toEqual([expect.stringMatching(/which Drizzle manages/)]);
+  });
+
   test("TypeORM's synchronize ignores the tables", async () => {
     const database = await createDatabase(ORDERS);
     await useWithoutSchema(database);
@@ -148,11 +156,11 @@ function projectOn({ url, env }: Database) {
 }
 
 /** Resolves with the warnings of an application that lacks the option `schema`. */
-async function useWithoutSchema({ url }: Database): Promise<string[]> {
+async function useWithoutSchema({ url }: Database, clientOf = (pool: Pool): object => pool): Promise<string[]> {
   const pool = new Pool({ connectionString: url });
   const warnings: string[] = [];
   const log = ({ event, says }: LogEntry) => void (event === "store-schema" && warnings.push(says));
-  const app = await joinDatabases({ db: postgres(pool) }, { aborts: "throw", log });
+  const app = await joinDatabases({ db: postgres(clientOf(pool) as Pool) }, { aborts: "throw", log });
   await app.put("a", 1);
   await app.send("reports", 1);
   await app.close();
