@@ -13,6 +13,7 @@ import { describe } from "../support/json-shape.js";
 import { checkChoice, mustBe } from "../validation/expectations.js";
 import { checkName } from "../validation/names.js";
 import { checkInteger } from "../validation/numbers.js";
+import { warnOfOptions } from "../validation/options.js";
 import { parsedBy } from "../validation/schemas.js";
 import { checkId, requireFields, requireObject } from "../validation/transactions.js";
 import type { JobPage, NewJob } from "./job-store.js";
@@ -160,6 +161,12 @@ export function checkWork({ name, schema }: NamedQueue, handler: unknown, option
 export function checkPolicy(options: unknown): Policy {
   // The deprecated names are taken out first, so that the error about an unknown option never suggests them.
   const { atOnce, pauseMs, ...current } = requireObject(options, "the options");
+  if (current.retryLimit !== undefined) {
+    throw new AyesError(
+      "invalid",
+      'unknown field "retryLimit" in the options. Use maxAttempts, which also counts the first attempt',
+    );
+  }
   requireFields(current, WORK_FIELDS, "the options");
   const { globalConcurrency, rateLimit, backoffMs = DEFAULT_POLICY.backoffMs } = current;
   const integer = (name: Exclude<keyof Policy, "rateLimit" | "backoffMs">, least: number, most: number): number =>
@@ -184,8 +191,21 @@ function checkRateLimit(rateLimit: unknown): RateLimit {
   };
 }
 
-/** Returns the deadline of a `close()`. Any other argument is ignored, because applications pass `close` itself as a listener. */
+/** `ids.map(queue.cancel)` passes an index, so only an object counts as options. */
+export function requireNoOptions(call: "cancel" | "retry", options: unknown): void {
+  if (typeof options !== "object" || Object.values(options ?? {}).every((value) => value === undefined)) return;
+  const detail = `queue.${call}() takes no options, and cannot be part of your own transaction. The job was not changed`;
+  const next =
+    call === "cancel"
+      ? "call it after your commit, or use t.cancel() in a transaction function"
+      : "call it after your commit";
+  throw new AyesError("invalid", detail, { next });
+}
+
+/** Returns the deadline of a `close()`. It refuses no other argument, because applications pass `close` itself as a listener. */
 export function checkClose(options: unknown): number | undefined {
+  if (Object(options) === options && Object.getPrototypeOf(options) === Object.prototype)
+    warnOfOptions("close", Object(options), { deadlineMs: "checked" });
   const { deadlineMs } = Object(options) as CloseOptions;
   return deadlineMs === undefined ? undefined : checkInteger(deadlineMs, "deadlineMs", 0, DAY_MS);
 }

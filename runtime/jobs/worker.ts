@@ -88,7 +88,7 @@ export class Worker {
       ? []
       : [
           loop(`abandoned jobs of queue ${queue} cannot be rescued`, () => this.#rescue()),
-          loop(`the schedules of queue ${queue} cannot send their jobs`, () => this.#schedule.fire()),
+          loop(`queue ${queue} cannot be checked for schedules that are due`, () => this.#schedule.fire()),
         ];
     this.#loops = [this.#claiming, rescuing, scheduling].filter((one) => one !== undefined);
     this.#unsubscribe = shared.store.subscribe(queue, {

@@ -24,6 +24,7 @@ import {
   checkWork,
   DAY_MS,
   namedQueue,
+  requireNoOptions,
   requireValidData,
 } from "../jobs/validation.js";
 import { isSynchronous } from "../participants/database/application-transaction.js";
@@ -92,12 +93,14 @@ export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
     return (await this.#jobs.results.wait(this.name, checkJobId(id), waitMs)) as Result;
   }
 
-  async cancel(id: string): Promise<boolean> {
+  async cancel(id: string, options?: unknown): Promise<boolean> {
+    requireNoOptions("cancel", options);
     requireOutside();
     return this.#jobs.store.cancel(this.name, checkJobId(id), this.#jobs.keepMsOf(this.name));
   }
 
-  async retry(id: string): Promise<boolean> {
+  async retry(id: string, options?: unknown): Promise<boolean> {
+    requireNoOptions("retry", options);
     requireOutside();
     return (await this.#jobs.store.retry(this.name, checkJobId(id))) > 0;
   }

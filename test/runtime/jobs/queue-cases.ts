@@ -23,6 +23,22 @@ function reaches(queue: Queue, id: string, state: string): Promise<void> {
 }
 
 export const QUEUE_CASES: Record<string, Case> = {
+  async "options that would have no effect are refused or reported"(t, { queue, name }) {
+    await queue.send(null, { id: "a" });
+    await queue.drain((job) => job.fail("options"));
+    await takeWarning(`queue ${name}`);
+    for (const call of [queue.cancel, queue.retry]) {
+      const calling = Reflect.apply(call, queue, ["a", { transaction: {} }]);
+      await t.rejects(calling, { code: "invalid", message: /takes no options.*The job was not changed/ });
+    }
+    t.match(await queue.get("a"), { state: "failed" });
+    t.strictSame(await Promise.all(["a"].map(queue.cancel, queue)), [true]);
+    t.throws(() => queue.work(() => null, { retryLimit: 1 } as object), { message: /Use maxAttempts/ });
+    const unknown = `timeout of ${performance.now()}`;
+    await queue.work(() => null).close({ [unknown]: 100 });
+    t.match(await takeWarning(unknown), /close: unknown option .*deadlineMs/);
+  },
+
   async "a result reaches another process"(t, { queue, remote }) {
     const circular: Record<string, unknown> = {};
     circular.self = circular;
