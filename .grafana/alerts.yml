@@ -80,7 +80,10 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} jobs in queue {{ $labels.queue }} are dead-lettered and will not be retried automatically."
-          action: "Run `ayes jobs list {{ $labels.queue }}` to see their errors, and `ayes jobs retry {{ $labels.queue }}` to retry them."
+          action: >-
+            Run `ayes jobs list {{ $labels.queue }}` to see their errors, and `ayes jobs retry {{ $labels.queue }}` to retry them.
+            A saga whose compensation has begun cannot be retried. When it is listed as compensated, clear it with
+            `ayes jobs cancel {{ $labels.queue }} ID`.
 
       - alert: AyesJobsWait
         expr: max without (instance) (ayes_jobs_oldest_seconds) > 600

@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import { Readable } from "node:stream";
 import t from "tap";
 import { type DashboardHandler, join, open, sqlite } from "../../runtime/client.js";
+import type { QueueOverview } from "../../runtime/jobs/overview.js";
 import "../runtime/jobs/warnings.js";
 import { DECLINED, fillShop } from "../runtime/server/http/dashboard/shop.js";
 import { NO_SQLITE, openSqlite } from "../servers/sqlite-file.js";
@@ -69,6 +70,43 @@ if (browser) {
     const claim = { method: "POST", body: JSON.stringify({ queue: "videos", deadlineMs: 1 }) };
     await fetch(`${origin}/ops/v1/tickets`, claim);
     await visit.see("[data-tone=warn] h1", "1 lease in videos has expired.");
+  });
+
+  t.test("the first page lists every kind of problem, and compensated sagas last", async (t) => {
+    const checkout = app.queue<string>("checkout");
+    const deadLetter = async (kind: "saga" | "plain", ...ids: string[]): Promise<void> => {
+      for (const id of ids) await checkout.send(kind, { id });
+      await checkout.drain(async (job) => {
+        if (job.data === "saga") await job.step("charge", () => 1, { undo: { queue: "refund" } });
+        job.fail("not approved");
+      });
+      await app.queue("refund").drain(() => undefined);
+    };
+    const headlines = (): Promise<string[]> => visit.texts(".state :is(h1, h2)");
+    const lease = "1 lease in videos has expired.";
+    await deadLetter("saga", "a");
+    await visit.see(".state", "All its compensations have finished");
+    t.same(await headlines(), [lease, "Job a in checkout is dead-lettered."]);
+
+    await deadLetter("saga", "b", "c", "d", "e", "f");
+    await deadLetter("plain", "g");
+    for (const queue of ["orphans", "strays"]) await app.send(queue, null);
+    // The queues must have been idle for a minute, which is too long to wait for.
+    await page.route("**/v1/queues*", async (route) => {
+      const { queues } = (await (await route.fetch()).json()) as { queues: QueueOverview[] };
+      await route.fulfill({ json: { queues: queues.map((one) => ({ ...one, oldestMs: one.ready * 90_000 })) } });
+    });
+    await visit.see(".state", "Also check strays.");
+    t.same(await headlines(), [
+      "Job g in checkout is dead-lettered.",
+      lease,
+      "A job in orphans has been ready for 1 min 30 s.",
+      "6 sagas in checkout are dead-lettered.",
+    ]);
+    t.match(await visit.texts(".dead-letters .card"), [/checkout \/ g.*not approved/s, /and compensated/]);
+    await visit.see(".dead-letters", "and 2 more");
+    t.ok(await fits());
+    await page.unrouteAll({ behavior: "wait" });
   });
 
   t.test("keys are edited, unless the application was faster", async (t) => {

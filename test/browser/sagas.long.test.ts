@@ -106,7 +106,7 @@ async function compensationIsRetried(visit: Visit): Promise<void> {
 
 async function sagaIsCleared(visit: Visit): Promise<void> {
   await visit.open("overview");
-  await visit.see("[data-tone=bad]", /order-7 in checkout is dead-lettered.*All its compensations have finished/);
+  await visit.see("[data-tone=warn]", /order-7 in checkout is dead-lettered.*All its compensations have finished/);
   await visit.page.getByRole("link", { name: "checkout / order-7" }).click();
   await confirmed(visit, "Cancel order-7", "Yes, cancel");
   await visit.see(".job .head", "cancelled and compensated");

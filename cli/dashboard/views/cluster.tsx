@@ -9,13 +9,12 @@ import { usePolled } from "../live/polled.js";
 import { has, mayWithChaos } from "../live/session.js";
 import { wordFor } from "../live/states.js";
 import { many } from "../parts/amounts.js";
-import { hrefOf } from "../parts/route.js";
 import { Text } from "../parts/text.js";
 import { Begin } from "./begin.js";
-import { type Headline, headlineOf, silentFor } from "./headline.js";
+import { headlinesOf, silentFor } from "./headline.js";
 import { Links } from "./links.js";
-import { askToRestart } from "./node-actions.js";
-import { DeadLetters, jobHeadline, useJobHealth } from "./overview/job-health.js";
+import { Headlines } from "./overview/headlines.js";
+import { DeadLetters, jobHeadlines, useJobHealth } from "./overview/job-health.js";
 import { Processes } from "./processes.js";
 import { Tours } from "./tours.js";
 
@@ -30,10 +29,10 @@ export function ClusterView() {
   // What arrives later would move the buttons below it.
   const isComing = hasTours && !labs && !problem;
   if (!status || isComing) return <p class="faint">Asking the cluster…</p>;
-  const headline = reachable.value ? headlineOf(status, jobHeadline(jobs)) : silentFor(now.value - heardAt.value);
+  const headlines = reachable.value ? headlinesOf(status, jobHeadlines(jobs)) : [silentFor(now.value - heardAt.value)];
   return (
     <section>
-      <Headlined headline={headline} chaos={status.chaos} />
+      <Headlines headlines={headlines} chaos={status.chaos} />
       <DeadLetters health={jobs} />
       {has("server") && <Begin />}
       {labs && <Tours labs={labs} />}
@@ -45,33 +44,6 @@ export function ClusterView() {
         <Lately lives={status.lives} />
       </div>
     </section>
-  );
-}
-
-function Headlined({ headline: { tone, says, so, txn, restart }, chaos }: { headline: Headline; chaos: boolean }) {
-  return (
-    <div class={`state ${tone}`} data-tone={tone}>
-      <h1>
-        <Text>{says}</Text>
-      </h1>
-      <p>
-        <Text>{so}</Text>
-      </p>
-      {(txn !== undefined || (chaos && restart !== undefined)) && (
-        <p class="filters">
-          {chaos && restart !== undefined && (
-            <button type="button" onClick={() => askToRestart(restart)}>
-              Restart {restart}
-            </button>
-          )}
-          {txn !== undefined && (
-            <a class="button" href={hrefOf("transactions", txn)}>
-              See what happened
-            </a>
-          )}
-        </p>
-      )}
-    </div>
   );
 }
 

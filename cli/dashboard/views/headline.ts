@@ -1,4 +1,4 @@
-/** Says in one sentence how the cluster is, the worst first. */
+/** Says how the cluster is, in one headline for each kind of problem. */
 
 import type { NodeStatus, Status } from "../../../runtime/api/cluster/status.js";
 import type { InDoubtStatus } from "../../../runtime/api/operations.js";
@@ -27,9 +27,19 @@ export function silentFor(ms: number): Headline {
   return { tone: "bad", says: `No answer for ${spanText(ms)}.`, so };
 }
 
-/** `ofJobs` is what is wrong with the jobs, or not known yet. */
-export function headlineOf(status: Status, ofJobs?: Headline): Headline {
-  return blocked(status) ?? wrong(status) ?? away(status) ?? ofJobs ?? well(status);
+/** Returns the problems, the worst first. `ofJobs` is what is wrong with the jobs, or not known yet. */
+export function headlinesOf(status: Status, ofJobs: readonly Headline[]): Headline[] {
+  const blocking = blocked(status);
+  // The headline of a blocked transaction already names the node that it waits for.
+  const nodes = status.nodes.filter(({ id }) => id !== blocking?.restart);
+  return problemsOr([blocking, wrong(status), away({ ...status, nodes }), ...ofJobs], well(status));
+}
+
+/** A check that has not finished is shown only while no problem is known, because "all is well" would be premature. */
+export function problemsOr(checks: readonly (Headline | undefined)[], allIsWell: Headline): Headline[] {
+  const found = checks.filter((headline) => headline !== undefined);
+  const problems = found.filter(({ tone }) => tone !== "unknown");
+  return problems.length > 0 ? problems : [found[0] ?? allIsWell];
 }
 
 function blocked({ inDoubt, nodes }: Status): Headline | undefined {

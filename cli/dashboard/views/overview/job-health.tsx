@@ -2,6 +2,7 @@
 
 import type { JobInfo } from "../../../../runtime/api/jobs.js";
 import type { QueueOverview } from "../../../../runtime/jobs/overview.js";
+import { listed } from "../../../../runtime/support/text.js";
 import { spanText } from "../../../diagram/spans.js";
 import type { Refusal } from "../../live/ask.js";
 import { now } from "../../live/cluster.js";
@@ -14,13 +15,19 @@ import type { Headline } from "../headline.js";
 import { firstLine } from "../jobs/labels.js";
 import { jobHref, readJobs, readQueues } from "../jobs/requests.js";
 
-type Found = { queues: readonly QueueOverview[]; failed: readonly JobInfo[] };
+type FailedJob = Pick<JobInfo, "queue" | "id" | "attempt" | "error" | "compensation"> & { at?: number | undefined };
+/** `failed` has the dead-lettered jobs that were read, with the fully compensated sagas last. */
+type Found = { queues: readonly QueueOverview[]; failed: readonly FailedJob[] };
+type QueueCount = { queue: string; count: number };
 /** Both are undefined until the first response. After a failure, the old counts are dropped. */
 export type JobHealth = { found: Found | undefined; problem: Refusal | undefined };
 
 const EVERY_MS = 3000;
 /** How many dead-lettered jobs are named. Each costs the transfer of its data. */
 const NAMED = 5;
+/** How many dead-lettered jobs of a queue are checked for a finished compensation. */
+const EXAMINED = 100;
+const QUEUES_NAMED = 3;
 /** A ready job that waits this long while none runs has probably no worker. */
 const STALLED_MS = 60_000;
 const NOTHING: Found = { queues: [], failed: [] };
@@ -41,56 +48,109 @@ export function useJobHealth(): JobHealth {
 async function read(): Promise<Found> {
   const queues = await readQueues();
   const failing = queues.filter(({ failed }) => failed > 0).slice(0, NAMED);
-  const query = { state: "failed", limit: String(Math.floor(NAMED / failing.length)) };
-  const lists = await Promise.all(failing.map(({ queue }) => readJobs(queue, query)));
-  return { queues, failed: lists.flatMap(({ jobs }) => jobs) };
+  const lists = await Promise.all(failing.map((queue) => readFailed(queue, Math.floor(NAMED / failing.length))));
+  return {
+    queues,
+    failed: lists.flat().sort((one, other) => Number(isCompensated(one)) - Number(isCompensated(other))),
+  };
 }
 
-/** Returns undefined only if the jobs are known to be well. */
-export function jobHeadline({ found, problem }: JobHealth): Headline | undefined {
-  if (problem) return { tone: "bad", says: "The jobs cannot be read.", so: problem.text };
-  if (!found) return { tone: "unknown", says: "Checking the queues…", so: "Their state appears here in a moment." };
-  return deadLettered(found) ?? abandoned(found) ?? stalled(found);
-}
-
-function deadLettered({ queues, failed: [first] }: Found): Headline | undefined {
-  const failing = queues.filter(({ failed }) => failed > 0);
-  const count = failing.reduce((sum, { failed }) => sum + failed, 0);
-  if (count === 0) return undefined;
-  const place = failing.length === 1 ? failing[0]?.queue : many(failing.length, "queue");
-  if (count === 1 && first) {
-    const so = first.compensation
-      ? AFTER_COMPENSATION[first.compensation]
-      : "It will not run again until you retry it.";
-    return { tone: "bad", says: `Job ${first.id} in ${place} is dead-lettered.`, so };
+async function readFailed({ queue, failed }: QueueOverview, limit: number): Promise<FailedJob[]> {
+  const { jobs } = await readJobs(queue, { state: "failed", limit: String(limit) });
+  if (jobs.length >= failed || !jobs.some(isCompensated)) {
+    return jobs.map((job) => ({ ...job, at: job.finishedAt ?? job.errors.at(-1)?.at }));
   }
-  const says = `${many(count, "job")} in ${place} ${count === 1 ? "is" : "are"} dead-lettered.`;
-  return { tone: "bad", says, so: "A dead-lettered job stays until you retry, cancel or remove it." };
+  // Compensated sagas can pile up in front of a job that needs attention. Summaries have no data, so more can be read.
+  const summaries = await readJobs(queue, { limit: String(EXAMINED) });
+  return summaries.jobs.filter(({ state }) => state === "failed").map((job) => ({ ...job, queue }));
+}
+
+function isCompensated({ compensation }: FailedJob): boolean {
+  return compensation === "done";
+}
+
+/** Returns a headline for each kind of problem, the most urgent first. The list is empty only if the jobs are known to be well. */
+export function jobHeadlines({ found, problem }: JobHealth): Headline[] {
+  if (problem) return [{ tone: "bad", says: "The jobs cannot be read.", so: problem.text }];
+  if (!found) return [{ tone: "unknown", says: "Checking the queues…", so: "Their state appears here in a moment." }];
+  return [deadLettered, abandoned, stalled, compensated].flatMap((check) => check(found) ?? []);
+}
+
+function deadLettered({ queues, failed }: Found): Headline | undefined {
+  const counts = countsOf(queues, (queue) => queue.failed - compensatedIn(queue, failed));
+  const count = sumOf(counts);
+  if (count === 0) return undefined;
+  const open = failed.filter((job) => !isCompensated(job));
+  if (count === 1 && open[0]) return { tone: "bad", ...aboutOne(open[0]) };
+  const says = `${many(count, "job")} in ${placeOf(counts)} ${count === 1 ? "is" : "are"} dead-lettered.`;
+  const isUnsure = open.length < count && failed.some(isCompensated);
+  const caveat = isUnsure ? " Not all jobs were checked, so this count may include compensated sagas." : "";
+  return { tone: "bad", says, so: `A dead-lettered job stays until you retry, cancel or remove it.${caveat}` };
+}
+
+function compensated({ queues, failed }: Found): Headline | undefined {
+  const counts = countsOf(queues, (queue) => compensatedIn(queue, failed));
+  const [first, second] = failed.filter(isCompensated);
+  if (!first) return undefined;
+  if (!second) return { tone: "warn", ...aboutOne(first) };
+  const says = `${many(sumOf(counts), "saga")} in ${placeOf(counts)} are dead-lettered.`;
+  const so = "All their compensations have finished. Cancel or remove the jobs to clear this notice.";
+  return { tone: "warn", says, so };
+}
+
+function aboutOne({ id, queue, compensation }: FailedJob): Pick<Headline, "says" | "so"> {
+  const so = compensation ? AFTER_COMPENSATION[compensation] : "It will not run again until you retry it.";
+  return { says: `Job ${id} in ${queue} is dead-lettered.`, so };
 }
 
 function abandoned({ queues }: Found): Headline | undefined {
-  const [first] = queues.filter(({ expiredLeases }) => expiredLeases > 0);
-  if (!first) return undefined;
-  const { queue, expiredLeases: count } = first;
-  const says = `${many(count, "lease")} in ${queue} ${count === 1 ? "has" : "have"} expired.`;
-  const so = "A worker is down or frozen, and no other worker has taken over yet. Check that this queue has a worker.";
+  const counts = countsOf(queues, ({ expiredLeases }) => expiredLeases);
+  const count = sumOf(counts);
+  if (count === 0) return undefined;
+  const says = `${many(count, "lease")} in ${namesOf(counts)} ${count === 1 ? "has" : "have"} expired.`;
+  const which = counts.length === 1 ? "this queue" : "each of these queues";
+  const so = `A worker is down or frozen, and no other worker has taken over yet. Check that ${which} has a worker.`;
   return { tone: "warn", says, so };
 }
 
 function stalled({ queues }: Found): Headline | undefined {
   const idle = queues.filter(({ running, oldestMs }) => running === 0 && oldestMs >= STALLED_MS);
-  const [worst] = idle.toSorted((one, other) => other.oldestMs - one.oldestMs);
+  const [worst, ...others] = idle.toSorted((one, other) => other.oldestMs - one.oldestMs);
   if (!worst) return undefined;
   const says = `A job in ${worst.queue} has been ready for ${spanText(worst.oldestMs)}.`;
-  return { tone: "warn", says, so: "No job of this queue is running. Check that it has a worker." };
+  const also = others.length > 0 ? ` Also check ${namesOf(others)}.` : "";
+  return { tone: "warn", says, so: `No job of this queue is running. Check that it has a worker.${also}` };
+}
+
+function compensatedIn({ queue }: QueueOverview, failed: readonly FailedJob[]): number {
+  return failed.filter((job) => job.queue === queue && isCompensated(job)).length;
+}
+
+function countsOf(queues: readonly QueueOverview[], countOf: (queue: QueueOverview) => number): QueueCount[] {
+  return queues.map((one) => ({ queue: one.queue, count: countOf(one) })).filter(({ count }) => count > 0);
+}
+
+function sumOf(counts: readonly QueueCount[]): number {
+  return counts.reduce((sum, { count }) => sum + count, 0);
+}
+
+function placeOf(counts: readonly QueueCount[]): string {
+  return counts.length === 1 ? namesOf(counts) : many(counts.length, "queue");
+}
+
+function namesOf(queues: readonly { queue: string }[]): string {
+  const names = queues.slice(0, QUEUES_NAMED).map(({ queue }) => queue);
+  const rest = queues.length - names.length;
+  return listed(rest > 0 ? [...names, many(rest, "more queue")] : names);
 }
 
 export function DeadLetters({ health: { found } }: { health: JobHealth }) {
   if (!found || found.failed.length === 0) return null;
-  const others = found.queues.reduce((sum, { failed }) => sum + failed, 0) - found.failed.length;
+  const named = found.failed.slice(0, NAMED);
+  const others = found.queues.reduce((sum, { failed }) => sum + failed, 0) - named.length;
   return (
     <section class="dead-letters" aria-label="Dead-lettered jobs">
-      {found.failed.map((job) => (
+      {named.map((job) => (
         <DeadLetter key={`${job.queue} ${job.id}`} job={job} />
       ))}
       {others > 0 && <a href={hrefOf("jobs")}>and {countText(others)} more</a>}
@@ -98,8 +158,7 @@ export function DeadLetters({ health: { found } }: { health: JobHealth }) {
   );
 }
 
-function DeadLetter({ job: { queue, id, attempt, error = "", errors, finishedAt } }: { job: JobInfo }) {
-  const at = finishedAt ?? errors.at(-1)?.at;
+function DeadLetter({ job: { queue, id, attempt, error = "", compensation, at } }: { job: FailedJob }) {
   return (
     <article class="card" data-job={id}>
       <header>
@@ -109,6 +168,7 @@ function DeadLetter({ job: { queue, id, attempt, error = "", errors, finishedAt 
         <span class="faint">
           failed after {many(attempt, "attempt")}
           {at !== undefined && `, ${agoText(at, now.value)}`}
+          {compensation === "done" && ", and compensated"}
         </span>
       </header>
       <p class="bad">

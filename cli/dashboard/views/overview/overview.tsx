@@ -7,9 +7,9 @@ import { heardAt, now, reachable } from "../../live/cluster.js";
 import { usePolled } from "../../live/polled.js";
 import { countText, many } from "../../parts/amounts.js";
 import { hrefOf } from "../../parts/route.js";
-import { Text } from "../../parts/text.js";
-import { type Headline, silentFor } from "../headline.js";
-import { DeadLetters, type JobHealth, jobHeadline, useJobHealth } from "./job-health.js";
+import { type Headline, problemsOr, silentFor } from "../headline.js";
+import { Headlines } from "./headlines.js";
+import { DeadLetters, type JobHealth, jobHeadlines, useJobHealth } from "./job-health.js";
 
 /** Each request makes the application scan its databases for prepared transactions. */
 const DOUBT_EVERY_MS = 10_000;
@@ -19,18 +19,10 @@ const STUCK_MS = 20_000;
 export function OverviewView() {
   const health = useJobHealth();
   const { answer: doubts, problem } = usePolled(readPrepared, "doubt", DOUBT_EVERY_MS);
-  const known = stuck(doubts) ?? jobHeadline(health) ?? unknownDoubts(doubts, problem) ?? well(health);
-  const { tone, says, so } = reachable.value ? known : silentFor(now.value - heardAt.value);
+  const known = problemsOr([stuck(doubts), ...jobHeadlines(health), unknownDoubts(doubts, problem)], well(health));
   return (
     <section>
-      <div class={`state ${tone}`} data-tone={tone}>
-        <h1>
-          <Text>{says}</Text>
-        </h1>
-        <p>
-          <Text>{so}</Text>
-        </p>
-      </div>
+      <Headlines headlines={reachable.value ? known : [silentFor(now.value - heardAt.value)]} />
       <DeadLetters health={health} />
       <Totals health={health} inDoubt={problem ? undefined : doubts?.length} />
     </section>

@@ -97,6 +97,7 @@ t.test("from before there is a cluster until after it", async (t) => {
       [],
       "and so is each alert",
     );
+    t.match(textOf(".grafana/alerts.yml"), /ayes jobs retry.*saga.*cannot be retried.*ayes jobs cancel/s);
   });
 
   await t.test("who is turned away stands in the log, once for many", async (t) => {

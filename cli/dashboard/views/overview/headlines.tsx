@@ -1,0 +1,45 @@
+/** The top of the first page: the most urgent headline, and the others in smaller type below it. */
+
+import { hrefOf } from "../../parts/route.js";
+import { Text } from "../../parts/text.js";
+import type { Headline } from "../headline.js";
+import { askToRestart } from "../node-actions.js";
+
+export function Headlines({ headlines, chaos = false }: { headlines: readonly Headline[]; chaos?: boolean }) {
+  return (
+    <>
+      {headlines.map((headline, index) => (
+        <Headlined key={`${index}`} headline={headline} chaos={chaos} Heading={index === 0 ? "h1" : "h2"} />
+      ))}
+    </>
+  );
+}
+
+type HeadlinedProps = { headline: Headline; chaos: boolean; Heading: "h1" | "h2" };
+
+function Headlined({ headline: { tone, says, so, txn, restart }, chaos, Heading }: HeadlinedProps) {
+  return (
+    <div class={`state ${tone}`} data-tone={tone}>
+      <Heading>
+        <Text>{says}</Text>
+      </Heading>
+      <p>
+        <Text>{so}</Text>
+      </p>
+      {(txn !== undefined || (chaos && restart !== undefined)) && (
+        <p class="filters">
+          {chaos && restart !== undefined && (
+            <button type="button" onClick={() => askToRestart(restart)}>
+              Restart {restart}
+            </button>
+          )}
+          {txn !== undefined && (
+            <a class="button" href={hrefOf("transactions", txn)}>
+              See what happened
+            </a>
+          )}
+        </p>
+      )}
+    </div>
+  );
+}
