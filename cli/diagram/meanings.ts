@@ -2,11 +2,12 @@
 
 import type { Message } from "../../actors/message.js";
 import type { Concluded, Decided } from "../../actors/record.js";
-import { causeOf } from "../../runtime/api/errors.js";
+import { GIVEN_UP } from "../../actors/two-phase/participant-state.js";
 import { shownWhy } from "../../runtime/encoding/user-keys.js";
 import type { PhaseName } from "./bars.js";
 import type { Arrow, Diagram, Mark } from "./diagram.js";
 import type { Item } from "./drawing.js";
+import { reasonText } from "./terms.js";
 
 const MESSAGES: Readonly<Partial<Record<Message["kind"], string>>> = {
   begin: "The coordinator will run the commit protocol for this transaction.",
@@ -109,7 +110,11 @@ function decisionMeaning(mark: Mark, record: Decided | Concluded, diagram: Diagr
 function abortReason(mark: Mark, { why }: Decided | Concluded, diagram: Diagram): string {
   const received = exchanged(mark, diagram, "target");
   if (received.some((body) => body.kind === "vote" && body.vote === "no")) return "One NO is enough to abort.";
-  return why ? `The reason: ${causeOf(shownWhy(why))}.` : "";
+  // A three-phase coordinator that has withdrawn the transaction logs the reason of a participant that has not voted.
+  if (mark.lane === diagram.coordinator && diagram.costs.protocol === "3pc" && why?.detail === GIVEN_UP.detail) {
+    return "The coordinator is asked about a transaction that it is no longer running, so it aborts.";
+  }
+  return why ? `The reason: ${reasonText(shownWhy(why))}.` : "";
 }
 
 /** A participant, and in three-phase commit also the coordinator, ends a transaction with this record. */

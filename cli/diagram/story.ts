@@ -3,11 +3,12 @@
 import { isEnd } from "../../actors/record.js";
 import type { Why as CoreWhy, Outcome } from "../../actors/transaction.js";
 import { REGISTER } from "../../actors/two-phase/register.js";
-import { causeOf, type Why } from "../../runtime/api/errors.js";
+import type { Why } from "../../runtime/api/errors.js";
 import { isTurnedAway, shownWhy } from "../../runtime/encoding/user-keys.js";
 import { type Cast, castOf, stillPrepared } from "./account.js";
 import { CLIENT, type Order, type Passage } from "./causality.js";
 import { spanText } from "./spans.js";
+import { reasonText } from "./terms.js";
 import type { Wait } from "./waiting.js";
 
 export type End = {
@@ -85,7 +86,7 @@ function isRefused(passages: readonly Passage[]): boolean {
 function sentenceOf(outcome: End["outcome"], why: Why | undefined, cast: Cast, order: Order): string {
   if (outcome === "committed") return committed(cast, order);
   const how = isRefused(order.passages) ? "Refused before it began" : "Aborted";
-  if (outcome === "aborted") return `${how}: ${why ? causeOf(why) : "the reason is no longer known"}.`;
+  if (outcome === "aborted") return `${how}: ${why ? reasonText(why) : "the reason is no longer known"}.`;
   return undecided(order);
 }
 

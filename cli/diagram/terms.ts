@@ -4,6 +4,7 @@ import type { Message, OutcomeReport } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { Outcome } from "../../actors/transaction.js";
 import { REGISTER } from "../../actors/two-phase/register.js";
+import { causeOf, type Why } from "../../runtime/api/errors.js";
 import { isTurnedAway } from "../../runtime/encoding/user-keys.js";
 import { CLIENT } from "./causality.js";
 import type { Diagram, Fold } from "./diagram.js";
@@ -82,6 +83,14 @@ export function roleOf(lane: string, { coordinator }: Diagram): Role {
   if (lane === CLIENT) return "client";
   if (lane === REGISTER) return "decision log";
   return lane === coordinator ? "coordinator" : "participant";
+}
+
+/**
+ * A coordinator cannot know whether a participant voted before it went down, and the picture may show that it did. The
+ * nodes keep their wording, because `ayes replay` compares it with the text in earlier recordings.
+ */
+export function reasonText(why: Why): string {
+  return causeOf(why).replace("went down before it voted", "went down before its vote arrived");
 }
 
 export function foldLabel({ says }: Fold): string {

@@ -41,7 +41,7 @@ async function compareWithNodes(t: Test, { state, cluster }: Playground, after: 
   t.strictSame(shown, real, `after ${after}`);
 }
 
-/** Returns the captions of all frames. */
+/** Returns the captions of all frames, and the sentence about the outcome. */
 async function play(t: Test, protocol: ProtocolName, script: Script, outcome: string): Promise<string> {
   const playground = await Playground.start(open, protocol);
   t.teardown(() => playground.close());
@@ -56,7 +56,7 @@ async function play(t: Test, protocol: ProtocolName, script: Script, outcome: st
   t.same(errorsIn(film, outcome), [], "every frame is true", { captions });
   const { value } = await playground.cluster.get("stock", { replica: "n3" });
   t.equal(value, outcome === "committed" ? 8 : undefined);
-  return captions;
+  return `${captions}\n${film.diagram.end.sentence}`;
 }
 
 const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told: RegExp][] = [
@@ -122,6 +122,17 @@ const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told
 
 for (const [name, protocol, script, outcome, told] of CASES) {
   t.test(`${protocol}: ${name}`, async (t) => t.match(await play(t, protocol, script, outcome), told));
+}
+
+for (const [protocol, reason] of [
+  ["2pc", /vote YES.*The reason: n2 went down before its vote arrived\./s],
+  ["3pc", /vote YES.*a transaction that it is no longer running, so it aborts\./s],
+] as const) {
+  t.test(`${protocol}: a participant crashes while its vote is in flight`, async (t) => {
+    const text = await play(t, protocol, ["step", "kill n2", "run"], "aborted");
+    t.match(text, reason);
+    t.match(text, /^Aborted: n2 went down before its vote arrived\./m);
+  });
 }
 
 t.test("wrong actions are refused, and leave the playground usable", async (t) => {

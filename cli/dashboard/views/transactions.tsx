@@ -2,8 +2,8 @@
 
 import { useEffect, useState } from "preact/hooks";
 import type { TraceSummary } from "../../../runtime/api/cluster/tracing.js";
-import { causeOf } from "../../../runtime/api/errors.js";
 import { spanText } from "../../diagram/spans.js";
+import { reasonText } from "../../diagram/terms.js";
 import { cluster } from "../live/cluster.js";
 import { type Filter, type TransactionList, useTransactions } from "../live/transactions.js";
 import { countText, many } from "../parts/amounts.js";
@@ -113,7 +113,7 @@ function Row({ txn, title, outcome, why, keys, files, startedAt, tookMs, message
         <span class="clip keys">
           <Text>{title ?? names.slice(0, KEYS_SHOWN).join(", ") + more}</Text>
         </span>
-        <span class="clip reason faint">{why && <Text>{causeOf(why)}</Text>}</span>
+        <span class="clip reason faint">{why && <Text>{reasonText(why)}</Text>}</span>
       </span>
       <span class="clip id faint">
         <Text>{txn}</Text>
