@@ -4,7 +4,7 @@ import t, { type Test } from "tap";
 import { browserFor, Visit } from "./browser.js";
 import * as hand from "./hand-views.js";
 import { takePicture, type View } from "./pictures.js";
-import { commitIsDisturbed } from "./playground-view.js";
+import { commitIsDisturbed, eachClickIsOneFrame } from "./playground-view.js";
 import { Stage } from "./stage.js";
 
 const browser = await browserFor(t);
@@ -20,6 +20,7 @@ if (browser) {
     });
 
   const picture = (view: View) => takePicture(t, browser, stage.url, view);
+  see("each click advances the playground by one frame", (t) => eachClickIsOneFrame(t, proposer));
   see("a commit is disturbed in the playground", (t) => commitIsDisturbed(t, proposer, stage));
   see("stepping that was left on can be turned off", async () => {
     await stage.run("step on");

@@ -1,6 +1,7 @@
 /** The playground in a browser: a live transaction is paused, disturbed inside the picture, and continued. */
 
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import type { Visit } from "./browser.js";
 import { keep, LOOKS, PICTURES } from "./pictures.js";
@@ -10,6 +11,8 @@ import type { Stage } from "./stage.js";
 const CUT_OFF = `[...document.querySelectorAll(".member, .member .identity, .member .holds, .caption")]
   .filter((box) => box.scrollHeight > box.clientHeight + 1 || box.scrollWidth > box.clientWidth + 1)
   .map((box) => box.textContent)`;
+
+const REST_MS = 500;
 
 async function choose(visit: Visit, item: string, choice: string): Promise<void> {
   await visit.see(".playground[aria-busy=false]");
@@ -21,6 +24,34 @@ async function step(visit: Visit, caption: string): Promise<void> {
   await visit.see(".playground[aria-busy=false]");
   await visit.press("One step forward");
   await visit.see(".caption", caption);
+}
+
+/** Waits until the player has come to rest, and returns its position. */
+async function restingFrame({ page }: Visit): Promise<number> {
+  const slider = page.getByRole("slider", { name: "Moment" });
+  for (let before = ""; ; await sleep(REST_MS)) {
+    await page.locator(".playground[aria-busy=false]").waitFor();
+    const now = await slider.inputValue();
+    if (now === before) return Number(now);
+    before = now;
+  }
+}
+
+/** The cluster's second step adds two frames: the commit point, and the reply to the client. */
+export async function eachClickIsOneFrame(t: Test, visit: Visit): Promise<void> {
+  await visit.open("playground");
+  await visit.see(".caption", "sends PREPARE to n1, n2 and n3");
+  await step(visit, "vote YES");
+  await step(visit, "This is the commit point");
+  t.equal(await restingFrame(visit), 3, "the commit point stays");
+  await visit.page.getByRole("button", { name: "One step forward" }).dblclick();
+  await visit.see(".caption", "receive COMMIT from c1");
+  t.equal(await restingFrame(visit), 5, "a click counts while the picture moves");
+  await visit.press("Play");
+  await visit.see(".hint", "The transaction is over");
+  await visit.see(".player .play", "Play");
+  await visit.press("Start over");
+  await visit.see(".caption", "sends PREPARE to n1, n2 and n3");
 }
 
 export async function commitIsDisturbed(t: Test, visit: Visit, stage: Stage): Promise<void> {

@@ -14,6 +14,8 @@ export type Playing = {
   isPlaying: boolean;
   /** Whether the picture is on its way to a later frame. */
   isMoving: boolean;
+  /** Whether a step has asked a live player for a frame that does not exist yet. */
+  isAhead: boolean;
   isSlow: boolean;
   toggle(): void;
   slow(isOn: boolean): void;
@@ -21,23 +23,19 @@ export type Playing = {
   go(at: number): void;
 };
 
-/** By default the player stands at the last frame, and jumps to each new one. A `live` player plays new frames instead. */
+/** By default the player stands at the last frame, and jumps to each new one. A `live` player plays new frames instead, as far as steps have asked for them. */
 export function usePlaying(last: number, begin: number | "play" | "live" = last): Playing {
   const playsAtOnce = begin === "play";
   const [at, setAt] = useState(playsAtOnce ? 0 : Math.min(begin === "live" ? last : begin, last));
   const [goal, setGoal] = useState<number | undefined>(playsAtOnce ? last : undefined);
   const [isPlaying, setPlaying] = useState(playsAtOnce);
   const [isSlow, slow] = useState(false);
+  const [stepTarget, setStepTarget] = useState<number | undefined>(undefined);
   const known = useRef(last);
-  const playToEnd = () => {
-    // Without animation, the first new frame must not wait for a timer.
-    const from = isStill() ? Math.floor(at) + 1 : at;
-    setAt(from);
-    setGoal(from < last ? last : undefined);
-  };
   useEffect(() => {
     if (isPlaying) setGoal(last);
-    else if (begin === "live" && last > at) playToEnd();
+    else if (begin === "live" && stepTarget !== undefined) moveTo(Math.min(last, stepTarget));
+    else if (begin === "live" && last > at) playToEnd(at, last, setAt, setGoal);
     else if (goal === undefined && at >= known.current) setAt(last);
     known.current = last;
   }, [last]);
@@ -46,13 +44,18 @@ export function usePlaying(last: number, begin: number | "play" | "live" = last)
     if (goal === undefined) return;
     return (isStill() ? leap : glide)(at, goal, isSlow ? SLOWER : 1, setAt, stop);
   }, [goal, isSlow]);
+  const moveTo = (to: number) => {
+    if (isStill()) setAt(to);
+    setGoal(isStill() || to === at ? undefined : to);
+  };
   const go = (to: number) => {
     stop();
+    setStepTarget(undefined);
     setAt(Math.max(0, Math.min(last, to)));
   };
   const toggle = () => {
     if (isPlaying) return stop();
-    if (at >= last) setAt(0);
+    go(at >= last ? 0 : at);
     setPlaying(true);
     setGoal(last);
   };
@@ -61,12 +64,22 @@ export function usePlaying(last: number, begin: number | "play" | "live" = last)
     setPlaying(false);
   };
   const step = (by: 1 | -1) => {
-    if (by < 0) return go(Math.ceil(at) - 1);
+    // A click that comes before the previous step has ended counts from the target of that step.
+    const to = by < 0 ? Math.max(0, Math.ceil(at) - 1) : Math.max(stepTarget ?? 0, numberAt(at, last)) + 1;
     setPlaying(false);
-    if (isStill()) go(Math.floor(at) + 1);
-    else setGoal(Math.min(last, Math.floor(goal ?? at) + 1));
+    if (by < 0) go(to);
+    else moveTo(Math.min(last, to));
+    setStepTarget(begin === "live" ? to : Math.min(last, to));
   };
-  return { at, isPlaying, isMoving: goal !== undefined, isSlow, toggle, slow, step, go };
+  const isAhead = stepTarget !== undefined && stepTarget > last;
+  return { at, isPlaying, isMoving: goal !== undefined, isAhead, isSlow, toggle, slow, step, go };
+}
+
+function playToEnd(at: number, last: number, setAt: (at: number) => void, setGoal: (goal?: number) => void): void {
+  // Without animation, the first new frame must not wait for a timer.
+  const from = isStill() ? Math.floor(at) + 1 : at;
+  setAt(from);
+  setGoal(from < last ? last : undefined);
 }
 
 /** The moment that is told about while another one begins. */

@@ -1,6 +1,6 @@
 /** A live transaction on a temporary cluster: play it, pause it, kill and restart nodes, and drop or delay messages. */
 
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { diagramOf } from "../../diagram/diagram.js";
 import { type Film, type Flight, filmOf } from "../../diagram/film.js";
 import { sceneAt } from "../../diagram/scene.js";
@@ -85,14 +85,23 @@ function settledText(film: Film): string {
     : "The transaction is over. Start over to try another failure.";
 }
 
-/** Plays the recorded frames. At the last frame, a step forward asks the cluster for the next step. */
+/** Plays the recorded frames. A step beyond the last frame asks the cluster for more, and shows only the first new frame. */
 function useLivePlaying(last: number, { state, isBusy, hasFailed, act }: LiveProps): [Playing, () => void] {
   const playing = usePlaying(last, "live");
   const [isRunning, setRunning] = useState(false);
-  const forward = () => (playing.at < last ? playing.step(1) : !isBusy && act({ action: "step" }));
+  const forward = () => playing.step(1);
+  const hasAsked = useRef(false);
   useEffect(() => {
-    if (state.isSettled || hasFailed) setRunning(false);
-  }, [state, hasFailed]);
+    if (isBusy) return;
+    // A step of the cluster may add no frame, so the request is repeated until nothing more can happen.
+    hasAsked.current = playing.isAhead && !(hasAsked.current && (state.isSettled || hasFailed));
+    if (hasAsked.current) act({ action: "step" });
+    else if (playing.isAhead) playing.go(last);
+  }, [playing.isAhead, isBusy]);
+  const isOver = state.isSettled && playing.at >= last;
+  useEffect(() => {
+    if (isOver || hasFailed) setRunning(false);
+  }, [state, isOver, hasFailed]);
   useEffect(() => {
     if (!isRunning || isBusy || playing.isMoving) return;
     const timer = setTimeout(forward, REST_MS);
@@ -104,8 +113,7 @@ function useLivePlaying(last: number, { state, isBusy, hasFailed, act }: LivePro
   };
   const step = (by: 1 | -1) => {
     setRunning(false);
-    if (by < 0) playing.step(by);
-    else forward();
+    playing.step(by);
   };
   const toggle = () => {
     if (!isRunning) forward();
