@@ -3,6 +3,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { hostname } from "node:os";
 import { Readable } from "node:stream";
 import t from "tap";
 import { type DashboardHandler, join, open, sqlite } from "../../runtime/client.js";
@@ -107,6 +108,34 @@ if (browser) {
     await visit.see(".dead-letters", "and 2 more");
     t.ok(await fits());
     await page.unrouteAll({ behavior: "wait" });
+  });
+
+  t.test("a timeline shows the latest run and its worker, even if that run used no attempt", async (t) => {
+    const reviews = app.queue("reviews");
+    const attemptsOf = async (id: string, status: string): Promise<string[]> => {
+      await page.goto(`${origin}/ops/#/jobs/reviews?job=${id}`);
+      await visit.see(".job .head", new RegExp(`${id}.*${status}`));
+      t.equal((await visit.texts(".job-details dd"))[0], "1", `${id} has had one attempt`);
+      await visit.see('[data-kind="attempt"]', `worker ${hostname()}:${process.pid}`);
+      const titles = await visit.texts('[data-kind="attempt"] .entry-title');
+      return titles.map((title) => title.replace(/\s+/g, " ").replace(/ (until|at) .*/, ""));
+    };
+    for (const id of ["saga", "postponed", "failing"]) await reviews.send(null, { id });
+    await reviews.drain(
+      async (job) => {
+        if (job.id === "postponed") job.retryAfter(1e8);
+        if (job.id === "failing") throw new Error("try later");
+        await job.step("reserve", () => 1);
+        await job.waitFor("review");
+      },
+      { backoffMs: 1e8 },
+    );
+    t.same(await attemptsOf("saga", "waiting"), ["Attempt 1 suspended"]);
+    t.same(await attemptsOf("postponed", "delayed"), ["Attempt 1 postponed", "Attempt 1 delayed"]);
+    t.same(await attemptsOf("failing", "retrying"), ["Attempt 1 failed", "Attempt 2 retrying"]);
+    for (const id of ["saga", "failing"]) await reviews.cancel(id);
+    t.same(await attemptsOf("saga", "cancelled"), ["Attempt 1 suspended"]);
+    t.same(await attemptsOf("failing", "cancelled"), ["Attempt 1 failed"]);
   });
 
   t.test("keys are edited, unless the application was faster", async (t) => {

@@ -11,6 +11,7 @@ import { Alert, Text } from "../../parts/text.js";
 import { askToRetryAll, JobButtons, mayChangeJobs, SelectionButtons } from "./actions.js";
 import { firstLine, jobStatusOf, StatusMark, Time } from "./labels.js";
 import { type JobListing, jobHref, POLL_MS, readJobs, type ShownJob } from "./requests.js";
+import { attemptsOf } from "./timeline-entries.js";
 
 const PAGE_SIZE = 25;
 
@@ -136,7 +137,7 @@ function JobRow({ job, now, selection, changed }: Omit<TableProps, "listing"> & 
       <Cell name="Data">
         <Text most={80}>{valueText(bytes === undefined ? { value: data } : { bytes })}</Text>
       </Cell>
-      <Cell name="Attempts">{countText(job.attempt)}</Cell>
+      <Cell name="Attempts">{countText(attemptsOf(job))}</Cell>
       <Cell name="Sent">
         <Time at={job.sentAt} />
       </Cell>

@@ -11,7 +11,7 @@ import { askToNotify, JobButtons, mayChangeJobs } from "./actions.js";
 import { JobLink, jobStatusOf, StatusMark, Time } from "./labels.js";
 import { POLL_MS, queueHref, readJob, type ShownJob } from "./requests.js";
 import { Timeline } from "./timeline.js";
-import type { History } from "./timeline-entries.js";
+import { attemptsOf, type History } from "./timeline-entries.js";
 
 /** The times and errors of this many compensations are read. The others show only their state. */
 const MAX_COMPENSATIONS = 10;
@@ -131,7 +131,7 @@ function Details({ job }: { job: ShownJob }) {
   const { data, bytes, result, resultBytes, group, priority, txn, traceId, undoing } = job;
   const shownTxn = txn === undefined ? undefined : <Text>{txn}</Text>;
   const facts: Readonly<Record<string, ComponentChildren>> = {
-    Attempts: job.attempt,
+    Attempts: attemptsOf(job),
     Priority: priority,
     Group: group && <Text>{group}</Text>,
     "Sent by": txn && (may("traces") ? <a href={hrefOf("transactions", txn)}>transaction {shownTxn}</a> : shownTxn),

@@ -40,7 +40,7 @@ export function entriesOf(history: History): Entry[] {
   const steps = job.steps ?? [];
   const past = [
     ...job.errors.map((error) => failedAttempt(error, job)),
-    ...latestAttempt(job, now),
+    ...(isReleased(job) ? [releasedRun(job)] : latestAttempt(job, now)),
     ...steps.map((step) => stepEntry(step, history)),
   ];
   return [
@@ -65,6 +65,32 @@ function failedAttempt({ attempt, startedAt, at, worker, error }: JobError, job:
     ...times,
     facts: { worker },
     error,
+  };
+}
+
+/** Includes an attempt that is suspended or postponed, which the job's own count leaves out. */
+export function attemptsOf(job: ShownJob): number {
+  return job.attempt + (isReleased(job) ? 1 : 0);
+}
+
+/** Whether the latest run ended without using an attempt, as it does for a sleep, a wait or `retryAfter`. */
+function isReleased({ state, attempt, startedAt, errors }: ShownJob): boolean {
+  const failure = errors.at(-1);
+  if (startedAt === undefined || (failure && (failure.startedAt ?? failure.at) >= startedAt)) return false;
+  // A job that was cancelled while it ran has counted that attempt.
+  return state === "waiting" || (state === "cancelled" && (attempt === 0 || attempt === failure?.attempt));
+}
+
+/** The end of such a run is not stored, so it is shown as an instant. */
+function releasedRun(job: ShownJob): Entry {
+  const { startedAt = 0, worker, steps = [] } = job;
+  const isSuspended = steps.some(({ state }) => state === "waiting");
+  return {
+    kind: "attempt",
+    title: attemptTitle(attemptsOf(job), startedAt, job),
+    status: plain(isSuspended ? "suspended" : "postponed", "faint"),
+    from: startedAt,
+    facts: { worker },
   };
 }
 
