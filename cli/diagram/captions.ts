@@ -6,7 +6,7 @@ import { CLIENT } from "./causality.js";
 import type { Arrow, Break, Diagram, Mark } from "./diagram.js";
 import { type Film, isTaken, type Moment } from "./film.js";
 import { LONG_MS } from "./folding.js";
-import { meaningOf } from "./meanings.js";
+import { isFinalReply, meaningOf } from "./meanings.js";
 import { sceneAt } from "./scene.js";
 import { foldLabel, messageLabel, recordLabel, roleOf } from "./terms.js";
 
@@ -96,8 +96,14 @@ function sentencesOf(events: Events, moment: Moment | undefined, diagram: Diagra
   }
   return [...groups.values()].map(({ lanes, deeds }) => {
     const phrases = deeds.map(({ verb, rest }) => `${lanes.length > 1 ? verb : singular(verb)} ${rest}`);
-    return `${subjectOf(lanes, diagram)} ${listed(phrases)}.`;
+    return `${subjectOf(lanes, diagram)} ${joined(phrases)}.`;
   });
+}
+
+/** A comma keeps the last phrase apart from a list that ends the phrase before it. */
+function joined(phrases: readonly string[]): string {
+  if (!phrases.at(-2)?.includes(" and ")) return listed(phrases);
+  return `${phrases.slice(0, -1).join(", ")}, and ${phrases.at(-1)}`;
 }
 
 /** Only a stepped trace records which steps a timeout caused. */
@@ -116,11 +122,11 @@ function deedsOf(lane: string, { received, written, sent }: Events): Deed[] {
   const others = outgoing.filter(({ body }) => body.kind !== "vote");
   const incoming = received.filter(({ target }) => target === lane);
   const deeds: Deed[] = [
-    { verb: "receive", rest: messagesText(incoming, "source") },
+    ...messageTexts(incoming, "source").map((rest) => ({ verb: "receive", rest })),
     { verb: "flush", rest: records(true) },
     { verb: "write", rest: records(false) },
     { verb: "vote", rest: listed([...new Set(votes.map(({ body }) => messageLabel(body)))]) },
-    { verb: "send", rest: messagesText(others, "target") },
+    ...messageTexts(others, "target").map((rest) => ({ verb: "send", rest })),
   ];
   return deeds.filter(({ rest }) => rest !== "");
 }
@@ -129,8 +135,8 @@ function recordText(label: string): string {
   return label === "survivors" ? "the list of survivors" : `${/^[aeiou]/.test(label) ? "an" : "a"} ${label} record`;
 }
 
-/** `YES from n1 and n3, and NO from n2`. */
-function messagesText(arrows: readonly Arrow[], end: "source" | "target"): string {
+/** Returns a text such as `YES from n1 and n3` for each kind of message. Each gets its own verb, so that lists do not nest. */
+function messageTexts(arrows: readonly Arrow[], end: "source" | "target"): string[] {
   const peers = new Map<string, Set<string>>();
   for (const arrow of arrows) {
     const name = messageName(arrow.body);
@@ -141,10 +147,9 @@ function messagesText(arrows: readonly Arrow[], end: "source" | "target"): strin
   const preposition = end === "source" ? "from" : "to";
   // A fixed order lets nodes that do the same share a sentence.
   const sorted = [...peers].sort(([one], [other]) => (one < other ? -1 : 1));
-  const texts = sorted.map(([name, lanes]) => {
+  return sorted.map(([name, lanes]) => {
     return lanes.size === 0 ? name : `${name} ${preposition} ${listed([...lanes].sort())}`;
   });
-  return texts.join(", and ");
 }
 
 function messageName(body: Message): string {
@@ -175,8 +180,17 @@ function explanationOf({ received, written, sent }: Events, diagram: Diagram): s
   const mark =
     written.find(({ record }) => record.kind !== "regrouped") ?? (sent.length === 0 ? written[0] : undefined);
   if (mark && !decisive) return meaningOf({ is: "record", of: mark }, diagram);
-  const arrows = [...sent, ...received];
-  const betweenNodes = arrows.filter(({ source, target }) => source !== CLIENT && target !== CLIENT);
-  const arrow = decisive ?? sent.find(({ body }) => body.kind === "decide") ?? betweenNodes[0] ?? arrows[0];
+  const [arrow] = decisive
+    ? [decisive]
+    : [...sent, ...received].sort((one, other) => rankOf(one, sent) - rankOf(other, sent));
   return arrow ? meaningOf({ is: "message", of: arrow }, diagram) : "";
+}
+
+/** Messages that spread the outcome come first. Questions and their unhelpful answers come after the protocol's own messages. */
+function rankOf(arrow: Arrow, sent: readonly Arrow[]): number {
+  const { body, source, target } = arrow;
+  if (body.kind === "decide" && sent.includes(arrow)) return 0;
+  if (isFinalReply(body)) return 1;
+  if (source === CLIENT || target === CLIENT) return 4;
+  return ALL_TO_ALL.has(body.kind) ? 3 : 2;
 }

@@ -79,7 +79,13 @@ export function meaningOf(item: Item, diagram: Diagram): string {
   }
 }
 
+export function isFinalReply(body: Message): boolean {
+  return body.kind === "outcome" && (body.standing.state === "committed" || body.standing.state === "aborted");
+}
+
 function messageMeaning({ body }: Arrow): string {
+  if (isFinalReply(body))
+    return "The reply tells the client the outcome. It is final, even if a participant has not learned it yet.";
   if (body.kind === "vote") return VOTES[body.vote];
   if (body.kind !== "decide") return MESSAGES[body.kind] ?? "";
   if (body.presumed) return "The coordinator has no commit record for this transaction, so it presumes an abort.";

@@ -110,6 +110,13 @@ const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told
     "committed",
     /The survivors elect n1/,
   ],
+  [
+    "the client learns the outcome while participants still ask for it",
+    "3pc",
+    ["step", "kill c1", "run"],
+    "aborted",
+    /The client receives “aborted” from n1\..* The reply tells the client the outcome/,
+  ],
   ["the survivors abort", "3pc", ["step", "kill c1", "run"], "aborted", /No survivor is pre-committed/],
   [
     "a prepared participant restarts",

@@ -65,7 +65,7 @@ t.test("what does not follow from each other happens in one moment", async (t) =
     "The client sends the transaction to c1.",
     "Coordinator c1 receives the transaction from the client and sends PREPARE to n1, n2 and n3.",
     "Participants n1, n2 and n3 receive PREPARE from c1, flush a prepare record and vote YES.",
-    "Coordinator c1 receives YES from n1, n2 and n3, flushes a commit record and sends COMMIT to n1, n2 and n3, and “committed” to the client.",
+    "Coordinator c1 receives YES from n1, n2 and n3, flushes a commit record, sends COMMIT to n1, n2 and n3, and sends “committed” to the client.",
     "The client receives “committed” from c1. Participants n1, n2 and n3 receive COMMIT from c1, flush a commit record and send ACK to c1.",
     "Coordinator c1 receives ACK from n1, n2 and n3.",
   ]);
@@ -151,6 +151,23 @@ function recovered(tellsBeforeDeath = false): Diagram {
   return story.told("c1", ...THREE);
 }
 
+t.test("each kind of message has its own verb", async (t) => {
+  const story = decided(["n1", "n2"])
+    .turn("n2", { sends: [["n1", UNDECIDED]] })
+    .waits(1000);
+  story.turn("n1", {
+    takes: [
+      ["c1", COMMIT],
+      ["n2", UNDECIDED],
+    ],
+    writes: [{ kind: "concluded", outcome: "committed" }],
+  });
+  t.equal(
+    captionsOf(filmOf(story.told("c1", "n1", "n2"))).at(-1),
+    "Participant n1 receives COMMIT from c1, receives DON'T KNOW and flushes a commit record.",
+  );
+});
+
 t.test("a killed coordinator plays from the first message to the recovery, and no moment is idle", async (t) => {
   const film = filmOf(folded(recovered()));
   t.match(captionsOf(film).slice(4), [
@@ -163,7 +180,7 @@ t.test("a killed coordinator plays from the first message to the recovery, and n
     "Coordinator c1 is up again.",
     "Coordinator c1 sends COMMIT to n1, n2 and n3.",
     "Participants n1, n2 and n3 receive COMMIT from c1, flush a commit record and send ACK to c1.",
-    "Coordinator c1 receives ACK from n1, n2 and n3 and flushes an end record.",
+    "Coordinator c1 receives ACK from n1, n2 and n3, and flushes an end record.",
   ]);
   t.equal(film.moments.length, 13);
   t.equal(saysAt(film, 7).client, "waiting for a reply");

@@ -103,7 +103,11 @@ const CARDS: readonly [RegExp, (past: Journal) => boolean][] = [
 
 const PRIVATE_WORDS = /promise|concluded|regrouped|settle|undecided|inquire|×|\\u0000|undefined/;
 const SUBJECT = /^(?:Coordinator|Participants?) (\w+(?:(?:, | and )[cn]\d)*) (.*)\.$/;
-const VERBS = /(?:^|, | and )(?=(?:receives?|flush(?:es)?|writes?|votes?|sends?|times?) )/;
+const VERBS = /(?:^|, and |, | and )(?=(?:receives?|flush(?:es)?|writes?|votes?|sends?|times?) )/;
+const PEERS = / (from|to) (the client|\w+)((, | and )(the client|[cn]\d))*$/;
+/** A question or its unhelpful answer must not be explained in a frame that has one of the messages of `PROGRESS`. */
+const ABOUT_QUESTIONS = /cannot help|so it asks the coordinator|It asks the others/;
+const PROGRESS = /“committed”|“aborted”|COMMIT|ABORT|IN DOUBT|STATE\?/;
 
 /** Returns each false or missing statement of the film, with its frame. */
 export function errorsIn(film: Film, outcome: string): string[] {
@@ -121,6 +125,7 @@ export function errorsIn(film: Film, outcome: string): string[] {
     const errors = [
       ...says.split(/(?<=\.) /).filter((sentence) => !isTrue(sentence, truth)),
       ...EXPLANATIONS.flatMap(([words, holds]) => (words.test(means) && !holds(truth) ? [means] : [])),
+      ...emphasisErrors(says, means),
       ...members.flatMap((member) => cardErrors(member, truth)),
       ...(isRound || number === 0 ? [] : omissions(says, truth)),
       ...(means === "" || PRIVATE_WORDS.test(says + means) ? [`badly worded: ${means}`] : []),
@@ -130,6 +135,10 @@ export function errorsIn(film: Film, outcome: string): string[] {
     ];
     return errors.map((error) => `frame ${number} (${says}): ${error}`);
   });
+}
+
+function emphasisErrors(says: string, means: string): string[] {
+  return ABOUT_QUESTIONS.test(means) && PROGRESS.test(says) ? [`explains a minor event: ${means}`] : [];
 }
 
 function journalOf(points: readonly Point[]): (node: string) => Journal {
@@ -169,8 +178,8 @@ function isDone(deed: string, node: string, truth: Truth): boolean {
     return named.every((name) => written.includes(name));
   }
   const messages = verb.startsWith("receive") ? now.received : now.sent;
-  const labels = rest.split(", and ").map((text) => text.replace(/ (from|to) .*$/, ""));
-  return labels.every((label) => messages.some(MESSAGES[label] ?? (() => false)));
+  // Each verb has one kind of message, so any other text after the peers makes the label unknown.
+  return messages.some(MESSAGES[rest.replace(PEERS, "")] ?? (() => false));
 }
 
 /** Every record and every crash must be told in its frame. */
