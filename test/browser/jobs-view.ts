@@ -82,9 +82,11 @@ async function selectionIsChanged(t: Test, visit: Visit, shop: Store): Promise<v
   await mails.cancel("bob");
   await visit.press("Yes, cancel", "dialog");
   await visit.see("dialog [role=alert]", /1 of 2 jobs were changed, but .*job bob, because its state is cancelled/);
-  await visit.press("Cancel", "dialog");
+  await visit.press("Keep the jobs", "dialog");
   t.match(await mails.get("next"), { state: "cancelled" }, "one refusal does not stop the others");
 
+  await confirmed(visit, "Cancel orphan", "Keep the job");
+  t.match(await mails.get("orphan"), { state: "running" });
   await confirmed(visit, "Cancel orphan", "Yes, cancel");
   await visit.open("jobs/reports");
   await confirmed(visit, "Remove schedule", "Remove");

@@ -12,6 +12,8 @@ export type Question = {
   body: ComponentChildren;
   /** Label of the button that agrees. */
   yes: string;
+  /** Label of the button that declines. Default: "Cancel". */
+  no?: string | undefined;
   act(): Promise<unknown>;
 };
 
@@ -28,7 +30,7 @@ export function Confirmation() {
   return question ? <Dialog key={question.title} question={question} /> : null;
 }
 
-function Dialog({ question: { title, body, yes, act } }: { question: Question }) {
+function Dialog({ question: { title, body, yes, no = "Cancel", act } }: { question: Question }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [busy, setBusy] = useState(false);
   const [failure, setFailure] = useState<string | undefined>(undefined);
@@ -61,7 +63,7 @@ function Dialog({ question: { title, body, yes, act } }: { question: Question })
         <Alert>{failure}</Alert>
         <p class="actions">
           <button type="button" onClick={close}>
-            Cancel
+            {no}
           </button>
           <button type="submit" class="strong" disabled={busy}>
             {busy ? "…" : yes}

@@ -10,8 +10,10 @@ import type { ShownJob } from "./requests.js";
 
 type Action = {
   label: string;
-  /** The button that confirms. It differs from the dialog's own "Cancel". */
+  /** The button that confirms. */
   yes: string;
+  /** The button that declines, where the dialog's own "Cancel" would be ambiguous. */
+  no?(count: number): string;
   question(subject: string): string;
   explanation: string;
   applies(job: ShownJob, now: number): boolean;
@@ -39,6 +41,7 @@ const RUN_NOW: Action = {
 const CANCEL: Action = {
   label: "Cancel",
   yes: "Yes, cancel",
+  no: (count) => (count === 1 ? "Keep the job" : "Keep the jobs"),
   question: (subject) => `Cancel ${subject}?`,
   explanation:
     "A cancelled job cannot be retried. If it is running, its signal is aborted and its transaction can no longer " +
@@ -128,7 +131,8 @@ function askTo(action: Action, jobs: readonly ShownJob[], changed: () => void, d
     throw new Refusal(first.code, progress + first.message, first.next);
   };
   const subject = jobs.length === 1 ? `job ${visible(jobs[0]?.id ?? "")}` : many(jobs.length, "job");
-  confirm({ title: action.question(subject), body: <p>{action.explanation}</p>, yes: action.yes, act });
+  const no = action.no?.(jobs.length);
+  confirm({ title: action.question(subject), body: <p>{action.explanation}</p>, yes: action.yes, no, act });
 }
 
 export function askToRetryAll(queue: string, changed: () => void): void {
