@@ -95,7 +95,7 @@ export function ended(txn: string, outcome: "committed" | "aborted"): Claim {
 /** Claims that all of these replicas have the value; without one, that the key is missing. */
 export function holdAll(nodes: readonly string[], key: string, value?: string | number): Claim {
   return {
-    that: `${nodes.join(", ")} hold ${value === undefined ? `no ${key}` : `${key} = ${value}`}`,
+    that: `the key "${key}" ${value === undefined ? "does not exist" : `is ${JSON.stringify(value)}`} on ${nodes.join(", ")}`,
     holds: async ({ cluster }) => {
       const reads = await Promise.all(nodes.map((replica) => cluster.get(key, { replica, deadlineMs: 1000 })));
       return reads.every((read) => read.value === value);

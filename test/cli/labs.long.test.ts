@@ -6,7 +6,7 @@ import { captionOf } from "../../cli/diagram/captions.js";
 import { diagramOf } from "../../cli/diagram/diagram.js";
 import { filmOf } from "../../cli/diagram/film.js";
 import { folded } from "../../cli/diagram/folding.js";
-import type { Lab } from "../../cli/lab/lab.js";
+import { holdAll, type Lab } from "../../cli/lab/lab.js";
 import type { LabList, LabState } from "../../cli/lab/lab-desk.js";
 import { LabDesk } from "../../cli/lab/lab-desk.js";
 import { LABS } from "../../cli/lab/labs.js";
@@ -51,6 +51,11 @@ for (const lab of LABS) {
     }
   });
 }
+
+t.test("a check of a key reads as a sentence, whatever the key is called", async (t) => {
+  t.equal(holdAll(["n1", "n2"], "a").that, 'the key "a" does not exist on n1, n2');
+  t.equal(holdAll(["n1", "n2"], "order", "paid").that, 'the key "order" is "paid" on n1, n2');
+});
 
 t.test("a tour that is wrong says so, and goes no further", async (t) => {
   const wrong = { that: "pigs fly", holds: () => false };
