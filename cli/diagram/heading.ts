@@ -15,7 +15,7 @@ export function headOf({ txn, end, costs, source, isCut }: Diagram): string[] {
     is === undefined ? `${count}` : `${count} (${disturbed ? "without failures " : ""}${says} = ${is})`;
   const counted = [
     `messages ${isCut ? "over " : ""}${said(messages, formula?.messages, formula?.says.messages)}`,
-    `forced writes ${said(forcedWrites, formula?.forcedWrites, formula?.says.forcedWrites)}`,
+    `flushed writes ${said(forcedWrites, formula?.forcedWrites, formula?.says.forcedWrites)}`,
     rounds.toAnswer > 0
       ? `rounds ${rounds.toAnswer} until the reply, ${rounds.inAll} in total`
       : `rounds ${rounds.inAll} in total`,

@@ -107,7 +107,7 @@ function hintFor(item: Item): string {
     case "message":
       return `${item.of.note}, from ${item.of.source} to ${item.of.target}`;
     case "record":
-      return `${item.of.note}, ${item.of.forced ? "forced to disk" : "noted"}`;
+      return `${item.of.note}, ${item.of.forced ? "flushed to disk" : "noted"}`;
     case "phase":
       return item.locks ? `${item.of.phase}, locked: ${item.locks.keys.join(", ")}` : item.of.phase;
     case "wait":

@@ -34,9 +34,10 @@ export async function pictureHoldsTheJournal(t: Test, visit: Visit, stage: Stage
   };
   const messages = arrows.map(({ note, source, target }) => `${note}, from ${source} to ${target}`);
   t.same(await labels(".picture [data-kind]"), messages.sort());
-  const records = marks.map(({ lane, note, forced }) => `${lane} ${forced ? "forced" : "wrote"} ${note}`);
+  const records = marks.map(({ lane, note, forced }) => `${lane} ${forced ? "flushed" : "wrote"} ${note}`);
   t.same(await labels(".picture [data-record]"), records.sort());
   t.same(await visit.texts(".card dd b"), [costs.messages, costs.forcedWrites, costs.rounds.toAnswer].map(String));
+  await visit.see(".card dt", "Flushed writes");
   await visit.see(".card dd", "theory: 4n = 12");
   await visit.see("[data-outcome=committed]", "n1, n2 and n3 voted yes");
 }

@@ -167,7 +167,7 @@ function Cost({ costs, isCut }: CostProps) {
           {isCut && "over "}
           {beside(messages, formula?.messages, formula?.says.messages)}
         </dd>
-        <dt>Forced writes</dt>
+        <dt>Flushed writes</dt>
         <dd>{beside(forcedWrites, formula?.forcedWrites, formula?.says.forcedWrites)}</dd>
         <dt>Message delays</dt>
         <dd>

@@ -166,7 +166,7 @@ export function saysOf(item: Item): string {
       return `${note}, from ${source} to ${target}${takenAt === undefined ? ", which did not arrive" : ""}`;
     }
     case "record":
-      return `${item.of.lane} ${item.of.forced ? "forced" : "wrote"} ${item.of.note}`;
+      return `${item.of.lane} ${item.of.forced ? "flushed" : "wrote"} ${item.of.note}`;
     case "phase":
       return `${item.of.lane} is ${item.of.phase}`;
     case "wait":

@@ -46,7 +46,7 @@ function List() {
         <span>what it did, and why it was aborted</span>
         <span>id</span>
         <span class="number">took</span>
-        <span class="number">messages, forced writes</span>
+        <span class="number">messages, flushed writes</span>
       </p>
       <Windowed
         items={list ?? []}
