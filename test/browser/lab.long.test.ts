@@ -11,13 +11,14 @@ import { Stage } from "./stage.js";
 const HOSTILE = "<img src=x onerror=alert(1)>";
 const SCREENS = [
   [390, 844],
-  [1280, 800],
+  [390, 844],
   [1280, 800],
 ] as const;
 const IN_SIGHT = `[".player .play", ".player .hint"].every((selector) => {
   const { top, bottom } = document.querySelector(selector).getBoundingClientRect();
   return top >= 0 && bottom <= innerHeight;
 })`;
+const STEP_TOP = `document.querySelector("[data-step] p").getBoundingClientRect().top`;
 const browser = await browserFor(t);
 if (browser) {
   const stage = await Stage.begin(t);
@@ -66,6 +67,7 @@ if (browser) {
       await visit.see(`[data-step="${index + 1}"] .claims`, /✓/);
       await visit.see(".player .play", "Pause");
       await until("the controls and the next step are in sight", () => page.evaluate<boolean>(IN_SIGHT));
+      t.ok((await page.evaluate<number>(STEP_TOP)) >= 0, `the text of step ${index + 1} starts on the screen`);
       await page.screenshot({ path: join(PICTURES, `tour-step-${index + 1}.png`) });
     }
     await visit.see("[role=status]", /all its checks passed/);
