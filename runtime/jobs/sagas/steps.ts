@@ -12,7 +12,7 @@ import { draftOf } from "../job-draft.js";
 import type { ClaimedJob, JobStore, KeyAccess } from "../job-store.js";
 import { inStepSpan } from "../observability/spans.js";
 import { nameOf } from "../reports.js";
-import { callWithin } from "./call.js";
+import { callWithin, requireOutsideCall } from "./call.js";
 import { undeliveredEvent } from "./events.js";
 import { Inbox } from "./inbox.js";
 import {
@@ -99,7 +99,8 @@ export class Steps {
       });
       const timeoutMs = Math.min(call.deadlineMs, deadline - this.#host.now());
       const key = idempotencyKey(this.#run, row.name);
-      const answer = await callWithin(timeoutMs, this.#host.signal, row.name, (signal) => call.work({ key, signal }));
+      const scope = { attempt: this, name: row.name };
+      const answer = await callWithin(timeoutMs, this.#host.signal, scope, (signal) => call.work({ key, signal }));
       // An attempt that has ended in time is finished. The deadline of an earlier attempt stays.
       const ended = { ...this.#finished(started), until: answer.isUnfinished ? started.until : row.until };
       let value: Encoded | undefined;
@@ -184,6 +185,8 @@ export class Steps {
   ): Promise<unknown> {
     const { job, keys } = this.#host;
     const name = checkStepName(given, this.#used);
+    if (kind === "sleep") requireOutsideCall(this, `job.sleep("${name}")`);
+    if (kind === "wait") requireOutsideCall(this, `job.waitFor("${name}")`);
     if (this.#suspension.state === "ending")
       throw new AyesError("invalid", `step "${name}" cannot start, because the handler has ended`);
     if (this.#completing.size > 0) await Promise.allSettled(this.#completing);

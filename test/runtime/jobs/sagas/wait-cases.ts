@@ -124,6 +124,44 @@ export const WAIT_CASES: Cases = {
     t.match(await takeWarning(`job c of queue ${s.name} was suspended`), /reached step "late"/);
   },
 
+  async "a step contains nothing, and a call contains no wait"(t, s) {
+    const inner: Record<string, (job: Job, name: string) => Promise<unknown>> = {
+      step: (job, name) => job.step(name, () => 1),
+      call: (job, name) => job.call(name, () => 1),
+      sleep: (job, name) => job.sleep(name, HOUR_MS),
+      waitFor: (job, name) => job.waitFor(name),
+    };
+    await s.queue.send(null, { id: "a" });
+    await s.queue.drain(async (job) => {
+      for (const [kind, start] of Object.entries(inner)) {
+        const inStep = job.step(`step with ${kind}`, () => start(job, `${kind} in a step`));
+        await t.rejects(inStep, { code: "invalid", message: /cannot be nested/ }, `${kind} in a step`);
+        const work = () => sleep(1).then(() => start(job, `inner ${kind}`));
+        const inCall = job.call(`call with ${kind}`, work, { deadlineMs: 10_000 });
+        const message = new RegExp(`job.${kind}\\("inner ${kind}"\\) cannot be nested in call "call with ${kind}"`);
+        if (kind === "step" || kind === "call") t.equal(await inCall, 1, `${kind} in a call`);
+        else await t.rejects(inCall, { code: "invalid", message }, `${kind} in a call`);
+      }
+    });
+    const { state, steps = [] } = await s.get();
+    t.same([state, steps.filter(({ kind }) => kind === "sleep" || kind === "wait")], ["done", []]);
+  },
+
+  async "a wait may start while a call runs, and in a job that the call runs"(t, s) {
+    const [started, waited] = [deferred(), deferred()];
+    const work = async () => {
+      started.resolve();
+      await s.undos.drain((other) => other.sleep("nap", 0), { maxAttempts: 1 });
+      await waited.promise;
+    };
+    await s.queue.send(null, { id: "a" });
+    await s.undos.send(null, { id: "other" });
+    await s.queue.drain((job) =>
+      Promise.all([job.call("slow", work), started.promise.then(() => job.sleep("nap", 0)).finally(waited.resolve)]),
+    );
+    t.match([await s.get(), await s.undos.get("other")], [{ state: "done" }, { state: "done" }]);
+  },
+
   async "a replacement gets neither the events nor the wake-up of the job that it replaces"(t, s) {
     const handler = async (job: Job) => [
       await job.waitFor("go"),
