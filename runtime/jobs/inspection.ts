@@ -244,14 +244,25 @@ export async function retry(inspected: Inspected, queue: unknown, id?: unknown):
   );
 }
 
-/** Makes a waiting job due, and resolves with whether it was delayed. A saga that sleeps or waits is suspended again. */
+/** Makes a waiting job due, and resolves with whether it was delayed. A suspended saga is refused, because it would only be suspended again. */
 export async function runNow(inspected: Inspected, queue: unknown, id: unknown): Promise<boolean> {
   const [name, wanted] = [checkQueue(queue), checkJobId(id)];
   const { store } = jobsIn(inspected);
+  const [before] = await store.get(name, [wanted]);
+  if (before && (before.dueAt ?? 0) > Date.now()) await requireNotSuspended(jobsIn(inspected), before);
   if (await store.wake(name, wanted)) return true;
   const [job] = await store.get(name, [wanted]);
   if (job?.state !== "waiting") throw missing(name, wanted, ["waiting"], job);
   return false;
+}
+
+async function requireNotSuspended(jobs: Jobs, job: JobRecord): Promise<void> {
+  const waits = (await sagasOf(jobs, [job], false))[0]?.waitingFor;
+  if (!waits) return;
+  const names = waits.map(({ kind, name }) => `the ${kind === "wait" ? "event" : "sleep"} "${name}"`).join(" and ");
+  const detail = `job ${job.id} of queue ${job.queue} cannot be run now, because it is suspended for ${names}. Nothing was written`;
+  const remedy = waits.some(({ kind }) => kind === "wait") ? "send the event" : "wait until the sleep ends";
+  throw new AyesError("invalid", detail, { next: `${remedy}, or cancel the job` });
 }
 
 /** Unlike `queue.notify()`, it refuses an event for a job that does not exist, because an id from a person may be mistyped. */

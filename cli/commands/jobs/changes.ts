@@ -74,7 +74,7 @@ const retry: Subcommand = {
 
 const run: Subcommand = {
   summary: "run a delayed or retrying job now",
-  about: "It skips the rest of the job's delay or backoff. It does not end the sleep or the wait of a saga.",
+  about: "It skips the rest of the job's delay or backoff. It refuses a saga that sleeps or waits for an event.",
   words: ["QUEUE", "ID"],
   examples: ["ayes jobs run mails order-7"],
   async run(store, [queue, id]) {

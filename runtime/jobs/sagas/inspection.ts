@@ -40,9 +40,11 @@ async function sagaOf(source: Source, job: JobRecord, head: Head, withSteps: boo
   const steps = await Promise.all(rows.map((row) => stepOf(source.store, head, row)));
   const progress = steps.some(({ undo }) => undo?.state === "failed") ? "blocked" : "running";
   const compensations = { open: undefined, ended: undefined, compensating: progress, compensated: "done" } as const;
+  // An attempt that fails before it reaches its wait leaves the head unchanged, but the job is then in its backoff.
+  const isSuspended = job.state === "waiting" && job.errors.at(-1)?.startedAt !== job.startedAt;
   return compact({
     steps: withSteps ? steps : undefined,
-    waitingFor: job.state === "waiting" ? head.waitingFor : undefined,
+    waitingFor: isSuspended ? head.waitingFor : undefined,
     compensation: compensations[head.state],
   });
 }

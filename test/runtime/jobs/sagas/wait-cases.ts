@@ -5,6 +5,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Job } from "../../../../runtime/client.js";
 import { runNow } from "../../../../runtime/jobs/inspection.js";
+import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { takeWarning } from "../warnings.js";
 import { type Cases, HOUR_MS } from "./scene.js";
 
@@ -26,7 +27,7 @@ export const WAIT_CASES: Cases = {
     const options = { concurrency: 1, globalConcurrency: 1, maxAttempts: 1 };
     await s.queue.drain(handler, options);
     await s.remote.notify("long", "nap", "an event does not end a sleep");
-    t.equal(await runNow(s.other, s.name, "long"), true);
+    t.equal(await jobsIn(s.other).store.wake(s.name, "long"), true);
     await s.queue.drain(handler, options);
     await using _ = s.remote.work(handler, options);
     t.strictSame([await s.queue.result("a"), seen], [[1, true], ["finally a"]]);
@@ -34,6 +35,24 @@ export const WAIT_CASES: Cases = {
     t.match(await s.get("long"), { attempt: 0, waitingFor: [{ kind: "sleep", name: "nap", until: Number }] });
     t.match(await s.queue.counts(), { running: 0, delayed: 1, done: 1 });
     t.match((await s.get()).steps, [{}, { kind: "sleep", state: "done" }]);
+  },
+
+  async "a suspended saga cannot be run now, but a saga in its backoff can"(t, s) {
+    const handler = (job: Job) => (job.id === "nap" ? job.sleep("nap", HOUR_MS) : job.waitFor("review"));
+    for (const id of ["nap", "a"]) await s.queue.send(null, { id });
+    await s.queue.drain(handler);
+    const refusals = { nap: /the sleep "nap"\. Nothing was written/, a: /the event "review"\. .*Send the event/ };
+    for (const [id, message] of Object.entries(refusals)) {
+      await t.rejects(runNow(s.other, s.name, id), { code: "invalid", message });
+    }
+    t.match(await s.queue.counts(), { ready: 0, delayed: 2 });
+    await s.remote.notify("a", "review", "ok");
+    await t.resolves(runNow(s.other, s.name, "a"), "the event has made the job due");
+    await s.queue.drain(() => Promise.reject(new Error("the replay fails before the wait")), { backoffMs: HOUR_MS });
+    t.equal((await s.get()).waitingFor, undefined);
+    t.equal(await runNow(s.other, s.name, "a"), true);
+    await s.queue.drain((job) => job.waitFor("review").then(() => job.sleep("later", HOUR_MS)));
+    t.match(await s.get(), { waitingFor: [{ name: "later" }] }, "an earlier failure does not hide a suspension");
   },
 
   async "an event is kept if it is early, and wakes the job if it is late"(t, s) {
