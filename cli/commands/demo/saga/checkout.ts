@@ -63,9 +63,10 @@ export function workCheckouts(
     await job.transaction(write(order, "shipped", "shipping"));
     await at(order, "shipped");
   }, OPTIONS);
-  app.queue<Order>("refund").work(async ({ data: { order }, undoing, signal }) => {
+  app.queue<Order>("refund").work(async ({ data: { order }, undoing, signal, fail }) => {
+    const { key } = undoing ?? fail("not a compensation");
     await at(order, "refunding");
-    await post(`refund/${undoing?.key}`, signal);
+    await post(`refund/${key}`, signal);
     await at(order, "refunded");
   }, OPTIONS);
   app.queue<Order>("restock").work(async ({ data: { order }, transaction }) => {
