@@ -38,16 +38,22 @@ export function jobsText(view: View, jobs: readonly ListedJob[], selected: strin
     const { id, state, attempt, sentAt, dueAt, group = "-", error = "", priority, finishedAt } = job;
     const further = selected === undefined ? [] : [String(priority), finishedAt ? timeText(finishedAt) : "-"];
     const texts = [...(hasStatus ? [statusText(job) ?? "-"] : []), error.split("\n", 1)[0] ?? ""];
-    return [id, state, String(attempt), timeText(dueAt ?? sentAt), group, ...further, ...texts];
+    const due = view.terminal && waitsWithoutLimit(job) ? "-" : timeText(dueAt ?? sentAt);
+    return [id, state, String(attempt), due, group, ...further, ...texts];
   });
   const further = selected === undefined ? [] : ["priority", "finished"];
   const header = ["id", "state", "attempts", "due", "group", ...further, ...(hasStatus ? ["status"] : []), "error"];
   return harmlessTable(view, header, rows);
 }
 
+/** Such a saga is stored as due in ten years, which means nothing to a person. */
+function waitsWithoutLimit({ dueAt = 0, waitingFor }: JobStatus): boolean {
+  return dueAt > Date.now() && waitingFor !== undefined && waitingFor.every(({ until }) => until === undefined);
+}
+
 /** Undefined if the state says it all. */
 function statusText({ state, pattern, timeZone, ...job }: JobStatus): string | undefined {
-  if (state === "scheduled") return `${pattern}, ${timeZone}`;
+  if (state === "scheduled") return `${pattern}, ${timeZone}, next at ${timeText(job.dueAt ?? job.sentAt)}`;
   const { label, detail } = statusOf({ ...job, state }, Date.now(), timeText);
   const text = `${label} ${detail}`.trim();
   return text === state ? undefined : text;
@@ -94,7 +100,8 @@ export function schedulesText(view: View, schedules: readonly ScheduleStatus[]):
 
 /** One field on each line. The further lines of an error are indented, so that they cannot pass for fields. */
 export function jobText(view: View, job: JobInfo): string {
-  const times = { sent: job.sentAt, due: job.dueAt, started: job.startedAt, finished: job.finishedAt };
+  const due = view.terminal && waitsWithoutLimit(job) ? undefined : job.dueAt;
+  const times = { sent: job.sentAt, due, started: job.startedAt, finished: job.finishedAt };
   const fields: (readonly [label: string, text: string | undefined])[] = [
     ["id", job.id],
     ["queue", job.queue],

@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import t, { type Test } from "tap";
-import { jobsText, queuesText } from "../../../cli/commands/jobs/output.js";
+import { jobsText, jobText, queuesText } from "../../../cli/commands/jobs/output.js";
 import type { View } from "../../../cli/terminal/view.js";
 import { join, type Store, sqlite } from "../../../runtime/client.js";
 import { inCluster, inEtcd, type Shop } from "../../runtime/jobs/shops.js";
@@ -216,8 +216,9 @@ t.test("states, sagas and mistyped queues", async (t) => {
   const factsOf = async (line: string) => JSON.parse((await type(`${line} --json`)).out);
   t.match(
     jobsText(terminal, (await factsOf("list mails")).jobs, undefined),
-    /^- +scheduled .* 0 3 1 1 \*, Europe\/Berlin/m,
+    /^- +scheduled .* 0 3 1 1 \*, Europe\/Berlin, next at 2\S+Z/m,
   );
+  t.match(jobsText(terminal, (await factsOf("list mails")).jobs, undefined), /^orphan .* lease expired at 2/m);
   t.match(queuesText(terminal, (await factsOf("list")).queues), /^mails +1 +1 +0 +- +0 +0 +1$/m);
   t.match(await type("run mails flaky"), { code: 0 });
   t.match(await mails.counts(), { ready: 1, retrying: 0 });
@@ -238,6 +239,10 @@ t.test("states, sagas and mistyped queues", async (t) => {
   await drain();
   t.match((await type("list checkout --state all")).out, /\twaiting for the event "review"\t$/m);
   t.match((await type("get checkout order")).out, /^step\tstep reserve: done.*\n\t {2}result: 7\n\t {2}undo: held/m);
+  t.match(await type("run checkout order"), { code: 2, out: /^$/, err: /suspended for the event "review"/ });
+  const suspended = jobsText(terminal, (await factsOf("list checkout")).jobs, undefined);
+  t.match(suspended, /^order +waiting +0 +- +- +waiting for the event "review"$/m, "an endless wait is never due");
+  t.notMatch(jobText(terminal, await factsOf("get checkout order")), /^due/m);
   t.match(await type("notify checkout order review rejected"), { code: 0 });
   await drain();
   await app.queue("restock").drain((job) => job.fail("no shelf"));
