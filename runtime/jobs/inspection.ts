@@ -39,6 +39,8 @@ export type Selection = { state?: unknown; limit?: unknown; offset?: unknown; wi
 
 type JobValues = { id: string; data?: Value; result?: Value | undefined; undoing?: Undoing };
 type Inspected = Pick<Store, "queue">;
+/** Writes a parameter as the caller would type it, so that advice fits both the command line and the HTTP API. */
+type Spelling = (parameter: string, value: string) => string;
 
 const UNFINISHED: readonly JobState[] = ["failed", "running", "waiting"];
 /** The id by which people see the unnamed schedule. A named one has its name after it. */
@@ -170,7 +172,7 @@ export async function jobOf(
 ): Promise<JobStatus & Pick<JobInfo, "data" | "result"> & SagaInfo> {
   const [name, wanted, states] = [checkQueue(queue), checkJobId(id), statesOf(state)];
   const [job] = await jobsIn(inspected).store.get(name, [wanted]);
-  if (!job || !states.includes(job.state)) throw missing(name, wanted, states, job);
+  if (!job || !states.includes(job.state)) throw missing(name, wanted, states, job, inQuery);
   const [saga] = await sagasOf(jobsIn(inspected), [job], true);
   return { ...(state === undefined ? { ...statusOf(job, false), data: decodeValue(job.data) } : infoOf(job)), ...saga };
 }
@@ -299,6 +301,7 @@ export async function remove(
   queue: unknown,
   id: unknown,
   state?: unknown,
+  spell: Spelling = inQuery,
 ): Promise<"job" | "schedule"> {
   const { store, keys } = jobsIn(inspected);
   const [name, wanted, states] = [checkQueue(queue), checkJobId(id), statesOf(state)];
@@ -307,7 +310,7 @@ export async function remove(
   if (isSelected && (await store.remove(name, wanted))) return "job";
   const schedules = state === undefined ? await readSchedules(keys, name) : [];
   const schedule = schedules.find((one) => scheduleStatusOf(one).id === wanted);
-  if (!schedule) throw missing(name, wanted, states, isSelected ? undefined : job);
+  if (!schedule) throw missing(name, wanted, states, isSelected ? undefined : job, spell);
   await removeSchedule(inspected, name, schedule.name);
   return "schedule";
 }
@@ -324,25 +327,50 @@ export async function setSchedule(
 }
 
 /** Resolves with the id that the schedule had in listings. */
-export async function removeSchedule(inspected: Inspected, queue: unknown, name: string | undefined): Promise<string> {
+export async function removeSchedule(
+  inspected: Inspected,
+  queue: unknown,
+  name: string | undefined,
+  spell: Spelling = inQuery,
+): Promise<string> {
   const ended = await inspected.queue(checkQueue(queue)).unschedule({ name });
   if (ended.outcome !== "committed") throw AyesError.ofResult(ended);
   if (ended.value) return SCHEDULE_ID + (name ?? "");
   const which = name === undefined ? "without a name" : `with the name ${name}`;
-  throw new AyesError("not-found", `queue ${queue} has no schedule ${which}`);
+  const choices = (await schedulesOf(inspected, queue)).map((other) =>
+    other.name === undefined ? "no name" : spell("name", other.name),
+  );
+  const next =
+    choices.length === 0
+      ? "check the queue's name, because this queue has no schedules"
+      : `select an existing schedule with ${anyOf(choices)}`;
+  throw new AyesError("not-found", `queue ${queue} has no schedule ${which}. Nothing was removed`, { next });
 }
 
-function missing(queue: string, id: string, states: readonly JobState[], found: JobRecord | undefined): AyesError {
+function inQuery(parameter: string, value: string): string {
+  return `${parameter}=${value}`;
+}
+
+function anyOf(choices: readonly string[]): string {
+  return new Intl.ListFormat("en-GB", { type: "disjunction" }).format(choices);
+}
+
+/** `spell` is given for requests that accept a state, because they can select a finished job. */
+function missing(
+  queue: string,
+  id: string,
+  states: readonly JobState[],
+  found: JobRecord | undefined,
+  spell?: Spelling,
+): AyesError {
   if (!found) {
     const next = "check the queue and the id. A done or cancelled job is deleted when its keepMs has passed";
     return new AyesError("not-found", `queue ${queue} has no job ${id}`, { next });
   }
-  const expected = new Intl.ListFormat("en-GB", { type: "disjunction" }).format(states);
-  return new AyesError(
-    "not-found",
-    `queue ${queue} has no ${expected} job ${id}, because its state is ${found.state}`,
-    {
-      next: "check the job's state before you repeat the request",
-    },
-  );
+  const detail = `queue ${queue} has no ${anyOf(states)} job ${id}, because its state is ${found.state}`;
+  const next =
+    spell && !UNFINISHED.includes(found.state)
+      ? `nothing was changed. Repeat the request with ${spell("state", found.state)}`
+      : "check the job's state before you repeat the request";
+  return new AyesError("not-found", detail, { next });
 }

@@ -103,7 +103,7 @@ const remove: Subcommand = {
   options: (command) => command.choice("--state <state>", "the state in which to look for the job", STATES),
   examples: ["ayes jobs remove mails order-7", "ayes jobs remove mails order-7 --state done"],
   async run(store, [queue, id], { state }) {
-    const removed = await (await inspection()).remove(store, queue, id, state);
+    const removed = await (await inspection()).remove(store, queue, id, state, asFlag);
     const text = `${removed === "job" ? `job ${id}` : "the schedule"} was removed`;
     return { kind: "done", text, facts: { removed: id } };
   },
@@ -136,7 +136,7 @@ const unschedule: Subcommand = {
   options: (command) => command.option("--name <name>", NAME),
   examples: ["ayes jobs unschedule reports", "ayes jobs unschedule reports --name eu"],
   async run(store, [queue], { name }) {
-    const removed = await (await inspection()).removeSchedule(store, queue, name);
+    const removed = await (await inspection()).removeSchedule(store, queue, name, asFlag);
     return { kind: "done", text: "the schedule was removed", facts: { removed } };
   },
 };
@@ -160,6 +160,10 @@ async function explainRetries(store: Queues, queue: string, count: number): Prom
   if (left === 0) return;
   const subject = `${left === DEFAULT_ENTRIES ? "at least " : ""}${counted(left, "failed job")}`;
   printWarning(`${subject} cannot be retried, because the compensation has begun. See \`ayes jobs list ${queue}\``);
+}
+
+function asFlag(name: string, value: string): string {
+  return `--${name} ${value}`;
 }
 
 /** Reads the data of a job as `ayes put` reads a value. */

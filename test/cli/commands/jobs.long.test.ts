@@ -77,9 +77,10 @@ async function change(t: Test, ayes: Ayes, app: Store): Promise<void> {
   const mails = app.queue("mails");
   t.same(await ayes("cancel mails late"), { code: 0, cancelled: "late" });
   t.match(await ayes("cancel mails late"), { code: 1, error: { message: /its state is cancelled/ } });
+  t.match(await ayes("remove mails late"), { code: 1, error: { next: /with --state cancelled$/ } });
   t.same(await ayes("retry mails"), { code: 0, retried: 1 });
   t.same(await ayes("remove mails flaky"), { code: 0, removed: "flaky" });
-  t.match(await ayes("remove mails ann"), { code: 1, error: { code: "not-found" } });
+  t.match(await ayes("remove mails ann"), { code: 1, error: { code: "not-found", next: /with --state done$/ } });
   t.same(await ayes("remove mails ann --state done"), { code: 0, removed: "ann" });
   t.same(await mails.drain(() => undefined), { done: 2, failed: 0 });
   t.match(await mails.counts(), { waiting: 0, done: 2, cancelled: 1 });
@@ -89,7 +90,7 @@ async function change(t: Test, ayes: Ayes, app: Store): Promise<void> {
   t.equal(new Date(dueAt as number).getUTCHours(), 2);
   const schedule = { queue: "reports", name: "eu", pattern: "0 3 1 1 *", timeZone: "Europe/Berlin", dueAt };
   t.same(await ayes("schedules"), { code: 0, schedules: [schedule] });
-  t.match(await ayes("unschedule reports"), { code: 1, error: { code: "not-found" } });
+  t.match(await ayes("unschedule reports"), { code: 1, error: { code: "not-found", next: /with --name eu$/ } });
   t.match(await ayes("unschedule reports --name eu"), { code: 0 });
 }
 
@@ -220,6 +221,7 @@ t.test("states, sagas and mistyped queues", async (t) => {
   );
   t.match(jobsText(terminal, (await factsOf("list mails")).jobs, undefined), /^orphan .* lease expired at 2/m);
   t.match(queuesText(terminal, (await factsOf("list")).queues), /^mails +1 +1 +0 +- +0 +0 +1$/m);
+  t.match(await type("unschedule mails --name eu"), { code: 1, err: /with no name/ });
   t.match(await type("run mails flaky"), { code: 0 });
   t.match(await mails.counts(), { ready: 1, retrying: 0 });
 

@@ -158,6 +158,9 @@ t.test("a saga shows its steps and takes an event, and its compensation is claim
   await drain();
   await ask("POST cancellations", { queue: "saga", id: "a" });
   t.match(await ask("POST events", event), { status: 404, error: { message: /its state is cancelled/ } });
+  for (const method of ["GET", "DELETE"]) {
+    t.match(await ask(`${method} jobs/saga?id=a`), { status: 404, error: { next: /with state=cancelled/ } });
+  }
   const [job] = (await ask("GET jobs/saga?id=a&state=all")).jobs;
   t.match(job, { compensation: "running", steps: [{ undo: { state: "waiting" } }, { result: "ok" }] });
   const key = (await cluster.queue("saga").get("a"))?.steps?.[0]?.key;
@@ -172,7 +175,7 @@ t.test("schedules", async (t) => {
   await ask("PUT schedules/reports", { pattern: "* * * * * *", data: "tick" });
   t.match(await take("reports", { waitMs: 30_000 }), [{ data: "tick" }]);
   t.match(await ask("DELETE schedules/reports"), { status: 200 });
-  t.match(await ask("DELETE schedules/reports"), { status: 404 });
+  t.match(await ask("DELETE schedules/reports"), { status: 404, error: { next: /with name=eu$/ } });
   t.match(await ask("DELETE schedules/reports?name=eu"), { status: 200 });
 
   const plan = { pattern: "0 3 * * *", timeZone: "UTC", dueAt: Date.now() - 3_600_000 };
