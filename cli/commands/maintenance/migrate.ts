@@ -1,8 +1,10 @@
 /** `ayes migrate`: creates or upgrades the tables in a database, or prints the SQL for that. */
 
+import { AyesError } from "../../../runtime/api/errors.js";
 import { isEtcd } from "../../../runtime/engines/etcd/client/address.js";
 import { isStoreUrl } from "../../../runtime/engines/urls.js";
 import type { Migration, MigrationOptions } from "../../../runtime/participants/database/layout.js";
+import { failuresIn, reasonIn } from "../../../runtime/participants/error-causes.js";
 import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
 import { printWarning } from "../../terminal/engine.js";
@@ -20,6 +22,11 @@ const ABOUT =
   "release. It is safe to run again, and while applications are running.\n\n" +
   "With --schema, it also moves tables of Ayes from the search_path into that schema. Processes without the " +
   "option `schema` fail from then on.";
+
+/** PostgreSQL reports an unknown role with this SQLSTATE, which it also uses for other objects. */
+const UNDEFINED_OBJECT = "42704";
+/** MariaDB and MySQL each have their own error number for a grant to an unknown user. */
+const UNKNOWN_USER: readonly unknown[] = [1133, 1410];
 
 export function addMigrate(program: Command): void {
   const command = output(program.command("migrate"))
@@ -64,13 +71,30 @@ async function migrate(named: string | undefined, flags: MigrateFlags): Promise<
       const sql = await layout.script({ grant, decisionsOnly, from });
       return json ? `${jsonLine({ sql })}\n` : sql;
     }
-    const migration = await layout.migrate({ grant, decisionsOnly, from });
+    const migration = await layout.migrate({ grant, decisionsOnly, from }).catch((error: unknown) => {
+      throw (grant !== undefined && unknownRole(error, grant)) || error;
+    });
     for (const warning of await layout.check()) printWarning(warning);
     const lines = json ? [jsonLine({ schema, ...migration, granted: grant })] : linesOf(migration, schema, grant);
     return `${lines.join("\n")}\n`;
   });
   process.stdout.write(text);
   return EXIT.done;
+}
+
+/** PostgreSQL rolls the whole migration back. MariaDB and MySQL have committed the tables before they reach the grant. */
+function unknownRole(error: unknown, role: string): AyesError | undefined {
+  const failures = failuresIn(error);
+  const isRolledBack = failures.some(({ code }) => code === UNDEFINED_OBJECT) && reasonIn(error).includes(role);
+  if (!isRolledBack && !failures.some(({ errno }) => UNKNOWN_USER.includes(errno))) return undefined;
+  const [kind, effect] = isRolledBack
+    ? ["role", "Nothing was changed"]
+    : ["user", "The tables are up to date, but nothing was granted"];
+  const detail = `the database refused the migration, because the ${kind} "${role}" does not exist. ${effect}`;
+  const form = isRolledBack ? "" : " (USER@HOST, where the host is % by default)";
+  return new AyesError("invalid", detail, {
+    next: `create the ${kind} or correct --grant${form}, and run the command again`,
+  });
 }
 
 function linesOf(migration: Migration, schema: string | undefined, grant: string | undefined): string[] {

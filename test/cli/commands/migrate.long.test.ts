@@ -162,6 +162,13 @@ for (const kind of KINDS) {
       const asClerk = { url: db.url.replace(/\/\/\w+@/, "//clerk@") };
       t.match(await ayes(asClerk, "migrate"), { code: 0, out: /already up to date/ });
       t.match(await ayes(db, "migrate --grant nobody"), { code: 2, err: /the database refused the migration/ });
+      const fresh = await onServer(server, kind);
+      const effect = isPostgres ? /Nothing was changed/ : /The tables are up to date, but nothing was granted/;
+      const { error } = await ayes(fresh, "migrate --grant nobody --json").then(({ out, err }) =>
+        JSON.parse(out || err),
+      );
+      t.match(error, { code: "invalid", message: effect, next: /correct --grant/ });
+      t.equal((await fresh.tables()).length > 0, !isPostgres, "the message is true");
     });
   });
 }
