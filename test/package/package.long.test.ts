@@ -25,7 +25,7 @@ const paths = packed?.files.map(({ path }) => path) ?? [];
 
 t.test("only what runs, its types, and what tells of it", async (t) => {
   const known =
-    /^(package\.json|LICENSE|.*\.md|docs\/pictures\/.*|cli\/commands\/grade\/.*|test\/examples\/.*\.ts|dist\/(bundled\/.*|cli\/dashboard-page\/.*|(actors|storage|runtime)\/.*\.d\.ts))$/;
+    /^(package\.json|LICENSE|.*\.md|\.grafana\/(alerts\.yml|dashboard\.json)|docs\/pictures\/.*|cli\/commands\/grade\/.*|test\/examples\/.*\.ts|dist\/(bundled\/.*|cli\/dashboard-page\/.*|(actors|storage|runtime)\/.*\.d\.ts))$/;
   t.same(
     paths.filter((path) => !known.test(path)),
     [],
@@ -35,6 +35,8 @@ t.test("only what runs, its types, and what tells of it", async (t) => {
     [],
   );
   for (const needed of [
+    ".grafana/alerts.yml",
+    ".grafana/dashboard.json",
     "dist/bundled/cli-main.cjs",
     "dist/runtime/client.d.ts",
     "dist/cli/dashboard-page/index.html",
