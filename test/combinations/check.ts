@@ -13,6 +13,7 @@ import { playQueueScenario } from "./queues/scene.js";
 import { type Scenario, titleOf } from "./scenarios.js";
 import type { Servers } from "./servers.js";
 import { readKeys, readState, writeInitialState } from "./state.js";
+import { expectWarningsOf } from "./warnings.js";
 
 /** A broken configuration can wait for a deadline in every scenario. After this much time in failed scenarios it is given up. */
 const FAILING_MS_MOST = 45_000;
@@ -21,22 +22,13 @@ const CLOSE_MS = 20_000;
 /** `play` resolves with the differences from the model. */
 type Turn = [title: string, play: () => Promise<string[]>];
 
-/** Many scenarios fail a job on purpose. Every other warning is printed as Node prints it, which fails the test file. */
-export function ignoreWarningsOfJobs(): void {
-  const listeners = process.listeners("warning");
-  process.removeAllListeners("warning");
-  process.on("warning", (warning: Error & { code?: string }) => {
-    if (warning.code === "AYES_JOB" || warning.name === "ExperimentalWarning") return;
-    for (const listener of listeners) listener(warning);
-  });
-}
-
 export async function differencesIn(
   { configuration, scenarios, queueScenarios }: Plan,
   servers: Servers,
 ): Promise<string[]> {
   const closers: Parameters<Defer>[] = [];
   const differences: string[] = [];
+  const missingWarnings = expectWarningsOf(configuration);
   try {
     const application = await startApplication(configuration, servers, (...closer) => closers.unshift(closer));
     const jobs = new JobCaller(application);
@@ -62,7 +54,7 @@ export async function differencesIn(
     const failure = await Promise.race([closing.then(() => undefined, String), late]);
     if (failure) differences.push(`${what} did not close: ${failure}`);
   }
-  return differences;
+  return [...differences, ...missingWarnings()];
 }
 
 /** Background work opens short transactions, so only a transaction that stays open is a leak. */

@@ -1,12 +1,13 @@
 /** Runs the scenarios in the full product of the configurations, or in a part of it. */
 
 import { parseArgs } from "node:util";
-import { differencesIn, ignoreWarningsOfJobs } from "./check.js";
+import { differencesIn } from "./check.js";
 import { allConfigurations, type Configuration, DIMENSIONS, type Dimension, nameOf } from "./configurations.js";
 import { coveringArray } from "./covering.js";
 import { queueScenariosOf } from "./queues/scenarios.js";
 import { scenariosOf, titleOf } from "./scenarios.js";
 import { reasonToSkip, Servers } from "./servers.js";
+import { filterExpectedWarnings } from "./warnings.js";
 
 const USAGE = `usage: npm run combinations -- [DIMENSION=VALUE,...] [--covering] [--slice K/N] [--scenario PATTERN] [--list]
 
@@ -75,6 +76,6 @@ if (configurations.length === 0) {
 } else if (options.list) {
   for (const configuration of configurations) console.log(nameOf(configuration));
 } else {
-  ignoreWarningsOfJobs();
+  filterExpectedWarnings();
   await runAll(configurations);
 }
