@@ -110,12 +110,13 @@ const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told
     "committed",
     /The survivors elect n1/,
   ],
+  // The client asks on the real clock, so the frame of its reply varies. film.test.ts checks the explanation in a fixed trace.
   [
     "the client learns the outcome while participants still ask for it",
     "3pc",
     ["step", "kill c1", "run"],
     "aborted",
-    /The client receives “aborted” from n1\..* The reply tells the client the outcome/,
+    /The client receives “aborted” from n1\./,
   ],
   ["the survivors abort", "3pc", ["step", "kill c1", "run"], "aborted", /No survivor is pre-committed/],
   [

@@ -168,6 +168,15 @@ t.test("each kind of message has its own verb", async (t) => {
   );
 });
 
+t.test("the reply to the client is explained before a question in the same frame", async (t) => {
+  const story = decided(["n1", "n2"]).turn("n2", { sends: [["n1", INQUIRE]] });
+  const film = filmOf(story.told("c1", "n1", "n2"));
+  t.strictSame(captionOf(film, film.moments.length), {
+    says: "The client receives “committed” from c1. Participant n2 sends “OUTCOME?”.",
+    means: "The reply tells the client the outcome. It is final, even if a participant has not learned it yet.",
+  });
+});
+
 t.test("a killed coordinator plays from the first message to the recovery, and no moment is idle", async (t) => {
   const film = filmOf(folded(recovered()));
   t.match(captionsOf(film).slice(4), [
