@@ -2,7 +2,7 @@
 
 import { AyesError } from "../../api/errors.js";
 import { describe } from "../../support/json-shape.js";
-import { hasAll, objectAt, propertyAt, runKysely } from "./library-objects.js";
+import { hasAll, objectAt, propertyAt } from "./library-objects.js";
 
 export type DatabaseKind = "PostgreSQL" | "MariaDB or MySQL" | "SQLite";
 export type LibraryName = keyof typeof LIBRARIES;
@@ -87,7 +87,6 @@ const LIBRARIES = {
 
 const NOT_SENT = "The job was not sent";
 const OR_T_SEND = "Inside `app.transaction()`, use `t.send` instead";
-const KYSELY_ENDED = /^Transaction is already (?:committed|committing|rolled back)/;
 
 /** Throws `invalid` unless one of the `supported` libraries has made the object for this kind of database. */
 export function recognize<Name extends LibraryName>(
@@ -134,19 +133,6 @@ export function notOpen(name: LibraryName, cause?: unknown): AyesError {
   const next = `await the send before the transaction ends, and ${adviceFor(name)}`;
   const error = refusal("is not an open transaction: the transaction has not begun, or has already ended", next);
   return cause === undefined ? error : Object.assign(error, { cause });
-}
-
-/** Returns a function that runs a statement in a transaction of Kysely, on any database. */
-export function kyselyRunner(trx: object): (text: string) => Promise<readonly object[]> {
-  if (propertyAt(trx, "isTransaction") !== true) throw notATransaction("Kysely");
-  if (propertyAt(trx, "isCommitted") || propertyAt(trx, "isRolledBack")) throw notOpen("Kysely");
-  return async (text) => {
-    try {
-      return ((await runKysely(trx, text)) as { rows: readonly object[] }).rows;
-    } catch (error) {
-      throw KYSELY_ENDED.test(String(propertyAt(error, "message"))) ? notOpen("Kysely", error) : error;
-    }
-  };
 }
 
 function adviceFor(name: LibraryName): string {

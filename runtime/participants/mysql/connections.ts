@@ -5,13 +5,16 @@ import { notOpen } from "../database/application-transaction.js";
 import type { ApplicationTransaction, Connections, Reserved } from "../database/connections.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
 import { type Connection, type Server, senderOf } from "./connection.js";
-import { connectionOf } from "./drivers/application-transactions.js";
+import { connectionOf, type Enqueue } from "./drivers/application-transactions.js";
 import { numberOf } from "./errors.js";
 
 /** The number of the error that `REQUIRE_TRANSACTION` raises. The server has no error with this number. */
 const NO_TRANSACTION = 45_001;
 const REQUIRE_TRANSACTION = `if @@in_transaction = 0 and @@autocommit = 1 then
   signal sqlstate '25000' set mysql_errno = ${NO_TRANSACTION}, message_text = 'no transaction is open'; end if`;
+/** MySQL ignores a savepoint outside of a transaction, so its release fails there. */
+const REQUIRE_SAVEPOINT = ["savepoint ayes_open", "release savepoint ayes_open"];
+const NO_SAVEPOINT = 1305;
 
 /** Runs statements outside of any transaction of the application. */
 type AskOver = (connection: Connection, statements: readonly string[]) => Promise<readonly Row[]>;
@@ -25,20 +28,19 @@ export class MysqlConnections implements Connections {
     this.#askOver = askOver;
   }
 
-  /** MariaDB checks for the transaction in the same message. MySQL has no blocks, and needs another round trip. */
+  /** The application can send statements at any time, including ROLLBACK. None of them may run between the check and our statements. */
   transactionOf(given: unknown): ApplicationTransaction {
-    const connection = connectionOf(given);
-    const ask: Ask = async (statements) => {
-      const isMariadb = await this.#server.isMariadb(connection);
-      const send = senderOf(connection, isMariadb);
-      if (!isMariadb && !(await connection.isInTransaction())) throw notOpen(connection.library);
+    const { library, use } = connectionOf(given);
+    const send = async (ask: Enqueue, statements: readonly string[]): Promise<readonly Row[]> => {
       try {
-        return await send(isMariadb ? [REQUIRE_TRANSACTION, ...statements] : statements);
+        if (await this.#server.isMariadb({ ask }))
+          return await senderOf({ ask }, true)([REQUIRE_TRANSACTION, ...statements]);
+        return await sendTogether(ask, [...REQUIRE_SAVEPOINT, ...statements]);
       } catch (error) {
-        throw numberOf(error) === NO_TRANSACTION ? notOpen(connection.library) : error;
+        throw numberOf(error) === NO_TRANSACTION || numberOf(error) === NO_SAVEPOINT ? notOpen(library) : error;
       }
     };
-    return { ask };
+    return { ask: (statements) => use((ask) => send(ask, statements)) };
   }
 
   reserve(): Reserved {
@@ -50,4 +52,17 @@ export class MysqlConnections implements Connections {
       );
     return { ask, release: reserved.hold() };
   }
+}
+
+/**
+ * MySQL has no blocks, so all statements enter the driver's queue at once. The driver continues after a failure, and therefore each
+ * statement that writes must contain the dialect's `guardedZero`.
+ */
+async function sendTogether(ask: Enqueue, statements: readonly string[]): Promise<readonly Row[]> {
+  let rows: readonly Row[] = [];
+  for (const answer of await Promise.allSettled(statements.map((text) => ask(text)))) {
+    if (answer.status === "rejected") throw answer.reason;
+    if (answer.value.length > 0) rows = answer.value;
+  }
+  return rows;
 }

@@ -113,7 +113,7 @@ function* inserting(job: NewJob, setting: Setting): Script<boolean> {
   // The statements leave a table of an earlier release as it is.
   if (creation)
     sql.hasAddedColumns = missingColumns(yield [...creation.statements, sql.listColumns(place)]).length === 0;
-  yield insertStatements(sql, [job]);
+  yield insertStatements(sql, [job], sql.guardedZero);
   return true;
 }
 

@@ -22,9 +22,10 @@ import {
 /** The most rows of one statement. */
 const MAX_ROWS = 500;
 
-export function insertStatements(sql: Sql, jobs: readonly NewJob[]): string[] {
+/** In a transaction of the application, `zero` is the dialect's `guardedZero`. */
+export function insertStatements(sql: Sql, jobs: readonly NewJob[], zero = "0"): string[] {
   return runsOf(jobs).flatMap((run) => {
-    const { names, rows } = tableOf(run.map((job) => rowOf(sql, job)));
+    const { names, rows } = tableOf(run.map((job) => rowOf(sql, job, zero)));
     const [first] = run;
     if (!first?.isNamed) return [insert(sql.jobs, names, rows)];
     // The first statement inserts a new id. If it retires the row that has the id instead, the second one inserts.
@@ -56,14 +57,14 @@ function runsOf(jobs: readonly NewJob[]): NewJob[][] {
   return runs;
 }
 
-function rowOf(sql: Sql, job: NewJob): Assignments {
+function rowOf(sql: Sql, job: NewJob, zero: string): Assignments {
   const { now } = sql;
   const dueAt = job.at ?? (job.delayMs === undefined ? undefined : `${now} + ${job.delayMs}`);
   return {
     ...sharedColumns(sql, job),
     state: "'waiting'",
     ...assignAdded(sql, { traceparent: job.traceparent }),
-    attempt: 0,
+    attempt: zero,
     crashes: job.replace ? 0 : null,
     sent_at: now,
     due_at: dueAt ?? now,

@@ -56,9 +56,11 @@ export type JobDialect = {
   deleteFrom(table: string, where: string): string;
   /** A statement that must precede the first read in a transaction of the application that is going to write. */
   beginWriting?(table: string): string;
+  /** Zero, or an error if the previous statement has failed. It is present where `ApplicationTransaction.ask` cannot stop at a failure. */
+  guardedZero?: string;
   /** Inserts rows. For a row whose unique `key` is taken, it runs the assignments on the stored row instead, if there are any. */
   upsert(table: string, columns: readonly string[], rows: readonly string[], key: string, assignments?: string): string;
-  /** The same as an `upsert` of one job with these assignments followed by one without, but with fewer locks. */
+  /** The same as an `upsert` of one job with these assignments followed by one without, but with fewer locks. Nothing may run between the two. */
   upsertTwice?(table: string, columns: readonly string[], row: string, assignments: string): string[];
   /** The value that an upsert would have inserted. */
   proposed(column: string): string;

@@ -1,39 +1,30 @@
 /** Runs our statements in a transaction that the application has begun. Errors keep the form that the library gives them. */
 
 import type { Row } from "../../database/adapter.js";
-import { kyselyRunner, type LibraryName, notATransaction, recognize } from "../../database/application-transaction.js";
+import { type LibraryName, notATransaction, recognize } from "../../database/application-transaction.js";
+import { kyselyTransaction } from "../../database/kysely-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
 import { FORM, rowsIn } from "./pools.js";
 
+/** Statements that are passed without an `await` between them reach the server with no other statement between them. */
+export type Enqueue = (text: string) => Promise<readonly Row[]>;
+
 export type ApplicationConnection = {
   library: LibraryName;
-  ask(text: string): Promise<readonly Row[]>;
-  /** Asks the server, because the status that a driver remembers is out of date after a deadlock. */
-  isInTransaction(): Promise<boolean>;
+  use(work: (ask: Enqueue) => Promise<readonly Row[]>): Promise<readonly Row[]>;
 };
-
-/** Flags in the status that the server sends with each answer. */
-const [IN_TRANSACTION, AUTOCOMMIT] = [1, 2];
 
 export function connectionOf(given: unknown): ApplicationConnection {
   const library = recognize(given, "MariaDB or MySQL", ["mysql2 or mariadb", "Drizzle", "Kysely"]);
   const object: object = Object(given);
   if (library === "Kysely") {
-    const run = kyselyRunner(object);
-    // Kysely hides the status, and itself refuses statements after the end.
-    return { library, ask: async (text) => rowsIn(asLists(await run(text))), isInTransaction: async () => true };
+    const use = kyselyTransaction(object);
+    return { library, use: (work) => use((run) => work(async (text) => rowsIn(asLists(await run(text))))) };
   }
   const driver = library === "Drizzle" ? objectAt(object, "session", "client") : object;
   if (!hasAll(driver, ["beginTransaction"]) || hasAll(driver, ["getConnection"])) throw notATransaction(library);
   const send = library === "Drizzle" ? throughDrizzle(object) : throughDriver(driver);
-  return {
-    library,
-    ask: async (text) => rowsIn(await send(text)),
-    async isInTransaction() {
-      const status = Number(propertyAt(await send("do 0"), "serverStatus") ?? propertyAt(driver, "info", "status"));
-      return (status & (IN_TRANSACTION | AUTOCOMMIT)) !== AUTOCOMMIT;
-    },
-  };
+  return { library, use: (work) => work(async (text) => rowsIn(await send(text))) };
 }
 
 function throughDrizzle(tx: object): (text: string) => Promise<unknown> {

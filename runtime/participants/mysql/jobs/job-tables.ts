@@ -19,8 +19,12 @@ const DUPLICATE_COLUMN = 1060;
 const MISSING: readonly unknown[] = [1049, 1146];
 const TABLE_CHANGED: readonly unknown[] = [159, 1412];
 
+/** After a failure `row_count()` is -1, and the sum overflows, which even INSERT IGNORE reports. MariaDB skips this kind of comment. */
+export const GUARDED_ZERO = "0 /*!80000 + (~0 + (row_count() < 0) - ~0) */";
+
 const JOB_DIALECT: JobDialect = {
   now: NOW,
+  guardedZero: GUARDED_ZERO,
   listColumns: listColumnsIn,
   forUpdate: "for update",
   skipLocked: "for update skip locked",

@@ -2,7 +2,6 @@
 
 import type { Ask } from "../../database/adapter.js";
 import {
-  kyselyRunner,
   type LibraryName,
   libraryNameOf,
   notATransaction,
@@ -10,6 +9,7 @@ import {
   recognize,
 } from "../../database/application-transaction.js";
 import type { Backend } from "../../database/connections.js";
+import { kyselyTransaction } from "../../database/kysely-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
 import { runEach } from "../../database/statements.js";
 import { messageOf, stateOf } from "../errors.js";
@@ -18,6 +18,8 @@ type Run = (text: string) => unknown;
 
 /** Fails outside of a transaction block, and then the rest of its message does not run. It assigns no transaction id. */
 const REQUIRE_TRANSACTION = ["savepoint ayes_open", "release savepoint ayes_open"];
+/** The same check in one statement. Every role may take this lock on the catalog, and only a rewrite of that table would wait for it. */
+const PROBE_TRANSACTION = "lock table pg_catalog.pg_am in access share mode";
 const NO_TRANSACTION = "25P01";
 /** What postgres.js, PGlite and Prisma say about a transaction that has been committed or rolled back. */
 const ENDED =
@@ -31,8 +33,8 @@ const LIBRARIES = {
   PGlite: (tx) => inPglite(tx, "PGlite"),
   Drizzle: inDrizzle,
   Kysely: (trx) => {
-    const run = kyselyRunner(trx);
-    return (statements) => runEach(statements, run);
+    const use = kyselyTransaction(trx);
+    return (statements) => use((run) => runEach([PROBE_TRANSACTION, ...statements], run));
   },
   Knex: inKnex,
   TypeORM: inTypeorm,
@@ -62,10 +64,12 @@ export function isInTransaction(client: { readyForQuery?: boolean; getTransactio
   return client.readyForQuery === true && client.getTransactionStatus?.() === "T";
 }
 
-function inPgClient(client: object, name: LibraryName, run: Run = (text) => call(client, "query", text)): Ask {
+/** The status of the client proves nothing for `runLater`, because the application's ROLLBACK can overtake it. */
+function inPgClient(client: object, name: LibraryName, runLater?: Run): Ask {
   if ("totalCount" in client) throw notATransaction(name);
+  const run: Run = runLater ?? ((text) => call(client, "query", text));
   return (statements) =>
-    inOneMessage(isInTransaction(client) ? statements : [...REQUIRE_TRANSACTION, ...statements], run);
+    inOneMessage(!runLater && isInTransaction(client) ? statements : [...REQUIRE_TRANSACTION, ...statements], run);
 }
 
 function inPostgresJs(sql: object, name: LibraryName, run: Run = (text) => call(sql, "unsafe", text)): Ask {
@@ -73,9 +77,10 @@ function inPostgresJs(sql: object, name: LibraryName, run: Run = (text) => call(
   return (statements) => inOneMessage([...REQUIRE_TRANSACTION, ...statements], run);
 }
 
-function inPglite(tx: object, name: LibraryName, run: Run = (text) => call(tx, "query", text)): Ask {
+/** PGlite accepts statements while its ROLLBACK is running. */
+function inPglite(tx: object, name: LibraryName): Ask {
   if (!hasAll(tx, ["rollback"])) throw notATransaction(name);
-  return oneByOne(run);
+  return (statements) => inOneMessage([...REQUIRE_TRANSACTION, ...statements], (text) => call(tx, "exec", text));
 }
 
 /** A transaction of Drizzle does not know whether it has ended, so the driver below it decides. */
@@ -85,6 +90,7 @@ function inDrizzle(tx: object): Ask {
   const name = libraryNameOf(driver);
   if (name === "pg") return inPgClient(driver, "Drizzle", run);
   if (name === "postgres.js") return inPostgresJs(driver, "Drizzle", run);
+  if (name === "PGlite") return inPglite(driver, "Drizzle");
   if (!hasAll(tx, ["rollback"])) throw notATransaction("Drizzle");
   return oneByOne(run);
 }
@@ -102,11 +108,17 @@ function inKnex(trx: object): Ask {
 function inTypeorm(given: object): Ask {
   const runner = hasAll(given, ["startTransaction"]) ? given : objectAt(given, "queryRunner");
   if (!hasAll(runner, ["query"])) throw notATransaction("TypeORM");
-  return oneByOne(async (text) => {
+  // TypeORM calls a transaction active until its ROLLBACK is answered, so the server must check it, in the same message.
+  // TypeORM expects one result for a message.
+  const connect = async (): Promise<object> => {
+    const client = (await call(runner, "connect")) as object;
+    return { query: async (text: string) => ({ rows: rowsIn(await call(client, "query", text)) }) };
+  };
+  const merging: object = Object.create(runner, { connect: { value: connect } });
+  return async (statements) => {
     if (!propertyAt(runner, "isTransactionActive") || propertyAt(runner, "isReleased")) throw notOpen("TypeORM");
-    // Only the structured result has the same form for every kind of statement.
-    return propertyAt(await call(runner, "query", text, undefined, true), "records");
-  });
+    return inOneMessage([...REQUIRE_TRANSACTION, ...statements], (text) => call(merging, "query", text));
+  };
 }
 
 function inPrisma(tx: object): Ask {

@@ -36,7 +36,8 @@ async function appOn({ adapter }: Pick<Library, "adapter">) {
 
 /** The first send comes right after `join`, as in a serverless function. */
 async function checkSends(library: Library): Promise<void> {
-  const { drained, send } = await appOn(library);
+  const scene = await appOn(library);
+  const { drained, send } = scene;
   await library.transaction(({ handle }) => send("first", handle, AWKWARD));
   const undone = library.transaction(({ handle }) => send("rolled back", handle).then(() => Promise.reject(UNDO)));
   await expect(undone).rejects.toBe(UNDO);
@@ -54,6 +55,46 @@ async function checkSends(library: Library): Promise<void> {
   await expect(send("root", library.root)).rejects.toMatchObject(invalid(/the pool or the root object/));
   await expect(send("unknown", { query: () => undefined })).rejects.toMatchObject({ code: "invalid" });
   expect(await drained()).toEqual({ first: AWKWARD, second: 0 });
+  await checkParallelSends(library, scene);
+  await checkOvertakingRollback(library, scene);
+}
+
+type Scene = Awaited<ReturnType<typeof appOn>>;
+
+/** Replacing a done job takes two statements, and other sends and statements compete for the connection. */
+async function checkParallelSends(library: Library, { mails, drained }: Scene): Promise<void> {
+  await library.transaction(async ({ handle: transaction, run }) => {
+    const others = async () => {
+      for (let count = 0; count < 8; count += 1) await run("select 1");
+    };
+    const sends = ["first", "second", "third"].map((id) => mails.send("new", { id, replace: true, transaction }));
+    await Promise.all([...sends, others()]);
+  });
+  expect(await drained()).toEqual({ first: "new", second: "new", third: "new" });
+}
+
+/** Another branch of a `Promise.all` fails before, during or after the statements of a send. */
+async function checkOvertakingRollback(library: Library, { mails, drained }: Scene): Promise<void> {
+  const ticks = async (count: number) => {
+    for (let tick = 0; tick < count; tick += 1) await undefined;
+  };
+  for (const replace of [false, true]) {
+    for (let lead = -12; lead < 20; lead += 1) {
+      let sending: Promise<unknown> | undefined;
+      const undone = library.transaction(async ({ handle: transaction, run }) => {
+        const send = () => mails.send(0, { id: `${lead} ${replace}`, replace, transaction });
+        sending = ticks(-lead)
+          .then(send)
+          .catch(() => undefined);
+        for (let count = 15; count < lead; count += 1) await run("select 1");
+        await ticks(lead);
+        throw UNDO;
+      });
+      await expect(undone).rejects.toBe(UNDO);
+      await sending;
+    }
+  }
+  expect(await drained()).toEqual({});
 }
 
 /** Creating the tables needs a second connection, so an earlier instance does that. */

@@ -9,14 +9,15 @@ import { Pool } from "pg";
 import t, { type Test } from "tap";
 import { mysql, pglite, postgres, sqlite } from "../../../../runtime/client.js";
 import type { Connections } from "../../../../runtime/participants/database/connections.js";
+import { GUARDED_ZERO } from "../../../../runtime/participants/mysql/jobs/job-tables.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { MysqlServer, NO_MYSQL } from "../../../servers/mysql-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { connectionsOf } from "./connections-of.js";
 
-const CREATE = "create table notes (note varchar(100) primary key)";
+const CREATE = "create table notes (note varchar(100) primary key, zero integer)";
 const TEXT = "? $1 :name";
-const WRITE = [`insert into notes values ('${TEXT}')`, "select note from notes"];
+const WRITE = [`insert into notes values ('${TEXT}', ${GUARDED_ZERO})`, "select note from notes"];
 const NOT_OPEN = { code: "invalid", message: /not an open transaction.*not sent/ };
 const NOT_A_TRANSACTION = { code: "invalid", message: /is the pool or the root object/ };
 
@@ -78,7 +79,7 @@ for (const [name, Server, skip] of [
       t.throws(() => connections.transactionOf(given), NOT_A_TRANSACTION);
     }
 
-    await pool.query("insert into notes values ('a'), ('b')");
+    await pool.query("insert into notes (note) values ('a'), ('b')");
     const lock = (note: string) => `select note from notes where note = '${note}' for update`;
     const both = [first, second];
     for (const [at, connection] of both.entries()) {
