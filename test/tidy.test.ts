@@ -119,6 +119,7 @@ const entries = new Set([
   "test/package/saved-page.ts",
   "test/storm/run.ts",
   "test/suite.ts",
+  "test/workload/run.ts",
 ]);
 
 t.test("the top level holds what it should and no more", async (t) => {

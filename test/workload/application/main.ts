@@ -1,0 +1,116 @@
+/** A process of the application. It carries out the commands of the driver, and exits when the driver has gone. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { JobInfo, JobState } from "../../../runtime/client.js";
+import { HistoryFile } from "../history-file.js";
+import type { Call, StoredJob } from "../model/history.js";
+import { DRAINED, privateQueue, SHARED } from "../model/queues.js";
+import { Application, type Data, type Settings } from "./application.js";
+import { OPERATIONS } from "./operations.js";
+import { CLOSE_DEADLINE_MS, Workers } from "./workers.js";
+
+/** Like a web server, the application sheds load when this many batches of calls are waiting. */
+const MAX_BATCHES = 8;
+const PAGE = 1000;
+
+const history = new HistoryFile(process.argv[2] ?? "");
+let application: Application;
+let workers: Workers;
+let batches = 0;
+
+const commands = {
+  async open(settings: Settings): Promise<void> {
+    application = await Application.open(settings, history);
+    workers = new Workers(application);
+  },
+
+  /** The first use creates the tables, and decides which database holds the jobs. */
+  async install(): Promise<void> {
+    await application.store.put("installed", true);
+    await application.store.send("installed", null);
+  },
+
+  async work(slot: number): Promise<void> {
+    for (const queue of [...SHARED, privateQueue(slot)]) workers.start(queue);
+    if (slot === 0) void workers.keepDraining(DRAINED);
+  },
+
+  async perform(calls: Call[]): Promise<void> {
+    const perform = (call: Call): Promise<void> =>
+      application.record(call, async () => OPERATIONS[call.operation]?.perform(call, application, workers));
+    await Promise.all(calls.map(perform));
+  },
+
+  async offer(calls: Call[]): Promise<void> {
+    if (batches >= MAX_BATCHES) return;
+    batches += 1;
+    await commands.perform(calls);
+    batches -= 1;
+  },
+
+  async fillPool(size: number, ms: number): Promise<void> {
+    const ended = sleep(ms);
+    const hold = async (): Promise<void> => {
+      const connection = await application.databases.get("main")?.borrow?.();
+      await ended;
+      await connection?.release();
+    };
+    await Promise.allSettled(Array.from({ length: size }, hold));
+  },
+
+  async pending(): Promise<Call[]> {
+    return [...application.pending];
+  },
+
+  async list(queues: string[], states: JobState[]): Promise<StoredJob[]> {
+    const jobs: StoredJob[] = [];
+    for (const queue of queues) {
+      for (const state of states) {
+        for (let offset = 0, isFull = true; isFull; offset += PAGE) {
+          const page = await application.store.queue<Data>(queue).list({ state, limit: PAGE, offset });
+          jobs.push(...page.map(storedOf));
+          isFull = page.length === PAGE;
+        }
+      }
+    }
+    return jobs;
+  },
+
+  async get(ids: { queue: string; id: string }[]): Promise<StoredJob[]> {
+    const jobs: (JobInfo<Data> | undefined)[] = [];
+    for (const { queue, id } of ids) jobs.push(await application.store.queue<Data>(queue).get(id));
+    return jobs.filter((job) => job !== undefined).map(storedOf);
+  },
+
+  /** Each name occurs as often as its transaction has committed. */
+  async witnesses(): Promise<string[]> {
+    const names: string[] = [];
+    for await (const { key, value } of application.store.scanAll({ prefix: ["witness"] }))
+      names.push(...Array(Number(value)).fill(key[1]));
+    return names;
+  },
+
+  async close(): Promise<void> {
+    workers.close();
+    await application.store.close({ deadlineMs: CLOSE_DEADLINE_MS });
+  },
+};
+
+export type Commands = typeof commands;
+export type Message = { number: number; command: keyof Commands; values: unknown[] };
+export type Reply = { number: number; value?: unknown; error?: string };
+
+function storedOf({ data, ...job }: JobInfo<Data>): StoredJob {
+  return { token: data?.token, ...job };
+}
+
+process.removeAllListeners("warning");
+process.on("disconnect", () => process.kill(process.pid, "SIGKILL"));
+process.on("message", async ({ number, command, values }: Message) => {
+  const running: Promise<unknown> = Reflect.apply(commands[command], commands, values);
+  const reply: Reply = await running.then(
+    (value) => ({ number, value }),
+    (error) => ({ number, error: String(error) }),
+  );
+  process.send?.(reply);
+});

@@ -1,0 +1,108 @@
+/** The workers of one process. Their handler does what the data of a job says, and records each step. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Job, JobWorker, WorkOptions } from "../../../runtime/client.js";
+import type { Call, Ending, Send } from "../model/history.js";
+import { BACKOFF_MS, LEASE_MS, policyOf } from "../model/queues.js";
+import { type Application, type Data, dataOf, optionsOf } from "./application.js";
+
+/** A job fails or snoozes only for this long after its send, so that it can succeed later. */
+const YOUNG_MS = 1500;
+const SNOOZE_MS = 600;
+const DRAIN_INTERVAL_MS = 500;
+export const CLOSE_DEADLINE_MS = 100;
+
+export class Workers {
+  readonly #application: Application;
+  readonly #workers = new Map<string, JobWorker>();
+  #count = 0;
+  #isClosed = false;
+
+  constructor(application: Application) {
+    this.#application = application;
+  }
+
+  start(queue: string): void {
+    this.#workers.set(queue, this.#application.store.queue<Data>(queue).work(...this.#argumentsFor(queue)));
+  }
+
+  async restart(queue: string): Promise<undefined> {
+    const worker = this.#workers.get(queue);
+    if (!worker) return;
+    this.#workers.delete(queue);
+    await worker.close({ deadlineMs: CLOSE_DEADLINE_MS });
+    if (!this.#isClosed) this.start(queue);
+  }
+
+  async keepDraining(queue: string): Promise<void> {
+    const { store, history } = this.#application;
+    while (!this.#isClosed) {
+      const draining = store.queue<Data>(queue).drain(...this.#argumentsFor(queue));
+      await draining.catch((error) => history.record({ type: "logged", text: `drain: ${error}` }));
+      await sleep(DRAIN_INTERVAL_MS);
+    }
+  }
+
+  /** Starts no further worker or drain. Closing the store ends those that are running. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  #newName(prefix: string): string {
+    this.#count += 1;
+    return `${prefix}-${process.pid}-${this.#count}`;
+  }
+
+  #argumentsFor(queue: string): [(job: Job<Data>) => Promise<string>, WorkOptions] {
+    const worker = this.#newName(queue);
+    return [
+      (job) => this.#handle(job, queue, worker),
+      { ...policyOf(queue), leaseMs: LEASE_MS, backoffMs: BACKOFF_MS },
+    ];
+  }
+
+  /** The handler ignores its signal, so that only the fencing of Ayes keeps a late attempt from committing. */
+  async #handle(job: Job<Data>, queue: string, worker: string): Promise<string> {
+    const { history } = this.#application;
+    const { id, attempt, data, signal } = job;
+    const run = this.#newName("run");
+    history.record({ type: "started", run, worker, queue, id, token: data.token, attempt });
+    const onAbort = (): void => history.record({ type: "signalled", run, code: Object(signal.reason).code });
+    if (signal.aborted) onAbort();
+    else signal.addEventListener("abort", onAbort);
+    const ending = endingOf(job);
+    if (data.workMs > 0) await sleep(data.workMs);
+    history.record({ type: "ended", run, ending });
+    if (ending === "throw") throw new Error(run);
+    if (ending === "fail") job.fail(run);
+    if (ending === "snooze") job.retryAfter(SNOOZE_MS);
+    if (ending === "commit") await this.#commit(job, run);
+    return run;
+  }
+
+  #commit(job: Job<Data>, run: string): Promise<void> {
+    const next: Send = {
+      kind: "send",
+      queue: "quick",
+      token: `after-${run}`,
+      behavior: "return",
+      workMs: 0,
+      group: "receipts",
+    };
+    const call: Call = { name: run, operation: "job.transaction", requests: [next], hasWitness: true };
+    return this.#application.record(call, async () => {
+      await job.transaction(async (t) => {
+        await this.#application.witness(t, call);
+        t.send(next.queue, dataOf(next), optionsOf(next));
+        return run;
+      });
+      return undefined;
+    });
+  }
+}
+
+function endingOf({ attempt, data: { behavior, sentAt } }: Job<Data>): Ending {
+  if (behavior === "throw-once") return attempt === 1 ? "throw" : "return";
+  if (behavior === "fail" || behavior === "snooze") return Date.now() - sentAt < YOUNG_MS ? behavior : "return";
+  return behavior;
+}

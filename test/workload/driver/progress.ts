@@ -1,0 +1,96 @@
+/** Waits for the progress that Ayes owes after a fault, and reads what is stored at the end. */
+
+import type { Call, Send, StoredJob } from "../model/history.js";
+import { keyOf, sendsOf } from "../model/model.js";
+import { queuesOf } from "../model/queues.js";
+import type { Fleet } from "./fleet.js";
+import { eventually, Overdue } from "./patience.js";
+
+const PROBE_PRIORITY = 100;
+const SHOWN_JOBS = 3;
+
+/** A queue moves when a job starts that was sent after the fault. The probes have a priority, so that no backlog delays them. */
+export async function awaitMovement(fleet: Fleet, fault: string): Promise<void> {
+  const { history, slots, recoveryMs } = fleet;
+  const first = history.read().length;
+  const queues = queuesOf(slots.length);
+  const probes = new Map<string, string>();
+  let count = 0;
+  await eventually(`after the fault ${fault}, not all queues moved`, recoveryMs, async () => {
+    const events = history.read().slice(first);
+    const sent = new Set(
+      events.flatMap((event) => (event.type === "called" ? sendsOf(event) : [])).map(({ token }) => token),
+    );
+    const moved = new Set(events.map((event) => event.type === "started" && sent.has(event.token) && event.queue));
+    const failed = new Set(
+      events.map((event) => event.type === "returned" && event.outcome !== "committed" && event.name),
+    );
+    const still = queues.filter((queue) => !moved.has(queue));
+    for (const queue of still.filter((queue) => !probes.has(queue) || failed.has(probes.get(queue) ?? ""))) {
+      count += 1;
+      const token = `probe-${first}-${count}`;
+      const send: Send = { kind: "send", queue, token, behavior: "return", workMs: 0, priority: PROBE_PRIORITY };
+      probes.set(queue, token);
+      fleet.at(count % slots.length)?.tell("perform", [{ name: token, operation: "send", requests: [send] }]);
+    }
+    if (still.length > 0)
+      throw new Overdue(
+        still.join(", "),
+        still.slice(0, SHOWN_JOBS).map((queue) => probes.get(queue) ?? ""),
+      );
+  });
+}
+
+/** Waits until all calls have returned and all jobs have ended. The backlog may take any time, as long as it keeps shrinking. */
+export async function awaitEnd(fleet: Fleet): Promise<void> {
+  // A job that changes its state between two listings can be missed, so the end must be seen twice.
+  for (let fewest = Number.POSITIVE_INFINITY, seen = 0; seen < 2; ) {
+    fewest = await eventually("the remaining work made no progress", fleet.recoveryMs, async () => {
+      const calls: Call[] = [];
+      for (const slot of fleet.slots) calls.push(...((await fleet.at(slot)?.ask("pending")) ?? []));
+      const prepared = (await fleet.backend.prepared?.()) ?? 0;
+      const jobs = await runnableJobs(fleet);
+      const left = calls.length + prepared + jobs.length;
+      if (left === 0 || left < fewest) return left;
+      const tokens = [...calls.flatMap(sendsOf), ...jobs].slice(0, SHOWN_JOBS).map(({ token }) => token);
+      throw new Overdue(
+        `${jobs.length} jobs, ${prepared} prepared transactions and the calls [${calls.map(({ name }) => name)}] are left`,
+        tokens,
+      );
+    });
+    if (fewest === 0) seen += 1;
+  }
+}
+
+/** A dead-lettered job holds up its group for ever. */
+async function runnableJobs(fleet: Fleet): Promise<StoredJob[]> {
+  const jobs = (await fleet.at(0)?.ask("list", queuesOf(fleet.slots.length), ["waiting", "running", "failed"])) ?? [];
+  const failed = jobs.filter(({ state }) => state === "failed");
+  const isBlocked = ({ queue, group }: StoredJob): boolean =>
+    group !== undefined && failed.some((job) => job.queue === queue && job.group === group);
+  return jobs.filter((job) => job.state === "running" || (job.state === "waiting" && !isBlocked(job)));
+}
+
+/** A new process reads the jobs, so that the safety rules can be checked even if the workers hang. */
+export async function recordStored(fleet: Fleet): Promise<void> {
+  const { history, backend, slots, recoveryMs } = fleet;
+  await fleet.killAll();
+  await fleet.awaitSessionsEnded();
+  const sends = history.read().flatMap((event) => (event.type === "called" ? sendsOf(event) : []));
+  const ids = new Map(
+    sends.flatMap(({ queue, id }) => (id === undefined ? [] : [[keyOf({ queue, id }), { queue, id }]])),
+  );
+  const reader = await fleet.open();
+  const { names, ...stored } = await eventually("the jobs were not read", 2 * recoveryMs, async () => {
+    if (await backend.prepared?.()) throw new Error("a transaction is still prepared");
+    return {
+      listed: await reader.ask("list", queuesOf(slots.length), ["waiting", "running", "failed", "cancelled", "done"]),
+      current: await reader.ask("get", [...ids.values()]),
+      names: await reader.ask("witnesses"),
+    };
+  });
+  await reader.kill();
+  await fleet.recordWitnesses();
+  history.record({ type: "witnesses", place: "keys", names });
+  history.record({ type: "stored", ...stored });
+}

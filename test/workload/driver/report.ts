@@ -1,0 +1,42 @@
+/** Describes the result of a run. */
+
+import { historyOf } from "../model/check.js";
+import { groupBy, isExpiry, Model } from "../model/model.js";
+import type { Result } from "./workload.js";
+
+/** The numbers show whether the run has exercised what it checks. */
+export function summaryOf({ options: { setup, seed }, events }: Result): string {
+  const model = new Model(events);
+  const calls = groupBy([...model.calls.values()], ({ reported }) => reported);
+  const outcomes = ["committed", "aborted", "unknown"].map(
+    (outcome) => `${calls.get(outcome)?.length ?? 0} ${outcome}`,
+  );
+  const expired = model.jobs.flatMap(({ stored }) => stored?.errors.filter(isExpiry) ?? []).length;
+  const faults = model
+    .all("fault")
+    .map(({ fault }) => fault)
+    .join(", ");
+  const seconds = Math.round(((events.at(-1)?.at ?? 0) - (events[0]?.at ?? 0)) / 1000);
+  return `${setup}, seed ${seed}, ${seconds} s: calls ${outcomes.join(", ")}; ${model.runs.length} attempts, ${expired} expired leases; faults: ${faults || "none"}`;
+}
+
+/** The first violation of each rule with the history of its jobs, and the command that repeats the run. Empty without violations. */
+export function failureOf({ options, events, violations, file }: Result): string[] {
+  if (violations.length === 0) return [];
+  const { setup, seed, seconds, faults } = options;
+  const flags = Object.entries({
+    setup,
+    seed,
+    seconds,
+    faults: faults && (faults.join() || "none"),
+    package: options.package,
+  });
+  return [
+    ...[...groupBy(violations, ({ rule }) => rule)].flatMap(([rule, [first, ...others]]) => [
+      `${rule}: ${first?.text}${others.length > 0 ? ` (and ${others.length} more)` : ""}`,
+      ...historyOf(events, first?.tokens ?? []).map((line) => `  ${line}`),
+    ]),
+    `The whole history is in ${file}`,
+    `To repeat the run: npm run workload --${flags.map(([name, value]) => (value === undefined ? "" : ` --${name} ${value}`)).join("")}`,
+  ];
+}

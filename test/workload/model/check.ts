@@ -1,0 +1,50 @@
+/** Judges a history by all rules, and describes a violation with the events of the jobs that it concerns. */
+
+import { ATTEMPT_RULES } from "./attempt-rules.js";
+import type { Event, Violation } from "./history.js";
+import { keyOf, Model } from "./model.js";
+import { ORDER_RULES } from "./order-rules.js";
+import { PROCESS_RULES } from "./process-rules.js";
+import type { Rules } from "./rule.js";
+import { SEND_RULES } from "./send-rules.js";
+
+export const RULES: Rules = { ...SEND_RULES, ...ATTEMPT_RULES, ...ORDER_RULES, ...PROCESS_RULES };
+
+export function check(events: readonly Event[]): Violation[] {
+  const model = new Model(events);
+  const isComplete = model.all("stored").length > 0;
+  const violations = Object.entries(isComplete ? RULES : PROCESS_RULES).flatMap(([rule, find]) =>
+    [...find(model)].map(([text, ...jobs]) => ({ rule, text, tokens: jobs.map(({ token }) => token) })),
+  );
+  return isComplete
+    ? violations
+    : [...violations, { rule: "liveness", text: "the stored jobs could not be read", tokens: [] }];
+}
+
+/** The faults, and all that has happened to these jobs and to the other sends of their ids. Times count from the first event. */
+export function historyOf(events: readonly Event[], tokens: readonly string[]): string[] {
+  const model = new Model(events);
+  const keys = new Set(model.jobs.filter(({ token }) => tokens.includes(token)).map(keyOf));
+  const jobs = model.jobs.filter((job) => keys.has(keyOf(job)));
+  const runs = jobs.flatMap((job) => job.runs);
+  const calls = [...model.calls.values()].filter(({ requests }) => requests.some((one) => keys.has(keyOf(one))));
+  const names = new Set([...runs.map(({ run }) => run), ...calls.map(({ name }) => name)]);
+  const isShown = (event: Event): boolean => {
+    if ("run" in event) return names.has(event.run);
+    if ("name" in event) return names.has(event.name);
+    if (event.type === "logged") return event.id !== undefined && jobs.some(({ stored }) => stored?.id === event.id);
+    return ["fault", "healed", "stopped"].includes(event.type);
+  };
+  const seconds = (at: number): string => ((at - (events[0]?.at ?? 0)) / 1000).toFixed(3);
+  const shorten = (key: string, value: unknown): unknown => {
+    if (key === "requests" && Array.isArray(value)) return value.filter((one) => keys.has(keyOf(one)));
+    if (typeof value === "string") return value.split("\n")[0];
+    return /^at$|At$/.test(key) ? Number(seconds(Number(value))) : value;
+  };
+  return [
+    ...events
+      .filter(isShown)
+      .map(({ at, pid, type, ...rest }) => `${seconds(at)} [${pid}] ${type} ${JSON.stringify(rest, shorten)}`),
+    ...jobs.flatMap(({ stored }) => (stored ? [`stored ${JSON.stringify(stored, shorten)}`] : [])),
+  ];
+}

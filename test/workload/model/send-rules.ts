@@ -1,0 +1,75 @@
+/** Which jobs exist: each committed send has its job, unless an id deduplicates or replaces it, and no other job exists. */
+
+import { groupBy, type Job, keyOf, NEVER, precedes, sendsOf } from "./model.js";
+import type { Finding, Rules } from "./rule.js";
+
+export const SEND_RULES: Rules = {
+  *atomicity(model) {
+    for (const [place, events] of groupBy(model.all("witnesses"), ({ place }) => place)) {
+      const found = groupBy(
+        events.flatMap(({ names }) => names),
+        String,
+      );
+      for (const call of model.calls.values()) {
+        // The application's own transaction cannot write keys.
+        if (!call.hasWitness || (place === "keys" && call.operation.startsWith("own-"))) continue;
+        const count = found.get(call.name)?.length ?? 0;
+        if (count !== Number(call.outcome === "committed"))
+          yield [`call ${call.name} has ${call.outcome}, but has ${count} witnesses in ${place}`, ...sendsOf(call)];
+      }
+    }
+  },
+
+  *lost(model) {
+    const current = new Map(model.all("stored").flatMap(({ current }) => current.map((job) => [keyOf(job), job])));
+    for (const [key, family] of model.families) {
+      const stored = family[0]?.id === undefined ? family[0]?.stored : current.get(key);
+      yield* missing(family, stored?.token, NEVER, "at the end");
+    }
+    for (const { requests, outcome, answer, from, name } of model.calls.values()) {
+      const [request] = requests;
+      if (request?.kind !== "get" || outcome !== "committed") continue;
+      yield* missing(model.families.get(keyOf(request)) ?? [], answer, from, `in call ${name}`);
+    }
+  },
+
+  *invented(model) {
+    const possible = new Map(model.jobs.filter(({ outcome }) => outcome !== "aborted").map((job) => [job.token, job]));
+    for (const [token, traces] of groupBy([...model.runs, ...model.stored], ({ token }) => token)) {
+      const job = possible.get(token);
+      if (!job) yield [`job ${token} exists, but its send was rolled back or never made`, { token }];
+      else if (traces.some(({ queue, id }) => queue !== job.queue || id !== (job.id ?? traces[0]?.id)))
+        yield [`job ${token} exists under another queue or id`, job];
+    }
+  },
+
+  *"one-state"(model) {
+    for (const { listed, current } of model.all("stored")) {
+      const rows = groupBy(listed, ({ token }) => token);
+      for (const [token, { length }] of rows)
+        if (length > 1) yield [`job ${token} is listed ${length} times`, { token }];
+      for (const job of current) {
+        if (rows.get(job.token)?.[0]?.state !== job.state)
+          yield [`job ${job.token} is ${job.state}, but is not listed so`, job];
+      }
+    }
+  },
+
+  *deduplication({ families }) {
+    for (const [key, family] of families) {
+      const added = family.filter(({ replace, runs, stored }) => !replace && (stored || runs.length > 0));
+      const isRepeated = (job: Job): boolean =>
+        family.some((other) => other.outcome === "committed" && precedes(other, job));
+      if (added.length > 1 || added.some(isRepeated)) yield [`a repeated send of ${key} has added a job`, ...added];
+    }
+  },
+};
+
+/** A read that begins at `from` must find a job if a send was acknowledged before, and must not find a job that was replaced before. */
+function* missing(family: readonly Job[], token: unknown, from: number, when: string): Iterable<Finding> {
+  const seen = family.find((job) => job.token === token);
+  const earlier = family.filter(({ outcome, call }) => outcome === "committed" && (from === NEVER || call.to < from));
+  // A send without `replace` adds a job only if it is the first, so it cannot outlive any replacement.
+  const lost = earlier.findLast((job) => !seen || (job.replace && (!seen.replace || precedes(seen, job))));
+  if (lost) yield [`job ${lost.token} was committed, but ${keyOf(lost)} has ${seen?.token ?? "no job"} ${when}`, lost];
+}
