@@ -23,7 +23,10 @@ export interface JobStore {
    */
   sendIn(transaction: unknown, job: NewJob): Promise<void> | undefined;
 
-  /** Leases jobs that are due: higher priorities first, then those that have been due longest. Each claim counts as an attempt. */
+  /**
+   * Leases jobs that are due: higher priorities first, then those that have been due longest. Each claim counts as an attempt. If the
+   * call rejects although the claim commits, the store hands those jobs back.
+   */
   claim(request: ClaimRequest): Promise<Claim>;
   /**
    * Ends leases. Resolves with false for each job whose lease was not held any more, or that was cancelled. A cancelled job stays
@@ -183,9 +186,23 @@ export type Ending = { job: ClaimedJob; keepMs: number } & (
   | { kind: "done"; result: Encoded | undefined }
   /** Without `retryMs` the job is dead-lettered. `crash` is set when the lease has expired, and increments `crashes`. */
   | { kind: "failed"; error: string; retryMs: number | undefined; crash?: { isSuspect: boolean } }
-  /** The job waits again, and its claim does not count as an attempt. With `isClosing`, the write avoids the pool where it can. */
-  | { kind: "released"; delayMs: number; isClosing?: boolean; waitingFor?: SagaInfo["waitingFor"] }
+  /**
+   * The job waits again, and its claim does not count as an attempt. With `keepsPlace`, its due time stays. With `isClosing`, the
+   * write avoids the pool where it can.
+   */
+  | {
+      kind: "released";
+      delayMs: number;
+      keepsPlace?: boolean;
+      isClosing?: boolean;
+      waitingFor?: SagaInfo["waitingFor"];
+    }
 );
+
+/** The ending of a job that goes back to its place in the queue, and uses no attempt. */
+export function handedBack(job: ClaimedJob, keepMs: number): Ending & { kind: "released" } {
+  return { kind: "released", job, keepMs, delayMs: 0, keepsPlace: true };
+}
 
 export type LeaseState = "held" | "cancelled" | "lost";
 

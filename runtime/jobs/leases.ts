@@ -18,8 +18,9 @@ export class Leases {
   #intervalMs = Number.POSITIVE_INFINITY;
   /** The heartbeats that have no answer yet. */
   #pending = 0;
-  /** Whether a cancellation was reported while a heartbeat was pending, whose answer may be older. */
-  #isStale = false;
+  /** The latest check for cancellations, and whether it still waits for the check before it. */
+  #checking: Promise<void> = Promise.resolve();
+  #isCheckQueued = false;
 
   constructor(store: JobStore, outages: Outages) {
     this.#store = store;
@@ -47,9 +48,14 @@ export class Leases {
   }
 
   /** Finds out now which jobs were cancelled. A burst of cancellations costs one heartbeat after the other. */
-  check(): void {
-    if (this.#pending > 0) this.#isStale = true;
-    else void this.#renew(0);
+  check(): Promise<void> {
+    if (this.#isCheckQueued) return this.#checking;
+    this.#isCheckQueued = true;
+    this.#checking = this.#checking.then(() => {
+      this.#isCheckQueued = false;
+      return this.#renew(0);
+    });
+    return this.#checking;
   }
 
   /** The timer outlasts the jobs until its next tick, so that a stream of short jobs does not restart it for each of them. */
@@ -79,8 +85,5 @@ export class Leases {
       this.#health.failed(error, startedAt);
     }
     this.#pending -= 1;
-    if (!this.#isStale) return;
-    this.#isStale = false;
-    this.check();
   }
 }

@@ -13,7 +13,7 @@ type Parts = {
   poll(): Promise<number>;
   polls: Semaphore;
   health: LoopHealth;
-  /** Receives each failure, with the time since the polls began to fail. */
+  /** Receives each failure, with the time since the first failure. A poll that times out is therefore not the last one. */
   onFailure?: (error: unknown, failingMs: number) => void;
 };
 
@@ -72,7 +72,7 @@ export class PollLoop {
     } catch (error) {
       this.#dueAt = 0;
       this.#backoffUntil = performance.now() + health.failed(error, startedAt);
-      this.#failingSince ??= startedAt;
+      this.#failingSince ??= performance.now();
       onFailure?.(error, performance.now() - this.#failingSince);
     }
   }

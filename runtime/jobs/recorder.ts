@@ -8,7 +8,7 @@ import { isRefusal, type LoopHealth } from "../diagnostics/outages.js";
 import type { Ending, JobStore } from "./job-store.js";
 
 const BACKOFF: Backoff = { firstMs: 50, maxMs: 5000 };
-/** After this time the write is given up, and the job's lease is left to expire. */
+/** A worker that has to end gives up a write after this time, and leaves the job's lease to expire. */
 const PATIENCE_MS = 30_000;
 /** Later endings do not wait for a write that takes longer than this. */
 const SLOW_WRITE_MS = 250;
@@ -18,6 +18,8 @@ export type Recorded = "recorded" | "fenced" | "unknown" | "failed";
 type Entry = { ending: Ending; resolve(recorded: Recorded): void };
 
 export class Recorder {
+  /** Is set for a drain and for a worker that is closing. Any other worker retries for as long as an outage lasts. */
+  mayGiveUp = false;
   readonly #store: JobStore;
   readonly #writes: Semaphore;
   readonly #health: LoopHealth;
@@ -74,7 +76,8 @@ export class Recorder {
     }
     this.#health.failed(error, startedAt);
     const delayMs = backoffMs(BACKOFF, failures);
-    if (error.kind === "request" || error.code === "closed" || performance.now() + delayMs >= startedAt + PATIENCE_MS) {
+    const isOverdue = this.mayGiveUp && performance.now() + delayMs >= startedAt + PATIENCE_MS;
+    if (error.kind === "request" || error.code === "closed" || isOverdue) {
       for (const { resolve } of batch) resolve("failed");
       return;
     }

@@ -14,6 +14,7 @@ import { draftOf } from "./job-draft.js";
 import {
   type ClaimedJob,
   type Ending,
+  handedBack,
   type JobStore,
   type KeyAccess,
   LEASE_LOST,
@@ -54,6 +55,7 @@ export class RunningJob {
   #chosen: Ending | undefined;
   /** Ends the attempt. It is undefined before the handler starts and after the attempt has ended. */
   #settle: ((ending: Ending | undefined) => void) | undefined;
+  #hasStarted = false;
   /** Created by the first step. */
   #steps: Steps | undefined;
   readonly #receivedAt = performance.now();
@@ -70,12 +72,18 @@ export class RunningJob {
     return this.#lease === "held" || this.#lease === "cancelled";
   }
 
+  /** False once the job is known to be cancelled, or its lease to be lost. */
+  get isHeld(): boolean {
+    return this.#lease === "held";
+  }
+
   get isCompleted(): boolean {
     return this.#lease === "completed";
   }
 
   /** Resolves when the handler has ended or is abandoned. There is no ending to record if `job.transaction()` has completed the job. */
   run(): Promise<Ending | undefined> {
+    this.#hasStarted = true;
     return new Promise((resolve) => {
       const { deadlineMs } = this.#task.policy;
       // An answer that arrived while the event loop was blocked still counts.
@@ -92,9 +100,16 @@ export class RunningJob {
     });
   }
 
+  /** Ends the attempt without running the handler. */
+  skip(): Ending {
+    this.#hasStarted = true;
+    return handedBack(this.claimed, this.#task.policy.keepMs);
+  }
+
   /** Receives the answer to a heartbeat. */
   noteLease(state: LeaseState): void {
-    if (state === "held" || this.#lease !== "held" || !this.#settle || this.#committing > 0) return;
+    const hasEnded = this.#hasStarted && !this.#settle;
+    if (state === "held" || this.#lease !== "held" || hasEnded || this.#committing > 0) return;
     if (state === "lost") {
       this.#lose();
       return;
@@ -114,9 +129,7 @@ export class RunningJob {
   handBack(): void {
     const detail = `the worker was closed, and ${nameOf(this.claimed)} did not finish within the deadline of close()`;
     this.#abandon(new AyesError("closed", detail, { next: "stop the work, because the job will run again" }), {
-      ...this.#about,
-      kind: "released",
-      delayMs: 0,
+      ...handedBack(this.claimed, this.#task.policy.keepMs),
       isClosing: true,
     });
   }

@@ -5,7 +5,7 @@ import type { Drained } from "../api/queues.js";
 import { deferred } from "../async/deferred.js";
 import type { Semaphore } from "../async/semaphore.js";
 import { isRefusal, type LoopHealth } from "../diagnostics/outages.js";
-import type { ClaimedJob, Ending, JobStore, KeyAccess } from "./job-store.js";
+import { type ClaimedJob, type Ending, handedBack, type JobStore, type KeyAccess } from "./job-store.js";
 import type { Leases } from "./leases.js";
 import { outcomeOf, type QueueMeter } from "./observability/attempt-meter.js";
 import { PollLoop } from "./poll-loop.js";
@@ -62,7 +62,12 @@ export class Worker {
   readonly #counts: Drained = { done: 0, failed: 0 };
   readonly #drained = deferred<Drained>();
   readonly #isDraining: boolean;
-  #hasCaughtUp = false;
+  #hasFiredSchedules = false;
+  /** When a draining worker next checks for expired leases. */
+  #rescueAt = 0;
+  /** How many cancellations were reported, and the check that finds out whether they concern a job of this worker. */
+  #cancellations = 0;
+  #checking: Promise<void> | undefined;
 
   constructor(shared: Shared, task: Task, isDraining: boolean) {
     const { queue } = task;
@@ -80,6 +85,7 @@ export class Worker {
       `the result of a job of queue ${queue} cannot be recorded, so the job may run again`,
     );
     this.#recorder = new Recorder(shared.store, shared.writes, this.#recording);
+    this.#recorder.mayGiveUp = isDraining;
     this.#schedule = new ScheduleTimer(shared.keys, queue);
     this.#claiming = loop(`jobs of queue ${queue} cannot be claimed`, () =>
       isDraining ? this.#drain() : this.#claim(),
@@ -93,8 +99,11 @@ export class Worker {
     this.#loops = [this.#claiming, rescuing, scheduling].filter((one) => one !== undefined);
     this.#unsubscribe = shared.store.subscribe(queue, {
       ready: () => this.#claiming.wake(),
-      leases: () => rescuing?.wake(),
-      cancelled: () => shared.leases.check(),
+      leases: () => {
+        this.#rescueAt = 0;
+        (rescuing ?? this.#claiming).wake();
+      },
+      cancelled: () => this.#checkCancellations(),
       schedules: () => {
         this.#schedule.invalidate();
         scheduling?.wake();
@@ -117,6 +126,7 @@ export class Worker {
     const timer = deadlineMs === undefined ? undefined : setTimeout(() => this.#handBack(), deadlineMs);
     for (const loop of this.#loops) loop.close();
     this.#slots.close();
+    this.#recorder.mayGiveUp = true;
     await this.#loopsEnded();
     await Promise.all(this.#jobs.values());
     clearTimeout(timer);
@@ -141,6 +151,14 @@ export class Worker {
     for (const job of this.#jobs.keys()) job.handBack();
   }
 
+  #checkCancellations(): void {
+    this.#cancellations += 1;
+    const checking = this.#shared.leases.check().then(() => {
+      if (this.#checking === checking) this.#checking = undefined;
+    });
+    this.#checking = checking;
+  }
+
   #onFailure(error: unknown, failingMs: number): void {
     const isFinal = isRefusal(asAyesError(error)) || failingMs >= DRAIN_PATIENCE_MS;
     if (this.#isDraining && isFinal) this.#drained.reject(error);
@@ -160,12 +178,15 @@ export class Worker {
     // A store can send the endings and the claim in one round trip.
     this.#recorder.flush();
     const claimedAt = performance.now();
+    const cancellations = this.#cancellations;
     const request = { queue, limit, leaseMs, isRenewed: true, allowsSuspects, globalConcurrency, rateLimit };
     const { jobs, nextMs, isWithheld, allowsAhead = false } = await this.#shared.store.claim(request);
     this.#isWithheld = isWithheld;
     this.#hasBacklog = allowsAhead && jobs.length === limit && mayClaimAhead(policy);
     const admitted = jobs.some(({ isSuspect }) => isSuspect) ? await this.#admit(jobs) : jobs;
     if (isAhead && this.#hasBacklog) slots.pause();
+    // A check that began during the claim has not covered these jobs. This check begins after they have been added.
+    if (admitted.length > 0 && cancellations !== this.#cancellations) this.#checkCancellations();
     for (const job of admitted) this.#start(new RunningJob(job, claimedAt, this.task, this.#shared));
     return jobs.length === limit || admitted.length < jobs.length ? 0 : nextMs;
   }
@@ -175,12 +196,8 @@ export class Worker {
     const kept = suspects.isRunning ? undefined : jobs.find(({ isSuspect }) => isSuspect);
     suspects.isRunning = true;
     const others = jobs.filter((job) => job.isSuspect && job !== kept);
-    await Promise.all(others.map((job) => this.#recorder.record(this.#releaseOf(job))));
+    await Promise.all(others.map((job) => this.#recorder.record(handedBack(job, this.task.policy.keepMs))));
     return jobs.filter((job) => !others.includes(job));
-  }
-
-  #releaseOf(job: ClaimedJob): Ending {
-    return { kind: "released", job, keepMs: this.task.policy.keepMs, delayMs: 0 };
   }
 
   #start(job: RunningJob): void {
@@ -193,10 +210,11 @@ export class Worker {
     const { claimed } = job;
     const slot = this.#slots.take();
     const hasSlot = typeof slot === "boolean" ? slot : await slot;
+    if (hasSlot && this.#checking) await this.#checking;
     const startedAt = performance.now();
     // The claim may have been in flight when the deadline of `close` passed.
-    const runs = hasSlot && !this.#isHandingBack;
-    const ending = await (runs ? job.run() : this.#releaseOf(claimed));
+    const runs = hasSlot && job.isHeld && !this.#isHandingBack;
+    const ending = await (runs ? job.run() : job.skip());
     const tookMs = performance.now() - startedAt;
     const recording = ending && this.#recorder.record(ending);
     if (hasSlot) this.#slots.free(tookMs);
@@ -241,11 +259,12 @@ export class Worker {
 
   /** The queue is drained when a claim finds nothing, although all earlier jobs had been recorded before it. */
   async #drain(): Promise<number> {
-    if (!this.#hasCaughtUp) await Promise.all([this.#rescue(), this.#schedule.fire()]);
-    this.#hasCaughtUp = true;
+    if (performance.now() >= this.#rescueAt) this.#rescueAt = performance.now() + (await this.#rescue());
+    if (!this.#hasFiredSchedules) await this.#schedule.fire();
+    this.#hasFiredSchedules = true;
     const wasIdle = this.#jobs.size === 0;
     const nextMs = await this.#claim();
-    if (this.#jobs.size > 0 || this.#isWithheld) return nextMs;
+    if (this.#jobs.size > 0 || this.#isWithheld) return Math.min(nextMs, this.#rescueAt - performance.now());
     if (!wasIdle || nextMs === 0) return 0;
     this.#drained.resolve(this.#counts);
     return NEVER;

@@ -28,11 +28,14 @@ export class Claimer {
   readonly #queue: string;
   readonly #poller: Poller;
   readonly #limits: ClaimLimits;
+  readonly #onLost: (txn: string) => void;
   #prefetched: WaitingJob[] = [];
   #prefetchedAt = 0;
   #conflictAt = Number.NEGATIVE_INFINITY;
 
-  constructor(keys: KeyAccess, heartbeats: Heartbeats, queue: string) {
+  /** `onLost` receives the transaction of each claim whose outcome is unknown. */
+  constructor(keys: KeyAccess, heartbeats: Heartbeats, queue: string, onLost: (txn: string) => void) {
+    this.#onLost = onLost;
     this.#keys = keys;
     this.#heartbeats = heartbeats;
     this.#queue = queue;
@@ -128,6 +131,7 @@ export class Claimer {
     const result = await this.#keys.transact([...moves, ...terms.writes, ...(allowance?.writes(jobs.length) ?? [])], {
       checks: [...jobs.map(unchanged), ...(allowance?.checks ?? [])],
     });
+    if (result.outcome === "unknown") this.#onLost(result.txn);
     if (result.outcome !== "committed") {
       const error = AyesError.ofResult(result);
       if (error.kind === "conflict") return [];

@@ -23,6 +23,7 @@ import type {
   QueueStats,
   QueueStatus,
 } from "../job-store.js";
+import { LostClaims } from "../lost-claims.js";
 import { Claimer } from "./claiming.js";
 import { Completion } from "./completion.js";
 import { jobCounts, queueStatuses } from "./counts.js";
@@ -53,6 +54,7 @@ export class KeyJobStore implements JobStore {
   readonly #completion: Completion;
   readonly #heartbeats: Heartbeats;
   readonly #notifications: Notifications;
+  readonly #lost: LostClaims;
   readonly #polls = new Semaphore(POLL_CONCURRENCY);
   readonly #queues = new Map<string, QueueState>();
 
@@ -61,6 +63,14 @@ export class KeyJobStore implements JobStore {
     this.#sender = new Sender(keys);
     this.#completion = new Completion(keys);
     this.#heartbeats = new Heartbeats(keys);
+    this.#lost = new LostClaims(
+      {
+        tokenOf: ({ lease }) => lease,
+        find: (queue, leases) => this.#leasedWith(queue, leases),
+        finish: (endings) => this.finish(endings),
+      },
+      outages,
+    );
     this.#notifications = new Notifications(keys, outages, {
       added: (queue, key) => this.#stateOf(queue).claimer.notify(key),
       removed: (queue) => this.#stateOf(queue).monitor.noteClaim(),
@@ -81,8 +91,9 @@ export class KeyJobStore implements JobStore {
     });
   }
 
-  claim(request: ClaimRequest): Promise<Claim> {
+  async claim(request: ClaimRequest): Promise<Claim> {
     const { queue } = request;
+    await this.#lost.beforeClaim(queue);
     return this.#polls.run(() => this.#stateOf(queue).claimer.claim(request, this.#notifications.has(queue)));
   }
 
@@ -94,8 +105,23 @@ export class KeyJobStore implements JobStore {
     return this.#heartbeats.renew(jobs);
   }
 
-  expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
-    return this.#polls.run(() => this.#stateOf(queue).monitor.expired(isHeld, this.#notifications.has(queue)));
+  async expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
+    const { monitor } = this.#stateOf(queue);
+    return this.#lost.withoutLost(
+      queue,
+      await this.#polls.run(() => monitor.expired(isHeld, this.#notifications.has(queue))),
+    );
+  }
+
+  async #leasedWith(queue: string, leases: ReadonlySet<string>): Promise<ClaimedJob[]> {
+    const jobs: ClaimedJob[] = [];
+    for await (const { key, value, version } of entriesOf<RunningRow>(this.#keys, {
+      prefix: allOf("running", queue),
+    })) {
+      const job = leasedJob(queue, idIn(key), value, version);
+      if (leases.has(job.lease)) jobs.push(job);
+    }
+    return jobs;
   }
 
   async leased(queue: string, id: string, lease: string): Promise<ClaimedJob | undefined> {
@@ -172,8 +198,8 @@ export class KeyJobStore implements JobStore {
     // Keys need no preparation.
   }
 
-  close(): Promise<void> {
-    return this.#notifications.close();
+  async close(): Promise<void> {
+    await Promise.all([this.#notifications.close(), this.#lost.close()]);
   }
 
   #change<T>(work: (transitions: Transitions) => Promise<T>): Promise<T> {
@@ -188,7 +214,7 @@ export class KeyJobStore implements JobStore {
   #stateOf(queue: string): QueueState {
     let state = this.#queues.get(queue);
     if (!state) {
-      const claimer = new Claimer(this.#keys, this.#heartbeats, queue);
+      const claimer = new Claimer(this.#keys, this.#heartbeats, queue, (txn) => this.#lost.add(queue, txn));
       state = { claimer, monitor: new LeaseMonitor(this.#keys, this.#heartbeats, queue) };
       this.#queues.set(queue, state);
     }

@@ -1,6 +1,5 @@
 /** Claims jobs within a transaction: settles the queue, applies the limits, and leases the first ready jobs. */
 
-import { randomInt } from "node:crypto";
 import { type Claim, type ClaimedJob, type ClaimRequest, workerOf } from "../../../jobs/job-store.js";
 import type { Row } from "../../../participants/database/adapter.js";
 import type { JobShortcuts, Taken, TakenJob, Wanted } from "../../../participants/database/jobs/job-tables.js";
@@ -43,16 +42,11 @@ export function mayUnblock(job: ClaimedJob): boolean {
   return !("hasGroup" in job) || job.hasGroup === true;
 }
 
-export function wantedBy({ queue, limit, leaseMs, allowsSuspects, isRenewed }: ClaimRequest): Wanted {
-  return {
-    queue,
-    limit,
-    leaseMs,
-    allowsSuspects,
-    worker: workerOf({ isRenewed }),
-    bytes: CLAIM_BYTES,
-    lease: randomInt(1, 2 ** 48),
-  };
+/** `lease` is the random number that the claim writes into its rows. */
+export type LeaseRequest = ClaimRequest & { lease: number };
+
+export function wantedBy({ queue, limit, leaseMs, allowsSuspects, isRenewed, lease }: LeaseRequest): Wanted {
+  return { queue, limit, leaseMs, allowsSuspects, worker: workerOf({ isRenewed }), bytes: CLAIM_BYTES, lease };
 }
 
 export function isLimited({ globalConcurrency, rateLimit }: ClaimRequest): boolean {
@@ -77,7 +71,7 @@ export function claimOf({ queue, limit, lease, leaseMs }: Wanted, { jobs, pendin
 /** `isPending` says that the caller has seen a pending row that is due. */
 export function* claiming(
   sql: Sql,
-  request: ClaimRequest,
+  request: LeaseRequest,
   isPending: boolean,
   shortcuts: JobShortcuts | undefined,
 ): Script<Claimed> {

@@ -179,9 +179,13 @@ function reopening({ now }: Sql, ending: Exclude<Ending, { kind: "done" }>): Ass
       finished_at: now,
     };
   }
-  const dueAt = `${now} + ${Math.ceil(delayMs)}`;
+  const keepsPlace = ending.kind === "released" && ending.keepsPlace;
+  const dueAt = keepsPlace ? "due_at" : `${now} + ${Math.ceil(delayMs)}`;
+  // The old place lies behind the cursors of the claims. A claim that has settled a pending row scans from the front.
   const place =
-    delayMs > 0 ? { stage: STAGE.pending, sort_rank: 0 } : { stage: STAGE.ready, sort_rank: NEGATED_PRIORITY };
+    delayMs > 0 || keepsPlace
+      ? { stage: STAGE.pending, sort_rank: 0 }
+      : { stage: STAGE.ready, sort_rank: NEGATED_PRIORITY };
   return { ...common, state: "'waiting'", ...place, sort_at: dueAt, due_at: dueAt, finished_at: null };
 }
 

@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Backoff, backoffMs } from "../../../async/backoff.js";
 import { type Deferred, deferred } from "../../../async/deferred.js";
-import type { ClaimRequest, Ending } from "../../../jobs/job-store.js";
+import type { Ending } from "../../../jobs/job-store.js";
 import type { Completions, JobShortcuts } from "../../../participants/database/jobs/job-tables.js";
-import { type Claimed, claiming, claimOf, isDue, isLimited, wantedBy } from "./claims.js";
+import { type Claimed, claiming, claimOf, isDue, isLimited, type LeaseRequest, wantedBy } from "./claims.js";
 import { finishing, leaseOf } from "./endings.js";
 import type { JobDatabase } from "./job-database.js";
 
@@ -42,7 +42,7 @@ export class Exchange {
     }
   }
 
-  async claim(request: ClaimRequest): Promise<Claimed> {
+  async claim(request: LeaseRequest): Promise<Claimed> {
     const waiting = [...this.#waiting].find(({ endings }) => endings[0]?.job.queue === request.queue);
     if (waiting) this.#waiting.delete(waiting);
     const exchanging = this.#exchange(waiting?.endings ?? [], request);
@@ -64,7 +64,7 @@ export class Exchange {
   }
 
   /** Endings without a result are left to `finish`. Without a claim in the answer, the queue has pending rows to settle first. */
-  async #exchange(endings: readonly Ending[], request?: ClaimRequest): Promise<Exchanged> {
+  async #exchange(endings: readonly Ending[], request?: LeaseRequest): Promise<Exchanged> {
     const done = completionsAmong(endings);
     const isShort = request ? !isLimited(request) : done.length > 0;
     const answer =
@@ -92,7 +92,7 @@ function completionsAmong(endings: readonly Ending[]): Done[] {
 async function viaShortcut(
   shortcuts: JobShortcuts | undefined,
   done: readonly Done[],
-  request: ClaimRequest | undefined,
+  request: LeaseRequest | undefined,
 ): Promise<Exchanged | undefined> {
   if (!shortcuts) return undefined;
   // The answer names only the rows, so two leases of one row must not go together.

@@ -4,6 +4,7 @@ import { asAyesError } from "../../../api/errors.js";
 import type { ClaimedJob, Expired, LeaseState } from "../../../jobs/job-store.js";
 import type { Row } from "../../../participants/database/adapter.js";
 import { STAGE } from "../../../participants/database/jobs/layout.js";
+import type { LeaseRequest } from "./claims.js";
 import { leaseOf, leaseText } from "./endings.js";
 import type { JobDatabase } from "./job-database.js";
 import type { Reserve } from "./reserve.js";
@@ -16,6 +17,8 @@ const STALL_MS = 2000;
 const STALL_EVERY_MS = 30_000;
 /** The poll of the process reports expired leases, so a worker need not ask. */
 const IDLE_MS = 300_000;
+/** How often the leases of a claim are renewed that has no answer yet. */
+const UNANSWERED_MS = 500;
 /** More than a process can hold of one queue, so that its own jobs hide no others. */
 const MAX_EXPIRED = 2500;
 
@@ -41,16 +44,9 @@ export class TableLeases {
     const leases = [...new Map(jobs.map((job) => [job.lease, { ...leaseOf(job), leaseMs: job.leaseMs }])).values()];
     const renewing = this.#database.use(({ adapter, sql }) => {
       const rows = leases.map(({ number, lease, leaseMs }) => `(${number}, ${lease}, ${sql.now} + ${leaseMs})`);
-      const upsert = sql.upsert(
-        sql.leases,
-        ["number", "lease", "expires_at"],
-        rows,
-        "number, lease",
-        `expires_at = ${sql.proposed("expires_at")}`,
-      );
       const numbers = leases.map(({ number }) => number);
       const statements = [
-        upsert,
+        heartbeatOf(sql, rows),
         `select ${columns("number", "lease", "state")} ${withNumbers(sql, numbers)} and lease is not null`,
       ];
       return this.#reserve.ask?.(statements) ?? adapter.keys.ask(statements);
@@ -64,15 +60,44 @@ export class TableLeases {
   }
 
   async expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
-    const { sql } = await this.#database.open();
-    const rows = await this.watch(
-      this.#database.read(() => `select ${leaseColumns(sql)} ${expiredIn(sql, `'${queue}'`, 0)} limit ${MAX_EXPIRED}`),
-    );
-    const found = rows.map((row) => claimedIn(sql, queue, row)).filter((job) => !isHeld(job));
+    const { sql, adapter } = await this.#database.open();
+    const query = `select ${leaseColumns(sql)} ${expiredIn(sql, `'${queue}'`, 0)} limit ${MAX_EXPIRED}`;
+    const read = () => this.watch(this.#database.read(() => query));
+    const jobsIn = (rows: readonly Row[]) =>
+      rows.map((row) => claimedIn(sql, queue, row)).filter((job) => !isHeld(job));
+    if (jobsIn(await read()).length === 0) return { jobs: [], nextMs: IDLE_MS };
+    // While commits stall, reads work and miss the heartbeats of living workers. Only a write notices that outage.
+    await this.watch(this.#database.use(() => adapter.keys.ask([heartbeatOf(sql, [`(0, 0, ${sql.now})`])])));
+    const rows = await read();
+    const found = jobsIn(rows);
     const sinceMs = performance.now() - this.#recoveredAt;
     const jobs = found.filter(({ leaseMs }) => sinceMs >= Math.min(GRACE_MS, leaseMs));
     if (jobs.length < found.length) return { jobs, nextMs: Math.ceil(GRACE_MS - sinceMs) };
     return { jobs, nextMs: rows.length === MAX_EXPIRED && jobs.length > 0 ? 0 : IDLE_MS };
+  }
+
+  /** The jobs of the claims that have written these random numbers. */
+  async claimedWith(queue: string, leases: Iterable<string | number>): Promise<ClaimedJob[]> {
+    const { sql } = await this.#database.open();
+    const query = `select ${leaseColumns(sql)} ${inStage(sql, STAGE.leased, `'${queue}'`)} and lease in (${[...leases].join(", ")})`;
+    return (await this.#database.read(() => query, this.#reserve.ask)).map((row) => claimedIn(sql, queue, row));
+  }
+
+  /** A claim can commit long before its answer arrives or times out. This renews its leases until the returned function is called. */
+  renewDuring({ queue, lease, leaseMs }: LeaseRequest): () => void {
+    let isWaiting = true;
+    const renew = async (): Promise<void> => {
+      // The claim itself reports an outage.
+      await this.claimedWith(queue, [lease])
+        .then((jobs) => this.renew(jobs))
+        .catch(() => undefined);
+      if (isWaiting) timer.refresh();
+    };
+    const timer = setTimeout(renew, Math.min(UNANSWERED_MS, leaseMs / 4)).unref();
+    return () => {
+      isWaiting = false;
+      clearTimeout(timer);
+    };
   }
 
   async leased(queue: string, id: string, text: string): Promise<ClaimedJob | undefined> {
@@ -101,6 +126,12 @@ export class TableLeases {
       throw error;
     }
   }
+}
+
+/** Each row holds the number of a job, its lease, and the new time of expiry. */
+function heartbeatOf(sql: Sql, rows: readonly string[]): string {
+  const assignment = `expires_at = ${sql.proposed("expires_at")}`;
+  return sql.upsert(sql.leases, ["number", "lease", "expires_at"], rows, "number, lease", assignment);
 }
 
 function leaseColumns(sql: Sql): string {

@@ -3,6 +3,7 @@
 import { Rounds } from "../../../async/background-loop.js";
 import type { LoopHealth, Outages } from "../../../diagnostics/outages.js";
 import type { QueueListener } from "../../../jobs/job-store.js";
+import type { LostClaims } from "../../../jobs/lost-claims.js";
 import type { Cleanup } from "./cleanup.js";
 import type { JobDatabase } from "./job-database.js";
 import type { TableLeases } from "./leases.js";
@@ -14,8 +15,17 @@ const POLL_MS = 1250;
 /** For a local file, and without notifications for `ACTIVE_MS` after the last job. */
 const FAST_POLL_MS = 200;
 const ACTIVE_MS = 2000;
+/** A claim that has stalled becomes visible with expired leases. Its worker gets this long to renew them or to hand the jobs back. */
+const RESCUE_DELAY_MS = 1000;
 
-type Parts = { database: JobDatabase; reserve: Reserve; leases: TableLeases; cleanup: Cleanup; outages: Outages };
+type Parts = {
+  lost: LostClaims;
+  database: JobDatabase;
+  reserve: Reserve;
+  leases: TableLeases;
+  cleanup: Cleanup;
+  outages: Outages;
+};
 type Subscribed = { listeners: Set<QueueListener>; schedules?: string };
 
 export class Subscriptions {
@@ -112,7 +122,10 @@ export class Subscriptions {
     if (!subscribed) return;
     // The claim tells the worker when a job becomes due before the next poll.
     if (hasReady || pendingMs <= 2 * nextMs) this.report("ready", queue);
-    if (hasExpired) this.report("leases", queue);
+    if (hasExpired) {
+      this.#parts.lost.noteExpiry(queue);
+      setTimeout(() => this.report("leases", queue), RESCUE_DELAY_MS).unref();
+    }
     if (needsCleanup) this.#parts.cleanup.request(queue);
     if (hasKeyJobs) this.onKeyJobs?.(queue);
     // A schedule may have changed between the start of the subscription and its first poll.

@@ -1,9 +1,10 @@
 /** Implements `JobStore` on the tables of `participants/database/jobs/layout.ts`, in the database that holds the keys. */
 
-import { AyesError } from "../../../api/errors.js";
+import { randomInt } from "node:crypto";
+import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { JobCounts, JobState } from "../../../api/jobs.js";
 import type { FunctionResult } from "../../../api/transactions.js";
-import type { Outages } from "../../../diagnostics/outages.js";
+import { isRefusal, type Outages } from "../../../diagnostics/outages.js";
 import type {
   Claim,
   ClaimedJob,
@@ -23,12 +24,13 @@ import type {
   QueueStatus,
 } from "../../../jobs/job-store.js";
 import { needsLease } from "../../../jobs/job-store.js";
+import { LostClaims } from "../../../jobs/lost-claims.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import { ApplicationSends } from "./application-sends.js";
-import { mayUnblock } from "./claims.js";
+import { type Claimed, type LeaseRequest, mayUnblock } from "./claims.js";
 import { Cleanup } from "./cleanup.js";
 import type { CommitListener, JobCommits } from "./commits.js";
-import { handingBack } from "./endings.js";
+import { handingBack, leaseOf } from "./endings.js";
 import { Exchange } from "./exchange.js";
 import { counting, getting, listing, listingQueues, NO_JOBS } from "./inspection.js";
 import type { JobDatabase } from "./job-database.js";
@@ -49,6 +51,7 @@ export class TableJobStore implements JobStore {
   readonly #exchange: Exchange;
   readonly #reserve: Reserve;
   readonly #leases: TableLeases;
+  readonly #lost: LostClaims;
   readonly #cleanup: Cleanup;
   readonly #subscriptions: Subscriptions;
   /** The queues whose last claim here had a `globalConcurrency`. Other processes may be waiting for a lease to end. */
@@ -71,7 +74,15 @@ export class TableJobStore implements JobStore {
     this.#reserve = reserve;
     this.#leases = leases;
     this.#cleanup = cleanup;
-    this.#subscriptions = new Subscriptions({ database, reserve, leases, cleanup, outages });
+    this.#lost = new LostClaims(
+      {
+        tokenOf: (job) => String(leaseOf(job).lease),
+        find: (queue, tokens) => leases.claimedWith(queue, tokens),
+        finish: (endings) => this.finish(endings),
+      },
+      outages,
+    );
+    this.#subscriptions = new Subscriptions({ database, reserve, leases, lost: this.#lost, cleanup, outages });
     commits.listeners.add(this.#listener);
   }
 
@@ -99,11 +110,24 @@ export class TableJobStore implements JobStore {
     const { queue, globalConcurrency, isRenewed, limit } = request;
     if (globalConcurrency === undefined) this.#limited.delete(queue);
     else this.#limited.add(queue);
-    const { hasPromoted, ...claim } = await this.#exchange.claim(request);
+    const { hasPromoted, ...claim } = await this.#claim({ ...request, lease: randomInt(1, 2 ** 48) });
     if (isRenewed) this.#reserve.add(claim.jobs);
     if (claim.jobs.length > 0) this.#subscriptions.noteActivity();
     if (hasPromoted && claim.jobs.length === limit) this.#subscriptions.notifications.announce("ready", queue);
     return { ...claim, allowsAhead: true };
+  }
+
+  async #claim(request: LeaseRequest): Promise<Claimed> {
+    await this.#lost.beforeClaim(request.queue);
+    const stopRenewing = this.#leases.renewDuring(request);
+    try {
+      return await this.#exchange.claim(request);
+    } catch (error) {
+      if (!isRefusal(asAyesError(error))) this.#lost.add(request.queue, String(request.lease));
+      throw error;
+    } finally {
+      stopRenewing();
+    }
   }
 
   async finish(endings: readonly Ending[]): Promise<boolean[]> {
@@ -131,8 +155,8 @@ export class TableJobStore implements JobStore {
     return this.#leases.renew(jobs);
   }
 
-  expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
-    return this.#leases.expired(queue, isHeld);
+  async expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
+    return this.#lost.withoutLost(queue, await this.#leases.expired(queue, isHeld));
   }
 
   leased(queue: string, id: string, lease: string): Promise<ClaimedJob | undefined> {
@@ -197,7 +221,7 @@ export class TableJobStore implements JobStore {
 
   async close(): Promise<void> {
     this.#commits.listeners.delete(this.#listener);
-    await Promise.all([this.#subscriptions.close(), this.#cleanup.close()]);
+    await Promise.all([this.#subscriptions.close(), this.#cleanup.close(), this.#lost.close()]);
     this.#reserve.close();
   }
 
