@@ -73,6 +73,8 @@ export type Finding = {
   prevents: boolean;
   /** `true`: the problem only rules out prepared transactions. Ayes then uses the participant's `decider`, if it has one. */
   mayDecide?: boolean;
+  /** `true`: the warning concerns the client library, not durability. Without a `log`, it becomes a process warning. */
+  isAboutClient?: boolean;
   /** What is wrong. Start in lower case, and omit the final full stop. */
   says: string;
   /** What to change, in the same format. */

@@ -11,6 +11,7 @@ export type WarningCode =
   | "AYES_OPTION"
   | "AYES_LOG"
   | "AYES_PARTICIPANT"
+  | "AYES_CLIENT"
   | "AYES_SCHEMA"
   | "AYES_TRACING";
 

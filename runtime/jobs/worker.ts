@@ -210,7 +210,7 @@ export class Worker {
     const { claimed } = job;
     const slot = this.#slots.take();
     const hasSlot = typeof slot === "boolean" ? slot : await slot;
-    if (hasSlot && this.#checking) await this.#checking;
+    if (this.#checking) await this.#checking;
     const startedAt = performance.now();
     // The claim may have been in flight when the deadline of `close` passed.
     const runs = hasSlot && job.isHeld && !this.#isHandingBack;

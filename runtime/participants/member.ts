@@ -157,7 +157,10 @@ export class Member {
   #tell(findings: readonly Finding[]): void {
     const { name: store } = this;
     for (const finding of findings.filter(({ prevents }) => !prevents)) {
-      this.#options.log?.({ level: "warn", event: "store-weak", says: this.#told(finding), store });
+      const { log } = this.#options;
+      const says = this.#told(finding);
+      if (log) log({ level: "warn", event: finding.isAboutClient ? "store-client" : "store-weak", says, store });
+      else if (finding.isAboutClient) warnOnce("AYES_CLIENT", says);
     }
     if (!this.#unable) return;
     const says = `${named(this.label, this.#unable.says)}. Ayes uses it as the deciding database, which needs no configuration. A transaction can include only one such database`;

@@ -3,9 +3,10 @@
 import { AyesError } from "../../api/errors.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
+import type { Abandoned } from "./watchdog.js";
 
-/** A connection that `Open` has provided. `close` does not throw. */
-export type Closable = { close(isBroken: boolean): void };
+/** A connection that `Open` has provided. `close` does not throw, and returns something if the session lives on. */
+export type Closable = { close(isBroken: boolean): Abandoned | undefined };
 /** Opens the connection, and calls `lose` if it notices that the connection has ended. */
 export type Open<Connection> = (lose: () => void) => Promise<Connection>;
 /** `pool` identifies the pool among all instances. */
@@ -13,6 +14,8 @@ export type SpareSource<Connection> = { pool: object; open: Open<Connection> };
 
 /** How long a statement waits for the connection to open before it uses the pool. */
 const OPEN_MS = 1000;
+/** How long the connection may take to open before the next one is tried. */
+const CONNECT_MS = 10_000;
 /** A connection can die silently. This leaves time for another heartbeat within the default lease. */
 const ANSWER_MS = 4000;
 /** The backoff after a connection could not be opened, or has failed before its first answer. */
@@ -31,6 +34,8 @@ export class ReservedConnection<Connection extends Closable> {
   #holders = 0;
   #connection: Connection | undefined;
   #opening: Promise<void> | undefined;
+  /** The previous connection, until its session has ended. */
+  #abandoned: Abandoned | undefined;
   #hasAnswered = false;
   #failures = 0;
   #retryAt = 0;
@@ -74,7 +79,11 @@ export class ReservedConnection<Connection extends Closable> {
     const running = this.#lastWork.then(() => this.#connection && this.#run(this.#connection, work));
     this.#lastWork = running.catch(() => undefined);
     const done = await running;
-    return done ? done.result : withPool();
+    if (done) return done.result;
+    if (this.#abandoned) await within(OPEN_MS, this.#abandoned.closed);
+    // Further statements would stall too, until they had taken all of the application's connections.
+    if (this.#abandoned?.isStalled) throw noResponse();
+    return withPool();
   }
 
   async #run<Result>(
@@ -83,9 +92,7 @@ export class ReservedConnection<Connection extends Closable> {
   ): Promise<{ result: Result }> {
     try {
       const result = await within(ANSWER_MS, work(connection));
-      if (result === TIMED_OUT) {
-        throw new AyesError("unavailable", `the database did not respond within ${ANSWER_MS} ms`);
-      }
+      if (result === TIMED_OUT) throw noResponse();
       this.#hasAnswered = true;
       this.#failures = 0;
       return { result };
@@ -98,7 +105,8 @@ export class ReservedConnection<Connection extends Closable> {
   }
 
   #connect(): void {
-    if (this.#connection || this.#opening || this.#holders === 0 || performance.now() < this.#retryAt) return;
+    if (this.#connection || this.#opening || this.#abandoned) return;
+    if (this.#holders === 0 || performance.now() < this.#retryAt) return;
     let opened: Connection | undefined;
     const take = (connection: Connection) => {
       opened = connection;
@@ -112,7 +120,12 @@ export class ReservedConnection<Connection extends Closable> {
       this.#opening = undefined;
       this.#backOff();
     };
-    this.#opening = this.#open(() => opened && this.#drop(opened)).then(take, fail);
+    const opening = this.#open(() => opened && this.#drop(opened));
+    this.#opening = within(CONNECT_MS, opening, { ref: false }).then((connection) => {
+      if (connection !== TIMED_OUT) return take(connection);
+      opening.then((late) => late.close(false)).catch(() => undefined);
+      fail();
+    }, fail);
   }
 
   #backOff(): void {
@@ -123,7 +136,10 @@ export class ReservedConnection<Connection extends Closable> {
   #drop(connection: Connection): void {
     if (this.#connection !== connection) return;
     this.#connection = undefined;
-    connection.close(true);
+    this.#abandoned = connection.close(true);
+    void this.#abandoned?.closed.then(() => {
+      this.#abandoned = undefined;
+    });
   }
 
   #closeIfUnused(): void {
@@ -132,6 +148,10 @@ export class ReservedConnection<Connection extends Closable> {
     this.#connection = undefined;
     connection?.close(false);
   }
+}
+
+function noResponse(): AyesError {
+  return new AyesError("unavailable", `the database did not respond within ${ANSWER_MS} ms`);
 }
 
 /** For a pool that hides its settings. The returned function keeps a connection only if the pool has shown that it has several. */

@@ -79,7 +79,7 @@ export class Server {
         const why = explain(error);
         const isLost = why?.code === "unavailable" && !isReadOnly(why);
         const isUseless = isLost || numberOf(error) === SERVER_ERRORS.leftInTransaction;
-        if (!isUseless || tries === TRIES) throw error;
+        if (!isUseless || tries === TRIES || performance.now() >= until) throw error;
       }
     }
   }

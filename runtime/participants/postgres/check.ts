@@ -21,6 +21,7 @@ export async function findingsOf(database: Database<unknown>, role: Role): Promi
   const { rows } = await database.run(SETTINGS);
   const { version, standby, promises, fsync, synchronous, product } = rows[0] ?? {};
   const pglite = isPglite(String(product));
+  const { remedy } = database.spares();
   const findings: (Finding | false)[] = [
     Number(version) < OLDEST && {
       prevents: true,
@@ -37,6 +38,7 @@ export async function findingsOf(database: Database<unknown>, role: Role): Promi
     role === "prepares" && (await database.isMultiplexed?.()) === true && OWNERS_UNKNOWN,
     fsync === "off" && (pglite ? PGLITE_NEVER_FLUSHES : NEVER_FLUSHES),
     synchronous === "off" && COMMITS_UNFLUSHED,
+    remedy !== undefined && !pglite && { ...HIDDEN_CONNECTIONS, next: remedy },
   ];
   return findings.filter((finding) => finding !== false);
 }
@@ -46,6 +48,11 @@ export const SHARED: Finding = {
   prevents: true,
   says: "the client uses a single shared connection, so unrelated statements would commit or roll back with the transactions of Ayes",
   next: "pass a client that is backed by a connection pool, not a single connection or an open transaction",
+};
+const HIDDEN_CONNECTIONS: Omit<Finding, "next"> = {
+  prevents: false,
+  isAboutClient: true,
+  says: "the database has a client library that hides its connections, so Ayes cannot close a connection that stops answering. After a failover, such connections can fill the pool for many minutes",
 };
 const CANNOT_PROMISE: Finding = {
   prevents: true,

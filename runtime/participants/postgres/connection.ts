@@ -5,12 +5,13 @@
  */
 
 import { AyesError } from "../../api/errors.js";
-import type { BranchOptions } from "../../api/participants.js";
+import type { BranchOptions, Finding } from "../../api/participants.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
 import { lockMsOf } from "../database/lock-timeout.js";
 import type { Closable, SpareSource } from "../database/reserved-connection.js";
 import type { Gate } from "../database/statement-gate.js";
+import type { Watchdog } from "../database/watchdog.js";
 import { withinText } from "../error-labels.js";
 
 export type Answer = {
@@ -43,10 +44,13 @@ export interface Database<Handle> {
 /** The libraries whose migrations drop the tables that they do not know. */
 export type SchemaTool = "Prisma" | "Drizzle";
 
-/** Where the reserved connection comes from, if the library can provide one. postgres.js listens by itself. */
+/** Where the reserved connection comes from, and what watches the pool, if the library allows that. postgres.js listens by itself. */
 export type Spares = {
   source?: (SpareSource<SpareConnection> & { canListen?: boolean }) | undefined;
   postgresJs?: object;
+  watchdog?: Watchdog | undefined;
+  /** Is set if nothing closes a connection of this library that has stopped answering. It names the setting that helps. */
+  remedy?: Finding["next"] | undefined;
 };
 
 export type SpareConnection = Closable & {
@@ -83,18 +87,19 @@ export interface Session<Handle> {
   rollback(): Promise<void>;
   /** Gives the connection back when its transaction is over. */
   release(): Promise<void>;
-  /** Lets go of the connection, whatever it waits for. */
+  /** Sends nothing more, and leaves the connection to the `Watchdog` if it still waits for the server. */
   drop(): void;
 }
 
 /** How long a statement outside of any transaction may take. */
-const ANSWER_MS = 10_000;
+export const ANSWER_MS = 10_000;
 const LONGEST_MS = 2 ** 30;
 
 /** The answer to such a statement. A connection can die silently, and recovery would wait for it forever. */
-export async function answered<T>(answer: Promise<T>): Promise<T> {
+export async function answered<T>(answer: Promise<T>, database?: Database<unknown>): Promise<T> {
   const result = await within(ANSWER_MS, answer);
   if (result !== TIMED_OUT) return result;
+  database?.spares().watchdog?.alert();
   throw new AyesError("unavailable", `the database did not respond within ${ANSWER_MS} ms`);
 }
 
@@ -108,16 +113,21 @@ export async function beginIn<Handle>(
   const beginning = database.begin(settingsOf(txn, leftMs), { ...options, deadlineMs: leftMs });
   const begun = await within(leftMs, beginning);
   if (begun !== TIMED_OUT) return begun;
-  const isExhausted = database.isExhausted();
   beginning.then(({ session }) => session.rollback()).catch(() => undefined);
-  const waited = withinText(leftMs);
+  throw noConnection(database, leftMs);
+}
+
+/** Is called when the wait for a connection has timed out. The pool may be full of connections that will never answer. */
+export function noConnection(database: Database<unknown>, waitedMs: number): AyesError {
+  database.spares().watchdog?.alert();
+  const waited = withinText(waitedMs);
   if (database.isSingle) {
     const detail = `the database has a single connection, and another transaction did not release it ${waited}`;
-    throw new AyesError("unavailable", detail, { next: "keep transactions short, or raise deadlineMs" });
+    return new AyesError("unavailable", detail, { next: "keep transactions short, or raise deadlineMs" });
   }
-  if (!isExhausted) throw new AyesError("unavailable", `the database did not respond ${waited}`);
+  if (!database.isExhausted()) return new AyesError("unavailable", `the database did not respond ${waited}`);
   const next = "make the pool larger, or look for code that holds connections for a long time";
-  throw new AyesError("unavailable", `the database had no free connection in its pool ${waited}`, { next });
+  return new AyesError("unavailable", `the database had no free connection in its pool ${waited}`, { next });
 }
 
 /** Runs a transaction of our own in read committed. `work` commits it, and a failure rolls it back. */
@@ -128,12 +138,20 @@ export async function inTransaction<Result>(
   work: (session: Session<unknown>) => Promise<Result>,
 ): Promise<Result> {
   const { session } = await beginIn(database, txn, { deadlineMs, isolation: "read committed" });
-  try {
-    return await work(session);
-  } catch (error) {
+  const working = work(session).catch(async (error: unknown) => {
     await session.rollback();
     throw error;
-  }
+  });
+  // The server's timeout comes first, because its error proves that nothing has committed.
+  const result = await within(deadlineMs + ANSWER_MS, working);
+  if (result !== TIMED_OUT) return result;
+  session.drop();
+  throw new AyesError("unavailable", `the database did not respond ${withinText(deadlineMs + ANSWER_MS)}`);
+}
+
+/** Waits for a rollback, and drops a connection that does not answer. The server then rolls back by itself. */
+export async function endOrDrop(session: Session<unknown>, ending: Promise<unknown>): Promise<void> {
+  if ((await within(ANSWER_MS, ending)) === TIMED_OUT) session.drop();
 }
 
 /** The values of the rows of an answer, in the order of their columns. */

@@ -16,6 +16,14 @@ import { PostgresParticipant } from "./participant.js";
 const WANTED =
   "postgres() takes a pg Pool, or a postgres.js, Drizzle, Kysely, Knex, TypeORM or Prisma instance for PostgreSQL";
 
+type PoolOption = {
+  /**
+   * The `pg` pool that `db` uses, for a library that hides it, such as Kysely. Ayes can then close connections that have stopped
+   * answering, and receive notifications.
+   */
+  pool?: { readonly totalCount: number } | undefined;
+};
+
 /** Refuses all else when it is compiled. */
 type Fitting<Given> = [TransactionOf<Given>] extends [never] ? typeof WANTED : unknown;
 
@@ -25,7 +33,7 @@ type Fitting<Given> = [TransactionOf<Given>] extends [never] ? typeof WANTED : u
  */
 export function postgres<Given extends object>(
   db: Given & Fitting<Given>,
-  options: { decides: true } & SchemaOption,
+  options: { decides: true } & SchemaOption & PoolOption,
 ): Decider<TransactionOf<Given>>;
 /**
  * Wraps a PostgreSQL database so that it can take part in transactions. `db` is a `pg` pool, or a postgres.js, Drizzle, Kysely,
@@ -43,20 +51,29 @@ export function postgres<Given extends object>(
  */
 export function postgres<Given extends object>(
   db: Given & Fitting<Given>,
-  options?: { decides?: false } & SchemaOption,
+  options?: { decides?: false } & SchemaOption & PoolOption,
 ): DatabaseParticipant<TransactionOf<Given>>;
-export function postgres(db: object, options: { decides?: boolean } & SchemaOption = {}): object {
-  warnOfOptions("postgres", options, POSTGRES_RULES);
-  const database = databaseOf(db);
+export function postgres(db: object, options: { decides?: boolean } & SchemaOption & PoolOption = {}): object {
+  warnOfOptions("postgres", options, { ...POSTGRES_RULES, pool: "checked" });
+  const database = databaseOf(db, options.pool);
   const participant = new PostgresParticipant(database, checkSchema(options.schema));
   return options.decides ? participant.decider : participant;
 }
 
-function databaseOf(db: unknown): Database<object> {
+function isPool(given: unknown): given is Pool {
+  return "totalCount" in Object(given) && hasAll(Object(given), ["connect", "query"]);
+}
+
+function databaseOf(db: unknown, pool: unknown): Database<object> {
+  if (pool !== undefined && !isPool(pool)) {
+    throw new AyesError("invalid", "the option pool of postgres() is not a pg Pool", {
+      next: "pass the pool that your library uses, or leave the option out",
+    });
+  }
   if ((typeof db === "object" && db !== null) || typeof db === "function") {
-    const library = libraryOf(db);
+    const library = libraryOf(db, pool);
     if (library) return new CallbackDatabase(library);
-    if ("totalCount" in db && hasAll(db, ["connect", "query"])) return new PoolDatabase(db as unknown as Pool);
+    if (isPool(db)) return new PoolDatabase(db);
   }
   // A string may be a URL with a password.
   throw new AyesError("invalid", `${WANTED}, not ${typeof db === "string" ? "a string" : describe(db)}`);

@@ -6,7 +6,9 @@ import { describe } from "../../../support/json-shape.js";
 import type { Row } from "../../database/adapter.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
 import { type Closable, type SpareSource, sparing } from "../../database/reserved-connection.js";
+import type { Abandoned } from "../../database/watchdog.js";
 import { GuardedConnection } from "./guarded-connection.js";
+import { copyOf, MysqlWatchdog } from "./mysql-watchdog.js";
 
 /** A pool from `createPool` of `mysql2/promise`, `mysql2` or `mariadb`. */
 export type MysqlPool =
@@ -29,8 +31,8 @@ export type DriverConnection = {
   ask(text: string): Promise<readonly Row[]>;
   /** Gives it back to its pool. */
   release(): void;
-  /** Closes it, whatever it does just now. */
-  destroy(): void;
+  /** Sends nothing more, and closes the connection by the rules of the `Watchdog`. */
+  destroy(): Abandoned | undefined;
 };
 
 export type DriverPool = {
@@ -84,30 +86,53 @@ export function driverPoolOf(pool: unknown): DriverPool {
   }
   const hasCallbacks = typeof given.promise === "function";
   const promising = (hasCallbacks ? given.promise?.() : given) as DrivenPool;
-  if (promising.pool !== undefined) {
-    return {
-      connect: async () => ofMysql2(await promising.getConnection(), hasCallbacks),
-      resets: async () => promising.pool?.config?.resetOnRelease === true,
-      isExhausted: () => (promising.pool?._connectionQueue?.length ?? 0) > 0,
-      spare: besideMysql2(promising.pool),
-    };
-  }
+  if (promising.pool !== undefined) return mysql2Pool(promising, promising.pool, hasCallbacks);
   if (given.getConnection.length > 0) {
     throw new AyesError(
       "invalid",
       "mysql() does not support the callback API of mariadb. Import `mariadb` instead of `mariadb/callback`",
     );
   }
+  return mariadbPool(promising);
+}
+
+function mysql2Pool(promising: DrivenPool, pool: NonNullable<DrivenPool["pool"]>, hasCallbacks: boolean): DriverPool {
+  const connect = async (): Promise<DriverConnection> =>
+    ofMysql2(await promising.getConnection(), hasCallbacks, watchdog);
+  const watchdog = new MysqlWatchdog({
+    connect,
+    idleCount: () => Number(propertyAt(pool, "_freeConnections", "length")),
+    isEnded: () => propertyAt(pool, "_closed") === true,
+    ask: (core, sql) => askMysql2(call(core, "promise") as Driven, sql),
+  });
   return {
-    connect: async () => ofMariadb(await promising.getConnection()),
-    resets: () => losesLocks(promising),
-    isExhausted: () => (promising.taskQueueSize?.() ?? 0) > 0,
-    spare: { pool: promising, open: sparing(async () => lent(ofMariadb(await promising.getConnection()))) },
+    connect,
+    resets: async () => pool.config?.resetOnRelease === true,
+    isExhausted: () => (pool._connectionQueue?.length ?? 0) > 0,
+    spare: besideMysql2(pool, watchdog),
+  };
+}
+
+function mariadbPool(pool: DrivenPool): DriverPool {
+  const connect = async (): Promise<DriverConnection> => ofMariadb(await pool.getConnection(), watchdog);
+  const watchdog = new MysqlWatchdog({
+    connect,
+    // This pool tests an idle connection by itself before it lends it.
+    idleCount: () => 0,
+    isEnded: () => propertyAt(pool, "closed") === true,
+    ask: (core, sql) =>
+      new Promise((resolve, reject) => call(core, "query", { sql, opts: FORM }, resolve, reject)).then(rowsIn),
+  });
+  return {
+    connect,
+    resets: () => losesLocks(pool),
+    isExhausted: () => (pool.taskQueueSize?.() ?? 0) > 0,
+    spare: { pool, open: sparing(async () => lent(await connect())) },
   };
 }
 
 /** Opens one more connection in a second pool with the same settings, so that a pool of any size stays whole. */
-function besideMysql2(pool: object): SpareSource<Spare> {
+function besideMysql2(pool: object, watchdog: MysqlWatchdog): SpareSource<Spare> {
   const requireOpen = () => {
     if (propertyAt(pool, "_closed")) throw new Error("Pool is closed.");
   };
@@ -120,7 +145,7 @@ function besideMysql2(pool: object): SpareSource<Spare> {
     // Applications set up their sessions in this event.
     call(second, "on", "connection", (connection: object) => call(pool, "emit", "connection", connection));
     const driven = await (call(second, "promise") as DrivenPool).getConnection();
-    const connection = ofMysql2(driven, false);
+    const connection = ofMysql2(driven, false, watchdog);
     call(objectAt(driven, "connection"), "on", "error", lose);
     // An idle connection must not keep the process alive, because nothing closes it if the application only ends its pool.
     const socket = objectAt(driven, "connection", "stream");
@@ -129,43 +154,34 @@ function besideMysql2(pool: object): SpareSource<Spare> {
       requireOpen();
       return connection.ask(text);
     };
-    const close = (isBroken: boolean) => (isBroken ? driven.destroy() : void call(second, "end", () => undefined));
+    const close = (isBroken: boolean) => (isBroken ? connection.destroy() : void call(second, "end", () => undefined));
     return { connection: { ...connection, ask }, close };
   };
   return { pool, open };
 }
 
-function copyOf(settings: object): object {
-  return Object.create(Object.getPrototypeOf(settings), Object.getOwnPropertyDescriptors(settings));
-}
-
 function lent(connection: DriverConnection): Spare {
-  return { connection, close: (isBroken) => (isBroken ? connection.destroy() : connection.release()) };
+  return { connection, close: (isBroken) => (isBroken ? connection.destroy() : void connection.release()) };
 }
 
-function ofMysql2(driven: Driven, hasCallbacks: boolean): DriverConnection {
+function ofMysql2(driven: Driven, hasCallbacks: boolean, watchdog: MysqlWatchdog): DriverConnection {
   const own = (hasCallbacks ? driven.connection : driven) ?? driven;
   return {
-    ...common(driven),
+    owner: ownerOf(driven.connection ?? driven),
     guarded: new GuardedConnection(own),
-    ask: async (sql) => rowsIn(((await driven.query({ ...FORM, sql })) as unknown[])[0]),
+    ...watchdog.watch(driven, (sql) => askMysql2(driven, sql)),
   };
 }
 
-function ofMariadb(driven: Driven): DriverConnection {
+async function askMysql2(driven: Driven, sql: string): Promise<readonly Row[]> {
+  return rowsIn(((await driven.query({ ...FORM, sql })) as unknown[])[0]);
+}
+
+function ofMariadb(driven: Driven, watchdog: MysqlWatchdog): DriverConnection {
   return {
-    ...common(driven),
+    owner: ownerOf(driven.info ?? driven),
     guarded: new GuardedConnection(driven),
-    ask: async (sql) => rowsIn(await driven.query({ ...FORM, sql })),
-  };
-}
-
-function common(driven: Driven): Pick<DriverConnection, "owner" | "release" | "destroy"> {
-  return {
-    owner: ownerOf(driven.connection ?? driven.info ?? driven),
-    // With mariadb it asks the server first, and has no more to say when that is gone.
-    release: () => void Promise.resolve(driven.release()).catch(() => undefined),
-    destroy: () => driven.destroy(),
+    ...watchdog.watch(driven, async (sql) => rowsIn(await driven.query({ ...FORM, sql }))),
   };
 }
 

@@ -10,6 +10,7 @@ import {
   answered,
   type Begun,
   type Database,
+  endOrDrop,
   LEAVE_STANDBY,
   opening,
   type SchemaTool,
@@ -86,7 +87,7 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   }
 
   run(statement: string): Promise<Answer> {
-    return answered(this.#sharing?.run(statement) ?? this.#library.run(undefined, statement)).catch(this.#fail);
+    return answered(this.#sharing?.run(statement) ?? this.#library.run(undefined, statement), this).catch(this.#fail);
   }
 
   /** The pool chooses the connection that is dropped. Each failure drops one, so none to a standby stays in use. */
@@ -105,10 +106,12 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
   /** The libraries do not tell. */
   readonly hasWritten = false;
   readonly #run: (statement: string) => Promise<Answer>;
+  readonly #alert: () => void;
   readonly #leave: (error?: Error) => void;
   readonly #share: (session: Session<Tx> | undefined) => void;
   /** Settled when the library has ended the transaction, and has its connection back. */
   readonly #ended: Promise<unknown>;
+  #isAborted = false;
 
   private constructor(
     library: Library<Tx>,
@@ -121,6 +124,7 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
     this.gate = gate;
     this.handle = library.guard(tx, gate);
     this.#run = (statement) => library.run(tx, statement);
+    this.#alert = () => library.spares?.().watchdog?.alert();
     this.#ended = ended;
     this.#leave = leave;
     this.#share = share;
@@ -166,6 +170,8 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
   async run(statement: string): Promise<Answer> {
     await this.gate.idle();
     if (this.gate.loss) throw this.gate.loss;
+    // After a late answer, the next statement would follow the rollback and commit by itself.
+    if (this.#isAborted) throw ROLLED_BACK;
     return this.gate.admit(statement, () => this.#run(statement));
   }
 
@@ -192,10 +198,14 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
     return answer;
   }
 
-  async rollback(): Promise<void> {
+  rollback(): Promise<void> {
+    return endOrDrop(this, this.#rollBack());
+  }
+
+  async #rollBack(): Promise<void> {
     this.gate.close();
     await this.gate.idle();
-    this.drop();
+    this.#abort();
     await this.#ended.catch(() => undefined);
   }
 
@@ -207,7 +217,14 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
     await this.#ended.catch(() => undefined);
   }
 
+  /** The library keeps the connection until its rollback is answered. */
   drop(): void {
+    this.#abort();
+    this.#alert();
+  }
+
+  #abort(): void {
+    this.#isAborted = true;
     this.gate.close();
     this.#share(undefined);
     this.#leave(ROLLED_BACK);

@@ -12,7 +12,7 @@ import { beginDrizzle } from "./drizzle.js";
 import { beginKnex, guardKnex, runKnex } from "./knex.js";
 import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./library-guards.js";
 import { isWaitedFor } from "./pg-pool.js";
-import { beginPrisma } from "./prisma.js";
+import { beginPrisma, watchPrisma } from "./prisma.js";
 import { sparesOf } from "./spare-connections.js";
 
 type Work = (tx: object) => Promise<void>;
@@ -98,18 +98,19 @@ function isOneConnection(client: object): boolean {
   return isOfPostgresJs || (hasAll(client, ["query", "escapeIdentifier"]) && !("totalCount" in client));
 }
 
-/** Finds how the library works that has made this object; undefined when it is none of those. */
-export function libraryOf<Tx extends object>(db: object): Library<Tx> | undefined {
+/** Finds how the library works that has made this object; undefined when it is none of those. `pool` is the option of `postgres`. */
+export function libraryOf<Tx extends object>(db: object, pool?: object): Library<Tx> | undefined {
   const way = Object.values(WAYS).find(({ shape }) => hasAll(db, shape));
   if (way?.isShared?.(db)) throw new AyesError("invalid", `postgres(): ${SHARED.says}`, { next: SHARED.next });
+  if (way === WAYS.prisma) watchPrisma(db);
   return (
     way && {
       transaction: (work, options, gate) => plainly(async () => way.begin(db, (tx) => work(tx as Tx), options, gate)),
       run: (tx, text) => plainly(async () => answerIn(await way.run(tx ?? db, text))),
       guard: (tx, gate) => way.guard(tx, gate) as Tx,
-      spares: () => sparesOf(db),
+      spares: () => sparesOf(pool ?? db),
       schemaTool: way.schemaTool,
-      isExhausted: () => isWaitedFor(way.poolOf?.(db)),
+      isExhausted: () => isWaitedFor(pool ?? way.poolOf?.(db)),
     }
   );
 }

@@ -2,12 +2,16 @@
 
 import { TIMED_OUT, within } from "../../../async/deadline.js";
 import { Gate } from "../../database/statement-gate.js";
+import type { Watchdog } from "../../database/watchdog.js";
 import {
+  ANSWER_MS,
   type Answer,
   answered,
   type BeginOptions,
   type Begun,
   type Database,
+  endOrDrop,
+  noConnection,
   opening,
   type Session,
   type Settings,
@@ -17,6 +21,7 @@ import {
 import { TOKENS } from "../dialect.js";
 import { READ_ONLY, stateOf } from "../errors.js";
 import { GuardedClient } from "./pg-guarded-client.js";
+import { closeWhenIdle, watchdogOfPool } from "./pg-watchdog.js";
 import { sparesOf } from "./spare-connections.js";
 
 type Listened = {
@@ -35,18 +40,20 @@ const SECOND_CLIENT_MS = 1000;
 
 export class PoolDatabase<Handle extends object> implements Database<Handle> {
   readonly #pool: Pool;
+  readonly #watchdog: Watchdog | undefined;
   readonly #numbers = new WeakMap<object, number>();
 
   /** Without a listener, a server that stops would end the program by the connections that lie in its pool. */
   constructor(pool: Pool) {
     this.#pool = pool;
+    this.#watchdog = watchdogOfPool(pool);
     pool.off?.("error", ignore);
     pool.on?.("error", ignore);
   }
 
   async begin(settings: Settings, { isolation, isLazy }: BeginOptions): Promise<Begun<Handle>> {
     const client = (await connected(this.#pool)) as Handle & Client;
-    const session = new ClientSession<Handle>(client);
+    const session = new ClientSession<Handle>(client, this.#watchdog);
     const known = this.#numbers.get(client);
     const level = isolation === undefined ? "" : ` isolation level ${isolation}`;
     try {
@@ -66,16 +73,21 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
     }
   }
 
-  /** A client that does not answer is closed: its line can be dead without a word, and the pool would give it out again. */
+  /** A client whose statement fails is closed, because it may be dead or lead to a standby. */
   async run(statement: string): Promise<Answer> {
-    const client = (await connected(this.#pool)) as Client;
-    let isLost = true;
+    const connecting = connected(this.#pool) as Promise<Client>;
+    const client = await within(ANSWER_MS, connecting);
+    if (client === TIMED_OUT) {
+      connecting.then(giveBack, ignore);
+      throw noConnection(this, ANSWER_MS);
+    }
     try {
-      const result = await answered(client.query(statement));
-      isLost = false;
+      const result = await answered(client.query(statement), this);
+      giveBack(client);
       return answerIn(result);
-    } finally {
-      giveBack(client, isLost);
+    } catch (error) {
+      closeWhenIdle(client, this.#watchdog, () => giveBack(client, true));
+      throw error;
     }
   }
 
@@ -95,17 +107,20 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
       // A pool of one connection has nothing to compare.
       if (both === TIMED_OUT) return false;
       const seen: unknown[] = [];
-      for (const client of [...both, ...both]) seen.push(answerIn(await client.query(SESSION)).rows[0]?.session);
+      for (const client of [...both, ...both])
+        seen.push(answerIn(await answered(client.query(SESSION), this)).rows[0]?.session);
       const [one, other] = seen;
       return one === other || one !== seen[2] || other !== seen[3];
     } finally {
-      for (const client of clients) client.then(giveBack, () => undefined);
+      const leave = (client: Client) => closeWhenIdle(client, this.#watchdog, () => giveBack(client));
+      for (const client of clients) client.then(leave, ignore);
     }
   }
 }
 
 class ClientSession<Handle extends object> implements Session<Handle> {
   readonly #client: Client;
+  readonly #watchdog: Watchdog | undefined;
   readonly #guarded: GuardedClient<Handle>;
   readonly gate = new Gate(TOKENS);
   isLazy = false;
@@ -114,7 +129,8 @@ class ClientSession<Handle extends object> implements Session<Handle> {
   #isBack = false;
   #isReadOnly = false;
 
-  constructor(client: Handle & Client) {
+  constructor(client: Handle & Client, watchdog: Watchdog | undefined) {
+    this.#watchdog = watchdog;
     this.#client = client;
     const fail = (error: unknown) => {
       this.gate.lose(error);
@@ -170,7 +186,7 @@ class ClientSession<Handle extends object> implements Session<Handle> {
     // A session stays read-only after its database accepts writes again, and a new one may reach the primary.
     if (this.#isReadOnly || stateOf(this.gate.failure) === READ_ONLY) return this.drop();
     try {
-      await this.run("rollback");
+      await endOrDrop(this, this.run("rollback"));
       this.#giveBack();
     } catch {
       // The server undoes what a lost connection has left.
@@ -190,7 +206,8 @@ class ClientSession<Handle extends object> implements Session<Handle> {
     if (this.#isBack) return;
     this.#isBack = true;
     this.gate.close();
-    giveBack(this.#client, isLost);
+    if (isLost) closeWhenIdle(this.#client, this.#watchdog, () => giveBack(this.#client, true));
+    else giveBack(this.#client);
   }
 }
 

@@ -1,11 +1,33 @@
 /** Transactions of Prisma, which sends by itself what an operation needs: each operation passes the gate. */
 
 import type { BranchOptions } from "../../../api/participants.js";
-import { call } from "../../database/library-objects.js";
+import { call, objectAt, propertyAt } from "../../database/library-objects.js";
 import type { Gate } from "../../database/statement-gate.js";
 import { passPieces } from "./library-guards.js";
 
 type Operation = { args: unknown; query(args: unknown): Promise<unknown> };
+
+/** By the factory of `@prisma/adapter-pg`. The value is undefined until Prisma connects. */
+const pools = new WeakMap<object, object | undefined>();
+
+/** Prisma hides the pool that its adapter creates, so this notes the pool when Prisma connects. */
+export function watchPrisma(db: object): void {
+  const adapter = objectAt(db, "_engineConfig", "adapter");
+  if (propertyAt(adapter, "adapterName") !== "@prisma/adapter-pg" || pools.has(adapter)) return;
+  const original: () => Promise<object> = Reflect.get(adapter, "connect");
+  const connect = async (): Promise<object> => {
+    const connected = await original.call(adapter);
+    pools.set(adapter, objectAt(connected, "client"));
+    return connected;
+  };
+  pools.set(Object.assign(adapter, { connect }), undefined);
+}
+
+/** Undefined if Prisma has no pool of `pg`, or has created it before `watchPrisma`. */
+export function poolOfPrisma(db: object): object | undefined {
+  const adapter = objectAt(db, "_engineConfig", "adapter");
+  return (propertyAt(adapter, "externalPool") as object | null | undefined) ?? pools.get(adapter);
+}
 
 export function beginPrisma(
   db: object,

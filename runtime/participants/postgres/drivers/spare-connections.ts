@@ -3,42 +3,68 @@
  * the pool, so that a pool of any size stays whole. postgres.js and Kysely lend a connection of their pool, if the pool is large enough.
  */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { deferred } from "../../../async/deferred.js";
 import { libraryNameOf } from "../../database/application-transaction.js";
 import { call, hasAll, kyselyQuery, objectAt, propertyAt } from "../../database/library-objects.js";
 import { SPARE_FROM, sparing } from "../../database/reserved-connection.js";
+import type { Watchdog } from "../../database/watchdog.js";
 import { answered, LEAVE_STANDBY, type SpareConnection, type Spares } from "../connection.js";
 import { rowsIn } from "./application-transactions.js";
+import { closeWhenIdle, endClient, watchdogOfKnex, watchdogOfPool } from "./pg-watchdog.js";
+import { poolOfPrisma } from "./prisma.js";
 
 type Source = NonNullable<Spares["source"]>;
 type Notification = { channel: string; payload?: string };
+
+const REMEDIES = {
+  kysely: "pass the pg pool of its dialect too, as in postgres(db, { pool })",
+  prisma: "create the client with new PrismaPg(pool) from @prisma/adapter-pg, where pool is a pg Pool",
+  postgresJs4: "set the option query_timeout of postgres.js, for example to 30",
+  postgresJs3: "set the option keep_alive of postgres.js to 10, or upgrade to version 4 and set query_timeout",
+};
 
 /** Callers do not keep the result, because TypeORM and Knex create their pools later and can replace them. */
 export function sparesOf(db: object): Spares {
   switch (libraryNameOf(db)) {
     case "pg":
-      return { source: besidePool(db) };
+      return { source: besidePool(db), watchdog: watchdogOfPool(db) };
     case "postgres.js":
-      return { source: fromPostgresJs(db), postgresJs: db };
+      return { source: fromPostgresJs(db), postgresJs: db, remedy: remedyOf(objectAt(db, "options")) };
     case "Drizzle":
       return sparesOf(objectAt(propertyAt(db, "$primary") ?? db, "session", "client"));
     case "TypeORM":
       return sparesOf(objectAt(db, "driver", "master"));
     case "Knex":
-      return { source: besideKnex(objectAt(db, "client", "pool")) };
+      return { source: besideKnex(db), watchdog: watchdogOfKnex(db) };
     case "Prisma":
-      return { source: besidePrisma(objectAt(db, "_engineConfig", "adapter")) };
+      return sparesOfPrisma(db);
     case "Kysely":
-      return { source: fromKysely(db) };
+      return { source: fromKysely(db), remedy: REMEDIES.kysely };
     default:
       return {};
   }
 }
 
+function remedyOf(options: { query_timeout?: number; keep_alive?: number }): string | undefined {
+  if ("query_timeout" in options) return options.query_timeout ? undefined : REMEDIES.postgresJs4;
+  return options.keep_alive && options.keep_alive <= 10 ? undefined : REMEDIES.postgresJs3;
+}
+
+function sparesOfPrisma(db: object): Spares {
+  const pool = poolOfPrisma(db);
+  const source = besidePrisma(db);
+  return pool ? { source, watchdog: watchdogOfPool(pool) } : { source, remedy: REMEDIES.prisma };
+}
+
 function besidePool(pool: object): Source | undefined {
   if (!hasAll(pool, ["Client", "emit"])) return undefined;
   const isEnded = () => propertyAt(pool, "ending") === true;
-  return { pool, canListen: true, open: async (lose) => spareClient(await connectLike(pool), lose, isEnded) };
+  return {
+    pool,
+    canListen: true,
+    open: async (lose) => spareClient(await connectLike(pool), lose, isEnded, watchdogOfPool(pool)),
+  };
 }
 
 /** Connects a client as the pool would, with the hooks by which applications set a role or a search path. */
@@ -59,35 +85,44 @@ async function connectLike(pool: object): Promise<object> {
     await answered(setUp());
     return client;
   } catch (error) {
-    end(client);
+    endClient(client);
     throw error;
   }
 }
 
 /** The pool's own factory applies `searchPath` and `afterCreate`. */
-function besideKnex(pool: object): Source | undefined {
+function besideKnex(knex: object): Source | undefined {
+  const pool = objectAt(knex, "client", "pool");
   if (!hasAll(pool, ["creator"])) return undefined;
   const isEnded = () => propertyAt(pool, "destroyed") === true;
   const open = async (lose: () => void) => {
     if (isEnded()) throw new Error("the pool has ended");
-    return spareClient((await call(pool, "creator")) as object, lose, isEnded);
+    return spareClient((await call(pool, "creator")) as object, lose, isEnded, watchdogOfKnex(knex));
   };
   return { pool, canListen: true, open };
 }
 
 /** Only `@prisma/adapter-pg` has a pool of `pg`. Without an external pool, each `connect` creates an empty pool with the same settings. */
-function besidePrisma(adapter: object): Source | undefined {
+function besidePrisma(db: object): Source | undefined {
+  const adapter = objectAt(db, "_engineConfig", "adapter");
   if (propertyAt(adapter, "adapterName") !== "@prisma/adapter-pg") return undefined;
   const external = propertyAt(adapter, "externalPool");
   if (external) return besidePool(external);
   const open = async (lose: () => void) => {
-    const connected = (await call(adapter, "connect")) as object;
-    return spareClient(await connectLike(objectAt(connected, "client")), lose, () => false);
+    const known = poolOfPrisma(db);
+    // The method of the prototype bypasses `watchPrisma`, which must see only the pool that Prisma uses.
+    const empty = objectAt(await Reflect.apply(Object.getPrototypeOf(adapter).connect, adapter, []), "client");
+    return spareClient(await connectLike(empty), lose, () => false, watchdogOfPool(known ?? empty));
   };
   return { pool: adapter, canListen: true, open };
 }
 
-function spareClient(client: object, lose: () => void, isEnded: () => boolean): SpareConnection {
+function spareClient(
+  client: object,
+  lose: () => void,
+  isEnded: () => boolean,
+  watchdog: Watchdog | undefined,
+): SpareConnection {
   const listeners = new Map<string, Set<(payload?: string) => void>>();
   // An idle connection must not keep the process alive, because nothing closes it if the application only ends its pool.
   const socket = objectAt(client, "connection", "stream");
@@ -105,20 +140,34 @@ function spareClient(client: object, lose: () => void, isEnded: () => boolean): 
       return rowsIn(await call(client, "query", text));
     },
     close() {
-      end(client);
+      const abandoned = closeWhenIdle(client, watchdog, () => endClient(client));
       for (const hear of [...listeners.values()].flatMap((set) => [...set])) hear();
+      return abandoned;
     },
   };
 }
 
 function fromPostgresJs(sql: object): Source | undefined {
   if (!(Number(propertyAt(sql, "options", "max")) >= SPARE_FROM)) return undefined;
-  const open = async () => {
+  const open = async (lose: () => void) => {
     const reserved = (await call(sql, "reserve")) as object;
-    return lent(
-      (text) => call(reserved, "unsafe", text),
-      () => call(reserved, "release"),
+    let isClosed = false;
+    const onclose = (): void => {
+      isClosed = true;
+      lose();
+    };
+    // Version 3 returns a closed connection to its pool, and a further statement or a release then ends the process with an uncaught
+    // error. Only this hook, which its transactions use too, reports that the connection has closed.
+    const hook = { onexecute: (connection: object) => Object.assign(connection, { onclose }) };
+    const spare = lent(
+      (text) => (isClosed ? Promise.reject(new Error("connection ended")) : call(reserved, "unsafe", text, [], hook)),
+      () => isClosed || call(reserved, "release"),
     );
+    await spare.run("select 1").catch((error: unknown) => {
+      spare.close(true);
+      throw error;
+    });
+    return spare;
   };
   return { pool: sql, open };
 }
@@ -143,14 +192,13 @@ function lent(send: (text: string) => unknown, release: () => void): SpareConnec
   return {
     run,
     close(isBroken) {
-      const leaving = isBroken ? answered(run(LEAVE_STANDBY)).catch(ignore) : Promise.resolve();
+      // A socket reports its error before its end, and nothing must be sent in between.
+      const leave = () => answered(run(LEAVE_STANDBY)).catch(() => sleep(1));
+      const leaving = isBroken ? sleep(1).then(leave) : Promise.resolve();
       leaving.then(() => release()).catch(ignore);
+      return undefined;
     },
   };
-}
-
-function end(client: object): void {
-  Promise.resolve(call(client, "end")).catch(ignore);
 }
 
 function ignore(): void {}
