@@ -169,7 +169,7 @@ test.skipIf(NO_POSTGRES || NO_MARIADB || NO_PGBOUNCER)(
   async () => {
     const [direct, behind, mariadb] = await Promise.all([startPostgres(), startPostgres(), startMariadb()]);
     const pooler = closing(await PgBouncerServer.start(behind.process, "session"), (pooler) => pooler.stop());
-    const pooled = { ...behind, socketPath: `${pooler.options.host}/.s.PGSQL.5432` };
+    const pooled = { ...behind, socketPath: `${pooler.options.host}/.s.PGSQL.${pooler.options.port}` };
     const groups: [Server, App[]][] = [
       [direct, await startApps(direct, WATCHED)],
       [pooled, [await startApp("PgBouncer", WATCHED.pg as Open, pooled, "postgres")]],
