@@ -34,6 +34,8 @@ export type Migration = {
   version: number;
   /** The names of the new tables and columns, and then those of the new functions, which end with `()`. */
   created: readonly string[];
+  /** The functions whose text was out of date. */
+  replaced?: readonly string[];
   /** The schema from which the tables were moved. */
   movedFrom?: string;
 };

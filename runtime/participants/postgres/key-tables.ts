@@ -3,11 +3,13 @@
 import type { AyesError, Why } from "../../api/errors.js";
 import { Lazy } from "../../async/lazy.js";
 import type { Dialect, KeyTables, Listening, Row, WriteKeys } from "../database/adapter.js";
+import { JOBS_TABLE } from "../database/jobs/layout.js";
 import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
 import { isPglite } from "./check.js";
 import { type Database, onPrimary, rowsOf } from "./connection.js";
 import { dialectOf, type Facts, foreignIn, literalOf } from "./dialect.js";
 import { messageOf, stateOf } from "./errors.js";
+import { catchUpJobsIn, jobNumberingIn, lastJobNumberIn, NUMBER_TAKEN } from "./jobs/job-numbers.js";
 import { waitForWriters } from "./keys/advisory-locks.js";
 import { catchUp, type Numbering, repairOf } from "./keys/change-numbers.js";
 import { hiddenByRowSecurity, requireSupported, rowSecurityIn } from "./keys/requirements.js";
@@ -30,6 +32,8 @@ export class PostgresKeys implements KeyTables {
   readonly #layout: PostgresLayout;
   readonly #place: () => Promise<string>;
   readonly #tables = new Lazy(() => this.#initialize());
+  #foundPlace = "";
+  #repairing: Promise<void> | undefined;
   #numbering: Numbering | undefined;
   #function: { name: string; create: string } | undefined;
   #write: WriteKeys | undefined;
@@ -79,7 +83,7 @@ export class PostgresKeys implements KeyTables {
   async optimize(): Promise<void> {
     await this.make();
     // A role that may not create the tables for jobs keeps its jobs as keys.
-    if (this.#layout.schema !== undefined) await this.#layout.complete().catch(() => undefined);
+    await this.#layout.complete().catch(() => undefined);
     if (this.#write) return;
     // A failure is harmless: another process was faster, or the role lacks the privilege and sends plain statements.
     if (this.#function) await this.#database.run(this.#function.create).catch(() => undefined);
@@ -91,6 +95,7 @@ export class PostgresKeys implements KeyTables {
     if (place === undefined) return;
     this.#refusal = await rowSecurityIn(this.#database, place);
     if (this.#refusal) throw this.#refusal;
+    await this.#database.run(catchUpJobsIn(place));
     if (!this.#numbering) return;
     // This fails while the tables are missing, so the function is not created in the middle of a migration.
     await this.#database.run(catchUp(this.#numbering));
@@ -101,7 +106,7 @@ export class PostgresKeys implements KeyTables {
   refreshState(place: string): string {
     const hidden = `(select string_agg(name, ' ' order by name) from (${hiddenByRowSecurity(place)}) hidden)`;
     const drawn = this.#numbering ? `pg_sequence_last_value(${this.#numbering.sequence})` : "0";
-    return `concat_ws(' ', ${hidden}, ${drawn}, ${this.#isFunctionLost})`;
+    return `concat_ws(' ', ${hidden}, ${drawn}, ${lastJobNumberIn(place)}, ${this.#isFunctionLost})`;
   }
 
   /** Explains an error of the statements that write keys. Without the function, the retry sends plain statements. */
@@ -119,9 +124,22 @@ export class PostgresKeys implements KeyTables {
     if (state === DUPLICATE && message.includes(CHANGES_TABLE)) {
       return { code: "conflict", detail: `the sequence of ${CHANGES_TABLE} returned a number that is already in use` };
     }
+    if (state === DUPLICATE && message.includes(`${JOBS_TABLE}_pkey`)) return this.#repairJobNumbers();
     if (state !== NOT_ALLOWED || !message.includes(`${CHANGES_TABLE}_number_seq`) || !this.#numbering) return undefined;
     const next = `grant USAGE on the sequence to this role. If the sequence is far behind its table, run this SQL as its owner: ${repairOf(this.#numbering)}`;
     return { code: "store-refused", detail: `the database refused to use the sequence: ${message}`, next };
+  }
+
+  /** Moves the sequence in the background, so that a retry succeeds. The next refresh reports a failure. */
+  #repairJobNumbers(): Why {
+    this.#repairing ??= this.#database
+      .run(catchUpJobsIn(this.#foundPlace))
+      .catch(() => undefined)
+      .then(() => {
+        this.#repairing = undefined;
+      });
+    const next = `if this repeats, run this SQL as the owner of the table: ${repairOf(jobNumberingIn(this.#foundPlace))}`;
+    return { code: "conflict", detail: NUMBER_TAKEN, next };
   }
 
   migration(): Promise<string> {
@@ -138,6 +156,7 @@ export class PostgresKeys implements KeyTables {
     this.#facts.foreign = foreignIn(String(encoding));
     const found = await this.find();
     const place = found ?? (await this.#place());
+    this.#foundPlace = place;
     if (found === undefined) await createKeyTables(this.#database, this.#layout, place);
     const refusal = await rowSecurityIn(this.#database, place);
     if (refusal) throw refusal;

@@ -19,9 +19,11 @@ import { literalOf } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
 import { locking, ORDER_LOCKS } from "../keys/advisory-locks.js";
 import { claimFunctionIn } from "./claim-function.js";
+import { catchUpJobsIn } from "./job-numbers.js";
 import { addColumnsIn, hasColumnsIn, jobFunctionsIn, jobTablesIn, listColumnsIn } from "./schema.js";
 import { hasOtherScope, insertFunctionIn } from "./send-functions.js";
 import { PostgresShortcuts } from "./shortcuts.js";
+import type { StoredFunction } from "./stored-function.js";
 
 const CREATE_MS = 10_000;
 /** While ALTER TABLE waits for its lock, all other users of the table wait behind it. */
@@ -80,6 +82,7 @@ export class PostgresJobs implements JobTables {
     if (!(await this.#holds([...exists, ...mayUse]))) return false;
     this.#decisions = await this.#findDecisions();
     this.#place = place;
+    await this.#database.run(catchUpJobsIn(place));
     // The functions need the columns, which a migration can add at any time.
     const hasColumns = await this.#holds([hasColumnsIn(place)]);
     if (hasColumns) await this.#findShortcuts(place);
@@ -145,15 +148,15 @@ export class PostgresJobs implements JobTables {
   /** Tables that a migration tool or another release has created can lack the functions. Without them, jobs are only slower. */
   async #findShortcuts(place: string): Promise<void> {
     const [claim, insert] = [claimFunctionIn(place), insertFunctionIn(place)];
-    const usable = [claim, insert].map(
-      ({ signature }) => `has_function_privilege(to_regprocedure(${literalOf(signature)}), 'execute')`,
-    );
-    if (!(await this.#holds(usable))) {
-      const statements = [CREATION_LOCK, ...jobFunctionsIn(place).map(({ create }) => create)];
-      await inTransaction(this.#database, "make", CREATE_MS, (session) => session.commit(statements)).catch(
-        () => undefined,
+    const mayCall = (...functions: StoredFunction[]): Promise<boolean> =>
+      this.#holds(
+        functions.map(({ signature }) => `has_function_privilege(to_regprocedure(${literalOf(signature)}), 'execute')`),
       );
-      if (!(await this.#holds(usable))) return;
+    let mayInsert = await mayCall(claim, insert);
+    if (!mayInsert) {
+      await this.#createMissing(jobFunctionsIn(place)).catch(() => undefined);
+      if (!(await mayCall(claim))) return;
+      mayInsert = await mayCall(insert);
     }
     const isReadCommitted = await this.#holds(["current_setting('transaction_isolation') = 'read committed'"]);
     this.#shortcuts = new PostgresShortcuts({
@@ -161,13 +164,25 @@ export class PostgresJobs implements JobTables {
       place,
       claim: claim.name,
       onMissing: () => this.noteMissing(),
-      insert: this.#decisions === place ? insert.name : undefined,
+      insert: mayInsert && this.#decisions === place ? insert.name : undefined,
       run: async (query) => {
         if (isReadCommitted) return rowsOf(await this.#database.run(query));
         return this.transaction(function* (): Script<readonly Row[]> {
           return yield [query];
         });
       },
+    });
+  }
+
+  /** An existing function can belong to another role, or to a newer release. */
+  #createMissing(functions: readonly StoredFunction[]): Promise<void> {
+    return inTransaction(this.#database, "make", CREATE_MS, async (session) => {
+      await session.run(CREATION_LOCK);
+      for (const { signature, create } of functions) {
+        const { rows } = await session.run(`select 1 as one where to_regprocedure(${literalOf(signature)}) is null`);
+        if (rows.length > 0) await session.run(create);
+      }
+      await session.commit();
     });
   }
 

@@ -1,15 +1,24 @@
 /** What inserts one job: the function `ayes_send` for triggers and other languages, and the procedure behind `{ transaction }`. */
 
 import { DEDUPLICATION_MS, LIMITS } from "../../../api/limits.js";
+import { hiddenKey } from "../../../encoding/hidden-keys.js";
 import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
 import { JOBS_TABLE, OWNER, STAGE, TURN } from "../../database/jobs/layout.js";
 import { KEYS_TABLE } from "../../database/key-tables.js";
-import { NOW } from "../dialect.js";
-import { internalFunction, type StoredFunction, storedFunction } from "./stored-function.js";
+import { hexOf } from "../../database/statements.js";
+import { literalOf, NOW } from "../dialect.js";
+import { repairOf } from "../keys/change-numbers.js";
+import { catchingUpIn, jobNumberingIn, NUMBER_TAKEN } from "./job-numbers.js";
+import { dataChecks, nameChecks } from "./send-checks.js";
+import { dollarQuoted, internalFunction, type StoredFunction, storedFunction } from "./stored-function.js";
 
 export const SEND_FUNCTION = "ayes_send";
+/** Raise it with each change to the text of that function, so that older releases leave the new text in place. */
+export const SEND_REVISION = 2;
 /** How the name of the procedure behind `{ transaction }` begins. */
 export const INSERT_FUNCTION = "ayes_insert_";
+
+const INSERT_ATTEMPTS = 4;
 
 export const PLAIN_COLUMNS =
   "queue, id, state, attempt, priority, data, sent_at, due_at, stage, sort_rank, sort_at, reserved";
@@ -34,26 +43,41 @@ export function sendFunctionsIn(place: string, name: string = SEND_FUNCTION): St
 
 function sendBodyIn(place: string): string {
   const refuse = (message: string) => `raise invalid_parameter_value using message = '${SEND_FUNCTION}: ${message}'`;
-  const isBad = (name: string) => `length(${name}) not between 1 and ${LIMITS.idCharacters} or ${name} ~ '[[:cntrl:]]'`;
   return `
 #variable_conflict use_column
+/* revision ${SEND_REVISION} */
 declare
   job_queue text := queue; job_id text := coalesce(id, gen_random_uuid()::text); job_group text := group_name;
   job_data text := coalesce(data, 'null')::json; job_priority integer := coalesce(priority, 0); is_named boolean := id is not null;
+  given_id text := job_id; is_retired boolean := false;
   sent bigint := ${NOW}; due bigint := sent + ceil(date_part('epoch', delay) * 1000);
 begin
   if job_queue is null or job_queue collate "C" !~ '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$' then
     ${refuse('the name of a queue must be 1 to 64 letters, digits, ".", "_" or "-", starting with a letter or digit')};
-  elsif ${isBad("job_id")} or ${isBad("job_group")} then
-    ${refuse(`id and group_name must have 1 to ${LIMITS.idCharacters} characters, and no control characters`)};
   elsif octet_length(job_data) > ${LIMITS.valueBytes} then
     ${refuse(`the data of a job must not exceed ${LIMITS.valueBytes} bytes`)};
   elsif due - sent not between 0 and ${LIMITS.ttlMs} then
     ${refuse("delay must be between zero and ten years")};
   end if;
+${nameChecks(refuse)}
+${dataChecks(refuse)}
+  if is_named and has_table_privilege(${literalOf(place + KEYS_TABLE)}, 'select') then
+    perform from ${place}${KEYS_TABLE} where (expires is null or expires > sent) and encoded in (
+      ${heldKey("sent")},
+      ${heldKey("data")});
+    if found then
+      return given_id;
+    end if;
+  end if;
 ${insertionIn(place)}
-  return job_id;
+  return given_id;
 end`;
+}
+
+/** The SQL for `hiddenKey([kind, queue, id])`. An import or an older release leaves such keys, and they deduplicate the id. */
+function heldKey(kind: "sent" | "data"): string {
+  const parts = ["job_queue", "given_id"].map((text) => `convert_to('s' || ${text}, 'UTF8') || decode('00', 'hex')`);
+  return [`decode('${hexOf(hiddenKey([kind]))}', 'hex')`, ...parts].join(" || ");
 }
 
 /**
@@ -76,7 +100,7 @@ export function insertFunctionIn(place: string): StoredFunction {
     ],
     body: `
 declare
-  sent bigint := ${NOW}; due bigint; is_named boolean; scope text;
+  sent bigint := ${NOW}; due bigint; is_named boolean; is_retired boolean := false; scope text;
 begin
   if server <> ${server} then
     select said into scope from ${place}${DECISIONS_TABLE} where txn = '${SCOPE_ROW}';
@@ -111,19 +135,33 @@ export function hasOtherScope(place: string, scope: string): string {
 /**
  * A duplicate neither fails nor locks the earlier job. `due` is null for a job without a delay. `ayes_send` is not traced, so it also works
  * on a table without the column `traceparent`.
+ *
+ * Reading the id first avoids a conflict with a worker that updates the earlier job. A serializable transaction inserts first, because
+ * its read would conflict with all sends of neighboring ids. If an insert adds nothing although no job has the id, its number was taken.
  */
 function insertionIn(place: string, isTraced = false): string {
   const [column, value] = isTraced ? [", traceparent", ", job_traceparent"] : ["", ""];
   const owner = `id = job_id and queue = job_queue and reserved = ${OWNER}`;
   const isReady = "due is null and job_group is null";
-  return `  if is_named then
-    update ${place}${JOBS_TABLE} set reserved = null
-      where ${owner} and state in ('done', 'cancelled') and lease is null and coalesce(deduplicates_until, 0) <= sent;
-  end if;
-  insert into ${place}${JOBS_TABLE} (${PLAIN_COLUMNS}, group_name, turn, deduplicates_until${column})
-    select job_queue, job_id, 'waiting', 0, job_priority, job_data, sent, coalesce(due, sent),
-      case when ${isReady} then ${STAGE.ready} else ${STAGE.pending} end, case when ${isReady} then -job_priority::bigint else 0 end,
-      coalesce(due, sent), ${OWNER},
-      job_group, case when job_group is not null then ${TURN.sent} end, case when is_named then sent + ${DEDUPLICATION_MS} end${value}
-    where not (is_named and exists (select from ${place}${JOBS_TABLE} where ${owner})) on conflict do nothing;`;
+  const isOver = "state in ('done', 'cancelled') and lease is null and coalesce(deduplicates_until, 0) <= sent";
+  const hint = dollarQuoted(`Run this SQL as the owner of the table: ${repairOf(jobNumberingIn(place))}`, "hint");
+  return `  for pass in 1 .. ${INSERT_ATTEMPTS + 1} loop
+    if is_named and (pass > 1 or current_setting('transaction_isolation') <> 'serializable') then
+      update ${place}${JOBS_TABLE} set reserved = null where ${owner} and ${isOver};
+      is_retired := found;
+      exit when exists (select from ${place}${JOBS_TABLE} where ${owner});
+    end if;
+    if pass > ${INSERT_ATTEMPTS} then
+      raise unique_violation using message = '${NUMBER_TAKEN}. The job was not sent', hint = ${hint};
+    elsif pass > 1 and not is_retired then
+      ${catchingUpIn(place)}
+    end if;
+    insert into ${place}${JOBS_TABLE} (${PLAIN_COLUMNS}, group_name, turn, deduplicates_until${column})
+      values (job_queue, job_id, 'waiting', 0, job_priority, job_data, sent, coalesce(due, sent),
+        case when ${isReady} then ${STAGE.ready} else ${STAGE.pending} end, case when ${isReady} then -job_priority::bigint else 0 end,
+        coalesce(due, sent), ${OWNER},
+        job_group, case when job_group is not null then ${TURN.sent} end, case when is_named then sent + ${DEDUPLICATION_MS} end${value})
+      on conflict do nothing;
+    exit when found;
+  end loop;`;
 }

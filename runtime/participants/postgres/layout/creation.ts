@@ -2,6 +2,7 @@
 
 import { AyesError } from "../../../api/errors.js";
 import { DECISIONS_TABLE, MissingTable } from "../../database/decision-rows.js";
+import { JOBS_TABLE } from "../../database/jobs/layout.js";
 import { CHANGES_TABLE } from "../../database/key-tables.js";
 import { migrationAdvice, shellWord } from "../../database/layout.js";
 import { type Database, inTransaction, onPrimary } from "../connection.js";
@@ -88,7 +89,7 @@ export async function keyMigration(database: Database<unknown>, { schema }: Post
     ...jobTablesIn(place),
     ...(schema === undefined ? [] : sendAliasIn(place)),
     `grant all on ${tables.join(", ")} to ${quoted}`,
-    `grant all on sequence ${place}${CHANGES_TABLE}_number_seq to ${quoted}`,
+    `grant all on sequence ${place}${CHANGES_TABLE}_number_seq, ${place}${JOBS_TABLE}_number_seq to ${quoted}`,
   ].join("; ");
 }
 

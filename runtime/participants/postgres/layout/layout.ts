@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AyesError } from "../../../api/errors.js";
 import { DECISIONS_TABLE } from "../../database/decision-rows.js";
-import { MIGRATIONS_TABLE, missingColumns } from "../../database/jobs/layout.js";
+import { JOBS_TABLE, MIGRATIONS_TABLE, missingColumns } from "../../database/jobs/layout.js";
 import { KEYS_TABLE } from "../../database/key-tables.js";
 import {
   type Layout,
@@ -22,8 +22,9 @@ import { listColumnsIn } from "../jobs/schema.js";
 import { locking } from "../keys/advisory-locks.js";
 import { requireSupported } from "../keys/requirements.js";
 import { CREATE_MS, EXPLICIT_NOTE, SEND_ALIAS, TABLES } from "../schema.js";
-import { requireAccess, requireNoStrays, requireNotMoved, warningsOf } from "./problems.js";
-import { blockOf, functionsOf, LOCK, type Plan } from "./script.js";
+import { findOutdated, replacingOutdated } from "./outdated-functions.js";
+import { outdatedWarnings, requireAccess, requireNoStrays, requireNotMoved, warningsOf } from "./problems.js";
+import { blockOf, functionsOf, LOCK, lockedBlock, type Plan } from "./script.js";
 import { type Runner, type Survey, straySchemas, surveyOf } from "./survey.js";
 
 const MIGRATE_MS = 60_000;
@@ -53,7 +54,9 @@ export class PostgresLayout implements Layout {
     await versionIn(this.#database, survey).catch((error: unknown) => {
       if (sqlStateOf(error) !== NOT_ALLOWED) throw error;
     });
-    return this.schema === undefined ? warningsOf(survey, this.#database.schemaTool) : [];
+    const outdated = survey.names.includes(JOBS_TABLE) ? await findOutdated(this.#database, survey) : [];
+    const ofPlace = this.schema === undefined ? warningsOf(survey, this.#database.schemaTool) : [];
+    return [...ofPlace, ...outdatedWarnings(outdated, this.schema)];
   }
 
   async elsewhere(): Promise<readonly OtherInstallation[]> {
@@ -70,9 +73,14 @@ export class PostgresLayout implements Layout {
     await inTransaction(this.#database, "make", CREATE_MS, (session) => session.commit([block]));
   }
 
-  /** Adds to the tables of an older release. It takes no lock if nothing is missing. */
+  /** Replaces outdated functions, and with the option `schema` adds what is missing. It takes no lock if there is nothing to do. */
   async complete(): Promise<void> {
     const survey = await surveyOf(this.#database, this.schema);
+    if (survey.home && (await findOutdated(this.#database, survey)).some(({ mayReplace }) => mayReplace)) {
+      const block = lockedBlock(replacingOutdated(survey.home.place));
+      await inTransaction(this.#database, "make", CREATE_MS, (session) => session.commit([block]));
+    }
+    if (this.schema === undefined) return;
     const functions = await functionsIn(this.#database, survey);
     const hasFunctions = [...functionsOf(this.#planOf(survey, {}, false)).keys()].every((name) =>
       functions.includes(name),
@@ -110,11 +118,13 @@ export class PostgresLayout implements Layout {
     const source = movedFrom === undefined ? survey : await surveyOf(session, movedFrom);
     const before = await stateIn(session, source);
     const lacked = missingColumns(rowsOf(await session.run(listColumnsIn(source.home?.place ?? ""))));
+    const outdated = options.decisionsOnly ? [] : await findOutdated(session, survey);
     await session.run(blockOf(plan));
     const after = await stateIn(session, await surveyOf(session, this.schema));
     await session.commit();
     return {
       ...migrationBetween(before, after, options.decisionsOnly ? [] : lacked),
+      ...(outdated.length > 0 && { replaced: outdated.map(({ name }) => `${name}()`) }),
       ...(movedFrom !== undefined && { movedFrom }),
     };
   }

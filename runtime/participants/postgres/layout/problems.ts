@@ -7,6 +7,7 @@ import { shellWord } from "../../database/layout.js";
 import type { SchemaTool } from "../connection.js";
 import { literalOf } from "../dialect.js";
 import { EXPLICIT_NOTE } from "../schema.js";
+import type { Outdated } from "./outdated-functions.js";
 import { DRIZZLE_TABLE, PRISMA_TABLE, type Runner, type Survey, straySchemas } from "./survey.js";
 
 export function requireNotMoved({ markers, names, home }: Survey, schema: string | undefined): void {
@@ -70,5 +71,15 @@ export function warningsOf({ tables, home }: Survey, given: SchemaTool | undefin
   if (!tool) return [];
   return [
     `${here}, which ${tool} manages. Its migrations will report them as drift, and offer to drop them with all jobs. Pass { schema: "ayes" } to the adapter, and move existing tables with \`ayes migrate --url "$DATABASE_URL" --schema ayes\``,
+  ];
+}
+
+/** An application replaces the functions by itself if its role may. */
+export function outdatedWarnings(outdated: readonly Outdated[], schema: string | undefined): string[] {
+  const kept = outdated.find(({ mayReplace }) => !mayReplace);
+  if (!kept) return [];
+  const command = `ayes migrate --url URL${schema === undefined ? "" : ` --schema ${schema}`}`;
+  return [
+    `the database has an outdated SQL function ${kept.name}, which this role may not replace. Jobs that are sent from SQL can fail or miss checks. Have the owner of the function run \`${command}\``,
   ];
 }

@@ -11,6 +11,7 @@ import { literalOf } from "../dialect.js";
 import { CLAIM_FUNCTION } from "../jobs/claim-function.js";
 import { addColumnsIn, hasColumnsIn, jobFunctionsIn, jobTablesIn } from "../jobs/schema.js";
 import { INSERT_FUNCTION, SEND_FUNCTION } from "../jobs/send-functions.js";
+import { dollarQuoted } from "../jobs/stored-function.js";
 import { ORDER_LOCKS } from "../keys/advisory-locks.js";
 import {
   decisionTableIn,
@@ -22,6 +23,7 @@ import {
   TABLES,
   writeFunctionIn,
 } from "../schema.js";
+import { replacingOutdated } from "./outdated-functions.js";
 import { type Schema, straySchemas } from "./survey.js";
 
 export type Plan = MigrationOptions & {
@@ -31,7 +33,7 @@ export type Plan = MigrationOptions & {
   isExplicit: boolean;
   /** Whether tables on the search path are moved into the schema. An application never moves them. */
   moves: boolean;
-  /** Whether columns are added. An application does that separately, because it can work without them. */
+  /** Whether columns are added and functions replaced. An application does both separately, because it can work without them. */
   alters: boolean;
 };
 
@@ -47,17 +49,19 @@ const GRANTEE = "case grantee when 0 then 'public' else grantee::regrole::text e
 export function blockOf(plan: Plan): string {
   const { home, isExplicit, moves, decisionsOnly, grant } = plan;
   const schema = `select from pg_namespace where nspname = ${literalOf(home.schema)}`;
-  const steps = [
-    `perform ${LOCK}`,
+  return lockedBlock([
     isExplicit && when(`not exists (${schema})`, [`create schema ${nameOf(home)}`]),
     moves && moving(plan),
     refusingNewer(home),
     when(lacksTable(plan.decisions, DECISIONS_TABLE), decisionTableIn(plan.decisions.place, isExplicit)),
     ...(decisionsOnly ? [] : keysAndJobs(plan)),
     ...(grant === undefined ? [] : granting(plan, `"${grant.replaceAll('"', '""')}"`)),
-  ];
-  const body = steps.flatMap((step) => (step ? [`  ${step};\n`] : [])).join("");
-  return `do $ayes_migration$\ndeclare\n  source text;\n  item text;\nbegin\n${body}end\n$ayes_migration$`;
+  ]);
+}
+
+export function lockedBlock(steps: readonly (string | false)[]): string {
+  const body = [`perform ${LOCK}`, ...steps].flatMap((step) => (step ? [`  ${step};\n`] : [])).join("");
+  return `do ${dollarQuoted(`\ndeclare\n  source text;\n  item text;\nbegin\n${body}end\n`, "ayes_migration")}`;
 }
 
 function keysAndJobs(plan: Plan): string[] {
@@ -73,12 +77,13 @@ function keysAndJobs(plan: Plan): string[] {
     ]),
     ...(plan.alters ? [when(`not (${hasColumnsIn(home.place)})`, [addColumnsIn(home.place)])] : []),
     ...[...functions].map(([name, statements]) => when(lacksFunction(home, name), statements)),
+    ...(plan.alters ? replacingOutdated(home.place) : []),
     // This records the version, also after a tool has emptied all tables.
     ...jobTables.slice(-1),
   ];
 }
 
-/** The statements that create the overloads of each function. An existing function stays, even if it is the application's own `send`. */
+/** The statements that create the overloads of each function. They run only if the name is free, because the application can have its own `send`. */
 export function functionsOf({ home, decisions, isExplicit }: Plan): Map<string, string[]> {
   const { place } = home;
   const sequence = `${literalOf(`${place}${CHANGES_TABLE}_number_seq`)}::regclass`;
