@@ -3,7 +3,6 @@
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
 import {
   type Abandoned,
-  cut,
   isOpenSocket,
   type Probe,
   type ServerSession,
@@ -59,7 +58,10 @@ export function closeWhenIdle(
   const waiting = watchdog && waitingOf(client);
   if (!waiting) return void close();
   // This listener comes first, so that the client sends none of its queued statements.
-  call(objectAt(client, "connection"), "prependOnceListener", "readyForQuery", () => cut(waiting.socket));
+  call(objectAt(client, "connection"), "prependOnceListener", "readyForQuery", () => {
+    endClient(client);
+    waiting.socket.destroy();
+  });
   const abandoned = watchdog.abandon(waiting);
   void abandoned.closed.then(close);
   return abandoned;
