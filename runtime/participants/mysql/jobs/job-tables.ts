@@ -18,6 +18,9 @@ const DUPLICATE_COLUMN = 1060;
 /** No such database, and no such table. */
 const MISSING: readonly unknown[] = [1049, 1146];
 const TABLE_CHANGED: readonly unknown[] = [159, 1412];
+/** Safe-updates mode refuses some statements that do use an index, such as the DELETE of the clean-up. */
+const UNSAFE_UPDATES = "@ayes_safe_updates = @@sql_safe_updates, sql_safe_updates = 0";
+const FORMER_UPDATES = "sql_safe_updates = @ayes_safe_updates";
 
 /** After a failure `row_count()` is -1, and the sum overflows, which even INSERT IGNORE reports. MariaDB skips this kind of comment. */
 export const GUARDED_ZERO = "0 /*!80000 + (~0 + (row_count() < 0) - ~0) */";
@@ -122,9 +125,15 @@ export class MysqlJobs implements JobTables {
   transaction<Result>(script: () => Script<Result>): Promise<Result> {
     return this.#server.use(async (connection) => {
       const isolation = "set transaction isolation level read committed";
-      const opening = ["rollback", ON_PRIMARY, limit(connection, TRANSACTION_MS), isolation, "start transaction"];
+      const opening = [
+        "rollback",
+        ON_PRIMARY,
+        `${limit(connection, TRANSACTION_MS)}, ${UNSAFE_UPDATES}`,
+        isolation,
+        "start transaction",
+      ];
       const result = await runScript(script(), (statements) => connection.send([...opening.splice(0), ...statements]));
-      if (opening.length === 0) await connection.send(["commit", unlimit(connection)]);
+      if (opening.length === 0) await connection.send(["commit", `${unlimit(connection)}, ${FORMER_UPDATES}`]);
       return result;
     });
   }
