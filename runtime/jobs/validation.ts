@@ -24,6 +24,7 @@ export const DAY_MS: number = 24 * 60 * 60 * 1000;
 const LAST_DATE = 8.64e15;
 const MILLION = 1_000_000;
 const MIN_LEASE_MS = 500;
+const STORED_ID = new RegExp(String.raw`^[ -~\x80-\ud7ff\ue000-\u{10ffff}]{1,${LIMITS.idCharacters}}$`, "u");
 const JOB_FIELDS = ["id", "delayMs", "at", "group", "priority", "replace", "transaction"];
 const WORK_FIELDS = [
   "concurrency",
@@ -71,8 +72,9 @@ export function namedQueue(queue: unknown): NamedQueue {
   return isQueue ? (queue as NamedQueue) : { name: checkQueue(queue) };
 }
 
+/** Checks the id of an existing job. SQL can have stored an id that `send` refuses, and such a job must stay within reach. */
 export function checkJobId(id: unknown): string {
-  return checkId(id, "the id of a job");
+  return typeof id === "string" && STORED_ID.test(id) ? id : checkId(id, "the id of a job");
 }
 
 /**
@@ -100,7 +102,7 @@ export function checkNewJob(queue: string, data: unknown = null, options: unknow
   }
   return {
     queue,
-    id: id === undefined ? newId() : checkJobId(id),
+    id: id === undefined ? newId() : checkId(id, "the id of a job"),
     isNamed: id !== undefined,
     replace,
     data: encodeValue(data, "the job's data"),

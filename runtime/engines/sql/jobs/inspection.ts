@@ -23,6 +23,7 @@ import {
   withIds,
   withNumbers,
 } from "./sql.js";
+import { forExport, forListing } from "./upgrade/invalid-data.js";
 
 /** The data and results in one answer of the database, and in one page. */
 const FETCH_BYTES = 8 * 2 ** 20;
@@ -63,7 +64,7 @@ export function* getting(sql: Sql, queue: string, ids: readonly string[]): Scrip
   const rows = yield sql.onPrimary(
     `select ${recordColumns(sql)} ${withIds(sql, queue, ids)} and reserved = ${OWNER} and ${isKept(sql)}`,
   );
-  const found = new Map(rows.map((row) => recordIn(sql, row)).map((record) => [record.id, record]));
+  const found = new Map(rows.map((row) => forListing(recordIn(sql, row))).map((record) => [record.id, record]));
   return ids.map((id) => found.get(id));
 }
 
@@ -85,7 +86,7 @@ export function* listing(sql: Sql, queue: string, state: JobState, page: JobPage
       { next: "use a lower limit" },
     );
   }
-  return (yield* fetching(sql, sized, `state = '${state}' and ${isKept(sql)}`, isSummary)).records;
+  return (yield* fetching(sql, sized, `state = '${state}' and ${isKept(sql)}`, isSummary)).records.map(forListing);
 }
 
 /**
@@ -98,7 +99,7 @@ export function* scanning(sql: Sql, after: number, condition: string): Script<Sc
   ];
   const page = sized.slice(0, numbersWithin(sized, FETCH_BYTES).length);
   const { records, last } = yield* fetching(sql, page, "1 = 1");
-  return { jobs: records.map((job, index) => ({ job, reserved: numberIn(page[index]?.[2]) })), last };
+  return { jobs: records.map((job, index) => ({ job: forExport(job), reserved: numberIn(page[index]?.[2]) })), last };
 }
 
 export type ScannedPage = { jobs: { job: JobRecord; reserved: number | undefined }[]; last: number | undefined };

@@ -1,13 +1,16 @@
 /** The functions that send jobs in PostgreSQL: their limits, their deduplication, their upgrades, and a sequence that is behind. */
 
+import { writeFileSync } from "node:fs";
 import t, { type Test } from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { join } from "../../../../../runtime/client.js";
 import { dataKey, sentKey } from "../../../../../runtime/jobs/keys/layout.js";
 import { type Layout, layoutOf } from "../../../../../runtime/participants/database/layout.js";
 import { hexOf } from "../../../../../runtime/participants/database/statements.js";
+import { runAyes } from "../../../../cli/ayes.js";
 import { NO_POSTGRES } from "../../../../servers/postgres-server.js";
 import { type Database, type SqlServer, startSqlServer } from "../../../../servers/sql-servers.js";
+import { temporaryFolder } from "../../../../storage/folder.js";
 import { appOn, begin, drained, numbers } from "./scene.js";
 
 const SEND = "ayes_send(text, text, text, interval, integer, text)";
@@ -76,6 +79,27 @@ const CASES: Record<string, (t: Test, server: SqlServer) => Promise<void>> = {
       );
     await database.query("select ayes_send('q', '1', id) from unnest('{doné,waiting,expired}'::text[]) id");
     t.same(await database.query("select id from ayes_jobs"), [{ id: "expired" }]);
+  },
+
+  async "jobs that an older function has accepted can be listed, exported and cancelled"(t, server) {
+    const [database, target] = [await migrated(server), await server.database()];
+    const id = `${"🍕".repeat(100)}\u202c`;
+    const texts = [nested(20_000), '"\\ud800"', "1e999", "9007199254740993"];
+    for (const text of texts)
+      await database.query(`select ayes_send('q', '0'); update ayes_jobs set data = '${text}' where data = '0'`);
+    await database.query(`select ayes_send('ids', '1', 'a'); update ayes_jobs set id = '${id}' where id = 'a'`);
+    await (await appOn(t, database)).send("other", JSON.parse(`${"[".repeat(256)}${"]".repeat(256)}`));
+    const folder = temporaryFolder(t);
+    writeFileSync(`${folder}/all.jsonl`, (await runAyes(folder, ["export", database.url])).out);
+    t.match(await runAyes(folder, ["import", "all.jsonl", "--url", target.url]), { code: 0 });
+    for (const [one, state] of [
+      [database, "waiting"],
+      [target, "failed"],
+    ] as const) {
+      const app = await appOn(t, one);
+      t.strictSame((await app.queue("q").list({ state })).map(({ data }) => data).sort(), texts.toSorted());
+      t.equal(await app.queue("ids").cancel(id), true);
+    }
   },
 
   async "serializable transactions with different ids all commit, and duplicates add nothing"(t, server) {
