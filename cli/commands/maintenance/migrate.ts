@@ -98,11 +98,12 @@ function unknownRole(error: unknown, role: string): AyesError | undefined {
 }
 
 function linesOf(migration: Migration, schema: string | undefined, grant: string | undefined): string[] {
-  const { previousVersion, version, created, movedFrom } = migration;
+  const { previousVersion, version, created, replaced, movedFrom } = migration;
   const isUpgraded = previousVersion > 0 && previousVersion < version;
   const steps = [
     movedFrom !== undefined && `moved the tables from the schema ${movedFrom} to ${schema}`,
     created.length > 0 && `created ${created.join(", ")}${schema === undefined ? "" : ` in the schema ${schema}`}`,
+    replaced !== undefined && `replaced the outdated ${replaced.join(", ")}`,
     isUpgraded && `upgraded the layout from version ${previousVersion}`,
     grant !== undefined && `granted the use of the tables to ${grant}`,
   ].filter((step) => step !== false);
