@@ -134,8 +134,10 @@ export class PostgresJobs implements JobTables {
     const options = { deadlineMs: TRANSACTION_MS, isolation: "read committed", isLazy: true } as const;
     const { session } = await beginIn(this.#database, "jobs", options);
     try {
-      const result = await runScript(script(), async (statements) => rowsOf(await answered(session.ask(statements))));
-      await answered(session.commit());
+      const result = await runScript(script(), async (statements) =>
+        rowsOf(await answered(session.ask(statements), this.#database)),
+      );
+      await answered(session.commit(), this.#database);
       return result;
     } catch (error) {
       // A connection that does not respond would not respond to a rollback either.
