@@ -9,6 +9,7 @@ import { deferred } from "../../async/deferred.js";
 import { Lazy } from "../../async/lazy.js";
 import type { Row } from "../database/adapter.js";
 import { withinText } from "../error-labels.js";
+import { markLibrary, markOf } from "./drivers/library-mark.js";
 import type { Opener, SqliteDatabase } from "./drivers/opener.js";
 import { isBusy } from "./errors.js";
 
@@ -32,7 +33,12 @@ export class SqliteFile {
   path = "";
   readonly #opener: Opener;
   #writer: SqliteDatabase | undefined;
-  readonly #reader = new Lazy(() => this.#connect(SETTINGS));
+  readonly #reader = new Lazy(async () => {
+    this.#openReader = await this.#connect(SETTINGS);
+    return this.#openReader;
+  });
+  #openReader: SqliteDatabase | undefined;
+  #mark: string | undefined;
   /** Settled when all have left that came before. */
   #queue: Promise<unknown> = Promise.resolve();
   #waiting = 0;
@@ -45,6 +51,12 @@ export class SqliteFile {
 
   get exists(): boolean {
     return this.#opener.exists();
+  }
+
+  /** Whether a connection with this mark uses another copy of SQLite. Our own mark changes if the application sets the heap limit. */
+  isOtherLibrary(mark: unknown): boolean {
+    if (mark !== this.#mark && this.#openReader) this.#mark = markOf(this.#openReader);
+    return this.#mark !== undefined && mark !== this.#mark;
   }
 
   /** Switches the file to WAL mode if its file system allows that, and resolves with the mode. The switch is permanent. */
@@ -123,6 +135,7 @@ export class SqliteFile {
     const leave = await this.#enter();
     const open = [this.#writer, await this.#reader.current?.catch(() => undefined)];
     this.#writer = undefined;
+    this.#openReader = undefined;
     this.#reader.reset();
     for (const db of open) db?.close();
     leave();
@@ -154,6 +167,7 @@ export class SqliteFile {
     try {
       db.exec("pragma busy_timeout = 0");
       await patiently(performance.now() + PATIENCE_MS, PATIENCE_MS, () => db.exec(settings));
+      this.#mark = await patiently(performance.now() + PATIENCE_MS, PATIENCE_MS, () => markLibrary(db));
       this.path ||= String(rowsOf(db, [MAIN_FILE])[0]?.[0]);
       return db;
     } catch (error) {

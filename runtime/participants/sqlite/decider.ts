@@ -14,7 +14,7 @@ import {
 } from "../database/decision-rows.js";
 import { findingsOf } from "./check.js";
 import type { SqliteFile } from "./connection.js";
-import { SQLITE_CONNECTIONS } from "./connections.js";
+import { connectionsTo } from "./connections.js";
 import { SqliteDecidingBranch } from "./deciding-branch.js";
 import type { SqliteDatabase } from "./drivers/opener.js";
 import { explain } from "./errors.js";
@@ -30,7 +30,7 @@ export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
   readonly explain: typeof explain = explain;
   readonly keys: SqliteKeys;
   readonly jobs: SqliteJobs;
-  readonly connections: Connections = SQLITE_CONNECTIONS;
+  readonly connections: Connections;
   readonly layout: SqliteLayout;
   readonly #file: SqliteFile;
   readonly #lay: (db: object) => Handle;
@@ -38,6 +38,7 @@ export class SqliteDecider<Handle> implements DecidingAdapter<Handle> {
 
   constructor(file: SqliteFile, lay: (db: object) => Handle) {
     this.#file = file;
+    this.connections = connectionsTo(file);
     this.jobs = new SqliteJobs(file);
     this.layout = new SqliteLayout(file);
     this.keys = new SqliteKeys(file);

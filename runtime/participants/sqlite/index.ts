@@ -13,8 +13,9 @@ export type { SqliteDatabase, SqliteStatement } from "./drivers/opener.js";
 type Given<Type> = [Type][Type extends unknown ? 0 : never];
 
 /**
- * Wraps an SQLite file so that it can take part in transactions. Ayes opens the file with `better-sqlite3` if that is installed,
- * and otherwise with `node:sqlite`, and switches it to WAL mode. SQLite cannot prepare transactions, so it is the deciding database
+ * Wraps an SQLite file so that it can take part in transactions. Ayes opens the file with the SQLite library that the application
+ * has loaded, or else with `better-sqlite3` or `node:sqlite`, and switches it to WAL mode.
+ * SQLite cannot prepare transactions, so it is the deciding database
  * of each transaction that uses it. A transaction can include only one such database.
  *
  * @param file The path of the database file.

@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { AyesError } from "../../../api/errors.js";
+import { Lazy } from "../../../async/lazy.js";
 import { describe } from "../../../support/json-shape.js";
 
 /** The methods that connections of `better-sqlite3` and `node:sqlite` have in common. */
@@ -21,7 +22,8 @@ export type SqliteStatement = {
 
 type Opens = new (file: string) => SqliteDatabase;
 
-const DRIVERS = ["better-sqlite3", "node:sqlite"];
+const NODE_SQLITE = "node:sqlite";
+const DRIVERS = ["better-sqlite3", NODE_SQLITE];
 const NONE = "sqlite() needs a driver. Use Node 22.13 or later, or run `npm install better-sqlite3@12`";
 const WANTED = "sqlite() takes a file path, or a function that opens a new connection to the file";
 const SHARED =
@@ -44,7 +46,8 @@ export function openerOf(file: unknown): Opener {
   }
   if (file === "" || file === ":memory:") throw new AyesError("invalid", `${WANTED}. ${IN_MEMORY}`);
   const path = resolve(file);
-  return { open: async () => new (await driver())(path), exists: () => existsSync(path) };
+  const chosen = new Lazy(async () => loadedDriver() ?? installedDriver());
+  return { open: async () => new (await chosen.get())(path), exists: () => existsSync(path) };
 }
 
 /** Refuses a function that does not open a new connection to a file. The application's own connection is left untouched. */
@@ -68,7 +71,20 @@ function checked(open: () => SqliteDatabase | Promise<SqliteDatabase>): Opener {
   };
 }
 
-async function driver(): Promise<Opens> {
+/** Two copies of SQLite in one process do not see each other's locks, so a library that the application has loaded comes first. */
+function loadedDriver(): Opens | undefined {
+  const load = createRequire(resolve("package.json"));
+  const paths = Object.keys(load?.cache ?? {});
+  const loaded = (entry: string): Opens | undefined => {
+    const path = paths.find((one) => one.replaceAll("\\", "/").endsWith(`/node_modules/${entry}`));
+    return path === undefined ? undefined : load(path);
+  };
+  const builtIn: readonly string[] = Reflect.get(process, "moduleLoadList") ?? [];
+  const ofNode = builtIn.includes("NativeModule sqlite") ? load(NODE_SQLITE).DatabaseSync : undefined;
+  return loaded("better-sqlite3/lib/index.js") ?? ofNode ?? loaded("libsql/index.js");
+}
+
+async function installedDriver(): Promise<Opens> {
   for (const name of DRIVERS) {
     const found = await import(name).catch((error: { code?: unknown }) => {
       if (/^ERR_(?:MODULE_NOT_FOUND|UNKNOWN_BUILTIN_MODULE)$/.test(String(error.code))) return undefined;

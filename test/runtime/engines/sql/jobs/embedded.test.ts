@@ -14,7 +14,8 @@ import { drained, numbers } from "./scene.js";
 t.test("SQLite", { skip: NO_SQLITE }, async (t) => {
   const folder = mkdtempSync(joinPath(tmpdir(), "ayes-jobs-"));
   const open = (name = "shop.db") => openSqlite(joinPath(folder, name));
-  const app = await join({ db: sqlite(() => open()) }, { aborts: "throw" });
+  // Ayes must choose the library that this test has loaded.
+  const app = await join({ db: sqlite(joinPath(folder, "shop.db")) }, { aborts: "throw" });
   const [transaction, other] = [open(), open("other.db")];
   t.teardown(async () => {
     await app.close();
