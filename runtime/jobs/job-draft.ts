@@ -17,18 +17,31 @@ export type JobSink = {
   keepMsOf(queue: string): number;
 };
 
+const UNDONE = "the job was not sent, because its savepoint was rolled back";
+
 type AttemptEnd = FunctionEnd<unknown> | { thrown: unknown };
 
+/** The `keepMs` of `t.cancel()` is known only when the changes are written. */
+type Change = JobChange | { kind: "cancel"; queue: string; id: string; keepMs?: undefined };
+/** See `Branches.onRollback`. */
+type OnRollback = (undo: (isAlone: boolean) => void) => void;
+
 export class JobDraft {
-  /** The `keepMs` of `t.cancel()` is known only when the changes are written. */
-  readonly #changes: (JobChange | { kind: "cancel"; queue: string; id: string; keepMs?: undefined })[] = [];
+  readonly #changes: Change[] = [];
+  readonly #undone = new Set<Change>();
+  readonly #onRollback: OnRollback;
+  #isAmbiguous = false;
   readonly #validations: Promise<unknown>[] = [];
   #rows: readonly JobChange[] = [];
   readonly #onEnd: ((ended: AttemptEnd) => void)[] = [];
   #ended: AttemptEnd | undefined;
 
+  constructor(onRollback: OnRollback) {
+    this.#onRollback = onRollback;
+  }
+
   get isEmpty(): boolean {
-    return this.#changes.length === 0;
+    return this.#changes.length === this.#undone.size;
   }
 
   /** The changes that the engine must commit as rows. */
@@ -45,17 +58,27 @@ export class JobDraft {
     const job = checkNewJob(named.name, data, options);
     if (validation) this.#validations.push(validation);
     const span = startSend(job);
-    if (span) this.onEnd((ended) => span.endSend(ended));
-    this.#changes.push({ kind: "send", job });
+    const change = { kind: "send", job } as const;
+    if (span) this.onEnd((ended) => span.endSend(this.#undone.has(change) ? { thrown: new Error(UNDONE) } : ended));
+    this.#addUndoable(change);
     return job.id;
   }
 
   cancel(queue: unknown, id: unknown): void {
-    this.#changes.push({ kind: "cancel", queue: namedQueue(queue).name, id: checkJobId(id) });
+    this.#addUndoable({ kind: "cancel", queue: namedQueue(queue).name, id: checkJobId(id) });
   }
 
   notify(queue: unknown, id: unknown, name: unknown, value: unknown): void {
-    this.#changes.push({ kind: "send", job: eventJob(namedQueue(queue).name, checkEvent(id, name, value)) });
+    this.#addUndoable({ kind: "send", job: eventJob(namedQueue(queue).name, checkEvent(id, name, value)) });
+  }
+
+  /** With several databases, the change may belong to rows that stay, so neither keeping it nor dropping it is safe. */
+  #addUndoable(change: Change): void {
+    this.#changes.push(change);
+    this.#onRollback((isAlone) => {
+      if (isAlone) this.#undone.add(change);
+      else this.#isAmbiguous = true;
+    });
   }
 
   add(change: JobChange): void {
@@ -84,12 +107,20 @@ export class JobDraft {
 
   /** Returns undefined if there is nothing to wait for. */
   write(sink: JobSink, t: JobTransaction): Promise<void> | undefined {
-    const changes = this.#changes.map((change) =>
+    if (this.#isAmbiguous) throw ambiguousRollback();
+    const kept = this.#changes.filter((change) => !this.#undone.has(change));
+    const changes = kept.map((change) =>
       change.kind === "cancel" ? { ...change, keepMs: change.keepMs ?? sink.keepMsOf(change.queue) } : change,
     );
     if (this.#validations.length === 0) return sink.store.write(t, changes);
     return Promise.all(this.#validations).then(() => sink.store.write(t, changes));
   }
+}
+
+function ambiguousRollback(): AyesError {
+  const detail =
+    "t.send(), t.cancel() or t.notify() was called inside a savepoint, which only one of the transaction's databases has rolled back. Nothing was written";
+  return new AyesError("invalid", detail, { next: "make the call after the nested transaction has ended" });
 }
 
 /** The draft of a transaction function's argument. The public type of `t` does not show it. */

@@ -9,6 +9,7 @@ import { describe } from "../support/json-shape.js";
 import * as errors from "./branch-errors.js";
 import type { Coordinator } from "./coordinator.js";
 import { type KeyBranch, keyBranchOf, tablesOf } from "./database/adapter.js";
+import { AdapterBranch } from "./database/branch.js";
 import { namedError, withTotalWait } from "./error-labels.js";
 import { LastResource } from "./last-resource.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
@@ -117,6 +118,12 @@ export class Branches {
     const { handle } = await joined.begun;
     this.#requireOpen();
     return handle;
+  }
+
+  /** Calls `undo` if a database is rolled back to a savepoint that exists now. `isAlone` is false if the function has joined another database. */
+  onRollback(undo: (isAlone: boolean) => void): void {
+    const databases = [...this.#begun.values()].flatMap((branch) => (branch instanceof AdapterBranch ? [branch] : []));
+    for (const branch of databases) branch.onRollback(() => undo(databases.length === 1));
   }
 
   /** Explains a timeout of a function that holds a connection while the same pool has none free. */

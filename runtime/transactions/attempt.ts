@@ -57,7 +57,7 @@ export class Attempt implements Transaction {
   readonly #look: Look;
   readonly #draft = new Draft();
   readonly #checks: Check[] = [];
-  readonly jobDraft: JobDraft = new JobDraft();
+  readonly jobDraft: JobDraft = new JobDraft((undo) => this.#enlisted.branches?.onRollback(undo));
   readonly #reads = new Reads();
   /**
    * Reads of the attempt before, which are asked for in one go, so that a function can succeed on keys that change all

@@ -32,6 +32,11 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
     return this.#gate.lastAnswers();
   }
 
+  /** Calls `undo` if the function rolls back to a savepoint that exists now. */
+  onRollback(undo: () => void): void {
+    this.#gate.undoLog.add(undo);
+  }
+
   seal(): void {
     this.#gate.close();
   }

@@ -61,7 +61,7 @@ function notYours(verb: string): AyesError {
 /** `bare`: without its comments, which may stand between any two words. */
 type Statement = { text: string; bare: string };
 
-function statementsIn(text: string, pieces: RegExp): Statement[] {
+export function statementsIn(text: string, pieces: RegExp): Statement[] {
   const statements = [{ text: "", bare: "" }];
   for (const [piece] of text.matchAll(pieces)) {
     const last = statements.at(-1);

@@ -6,11 +6,13 @@
 import { AyesError, asAyesError } from "../../api/errors.js";
 import { causesOf } from "../error-causes.js";
 import { Savepoints } from "./savepoints.js";
+import { UndoLog } from "./undo-log.js";
 
 const OVER = "the statement was not sent, because the transaction of this connection has already ended";
 const AWAIT = "await every statement inside the transaction function";
 
 export class Gate {
+  readonly undoLog: UndoLog;
   readonly #savepoints: Savepoints;
   readonly #admitted = new Set<string>();
   readonly #failures = new WeakSet<object>();
@@ -22,6 +24,7 @@ export class Gate {
 
   constructor(tokens: RegExp) {
     this.#savepoints = new Savepoints(tokens);
+    this.undoLog = new UndoLog(tokens);
   }
 
   /** Whether a call came after the end. */
@@ -63,6 +66,13 @@ export class Gate {
   /** Gives the text to send: what begins and ends a transaction within it becomes a savepoint. Throws what is refused. */
   pass(text: string): string {
     if (this.#admitted.has(text)) return text;
+    const rewritten = this.prepare(text);
+    this.undoLog.observe(rewritten);
+    return rewritten;
+  }
+
+  /** Like `pass`, for a statement that runs later. The caller shows each run to the undo log. */
+  prepare(text: string): string {
     this.requireOpen();
     return this.#savepoints.rewrite(text);
   }
@@ -89,6 +99,7 @@ export class Gate {
 
   noteFailure(error: unknown): void {
     this.#failure ??= error;
+    this.undoLog.noteFailure();
     for (const cause of causesOf(error)) this.#failures.add(cause);
   }
 

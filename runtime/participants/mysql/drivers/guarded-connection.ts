@@ -92,7 +92,11 @@ export class GuardedConnection {
 
   #rewritten(asked: unknown): unknown {
     const text = textOf(asked);
-    if (text === undefined || !VERB.test(text)) return asked;
+    if (text === undefined) return asked;
+    if (!VERB.test(text)) {
+      this.gate.undoLog.observe(text);
+      return asked;
+    }
     const sql = this.gate.pass(text);
     return typeof asked === "string" ? sql : { ...(asked as object), sql };
   }

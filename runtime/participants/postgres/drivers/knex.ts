@@ -64,9 +64,12 @@ function guardClient(client: object, gate: Gate, isEnding = () => false): void {
     }
     const guarded = (inner: object) => {
       guardClient(Reflect.get(inner, "client"), gate);
+      // Knex has already sent this statement. The end of the savepoint passes the gate.
+      gate.undoLog.observe(`savepoint ${Reflect.get(nested, "txid")}`);
       return work(inner);
     };
-    return Reflect.apply(begin, client, [guarded, ...more]);
+    const nested: object = Object(Reflect.apply(begin, client, [guarded, ...more]));
+    return nested;
   };
   const [_query, _stream] = [Reflect.get(client, "_query"), Reflect.get(client, "_stream")].map(guardedBy);
   Object.assign(client, { _query, _stream, transaction });

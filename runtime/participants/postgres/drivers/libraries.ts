@@ -12,7 +12,7 @@ import { beginDrizzle } from "./drizzle.js";
 import { beginKnex, guardKnex, runKnex } from "./knex.js";
 import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./library-guards.js";
 import { isWaitedFor } from "./pg-pool.js";
-import { beginPrisma, watchPrisma } from "./prisma.js";
+import { beginPrisma, guardPrisma, watchPrisma } from "./prisma.js";
 import { sparesOf } from "./spare-connections.js";
 
 type Work = (tx: object) => Promise<void>;
@@ -37,7 +37,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     schemaTool: "Prisma",
     begin: beginPrisma,
     run: (at, text) => call(at, "$queryRawUnsafe", text),
-    guard: (tx) => tx,
+    guard: guardPrisma,
     isShared: (db) => !hasAll(db, ["$extends"]),
   },
   typeorm: {

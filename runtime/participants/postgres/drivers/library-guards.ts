@@ -117,12 +117,17 @@ export const guardPostgresJs: Guard = (sql, gate) => {
 
 /** `own` replaces methods of the driver: those of a savepoint end nothing else. */
 function guardScope(sql: object, gate: Gate, own: Readonly<Record<PropertyKey, Sql>>): object {
-  const nested = (work: unknown) =>
-    typeof work === "function" ? (inner: object) => work(guardScope(inner, gate, {})) : work;
   const begin =
     (method: Sql) =>
-    (...given: unknown[]) =>
-      refusing(() => gate.requireOpen()) ?? Reflect.apply(method, sql, given.map(nested));
+    (...given: unknown[]) => {
+      const work = given.at(-1);
+      const start = (last: unknown): unknown => Reflect.apply(method, sql, given.with(-1, last));
+      return refusing(() => {
+        gate.requireOpen();
+        if (typeof work !== "function") return Reflect.apply(method, sql, given);
+        return gate.undoLog.nest(start, (inner: object) => work(guardSavepoint(inner, gate)));
+      });
+    };
   return new Proxy(sql as Sql, {
     apply: (_, that, given) => guardQuery(Reflect.apply(sql as Sql, that, given), gate),
     get(_, key) {
@@ -134,6 +139,16 @@ function guardScope(sql: object, gate: Gate, own: Readonly<Record<PropertyKey, S
       return Object.assign((...given: unknown[]) => guardQuery(Reflect.apply(value, sql, given), gate), value);
     },
   });
+}
+
+/** After `sql.rollback()`, a savepoint of postgres.js can end without an error. */
+function guardSavepoint(sql: object, gate: Gate): object {
+  const undo = gate.undoLog.mark();
+  const rollback = (): unknown => {
+    undo();
+    return call(sql, "rollback");
+  };
+  return guardScope(sql, gate, { rollback });
 }
 
 function guardQuery(made: unknown, gate: Gate): unknown {

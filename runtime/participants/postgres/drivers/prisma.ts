@@ -42,6 +42,17 @@ export function beginPrisma(
   return call(call(db, "$extends", { query: { $allOperations } }) as object, "$transaction", work, limits);
 }
 
+/** Prisma sends the savepoints of a nested `$transaction` without an operation. */
+export function guardPrisma(tx: object, gate: Gate): object {
+  if (typeof Reflect.get(tx, "$transaction") !== "function") return tx;
+  const $transaction = (work: unknown, ...more: unknown[]): unknown => {
+    const begin = (first: unknown): unknown => call(tx, "$transaction", first, ...more);
+    if (typeof work !== "function") return begin(work);
+    return gate.undoLog.nest(begin, (inner: object) => work(guardPrisma(inner, gate)));
+  };
+  return new Proxy(tx, { get: (_, key) => (key === "$transaction" ? $transaction : Reflect.get(tx, key)) });
+}
+
 /** Raw statements come as a list that begins with their text, or as a template. */
 function passed(args: unknown, gate: Gate): unknown {
   if (Array.isArray(args) && typeof args[0] === "string") return [gate.pass(args[0]), ...args.slice(1)];

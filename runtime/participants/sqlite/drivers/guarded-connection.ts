@@ -1,5 +1,6 @@
 /** A connection to a file as a function gets it: it can neither end the transaction of all stores, nor close the connection. */
 
+import { call } from "../../database/library-objects.js";
 import { Gate } from "../../database/statement-gate.js";
 import { isIdle } from "../connection.js";
 import { TOKENS } from "../dialect.js";
@@ -8,6 +9,9 @@ import type { SqliteDatabase } from "./opener.js";
 const IGNORED: readonly PropertyKey[] = ["close", Symbol.dispose];
 /** Methods that take a statement. */
 const SENDS: readonly PropertyKey[] = ["exec", "prepare"];
+const RUNS: readonly PropertyKey[] = ["run", "get", "all"];
+
+type Work = (...given: unknown[]) => unknown;
 
 export class GuardedConnection {
   readonly gate = new Gate(TOKENS);
@@ -28,8 +32,8 @@ export class GuardedConnection {
     this.#reading.clear();
   }
 
-  /** Lends the connection, or a statement of it. */
-  #lend<Form extends object>(form: Form): Form {
+  /** Lends the connection, or the statement with this `text`. */
+  #lend<Form extends object>(form: Form, text?: string): Form {
     const lent: Form = new Proxy(form, {
       // Methods run on the driver's own object, since private fields are not found on a proxy.
       get: (_, key) => {
@@ -38,21 +42,38 @@ export class GuardedConnection {
         if (value === this.#db) return this.handle;
         if (typeof value !== "function" || key === "constructor") return value;
         return (...given: unknown[]) => {
-          const passed = this.#passed(key, given);
+          const passed = this.#passed(key, given, text);
+          if (key === "transaction") return this.#transaction(given[0] as Work);
           const answer = this.#call(() => Reflect.apply(value, form, passed));
           if (answer === form) return lent;
           if (key === "iterate") this.#reading.add(answer as Iterator<unknown>);
-          return key === "prepare" ? this.#lend(answer as object) : answer;
+          return key === "prepare" ? this.#lend(answer as object, String(passed[0])) : answer;
         };
       },
     });
     return lent;
   }
 
-  #passed(method: PropertyKey, given: readonly unknown[]): readonly unknown[] {
+  #passed(method: PropertyKey, given: readonly unknown[], prepared: string | undefined): readonly unknown[] {
     this.gate.requireOpen();
+    if (prepared !== undefined && RUNS.includes(method)) this.gate.undoLog.observe(prepared);
     const [text, ...more] = given;
-    return SENDS.includes(method) && typeof text === "string" ? [this.gate.pass(text), ...more] : given;
+    if (!SENDS.includes(method) || typeof text !== "string") return given;
+    return [method === "prepare" ? this.gate.prepare(text) : this.gate.pass(text), ...more];
+  }
+
+  /** `transaction()` of better-sqlite3 sends its savepoints past the gate, and rolls back if `work` throws. */
+  #transaction(work: Work): unknown {
+    const { undoLog } = this.gate;
+    return call(this.#db, "transaction", function (this: unknown, ...given: unknown[]): unknown {
+      const undo = undoLog.mark();
+      try {
+        return Reflect.apply(work, this, given);
+      } catch (error) {
+        undo();
+        throw error;
+      }
+    });
   }
 
   #call(send: () => unknown): unknown {

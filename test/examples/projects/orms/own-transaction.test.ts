@@ -1,9 +1,12 @@
 /** Jobs that are sent in a transaction of each library, and workers that keep their leases while that library's pool is exhausted. */
 
+import { copyFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { join, sqlite } from "ayes";
 import Sqlite from "better-sqlite3";
 import { drizzle } from "drizzle-orm/better-sqlite3";
+import { sql as kyselySql } from "kysely";
 import { createConnection } from "mysql2/promise";
 import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -11,7 +14,7 @@ import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { MysqlServer, NO_MYSQL } from "../../../servers/mysql-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { POLLING, TIMEOUT_MS, temporaryFolder } from "../harness.js";
-import { EMBEDDED, type Library, ON_MYSQL, ON_POSTGRES, type Open, type Tx } from "../libraries.js";
+import { closing, EMBEDDED, type Library, ON_MYSQL, ON_POSTGRES, type Open, type Tx } from "../libraries.js";
 
 const AWKWARD = { text: `it's "?" \\? $1 :name ; -- \u{1F375}`, list: [null, 1.5] };
 const UNDO = new Error("roll back");
@@ -57,6 +60,7 @@ async function checkSends(library: Library): Promise<void> {
   expect(await drained()).toEqual({ first: AWKWARD, second: 0 });
   await checkParallelSends(library, scene);
   await checkOvertakingRollback(library, scene);
+  await checkNestedSends(scene);
 }
 
 type Scene = Awaited<ReturnType<typeof appOn>>;
@@ -71,6 +75,56 @@ async function checkParallelSends(library: Library, { mails, drained }: Scene): 
     await Promise.all([...sends, others()]);
   });
   expect(await drained()).toEqual({ first: "new", second: "new", third: "new" });
+}
+
+type Nest = (work: (inner: object) => unknown) => unknown;
+
+/** Begins a nested transaction in the library's own way, or else with statements. */
+function nestIn(handle: object): Nest {
+  const db = Object(handle);
+  const method = ["$transaction", "transaction", "savepoint"].find((name) => typeof db[name] === "function");
+  if (method && !db.selectFrom && !db.pragma) return (work) => db[method](work);
+  const run = (text: string) => {
+    if (db.selectFrom) return kyselySql.raw(text).execute(db);
+    return db.pragma ? db.prepare(text).run() : (db.promise?.() ?? db).query(text);
+  };
+  const name = `s${crypto.randomUUID().slice(0, 8)}`;
+  return async (work) => {
+    await run(`savepoint ${name}`);
+    try {
+      await work(db);
+      await run(`release savepoint ${name}`);
+    } catch (error) {
+      await run(`rollback to ${name}`);
+      throw error;
+    }
+  };
+}
+
+async function checkNestedSends({ app, drained }: Scene): Promise<void> {
+  await app.transaction(async (t) => {
+    const db = Object(await t.join("db"));
+    const send = (id: string) => t.send("mails", 0, { id });
+    send("before");
+    for (const row of ["bad 1", "good", "bad 2"]) {
+      const nested = nestIn(db)(async (inner) => {
+        send(row);
+        await nestIn(inner)(async () => send(`inside ${row}`));
+        if (row !== "good") throw UNDO;
+      });
+      await Promise.resolve(nested).catch((error) => expect(error).toBe(UNDO));
+    }
+    if (db.pragma) {
+      const undone = db.transaction((id: string) => {
+        send(id);
+        throw UNDO;
+      });
+      expect(() => undone("synchronous")).toThrow(UNDO);
+    }
+    if (db.unsafe) await db.savepoint((sql: { rollback(): unknown }) => send("by hand") && sql.rollback());
+    send("after");
+  });
+  expect(await drained()).toEqual({ before: 0, good: 0, "inside good": 0, after: 0 });
 }
 
 /** Another branch of a `Promise.all` fails before, during or after the statements of a send. */
@@ -266,6 +320,28 @@ describe("embedded databases", { timeout: TIMEOUT_MS }, () => {
   test.for(Object.entries(EMBEDDED))("%s", async ([, open]) =>
     checkSends(await open(`${temporaryFolder()}/shop.db`, 1)),
   );
+
+  test("a transaction of a second copy of SQLite is refused, even in the same version", async () => {
+    const folder = temporaryFolder();
+    const [file, nativeBinding] = [`${folder}/shop.db`, `${folder}/copy.node`];
+    const binding = createRequire(import.meta.url).resolve("better-sqlite3/build/Release/better_sqlite3.node");
+    copyFileSync(binding, nativeBinding);
+    const { drained, send } = await appOn({ adapter: sqlite(() => new Sqlite(file, { nativeBinding })) });
+    const same = closing(new Sqlite(file, { nativeBinding }), (db) => db.close());
+    same.pragma("soft_heap_limit = 100000000");
+    same.transaction(() => void send("same", same))();
+    expect(await drained()).toEqual({ same: 0 });
+
+    // The refusal does not depend on the file, and sharing the file could corrupt it.
+    const refusal = invalid(/another SQLite library/);
+    const kysely = await EMBEDDED["Kysely over better-sqlite3"](`${folder}/other.db`, 1);
+    await expect(kysely.transaction(({ handle }) => send("Kysely", handle))).rejects.toMatchObject(refusal);
+    const other = closing(new Sqlite(`${folder}/other.db`), (db) => db.close());
+    same.pragma("soft_heap_limit = 0");
+    other.pragma("soft_heap_limit = 0");
+    const later = await appOn({ adapter: sqlite(() => new Sqlite(file, { nativeBinding })) });
+    await expect(async () => other.transaction(() => void later.send("other", other))()).rejects.toMatchObject(refusal);
+  });
 
   test.for(["better-sqlite3", "Drizzle"])("a synchronous transaction of %s", async (name) => {
     const file = `${temporaryFolder()}/shop.db`;

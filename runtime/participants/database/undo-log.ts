@@ -1,0 +1,80 @@
+/** Follows the savepoints of a transaction, so that a rollback also undoes what Ayes holds in memory until the commit, such as jobs. */
+
+import { statementsIn } from "./savepoints.js";
+
+const SUSPECT = /\b(?:savepoint|release|rollback)\b/i;
+/** The statements in a block of MariaDB need not run. */
+const BLOCK = /^\s*begin\s+not\s+atomic\b/i;
+const COMMAND = /^(savepoint|release|rollback(?:\s+(?:work|transaction))?\s+to)\b\s*(?:savepoint\b\s*)?(.+)$/is;
+
+type Work = (inner: object) => unknown;
+type Savepoint = { name: string; rollBack(): void };
+
+export class UndoLog {
+  readonly #tokens: RegExp;
+  readonly #undos: (() => void)[] = [];
+  readonly #open: Savepoint[] = [];
+  /** The savepoints that the latest statement has released. */
+  #released: Savepoint[] = [];
+
+  constructor(tokens: RegExp) {
+    this.#tokens = tokens;
+  }
+
+  /** Calls `undo`, possibly more than once, if the transaction is rolled back to a savepoint that exists now. */
+  add(undo: () => void): void {
+    this.#undos.push(undo);
+  }
+
+  /** Returns a function that undoes everything that is added from now on. */
+  mark(): () => void {
+    let start = this.#undos.length;
+    return () => {
+      for (const undo of this.#undos.slice(start)) undo();
+      start = this.#undos.length;
+    };
+  }
+
+  /** Call this with each text when it is sent. */
+  observe(text: string): void {
+    this.#released.length = 0;
+    if (!SUSPECT.test(text) || BLOCK.test(text)) return;
+    for (const { bare } of statementsIn(text, this.#tokens)) {
+      const [, verb, name] = COMMAND.exec(bare.trim().toLowerCase()) ?? [];
+      if (verb && name) this.#follow(verb, name.replace(/^["'`[](.*).$/s, "$1"));
+    }
+  }
+
+  /** PostgreSQL refuses RELEASE after an error. The savepoint then stays, and libraries roll back to it. */
+  noteFailure(): void {
+    this.#open.push(...this.#released.splice(0));
+  }
+
+  /** For a library whose savepoints bypass `observe`. `begin` starts a nested transaction, and fails if that is rolled back. */
+  async nest(begin: (work: Work) => unknown, work: Work): Promise<unknown> {
+    let rollBack: (() => void) | undefined;
+    try {
+      return await begin((inner) => {
+        rollBack = this.mark();
+        return work(inner);
+      });
+    } catch (error) {
+      rollBack?.();
+      throw error;
+    }
+  }
+
+  #follow(verb: string, name: string): void {
+    if (verb === "savepoint") {
+      this.#open.push({ name, rollBack: this.mark() });
+      return;
+    }
+    const index = this.#open.findLastIndex((savepoint) => savepoint.name === name);
+    if (index < 0) return;
+    if (verb === "release") this.#released = this.#open.splice(index);
+    else {
+      this.#open.length = index + 1;
+      this.#open[index]?.rollBack();
+    }
+  }
+}
