@@ -48,7 +48,7 @@ export async function runExample(file: string): Promise<Ended> {
     basename(file) === "jest.test.ts"
       ? ["--experimental-vm-modules", JEST, "--json", "--runTestsByPath"]
       : [VITEST, "run", "--reporter=default", "--reporter=json"];
-  const run = await runProgram([...runner, resolve(file), `--outputFile=${reportFile}`], LIMIT_S, PROJECTS);
+  const run = await runProgram([...runner, resolve(file), `--outputFile=${reportFile}`], LIMIT_S, { cwd: PROJECTS });
   const report: Report = existsSync(reportFile) ? JSON.parse(readFileSync(reportFile, "utf8")) : { testResults: [] };
   rmSync(folder, { recursive: true });
   const tests = report.testResults.flatMap(({ assertionResults }) => assertionResults);

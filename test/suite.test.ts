@@ -1,11 +1,12 @@
 /** The test runner: second runs, flaky files, skipped tests, missing servers, and files named by their source paths. */
 
 import { spawnSync } from "node:child_process";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import t, { type Test } from "tap";
 import { temporaryFolder } from "./storage/folder.js";
+import { RETRIED } from "./suite-retries.js";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const SUITE = fileURLToPath(new URL("./suite.js", import.meta.url));
@@ -18,6 +19,7 @@ const PRELUDE = `
   const isFirstRun = !readFileSync("runs", "utf8").includes("start " + name);
   appendFileSync("runs", "start " + name + "\\n");
   process.on("exit", () => appendFileSync("runs", "end " + name + "\\n"));`;
+const LISTED = "dist/test/documents/tutorials.long.test.mjs";
 const PASSES = "t.pass();";
 const FAILS_ONCE = 't.notOk(isFirstRun, "the first run fails");';
 const NEEDS_A_SERVER = 't.test("orders", { skip: skipWithout("Oracle", false) }, async (t) => t.pass()); t.pass();';
@@ -41,28 +43,61 @@ function runFiles(t: Test, files: Record<string, string>, variables?: NodeJS.Pro
 }
 
 t.test("a file that passes in its second run is named as flaky", async (t) => {
-  const { status, stdout, lastLines, runs } = runFiles(t, { "a.mjs": FAILS_ONCE, "b.mjs": PASSES });
+  const { status, stdout, lastLines, runs } = runFiles(t, { [LISTED]: FAILS_ONCE, "b.mjs": PASSES });
   t.equal(status, 0);
   t.match(stdout, "\n# { total: 2, pass: 2 }\n");
-  t.match(stdout, /^# FLAKY: a\.mjs\n# +not ok 1 - the first run fails$/m);
-  t.same(lastLines, ["# 1 flaky: a.mjs", "# 0 skipped"]);
-  t.same(runs.slice(4), ["start a.mjs", "end a.mjs"], "the second run begins after all other files have ended");
+  t.match(stdout, /^# FLAKY: \S+tutorials\S+\n# +not ok 1 - the first run fails$/m);
+  t.same(lastLines, [`# 1 flaky: ${LISTED}`, "# 0 skipped"]);
+  t.same(
+    runs.slice(4),
+    ["start tutorials.long.test.mjs", "end tutorials.long.test.mjs"],
+    "the second run begins after all other files have ended",
+  );
 });
 
 t.test("a file that fails twice fails the run, and counts once", async (t) => {
-  const { status, stdout, runs } = runFiles(t, { "a.mjs": "t.fail();" });
+  const { status, stdout, runs } = runFiles(t, { [LISTED]: "t.fail();" });
   t.equal(status, 1);
   t.match(stdout, "\n# { total: 1, pass: 0, fail: 1 }\n");
   t.notMatch(stdout, /^# \d+ flaky/m);
   t.equal(runs.length, 4);
 });
 
-t.test("a file that checks invariants gets no second run", async (t) => {
-  const names = ["combinations/a", "failover/b", "days/c", "stores/change-feed", "jobs/kills", "stores/histories"];
-  const { status, stdout, runs } = runFiles(t, Object.fromEntries(names.map((name) => [`${name}.mjs`, FAILS_ONCE])));
+t.test("only the listed files get a second run", async (t) => {
+  const { status, stdout, runs } = runFiles(t, {
+    "dist/test/contract/job-store.test.mjs": FAILS_ONCE,
+    "a.mjs": FAILS_ONCE,
+  });
   t.equal(status, 1);
-  t.match(stdout, "\n# { total: 6, pass: 0, fail: 6 }\n");
-  t.equal(runs.length, 2 * names.length);
+  t.match(stdout, "\n# { total: 2, pass: 0, fail: 2 }\n");
+  t.match(stdout, "\n# FAILING: a.mjs: not ok 1 - the first run fails\n");
+  t.equal(runs.length, 4);
+  t.same(
+    RETRIED.filter((file) => !existsSync(join(ROOT, file))),
+    [],
+    "every listed file exists",
+  );
+});
+
+t.test("the seed is printed, and consecutive seeds reach every case and every pair of cases", async (t) => {
+  const code = `import { sample, seeds } from "${new URL("./sample.js", import.meta.url)}";
+    t.pass("took " + sample(["a", "b"]) + sample([1, 2, 3], { outerStride: 2 }) + " " + seeds(2));`;
+  for (const [seed, taken] of ["a1,3 1,2", "b1,3 3,4", "a2 5,6", "b2 7,8"].entries()) {
+    const { stdout } = runFiles(t, { "a.mjs": code }, { AYES_TEST_SEED: String(seed), AYES_TEST_ALL: undefined });
+    t.match(stdout, `took ${taken}\n`);
+    t.match(stdout, `\n# AYES_TEST_SEED=${seed}\n`);
+  }
+  t.match(runSuite(ROOT, ["--list"], { AYES_TEST_SEED: "x" }), { status: 1, stderr: /must be an integer/ });
+});
+
+t.test("each file is in exactly one shard", async (t) => {
+  const listed = (shard: string): string[] =>
+    runSuite(ROOT, ["--all", "--list", "--shard", shard]).stdout.trim().split("\n");
+  const [first, second] = [listed("1/2"), listed("2/2")];
+  t.same([...first, ...second].sort(), listed("1/1").sort());
+  t.ok(first.length - second.length <= 1 && second.length > 100);
+  t.match(runSuite(ROOT, ["--shard", "3/2"]), { status: 2, stderr: /K from 1 to N/ });
+  t.match(runSuite(ROOT, ["--changed", "no-such-revision"]), { status: 2, stderr: /git / });
 });
 
 t.test("a missing server is a named skip, and a failure under CI", async (t) => {

@@ -1,46 +1,32 @@
 /**
  * Runs test files and reports them as TAP. The closing lines repeat the failures, and name the flaky files and the skipped tests.
- * Files are named by their source paths. Without names it runs all but those called `*.long.test.ts`. `--long` runs only those,
- * `--examples` only the files of `examples/projects`, and `--all` every file. `--every-case` takes all cases in place of samples.
+ * `suite-selection.ts` selects the files.
  *
  * The runner of `tap` would start each file, and every process that a file starts, with loaders that watch what is
  * imported: they took half of the processor's time, and nobody looks at what they see.
  */
 
 import { execSync } from "node:child_process";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { exampleFiles, isExample, runExample } from "./suite-examples.js";
+import { isExample, runExample } from "./suite-examples.js";
+import { isRetried } from "./suite-retries.js";
+import { type Selection, selectionOf, USAGE } from "./suite-selection.js";
 import { type Ended, runFile, type Totals } from "./test-file.js";
 // Both make starts cheap, and most of what a test takes is starts.
 import "./library.js";
 import "./package/bundle.js";
-import { TAKE_ALL } from "./sample.js";
+import { seed, TAKE_ALL } from "./sample.js";
 
 const FOLDER = fileURLToPath(new URL(".", import.meta.url));
 const SOURCES = fileURLToPath(new URL("../../test/", import.meta.url));
-/** Take longest, so they begin first: a processor would be idle while one of them is left at the end. */
-const LONGEST = [
-  /(browser\/(dashboard|hand)|store-kill|machines\/page|lost-coordinator|\/simulation)\./,
-  /\/(orders-of-failure|full-disk|verify|slow-readers|damaged-files)\./,
-  /(crash\/members|documents\/examples|cli\/(torture|program)|days\/days)\./,
-  /(browser|mutants|crash|package)\//,
-];
-/**
- * Files in these folders, or with one of these words in their names, check invariants under faults or with random input. A
- * violation may show in one run of many, so such a file gets no second run.
- */
-const CHECKS_INVARIANTS = [
-  /(^|\/)(combinations|crash|days|failover|fuzz|machines|mutants|storm)\//,
-  /(bank|change-feed|composite|concurrency|crash|explor|failing|failure|faults|fidelity|histor|journal)[^/]*$/,
-  /(kill|merely-late|mutants|past|propert|record|recovery|simulat|storm|torture)[^/]*$/,
-];
 /** These files test the built pages of the dashboard. */
 const NEEDS_PAGES = /(^|\/)test\/(browser|package)\//;
 const PAGES = fileURLToPath(new URL("../cli/dashboard-page/embedded.cjs", import.meta.url));
-const OPTIONS = ["--long", "--examples", "--all", "--every-case"];
+/** With `--changed`, this many files run before all others, so that a closely related example does not wait until the end. */
+const CLOSEST = 30;
 /** Files at once: they also wait, for disks and for what shall happen. */
 const FEWEST = availableParallelism() + 1;
 /** The same while a processor has nothing to do. */
@@ -48,45 +34,34 @@ const MOST = 3 * availableParallelism();
 const IDLE_SHARE = 0.15;
 const LOOK_MS = 1000;
 
-function chosen(): string[] {
-  if (named.length > 0) return named;
-  const compiled = readdirSync(FOLDER, { recursive: true, encoding: "utf8" }).filter((name) =>
-    name.endsWith(".test.js"),
-  );
-  // The compiler leaves files there whose source has gone.
-  const sources = compiled.map((name) => join(SOURCES, `${name.slice(0, -3)}.ts`)).filter(existsSync);
-  const every = [...sources, ...exampleFiles()].map((file) => relative("", file));
-  if (options.has("--all")) return every;
-  if (options.has("--examples")) return every.filter(isExample);
-  return every.filter((file) => !isExample(file) && file.endsWith(".long.test.ts") === options.has("--long"));
+function select(): Selection {
+  try {
+    return selectionOf(process.argv.slice(2));
+  } catch (error) {
+    console.error(`${(error as Error).message.trim()}\n${USAGE}`);
+    process.exit(2);
+  }
 }
 
 async function run(file: string): Promise<Ended> {
   if (isExample(file)) return runExample(file);
   const compiled = join(FOLDER, relative(SOURCES, resolve(file))).replace(/\.ts$/, ".js");
-  return { ...(await runFile(file.endsWith(".ts") ? compiled : file)), file };
-}
-
-function rankOf(file: string): number {
-  const rank = LONGEST.findIndex((pattern) => pattern.test(file));
-  return rank < 0 ? LONGEST.length : rank;
+  const announce = (line: string): void => void process.stdout.write(`# FAILING: ${file}: ${line}\n`);
+  return { ...(await runFile(file.endsWith(".ts") ? compiled : file, announce)), file };
 }
 
 const beganAt = performance.now();
-const words = process.argv.slice(2);
-const options = new Set(words.filter((word) => OPTIONS.includes(word)));
-const named = words.filter((word) => !options.has(word));
-const unknown = named.filter((file) => !existsSync(file));
-if (unknown.length > 0) {
-  console.error(`Not a test file or an option: ${unknown.join(", ")}. The options are ${OPTIONS.join(", ")}.`);
-  process.exit(2);
+const { chosen, revision, isNamed, takesAll, onlyLists } = select();
+const files = chosen.map(({ file }) => file);
+const listing = chosen.map(({ file, reason }) => (reason ? `${file} (${reason})\n` : `${file}\n`));
+if (onlyLists) {
+  await new Promise((resolve) => process.stdout.write(listing.join(""), resolve));
+  process.exit(0);
 }
-if (options.has("--every-case")) process.env[TAKE_ALL] = "1";
-if (named.length === 0 || named.some((file) => NEEDS_PAGES.test(file)) || !existsSync(PAGES))
+if (takesAll) process.env[TAKE_ALL] = "1";
+process.env.AYES_TEST_SEED = String(seed);
+if (files.some((file) => !isNamed || NEEDS_PAGES.test(file)) || !existsSync(PAGES))
   execSync("npm run --silent build:dashboard", { cwd: join(SOURCES, ".."), stdio: ["ignore", 2, 2] });
-const files = chosen()
-  .sort()
-  .sort((one, other) => rankOf(one) - rankOf(other));
 const totals: Totals = { total: 0, pass: 0, fail: 0, skip: 0, todo: 0 };
 const failed: Ended[] = [];
 /** The first runs of the files that get a second run. */
@@ -100,7 +75,8 @@ function report(ended: Ended): void {
   count += 1;
   const { file, output, passed, tookMs, workedMs } = ended;
   const lines = output.trimEnd().replaceAll(/^(?=.)/gm, "    ");
-  process.stdout.write(`# Subtest: ${file}\n${lines}\n`);
+  // A run of `--changed` is watched for its first failure, which the lines of passing files would push off the screen.
+  if (!passed || revision === undefined) process.stdout.write(`# Subtest: ${file}\n${lines}\n`);
   process.stdout.write(`${passed ? "ok" : "not ok"} ${count} - ${file} # time=${Math.round(tookMs)}ms\n`);
   process.stdout.write(`# processor time=${workedMs}ms\n\n`);
   for (const kind of Object.keys(totals) as (keyof Totals)[]) totals[kind] += ended.totals[kind];
@@ -110,7 +86,7 @@ function report(ended: Ended): void {
 
 async function runFirstTime(file: string): Promise<void> {
   const ended = await run(file);
-  if (ended.passed || CHECKS_INVARIANTS.some((pattern) => pattern.test(file))) return report(ended);
+  if (ended.passed || !isRetried(file)) return report(ended);
   failedOnce.push(ended);
   explain("FAILED, and runs again alone", ended);
 }
@@ -127,33 +103,43 @@ function processorTimes(): { idle: number; all: number } {
   return { idle: sum(times.map(({ idle }) => idle)), all: sum(times.flatMap((each) => Object.values(each))) };
 }
 
-const left = files.filter((file) => !isExample(file));
-let running = 0;
-
-async function runNext(): Promise<void> {
-  const file = left.shift();
-  if (file === undefined) return;
-  running += 1;
-  await runFirstTime(file);
-  running -= 1;
-  if (running < FEWEST) await runNext();
+async function runAll(some: readonly string[]): Promise<void> {
+  const left = some.filter((file) => !isExample(file));
+  let running = 0;
+  const runNext = async (): Promise<void> => {
+    const file = left.shift();
+    if (file === undefined) return;
+    running += 1;
+    await runFirstTime(file);
+    running -= 1;
+    if (running < FEWEST) await runNext();
+  };
+  const begun = Array.from({ length: FEWEST }, runNext);
+  let before = processorTimes();
+  const looking = setInterval(() => {
+    const now = processorTimes();
+    const isIdle = now.idle - before.idle > IDLE_SHARE * (now.all - before.all);
+    before = now;
+    if (isIdle && running < MOST) begun.push(runNext());
+  }, LOOK_MS);
+  // The list grows while it is walked through.
+  for (const each of begun) await each;
+  clearInterval(looking);
+  // Vitest gives a test five seconds by default, so the examples do not share the processors with other files.
+  for (const file of some.filter(isExample)) await runFirstTime(file);
 }
 
 const atFirst = processorTimes();
-process.stdout.write(`TAP version 14\n1..${files.length}\n`);
-const begun = Array.from({ length: FEWEST }, runNext);
-let before = processorTimes();
-const looking = setInterval(() => {
-  const now = processorTimes();
-  const isIdle = now.idle - before.idle > IDLE_SHARE * (now.all - before.all);
-  before = now;
-  if (isIdle && running < MOST) begun.push(runNext());
-}, LOOK_MS);
-// The list grows while it is walked through.
-for (const each of begun) await each;
-clearInterval(looking);
-// Vitest gives a test five seconds by default, so the examples do not share the processors with other files.
-for (const file of files.filter(isExample)) await runFirstTime(file);
+process.stdout.write(`TAP version 14\n1..${files.length}\n# AYES_TEST_SEED=${seed}\n`);
+if (revision === undefined) await runAll(files);
+else {
+  process.stdout.write(
+    `# The changes since ${revision} can affect ${files.length} files, the most closely related first:\n`,
+  );
+  for (const line of listing) process.stdout.write(`#   ${line}`);
+  await runAll(files.slice(0, CLOSEST));
+  await runAll(files.slice(CLOSEST));
+}
 for (const first of failedOnce) {
   const second = await run(first.file);
   report(second);
@@ -169,6 +155,7 @@ process.stdout.write(
   `# the processors of this machine had nothing to do for ${Math.round(100 * idle)} % of the time\n`,
 );
 process.stdout.write(`# time=${Math.round(performance.now() - beganAt)}ms\n`);
+process.stdout.write(`# AYES_TEST_SEED=${seed}\n`);
 if (flaky.length > 0) process.stdout.write(`# ${flaky.length} flaky: ${flaky.map(({ file }) => file).join(", ")}\n`);
 process.stdout.write(`# ${totals.skip} skipped${skipped.length > 0 ? `: ${skipped.join("; ")}` : ""}\n`);
 process.exitCode = failed.length > 0 ? 1 : 0;

@@ -5,6 +5,7 @@
 
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
 import { TAKE_ALL } from "./sample.js";
 
 /** A file that runs this long is taken to hang. The slowest files take four to five minutes on a busy machine. */
@@ -20,6 +21,7 @@ const ORPHANS_MS = 10_000;
  * that a test did not look at is none: on a busy machine any write may abort, and what rests on it fails by itself.
  */
 const WARNING = /^\(node:\d+\) (?!\[AYES_OVERLOOKED\])(?:\[\w+\] )?\w+: .*$/m;
+const NOT_OK = /^ *not ok \d/;
 
 export type Totals = { total: number; pass: number; fail: number; skip: number; todo: number };
 export type Ended = {
@@ -34,6 +36,7 @@ export type Ended = {
   output: string;
 };
 type Run = Pick<Ended, "tookMs" | "workedMs" | "output"> & { code: number | null; signal: string | null };
+type RunOptions = { cwd?: string; onLine?: (line: string) => void };
 type Findings = Pick<Ended, "totals" | "skipped"> & { warning?: string | undefined };
 
 const OWN_TIMES = "/proc/self/stat";
@@ -49,15 +52,24 @@ function takeWorkedMs(): number {
   return countedMs - before;
 }
 
-export async function runFile(file: string): Promise<Ended> {
-  const run = await runProgram([...process.execArgv, file], process.env[TAKE_ALL] ? EVERY_CASE_LIMIT_S : LIMIT_S);
+/** `onFailure` receives the first line that shows a failure, while the file is still running. */
+export async function runFile(file: string, onFailure?: (line: string) => void): Promise<Ended> {
+  let hasFailed = false;
+  const onLine = (line: string): void => {
+    if (hasFailed || !(NOT_OK.test(line) || WARNING.test(line))) return;
+    hasFailed = true;
+    onFailure?.(line.trim());
+  };
+  const run = await runProgram([...process.execArgv, file], process.env[TAKE_ALL] ? EVERY_CASE_LIMIT_S : LIMIT_S, {
+    onLine,
+  });
   const output = run.output.replace(/^TAP version 14\n/, "");
   const findings = { totals: totalsIn(output), skipped: skippedIn(output), warning: WARNING.exec(output)?.[0] };
   return endedWith(file, { ...run, output }, findings);
 }
 
 /** Runs Node with these arguments, and kills it if it exceeds the time limit. */
-export async function runProgram(words: readonly string[], limitS: number, cwd?: string): Promise<Run> {
+export async function runProgram(words: readonly string[], limitS: number, { cwd, onLine }: RunOptions): Promise<Run> {
   const beganAt = performance.now();
   // Authorities would be read by each of a thousand processes, and nothing here asks anybody elsewhere.
   const { NODE_OPTIONS: _options, NODE_EXTRA_CA_CERTS: _authorities, ...rest } = process.env;
@@ -69,6 +81,7 @@ export async function runProgram(words: readonly string[], limitS: number, cwd?:
   });
   const said: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk: Buffer) => said.push(chunk));
+  if (onLine) for (const input of [child.stdout, child.stderr]) createInterface({ input }).on("line", onLine);
   const hanging = setTimeout(() => child.kill("SIGKILL"), limitS * 1000 + GRACE_MS);
   const [code, signal] = await new Promise<[number | null, string | null]>((resolve, reject) => {
     child.on("error", reject);

@@ -1,7 +1,7 @@
 /** The slice of every test run: some hundred hostile inputs of each kind. `npm run fuzz` does more. */
 
 import t from "tap";
-import { rounds } from "../sample.js";
+import { rounds, seed } from "../sample.js";
 import { PARTS } from "./parts.js";
 
 const RUNS: Readonly<Record<string, number>> = {
@@ -10,7 +10,7 @@ const RUNS: Readonly<Record<string, number>> = {
   frames: rounds(70, 200),
   records: 1000,
 };
-const SEED = 20_261_219;
+const SEED = 20_261_219 + seed;
 
 for (const [name, part] of Object.entries(PARTS)) {
   t.test(`hostile ${name} break no promise`, async (t) => {

@@ -15,10 +15,11 @@ import {
   encodeRecords,
   type Part,
 } from "../../storage/codec.js";
+import { seed } from "../sample.js";
 import { anyText } from "./hostile.js";
 import { RECORDS } from "./log-records.js";
 
-const RUNS = { seed: 7, numRuns: 500 };
+const RUNS = { seed: 7 + seed, numRuns: 500 };
 
 /** Plain objects, as readers make them. */
 function plain<T>(fields: { [K in keyof T]: Arbitrary<T[K]> }): Arbitrary<T> {

@@ -3,6 +3,7 @@
 import t from "tap";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
 import { framesIn, Journal, type JournalFile } from "../../storage/journal.js";
+import { seeds } from "../sample.js";
 
 const SECTOR = 512;
 const CAPACITY = 64 * 1024;
@@ -92,7 +93,7 @@ t.test("the bytes of a client never pass for a frame", async (t) => {
 
 t.test("after a power cut at any moment there is all that was flushed, and at most the frame under way", async (t) => {
   const SEEDS = 3000;
-  for (let seed = 1; seed <= SEEDS; seed += 1) {
+  for (const seed of seeds(SEEDS)) {
     const random = randomFrom(seed);
     const file = new ForgetfulFile();
     const journal = new Journal(file, CAPACITY);

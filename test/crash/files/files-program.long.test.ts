@@ -19,7 +19,10 @@ for (const hosts of sample(["threads", "processes"] as const)) {
     const killer = new FileKiller({ data, hosts, files: FILES, temporary: temporaryFolder(t) });
     let committed = 0;
     // A step on the disk is the same for both: every other one shows that the program ends as suddenly.
-    const steps = sample(Object.entries(STEPS).filter((_, place) => hosts === "threads" || place % 2 === 0));
+    const steps = sample(
+      Object.entries(STEPS).filter((_, place) => hosts === "threads" || place % 2 === 0),
+      { outerStride: 2 },
+    );
     for (const [index, [name, step]] of steps.entries()) {
       const node = join(data, "nodes", REPLICAS[index % REPLICAS.length] ?? "");
       const round = await killer.round(() => seen(node, step, AFTER_MS));

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { nextRandom } from "../../random.js";
 import { runChild } from "../kill-loop.js";
 
 const PROGRAM = new URL("./folder-program.js", import.meta.url);
@@ -43,7 +44,7 @@ export async function killFolders(
 function stepOf(index: number, kills: number): string {
   if (index % 3 === 2) return "any";
   const share = index / kills;
-  return String(1 + ((Math.floor(share * STEPS) + (index >= STEPS ? Math.floor(Math.random() * STEPS) : 0)) % STEPS));
+  return String(1 + ((Math.floor(share * STEPS) + (index >= STEPS ? Math.floor(nextRandom() * STEPS) : 0)) % STEPS));
 }
 
 async function runLane(
@@ -57,7 +58,7 @@ async function runLane(
   let acknowledged = 0;
   for (const step of [...steps, "0"]) {
     const words = [join(home, "data"), dir, step, String(replicas)];
-    const killDelay = () => sleep(Math.random() * LONGEST_MS);
+    const killDelay = () => sleep(nextRandom() * LONGEST_MS);
     const { lines } = await runChild<Line>(PROGRAM, words, { killWhen: () => step === "any", killDelay });
     const generation = judge(tally, lines[0], acknowledged, step);
     acknowledged = generation + lines.filter(({ outcome }) => outcome === "committed").length;

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createConnection } from "mysql2/promise";
 import { Client } from "pg";
+import { nextRandom } from "../../random.js";
 import { EtcdServer } from "../../servers/etcd-server.js";
 import { MariadbServer } from "../../servers/mariadb-server.js";
 import { PostgresServer } from "../../servers/postgres-server.js";
@@ -43,7 +44,7 @@ const JUDGED_EVERY = 100;
 
 /** What happens to a program while others run, who end what it has promised. */
 function fateAmong(): Fate {
-  const chance = Math.random();
+  const chance = nextRandom();
   if (chance < 0.1) return "stopped for a while";
   return chance < 0.4 ? "killed at any moment" : "killed at a step";
 }
@@ -139,7 +140,7 @@ class StoreKiller {
   }
 
   #fateFor({ isShared }: StoreLane): Fate {
-    const chance = Math.random();
+    const chance = nextRandom();
     if (chance < 0.2) return "killed at any moment";
     if (chance < 0.6 || !isShared) return "killed at a step";
     this.#stopped += 1;

@@ -11,6 +11,7 @@ import { listPrepared } from "../../../runtime/participants/method-names.js";
 import { compact } from "../../../runtime/support/defined-properties.js";
 import { startAyes } from "../../cli/ayes.js";
 import { freePorts } from "../../contract/ports.js";
+import { nextRandom } from "../../random.js";
 import { newPgliteFolder } from "../../servers/pglite-folder.js";
 import { Child } from "../kill-loop.js";
 import { StoreJudge } from "./store-judge.js";
@@ -154,7 +155,7 @@ export class StoreLane {
     const child: Child<Line> = new Child(PROGRAM, [JSON.stringify(life)], {
       capturesStderr: true,
       killWhen: () => fate === "killed at any moment",
-      killDelay: () => sleep(Math.random() * LONGEST_MS),
+      killDelay: () => sleep(nextRandom() * LONGEST_MS),
       onLine: async (line) => {
         this.judge.hear(line);
         if ("found" in line) hearFound(line.found);
@@ -179,7 +180,7 @@ export class StoreLane {
       return this.#succeed();
     }
     if (fate === "stopped and overruled") return this.#overrule();
-    await sleep(Math.random() * OUTLASTED_MS);
+    await sleep(nextRandom() * OUTLASTED_MS);
   }
 
   /** Another program comes, and waits until it may end what the stopped one has promised. */
@@ -264,12 +265,12 @@ function stepOf({ decides, ...places }: Places): Step {
   return {
     when: pick(["before", "after"]),
     call,
-    ...(call !== "commit" && Math.random() < 0.5 && { store: pick(stores) }),
-    hit: 1 + Math.floor(Math.random() * TRANSACTIONS),
-    delayMs: Math.random() < 0.5 ? 0 : Math.random() * DELAY_MS,
+    ...(call !== "commit" && nextRandom() < 0.5 && { store: pick(stores) }),
+    hit: 1 + Math.floor(nextRandom() * TRANSACTIONS),
+    delayMs: nextRandom() < 0.5 ? 0 : nextRandom() * DELAY_MS,
   };
 }
 
 function pick<T>(from: readonly T[]): T {
-  return from[Math.floor(Math.random() * from.length)] as T;
+  return from[Math.floor(nextRandom() * from.length)] as T;
 }

@@ -7,6 +7,7 @@ import { audit, Fleet, hasEnded } from "../../../cli/commands/demo/saga/fleet.js
 import { type Behaviour, type Payments, startPayments } from "../../../cli/commands/demo/saga/payments.js";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Store } from "../../../runtime/client.js";
+import { nextRandom } from "../../random.js";
 import { reached, unlessUnavailable } from "../jobs/place.js";
 import { query, type Way } from "../jobs/ways.js";
 
@@ -21,7 +22,7 @@ export type Tally = { whole: number; undone: number; kills: number; violations: 
 function plansOf(round: number, points: readonly Point[]): Plan[] {
   const killed = points.map((killAt): Omit<Plan, "order"> => {
     const isUndoing = POINTS.indexOf(killAt) > POINTS.indexOf("shipped");
-    return { killAt, fate: isUndoing || (!killAt.startsWith("ship") && Math.random() < 0.5) ? "no" : "ok" };
+    return { killAt, fate: isUndoing || (!killAt.startsWith("ship") && nextRandom() < 0.5) ? "no" : "ok" };
   });
   const others = (["ok", "no", "cancel", "cancel", "cancel"] as const).map((fate) => ({ fate }));
   return [...killed, ...others].map((plan, index) => ({ ...plan, order: `${round}-${index}` }));
@@ -36,7 +37,7 @@ async function runOrder(app: Store, { order, fate }: Plan): Promise<void> {
   const checkout = app.queue("checkout");
   const send = () => checkout.send({ order }, { id: order }).then(({ outcome }) => outcome, unlessUnavailable);
   await until(`order ${order} is sent`, async () => (await send()) === "committed", PATIENCE_MS);
-  await sleep(Math.random() * 3000);
+  await sleep(nextRandom() * 3000);
   await surely(() => (fate === "cancel" ? checkout.cancel(order) : checkout.notify(order, "review", fate)));
   for (const end = performance.now() + PATIENCE_MS; !(await surely(() => hasEnded(app, order))); await sleep(300)) {
     if (performance.now() > end)
@@ -68,7 +69,7 @@ async function check(way: Way, app: Store, payments: Payments, plans: readonly P
 export async function killSagas(way: Way, rounds: number, points: readonly Point[] = POINTS): Promise<Tally> {
   const tally: Tally = { whole: 0, undone: 0, kills: 0, violations: [] };
   const pending = new Set<string>();
-  const behave = () => BEHAVIOURS[Math.floor(Math.random() * BEHAVIOURS.length)] ?? "works";
+  const behave = () => BEHAVIOURS[Math.floor(nextRandom() * BEHAVIOURS.length)] ?? "works";
   const payments = await startPayments(behave, CALL_DEADLINE_MS + 200);
   const places = [way.place, { ...way.place, data: undefined }];
   const commands = places.map((place) => [PROGRAM, JSON.stringify(place), payments.url]);
@@ -78,7 +79,7 @@ export async function killSagas(way: Way, rounds: number, points: readonly Point
     for (let round = 0; round < rounds; round += 1) {
       const plans = plansOf(round, points);
       for (const { order, killAt } of plans) if (killAt) pending.add(`${order} ${killAt}`);
-      const random = sleep(Math.random() * 5000).then(() => fleet.kill(Math.round(Math.random())));
+      const random = sleep(nextRandom() * 5000).then(() => fleet.kill(Math.round(nextRandom())));
       await Promise.all([random, ...plans.map((plan) => runOrder(app, plan))]);
       tally.kills += 1;
       await check(way, app, payments, plans, tally);

@@ -7,6 +7,7 @@ import { AyesError } from "../../../runtime/api/errors.js";
 import { shownKey } from "../../../runtime/encoding/user-keys.js";
 import { checkKey, checkPrefix } from "../../../runtime/validation/keys.js";
 import { checkOperations } from "../../../runtime/validation/transactions.js";
+import { seed } from "../../sample.js";
 
 type Parts = readonly KeyPart[];
 
@@ -131,14 +132,14 @@ t.test("every pair of edge cases is in order, and comes back", async (t) => {
 });
 
 t.test("random keys are in order, come back, and are the prefix of exactly those that begin with them", async (t) => {
-  const random = new Random(5);
+  const random = new Random(5 + seed);
   for (let round = 0; round < 30_000; round += 1) {
     const left = drawParts(random);
     const right = random.chance(0.3)
       ? [...left.slice(0, random.whole(1, left.length)), drawPart(random)]
       : drawParts(random);
     const [first, second] = [encodeComposite(left), encodeComposite(right)];
-    const says = `seed 5, round ${round}: ${JSON.stringify([left, right])}`;
+    const says = `round ${round}: ${JSON.stringify([left, right])}`;
     if (Math.sign(compareBytes(first, second)) !== Math.sign(compareLists(left, right))) t.fail(says);
     const begins =
       left.length <= right.length && left.every((part, index) => comparePart(part, right[index] ?? "") === 0);

@@ -7,6 +7,7 @@ import type { ScanQuery } from "../../../runtime/api/reads.js";
 import type { Transaction } from "../../../runtime/api/transactions.js";
 import { connect, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { nextRandom } from "../../random.js";
 import { sample } from "../../sample.js";
 
 const ROUNDS = 40;
@@ -20,7 +21,7 @@ t.teardown(async () => {
   await cluster.close();
 });
 
-const upTo = (most: number) => Math.floor(Math.random() * most);
+const upTo = (most: number) => Math.floor(nextRandom() * most);
 const someKey = () => `job/${String(upTo(40)).padStart(2, "0")}`;
 
 /** The same in the transaction and in the list. */

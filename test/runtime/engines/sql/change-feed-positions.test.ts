@@ -3,6 +3,7 @@
 import t from "tap";
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import { isExact, type Moment, momentIn, textOf } from "../../../../runtime/engines/sql/positions.js";
+import { seed } from "../../../sample.js";
 
 const SCOPE = "Zm9v-YmFy_YmF6MT";
 
@@ -29,7 +30,7 @@ t.test("released positions keep their meaning, and their text", async (t) => {
 });
 
 t.test("a position fits into `since`, and never names a number that was not seen", async (t) => {
-  const random = new Random(1);
+  const random = new Random(1 + seed);
   const wrong = [];
   const kinds = new Set();
   for (let round = 0; round < 2000; round += 1) {

@@ -4,7 +4,7 @@ import t from "tap";
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Group, Stores, WatchEvent } from "../../../../runtime/client.js";
-import { rounds } from "../../../sample.js";
+import { rounds, seeds } from "../../../sample.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { type Counts, History } from "./change-feed-history.js";
 
@@ -41,7 +41,7 @@ function valuesOf(events: readonly WatchEvent[], from: Counts, to: Counts): [obj
 for (const kind of KINDS) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
     const server = await startSqlServer(t, kind);
-    for (let seed = 1; seed <= rounds(kind === "PostgreSQL" ? 4 : 2, 30); seed += 1) {
+    for (const seed of seeds(rounds(kind === "PostgreSQL" ? 4 : 2, 30))) {
       await t.test(`seed ${seed}`, async (t) => {
         const random = new Random(seed, kind);
         const history = new History(kind, await server.database(), await server.database(), random);

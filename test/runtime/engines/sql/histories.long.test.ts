@@ -6,6 +6,7 @@ import t from "tap";
 import { checkHistory } from "../../../../cli/prove/history/check.js";
 import { HistoryRecorder, type Micro, type Request } from "../../../../cli/prove/history/history.js";
 import type { Store, Value } from "../../../../runtime/client.js";
+import { nextRandom } from "../../../random.js";
 import { rounds } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
 import { DATABASES } from "../../jobs/joined.js";
@@ -19,7 +20,7 @@ const KEYS = ["a", "b", "c", "d"].map((name) => PREFIX + name);
 const PATIENT = { deadlineMs: 60_000 };
 
 function oneOf<T>(choices: readonly T[]): T {
-  return choices[Math.floor(Math.random() * choices.length)] as T;
+  return choices[Math.floor(nextRandom() * choices.length)] as T;
 }
 
 /** Each value is written once, so that a read tells whose it is. */

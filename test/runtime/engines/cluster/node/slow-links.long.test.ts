@@ -40,7 +40,7 @@ for (const ground of sample(GROUNDS)) {
     t.teardown(() => cluster.close());
     const nodes = (await cluster.status()).nodes.map(({ id }) => id);
     const links = nodes.flatMap((one, place) => nodes.slice(place + 1).map((other) => [one, other] as const));
-    for (const [one, other] of sample(links)) {
+    for (const [one, other] of sample(links, { outerStride: 2 })) {
       await cluster.delay(one, other, SLOW_MS);
       await writesCommit(t, cluster, `${one}-${other}`);
       await aHurriedOneEnds(t, cluster, `${one}-${other}`);

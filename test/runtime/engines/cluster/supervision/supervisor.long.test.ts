@@ -176,7 +176,7 @@ t.test("faults are only for clusters that allow them", async (t) => {
 
 t.test("a node that is about to start when the cluster is closed is stopped as well", async (t) => {
   for (const hosts of sample(["threads", "processes"] as const)) {
-    for (const waitMs of sample([0, 30, 60, 120, 200])) {
+    for (const waitMs of sample([0, 30, 60, 120, 200], { outerStride: 2 })) {
       const cluster = await open({ temporary: true, hosts, chaos: true, replicas: 1 });
       await cluster.crash("n1");
       const pids = async () => (await cluster.status()).nodes.map(({ pid }) => pid);

@@ -1,0 +1,85 @@
+/** Reads the command line of the test runner, and selects the files to run. README.md describes the options. */
+
+import { existsSync, readdirSync } from "node:fs";
+import { join, relative } from "node:path";
+import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
+import { affectedTests } from "./suite-changes.js";
+import { exampleFiles, isExample } from "./suite-examples.js";
+
+const COMPILED = fileURLToPath(new URL(".", import.meta.url));
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+/** These files take longest, so they begin first. Otherwise a processor would be idle while the last of them runs. */
+const LONGEST = [
+  /(browser\/(dashboard|hand)|store-kill|machines\/page|lost-coordinator|\/simulation)\./,
+  /\/(orders-of-failure|full-disk|verify|slow-readers|damaged-files)\./,
+  /(crash\/members|documents\/examples|cli\/(torture|program)|days\/days)\./,
+  /(browser|mutants|crash|package)\//,
+];
+const FLAG = { type: "boolean", default: false } as const;
+const OPTIONS = {
+  long: FLAG,
+  examples: FLAG,
+  all: FLAG,
+  changed: FLAG,
+  "every-case": FLAG,
+  list: FLAG,
+  shard: { type: "string", default: "1/1" },
+} as const;
+
+export const USAGE =
+  "usage: npm test -- [FILE... | --long | --examples | --all | --changed [REV]] [--shard K/N] [--every-case] [--list]";
+
+type Chosen = { file: string; reason?: string };
+/** `chosen` is in the order in which the files begin. `revision` is that of `--changed`. */
+export type Selection = {
+  chosen: Chosen[];
+  revision: string | undefined;
+  isNamed: boolean;
+  takesAll: boolean;
+  onlyLists: boolean;
+};
+
+/** Throws if the command line is not valid. */
+export function selectionOf(args: string[]): Selection {
+  const { values, positionals } = parseArgs({ args, options: OPTIONS, allowPositionals: true });
+  const [, shard = 0, shards = 0] = /^(\d+)\/(\d+)$/.exec(values.shard)?.map(Number) ?? [];
+  if (shard < 1 || shard > shards)
+    throw new Error(`--shard is "${values.shard}", but it must be K/N with K from 1 to N.`);
+  if (values.changed && positionals.length > 1) throw new Error("--changed takes one revision and no files.");
+  const revision = values.changed ? (positionals[0] ?? "HEAD") : undefined;
+  const named = values.changed ? [] : positionals;
+  const unknown = named.filter((file) => !existsSync(file));
+  if (unknown.length > 0) throw new Error(`Not a test file or an option: ${unknown.join(", ")}.`);
+  const isWanted = (file: string): boolean => {
+    if (values.all || (values.changed && !values.long && !values.examples)) return true;
+    return values.examples ? isExample(file) : !isExample(file) && file.endsWith(".long.test.ts") === values.long;
+  };
+  const files = (named.length > 0 ? named : allFiles().filter(isWanted)).sort();
+  const ordered = revision === undefined ? longestFirst(files) : affectedAmong(files, revision);
+  // Neighbours take similar times, so the shards take turns instead of taking ranges.
+  const chosen = ordered.filter((_, place) => place % shards === shard - 1);
+  return { chosen, revision, isNamed: named.length > 0, takesAll: values["every-case"], onlyLists: values.list };
+}
+
+function allFiles(): string[] {
+  const compiled = readdirSync(COMPILED, { recursive: true, encoding: "utf8" }).filter((name) =>
+    name.endsWith(".test.js"),
+  );
+  // The compiler keeps the output of a source that was deleted.
+  const sources = compiled.map((name) => join(ROOT, "test", `${name.slice(0, -3)}.ts`)).filter(existsSync);
+  return [...sources, ...exampleFiles()].map((file) => relative("", file));
+}
+
+function longestFirst(files: readonly string[]): Chosen[] {
+  const rankOf = (file: string): number => [...LONGEST, /./].findIndex((pattern) => pattern.test(file));
+  return files.map((file) => ({ file })).sort((one, other) => rankOf(one.file) - rankOf(other.file));
+}
+
+function affectedAmong(files: readonly string[], revision: string): Chosen[] {
+  const tests = files.map((file) => relative(ROOT, file));
+  return affectedTests(ROOT, revision, tests).map(({ file, reason }) => ({
+    file: relative("", join(ROOT, file)),
+    reason,
+  }));
+}
