@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { CommanderError } from "commander";
+import { redactUrls } from "../runtime/support/redaction.js";
 import { addAyes } from "./commands/ayes.js";
 import { addCert } from "./commands/cert/cert.js";
 import { addCompletion } from "./commands/completion.js";
@@ -105,6 +106,7 @@ export function createProgram(finish: Finish): Command {
     .helpOption("-h, --help", "show help")
     .enablePositionalOptions()
     .configureHelp({ subcommandTerm: (command) => command.name() })
+    .configureOutput({ outputError: (text, write) => write(redactUrls(text)) })
     .exitOverride();
   for (const add of COMMANDS) add(program);
   groupCommands(program);

@@ -2,6 +2,7 @@
 
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { asAyesError, explain, sentences } from "../../runtime/api/errors.js";
+import { redactUrls } from "../../runtime/support/redaction.js";
 import { plural } from "../../runtime/support/text.js";
 import type { Link } from "../statements/link.js";
 import type { Command } from "../terminal/command.js";
@@ -36,11 +37,11 @@ async function repl(url: string | undefined, flags: ScriptFlags): Promise<number
 async function greet(link: Link, place: string): Promise<string> {
   try {
     const status = await (await link.cluster()).status();
-    return `connected to ${place}: ${nodesIn(status)}`;
+    return `connected to ${redactUrls(place)}: ${nodesIn(status)}`;
   } catch (error) {
     const failure = asAyesError(error);
     link.failed(failure);
-    return sentences(explain(failure.why), `The prompt keeps trying to connect to ${place}.`);
+    return sentences(explain(failure.why), `The prompt keeps trying to connect to ${redactUrls(place)}.`);
   }
 }
 

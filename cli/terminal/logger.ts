@@ -2,6 +2,7 @@
 
 import pino from "pino";
 import type { Log, LogEntry, LogLevel } from "../../runtime/api/log.js";
+import { redactUrls } from "../../runtime/support/redaction.js";
 import { unicodeEscape } from "../../runtime/support/text.js";
 import { paint, type View } from "./view.js";
 
@@ -34,7 +35,7 @@ const TOKENS = /\bayes_[\w-]{16,}|\bBearer +[^\s"\\]+/gi;
 const CONTROLS = /[\u0000-\u001f\u007f-\u009f\u2028\u2029\u200e\u200f\u202a-\u202e\u2066-\u2069]/g;
 
 export function loggerOf({ level, format, view, write }: LogOptions): Log {
-  const lineOf = (json: string) => (format === "json" ? escaped(json.trimEnd()) : textOf(JSON.parse(json), view));
+  const lineOf = (json: string) => (format === "json" ? escaped(json) : textOf(JSON.parse(json), view));
   const logger = pino(
     {
       level,
@@ -44,9 +45,15 @@ export function loggerOf({ level, format, view, write }: LogOptions): Log {
       formatters: { level: (name) => ({ level: name }) },
       redact: { paths: SECRETS.flatMap((name) => [name, `*.${name}`, `*.*.${name}`]), censor: HIDDEN },
     },
-    { write: (json) => write(`${lineOf(json.replace(TOKENS, HIDDEN))}\n`) },
+    { write: (json) => write(`${lineOf(redacted(json))}\n`) },
   );
   return ({ level: of, says, ...fields }: LogEntry) => logger[of](fields, says);
+}
+
+/** Each string is redacted by itself, so that the line stays valid JSON. */
+function redacted(json: string): string {
+  const entry: unknown = JSON.parse(json.replace(TOKENS, HIDDEN));
+  return JSON.stringify(entry, (_, value: unknown) => (typeof value === "string" ? redactUrls(value) : value));
 }
 
 type Line = { level: LogLevel; time: string; says: string; event: string };

@@ -1,5 +1,6 @@
 /** Mistakes in what a person typed, and where they are. */
 
+import { redactUrls } from "../../runtime/support/redaction.js";
 import { messageOf } from "../../runtime/support/thrown-values.js";
 import { widthOf } from "./width.js";
 
@@ -11,7 +12,7 @@ export class Problem extends Error {
   readonly unfinished: boolean;
 
   constructor(message: string, position?: number, unfinished = false) {
-    super(message);
+    super(redactUrls(message));
     this.position = position;
     this.unfinished = unfinished;
   }

@@ -2,6 +2,7 @@
 
 import type { Why as CoreWhy } from "../../actors/transaction.js";
 import { compact } from "../support/defined-properties.js";
+import { redactUrls } from "../support/redaction.js";
 import { isInstance, messageOf, propertyOf } from "../support/thrown-values.js";
 import type { Key } from "./composite-keys.js";
 import { ERRORS, type ErrorCode, type ErrorKind, isErrorCode, LOOK_UP } from "./error-codes.js";
@@ -39,7 +40,8 @@ export class AyesError extends Error {
 
   /** `detail` states the facts, and replaces the standard text for the code. Advice belongs in `about.next`. */
   constructor(code: ErrorCode, detail?: string, about: Omit<Why, "code" | "detail"> = {}) {
-    const why = { code, ...about, ...compact({ detail }) };
+    // The reason of `t.abort()` is the application's own value, which its caller may compare.
+    const why = { code, ...about, ...compact({ detail: detail && code !== "declined" ? redactUrls(detail) : detail }) };
     super(plainMessage(why));
     this.code = code;
     this.why = why;

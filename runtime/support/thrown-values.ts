@@ -3,6 +3,8 @@
  * cycles or with getters that throw. No function here throws. The dashboard loads this file, so it imports nothing from Node.
  */
 
+import { redactUrls } from "./redaction.js";
+
 /** The longest chain of causes, and the most `errors`, fields or array elements that are shown. */
 const MAX_CAUSES = 5;
 const MAX_ITEMS = 10;
@@ -68,7 +70,7 @@ export function truncate(text: string, limit: number): string {
 
 function summaryOf(thrown: unknown, isDetailed: boolean, seen: Set<unknown>, depth = 0): string {
   if (typeof thrown === "function") return "a function";
-  if (typeof thrown !== "object" || thrown === null) return String(thrown);
+  if (typeof thrown !== "object" || thrown === null) return redactUrls(String(thrown));
   seen.add(thrown);
   try {
     const message = textIn(thrown, "message");
@@ -95,13 +97,13 @@ function wrappedIn(thrown: object): unknown[] {
 
 function textIn(value: unknown, name: string): string | undefined {
   const text = propertyOf(value, name);
-  return typeof text === "string" && text !== "" ? text : undefined;
+  return typeof text === "string" && text !== "" ? redactUrls(text) : undefined;
 }
 
 /** Returns what the object's own `toString` says, or an empty string if it has no useful one. */
 function ownTextOf(value: object): string {
   try {
-    const text = Array.isArray(value) ? "" : String(value);
+    const text = Array.isArray(value) ? "" : redactUrls(String(value));
     return text.startsWith("[object ") ? "" : shortened(text, MAX_MESSAGE_CHARACTERS);
   } catch {
     return "";
@@ -128,7 +130,7 @@ function fieldsOf(value: object, depth: number): string {
 /** Returns an empty string for a field that is left out. Instances of classes, such as sockets and clients, explain nothing. */
 function fieldOf(value: unknown, depth: number): string {
   if (value === undefined || typeof value === "function") return "";
-  if (typeof value === "string") return JSON.stringify(shortened(value, MAX_FIELD_CHARACTERS));
+  if (typeof value === "string") return JSON.stringify(shortened(redactUrls(value), MAX_FIELD_CHARACTERS));
   if (typeof value !== "object" || value === null) return String(value);
   const prototype: unknown = Object.getPrototypeOf(value);
   const isData = Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null;

@@ -5,6 +5,7 @@ import { json } from "node:stream/consumers";
 import type { ErrorCode } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { tlsIn } from "../../../runtime/engines/transport/tls-options.js";
+import { redactUrls } from "../../../runtime/support/redaction.js";
 import { jsonLine } from "../../statements/json.js";
 import { bytesText, counted } from "../../terminal/amounts.js";
 import type { Command } from "../../terminal/command.js";
@@ -43,7 +44,7 @@ async function record(path: string, url: string | undefined, flags: RecordFlags)
     const lines = await recordingOf(place, ending.signal);
     const file = new RecordingFile(path);
     const timer = flags.seconds && setTimeout(() => ending.abort(), flags.seconds * 1000);
-    if (!flags.quiet && !flags.json) process.stderr.write(`recording ${place}. Press Ctrl-C to stop\n`);
+    if (!flags.quiet && !flags.json) process.stderr.write(`recording ${redactUrls(place)}. Press Ctrl-C to stop\n`);
     const givenUp = await pour(lines, file);
     clearTimeout(timer || undefined);
     file.close();

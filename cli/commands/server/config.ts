@@ -1,6 +1,7 @@
 /** `ayes config`: shows the options that `ayes up` would run with, and where each value comes from. */
 
 import type { Option } from "commander";
+import { redactUrls } from "../../../runtime/support/redaction.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { jsonLine } from "../../statements/json.js";
 import type { Command } from "../../terminal/command.js";
@@ -38,14 +39,17 @@ export function addConfig(program: Command): void {
 /** Prints a row for each option, and for the settings of commands that talk to a running cluster. */
 function showConfig(config: Command, up: Command): number {
   const view = viewOf(process.stdout, { json: config.opts().json === true }, "ayes ");
-  const rows = [...rowsOf(config, up), ...clientRows()].map((row) =>
-    SECRET.test(row.name) && row.value !== undefined ? { ...row, value: HIDDEN } : row,
-  );
+  const rows = [...rowsOf(config, up), ...clientRows()].map(withoutSecrets);
   const lines = view.json
     ? rows.map(({ name, value = null, source }) => jsonLine({ name, value, source }))
     : [table(view, ["option", "value", "source"], rows.map(cellsOf))];
   process.stdout.write(`${lines.join("\n")}\n`);
   return EXIT.done;
+}
+
+function withoutSecrets(row: OptionRow): OptionRow {
+  if (SECRET.test(row.name) && row.value !== undefined) return { ...row, value: HIDDEN };
+  return typeof row.value === "string" ? { ...row, value: redactUrls(row.value) } : row;
 }
 
 function rowsOf(config: Command, up: Command): OptionRow[] {
