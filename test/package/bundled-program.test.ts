@@ -53,6 +53,30 @@ t.test("in both formats, with all that it needs inside", async (t) => {
   }
 });
 
+t.test("with an OpenTelemetry SDK, it sends a job and records its span", async (t) => {
+  const folder = temporaryFolder(t);
+  const server = await startAyes(folder, ["up", "--port", "0", "--replicas", "1"]);
+  t.teardown(() => server.kill());
+  const contents = `import { connect } from './bundled/runtime-client.js';
+    import { keepSpans } from './test/runtime/engines/cluster/tracing/span-keeper.js';
+    const spans = keepSpans();
+    connect(process.argv[2]).then(async (app) => {
+      console.log((await app.send("mails", 1)).outcome, spans[0].name);
+      await app.close();
+    });`;
+  const outfile = join(folder, "app.cjs");
+  await build({
+    stdin: { contents, resolveDir: join(ROOT, "dist") },
+    outfile,
+    bundle: true,
+    platform: "node",
+    logLevel: "error",
+  });
+  const url = server.ready.replace("ready ", "").trim();
+  const { stdout, stderr } = spawnSync(process.execPath, [outfile, url], { cwd: folder, encoding: "utf8" });
+  t.equal(stdout + stderr, "committed send mails\n");
+});
+
 t.test("an application that does not call dashboard() loads neither the page nor a web framework", async (t) => {
   const loaded = new Set(["./runtime-client.js"]);
   for (const name of loaded) {

@@ -6,7 +6,7 @@
 import type { Attributes, Context, Link, Span, SpanOptions } from "@opentelemetry/api";
 import { AyesError } from "../../api/errors.js";
 import type { FunctionEnd } from "../../api/transactions.js";
-import { type Api, tracerOf, tracing } from "../../diagnostics/tracing.js";
+import { type Api, endSpan, startSpan, tracing } from "../../diagnostics/tracing.js";
 import { messageOf } from "../../support/thrown-values.js";
 import type { ClaimedJob, Ending, NewJob } from "../job-store.js";
 import { outcomeOf } from "./attempt-meter.js";
@@ -21,14 +21,14 @@ export class JobSpan {
 
   constructor(api: Api, name: string, options: SpanOptions, parent: Context = api.context.active()) {
     this.#api = api;
-    this.#span = tracerOf(api).startSpan(name, options, parent);
+    this.#span = startSpan(name, options, parent);
     this.#context = api.trace.setSpan(parent, this.#span);
   }
 
   get traceparent(): string | undefined {
     const { traceId, spanId, traceFlags } = this.#span.spanContext();
     const text = `00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, "0")}`.toLowerCase();
-    return TRACEPARENT.test(text) ? text : undefined;
+    return TRACEPARENT.test(text) && this.#api.isValidTraceId(traceId) ? text : undefined;
   }
 
   /** Makes this span the parent of the spans that `work` starts. */
@@ -37,7 +37,7 @@ export class JobSpan {
   }
 
   /** Runs `work` below this span, and ends the span with it. A synchronous error stays synchronous. */
-  around<T>(work: () => Promise<T>, end: (value: T) => void = () => this.#span.end()): Promise<T> {
+  around<T>(work: () => Promise<T>, end: (value: T) => void = () => endSpan(this.#span)): Promise<T> {
     const fail = (thrown: unknown): never => {
       this.endSend({ thrown });
       throw thrown;
@@ -56,7 +56,7 @@ export class JobSpan {
   endSend(ended: FunctionEnd<unknown> | { thrown: unknown }): void {
     if ("thrown" in ended) this.#fail(typeOf(ended.thrown), messageOf(ended.thrown));
     else if (ended.outcome !== "committed") this.#fail(ended.why.code, ended.why.detail);
-    this.#span.end();
+    endSpan(this.#span);
   }
 
   /** There is no ending if `job.transaction()` has completed the job. */
@@ -66,7 +66,7 @@ export class JobSpan {
       const [message = ""] = ending.error.split("\n", 1);
       this.#fail(/^(\w*Error)\b/.exec(message)?.[1] ?? "_OTHER", message);
     }
-    this.#span.end();
+    endSpan(this.#span);
   }
 
   #fail(type: string, message: string | undefined): void {

@@ -3,7 +3,7 @@
 import type { Context, Span } from "@opentelemetry/api";
 import type { NodeId, ProtocolName, TxnId } from "../../../../actors/transaction.js";
 import type { Result } from "../../../api/operations.js";
-import { type Api, tracerOf, tracing } from "../../../diagnostics/tracing.js";
+import { type Api, endSpan, startSpan, tracing } from "../../../diagnostics/tracing.js";
 import type { TimedPhase } from "./phases.js";
 
 export type About = { protocol: ProtocolName; replicas: readonly NodeId[]; operations: number };
@@ -29,7 +29,7 @@ export class Spans {
       "ayes.transaction.operations": operations,
       "ayes.replicas": [...replicas],
     };
-    const span = tracerOf(api).startSpan("ayes.transaction", { attributes });
+    const span = startSpan("ayes.transaction", { attributes });
     if (!span.isRecording()) return run();
     this.#keep(txn, api.trace.setSpan(api.context.active(), span));
     const result = await run();
@@ -39,13 +39,11 @@ export class Spans {
 
   /** Adds the phases that a coordinator has measured. They may come before the answer or after it. */
   add(phases: readonly TimedPhase[], node: NodeId): void {
-    const api = tracing();
-    if (!api) return;
     for (const { txn, phase, beganAt, endedAt } of phases) {
       const parent = this.#open.get(txn);
       if (!parent) continue;
       const attributes = { "ayes.transaction.id": txn, "ayes.node": node };
-      tracerOf(api).startSpan(`ayes.${phase}`, { attributes, startTime: beganAt }, parent).end(endedAt);
+      endSpan(startSpan(`ayes.${phase}`, { attributes, startTime: beganAt }, parent), endedAt);
     }
   }
 
@@ -61,5 +59,5 @@ function end(span: Span, result: Result, { SpanStatusCode }: Api): void {
   span.setAttribute("ayes.transaction.outcome", result.outcome);
   if (result.outcome !== "committed") span.setAttribute("ayes.transaction.reason", result.why.code);
   if (result.outcome === "unknown") span.setStatus({ code: SpanStatusCode.ERROR, message: result.why.code });
-  span.end();
+  endSpan(span);
 }

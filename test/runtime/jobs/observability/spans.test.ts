@@ -13,7 +13,10 @@ import { DATABASES } from "../joined.js";
 import { everywhere, type Tried } from "../shops.js";
 import { takeWarning } from "../warnings.js";
 
-const spans = keepSpans();
+let failsAt: string | undefined;
+const spans = keepSpans((event) => {
+  if (event === failsAt) throw new Error("the processor broke");
+});
 
 function named(name: string, id?: string): KeptSpan[] {
   return spans.filter((span) => span.name === name && (!id || span.attributes["messaging.message.id"] === id));
@@ -117,4 +120,20 @@ t.test("in a cluster, a job names the transaction that sent it in every state", 
   await queue.cancel(cancelled);
   t.match(await queue.drain(() => undefined), { done: 6 });
   t.strictSame(await shown(), senders);
+});
+
+t.test("a span processor that throws fails no send, step or job", async (t) => {
+  await using app = await open({ temporary: true, replicas: 1, aborts: "throw" });
+  t.teardown(() => {
+    failsAt = undefined;
+  });
+  const mails = app.queue("mails");
+  for (failsAt of ["start", "end"]) {
+    const id = await mails.send(null);
+    await mails.drain((job) => job.step("count", () => 7));
+    const job = await mails.get(id);
+    t.match(job, { state: "done", attempt: 1, result: 7 });
+    t.equal(job?.traceId !== undefined, failsAt === "end", "only a span that has started is stored");
+  }
+  t.match(await takeWarning("the OpenTelemetry SDK threw"), "the processor broke");
 });

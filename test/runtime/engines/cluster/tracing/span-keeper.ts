@@ -17,17 +17,21 @@ export type KeptSpan = {
   failed: boolean;
 };
 
-/** Keeps all spans of this process from now on, in the order of their starts. */
-export function keepSpans(): KeptSpan[] {
+/** Keeps all spans of this process from now on, in the order of their starts. `onEvent` runs inside the span processor. */
+export function keepSpans(onEvent?: (event: "start" | "end") => void): KeptSpan[] {
   const kept: KeptSpan[] = [];
   const records = new WeakMap<ReadableSpan, KeptSpan>();
   const processor = {
     onStart(span: ReadableSpan) {
+      onEvent?.("start");
       const record = recordOf(span);
       records.set(span, record);
       kept.push(record);
     },
-    onEnd: (span: ReadableSpan) => void Object.assign(records.get(span) ?? {}, recordOf(span)),
+    onEnd(span: ReadableSpan) {
+      onEvent?.("end");
+      Object.assign(records.get(span) ?? {}, recordOf(span));
+    },
     forceFlush: async () => undefined,
     shutdown: async () => undefined,
   };
