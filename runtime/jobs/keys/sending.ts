@@ -27,7 +27,7 @@ type Batch = { jobs: NewJob[]; results: Promise<Promise<FunctionResult<void>>[]>
 export class Sender {
   readonly #keys: KeyAccess;
   readonly #queue = new SenderQueue();
-  /** The batches that still accept jobs, by queue and group. */
+  /** The batches that still accept jobs, by queue and by group or id. */
   readonly #open = new Map<string, Batch>();
 
   constructor(keys: KeyAccess) {
@@ -64,15 +64,19 @@ export class Sender {
     }
   }
 
-  /** Small jobs with generated ids share a commit if they are sent to one queue and group in one turn of the event loop. */
+  /**
+   * Jobs that are sent to one queue in one turn of the event loop share a commit if they have the same group or the same id, because
+   * their commits could only run one at a time. The remaining small jobs with generated ids share a commit too.
+   */
   async send(job: NewJob): Promise<FunctionResult<void>> {
-    if (job.isNamed || !isSmall(job.data)) return this.#commit([job]);
-    const name = JSON.stringify([job.queue, job.group]);
+    const isOrdered = job.isNamed || job.group !== undefined;
+    if (!isOrdered && !isSmall(job.data)) return this.#commit([job]);
+    const name = JSON.stringify([job.queue, job.group ?? (job.isNamed && [job.id])]);
     let batch = this.#open.get(name);
     if (!batch || batch.jobs.length === BATCH_SIZE) {
       const jobs: NewJob[] = [];
-      // The batches of a group commit in the order of the calls, even if one of them is retried.
-      const results = Promise.all([setImmediate(), job.group !== undefined && batch?.results]).then(() => {
+      // The batches of a group or an id commit in the order of the calls, even if one of them is retried.
+      const results = Promise.all([setImmediate(), isOrdered && batch?.results]).then(() => {
         if (this.#open.get(name)?.jobs === jobs) this.#open.delete(name);
         return this.#commitAll(jobs);
       });

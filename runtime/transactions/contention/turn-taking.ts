@@ -5,6 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileKey } from "../../../actors/data/file.js";
+import { isHiddenKey } from "../../../actors/data/key-order.js";
 import type { Place, Turns } from "../../api/cluster/turns.js";
 import type { Why } from "../../api/errors.js";
 import type { Check, Key, Operation, Result, Value } from "../../api/operations.js";
@@ -55,7 +56,8 @@ export class TurnTaking {
   ): Why | undefined | Promise<undefined> {
     if (this.#held || this.#goesWithout || this.#hot.isEmpty) return undefined;
     const isHot = (one: Operation | Check) => this.#hot.has(subjectOf(one) ?? "");
-    const read = checks.find(isHot);
+    // No reason names a hidden key, so a retry could not wait for its turn there. It would be refused until the key has cooled.
+    const read = checks.find((check) => isHot(check) && !isHiddenKey(subjectOf(check) ?? ""));
     if (read) return { code: "conflict", ...shownSubject(subjectOf(read)) };
     const writes = operations.filter(isHot);
     if (writes.length === 0) return undefined;

@@ -1,15 +1,16 @@
 /** What many jobs share: commits, looks from the front of their queue, and the signs of life of their program. */
 
+import { AsyncResource } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { poll, until } from "../../../cli/terminal/polling.js";
 import { open } from "../../../runtime/client.js";
 import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
-import { waitingKey } from "../../../runtime/jobs/keys/layout.js";
+import { dataKey, waitingKey } from "../../../runtime/jobs/keys/layout.js";
 import { BATCH_SIZE } from "../../../runtime/jobs/keys/requests.js";
 import { HEARTBEAT_MS } from "../../../runtime/jobs/leases.js";
-import { everywhere } from "./shops.js";
+import { everywhere, inCluster } from "./shops.js";
 
 everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t, [other, shop]) => {
   const numbers = Array.from({ length: 2 * BATCH_SIZE + 1 }, (_, number) => number);
@@ -28,6 +29,24 @@ everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t
     seen,
     sent.map((result, number) => [result.outcome === "committed" && result.value, number]),
   );
+});
+
+t.test("a send is not refused because another transaction has lost the same key", async (t) => {
+  const { programs, close } = await inCluster();
+  t.teardown(close);
+  const [app, other] = programs;
+  const options = { id: "product-7", replace: true, delayMs: 60_000 };
+  const interfere = AsyncResource.bind(() => other.send("reindex", 1, options));
+  const lost = await app.transaction(
+    async (tx) => {
+      await tx.get(dataKey("reindex", options.id));
+      await interfere();
+      tx.put("a", 1);
+    },
+    { maxAttempts: 1 },
+  );
+  t.equal(lost.outcome, "aborted");
+  t.match(await app.transaction((tx) => tx.send("reindex", 2, options), { maxAttempts: 3 }), { outcome: "committed" });
 });
 
 t.test("a worker with quick handlers claims jobs in full batches", async (t) => {
