@@ -89,7 +89,11 @@ async function poll(
     meter.of(queue).expiredLeases += recorded.filter(Boolean).length;
   }
   if (gone.aborted) return { jobs: [], nextMs: 0 };
-  const { jobs, nextMs } = await store.claim(request);
+  let claim = await store.claim(request);
+  // A backlog is being sorted by priority. A caller that does not wait would take an empty answer for an empty queue.
+  while (claim.jobs.length === 0 && claim.isWithheld && claim.nextMs === 0 && !gone.aborted)
+    claim = await store.claim(request);
+  const { jobs, nextMs } = claim;
   for (const job of jobs) meter.of(queue).noteClaim(job);
   if (!gone.aborted) return { jobs, nextMs: Math.min(nextMs, expired.nextMs, scheduleMs) };
   // Nobody would receive these tickets, and the jobs would wait for their leases to expire.

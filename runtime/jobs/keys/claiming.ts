@@ -58,8 +58,8 @@ export class Claimer {
     if (jobs.length > 0) return { jobs, nextMs: 0, isWithheld: false };
     const wanted = prefetches ? PREFETCH : isContended ? 4 * limit : limit;
     const { due, hasMore, nextAt } = await this.#poller.poll(wanted, request.allowsSuspects, isNotified);
-    const idleMs = Math.max(1, Math.ceil(Math.min(nextAt - Date.now(), IDLE_POLL_MS)));
-    if (due.length === 0) return { jobs, nextMs: idleMs, isWithheld: false };
+    const nextMs = hasMore ? 0 : Math.max(1, Math.ceil(Math.min(nextAt - Date.now(), IDLE_POLL_MS)));
+    if (due.length === 0) return { jobs, nextMs, isWithheld: hasMore };
     const first = isContended ? randomStart(due, limit) : 0;
     const claim = await this.#claimDue(request, due.slice(first, first + limit), isLimited);
     if (claim.isWithheld) return claim;
@@ -67,7 +67,7 @@ export class Claimer {
     // The next request may not allow suspects.
     if (due.some(({ row }) => row.isSuspect)) this.#prefetched = [];
     this.#prefetchedAt = performance.now();
-    return { ...claim, nextMs: hasMore || due.length > claim.jobs.length ? 0 : idleMs };
+    return { ...claim, nextMs: due.length > claim.jobs.length ? 0 : nextMs };
   }
 
   async #claimPrefetched(request: ClaimRequest, limit: number): Promise<LeasedJob[]> {

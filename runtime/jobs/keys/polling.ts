@@ -1,5 +1,6 @@
 /** Finds the jobs of a queue that are due. It reads only the first jobs of each range, however many wait. */
 
+import { AyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
 import type { Entry, ScanPage } from "../../api/reads.js";
 import type { KeyCheck } from "../../api/store.js";
@@ -49,9 +50,13 @@ export class Poller {
     for (let limit = wanted, rankings = 0; ; ) {
       const start = this.#start(isNotified);
       const { unranked, ...poll } = await this.#scan(limit, start);
-      const due = allowsSuspects ? poll.due : poll.due.filter(({ row }) => !row.isSuspect);
-      if (unranked.length > 0 && rankings++ < RANKED_PAGES) await this.#rank(unranked);
-      else if (due.length > 0) return { ...poll, due };
+      const due = poll.due.filter(({ row }) => allowsSuspects || !row.isSuspect);
+      // The most urgent job may be among those that are not ranked yet, so none is offered before they are.
+      if (unranked.length > 0 && rankings++ === RANKED_PAGES) return { ...poll, due: [] };
+      if (unranked.length > 0) {
+        await this.#rank(unranked);
+        limit = Math.max(limit, RANKED_PER_COMMIT);
+      } else if (due.length > 0) return { ...poll, due };
       else if (start !== undefined) this.#cursor = undefined;
       else if (poll.hasMore && limit < LIMITS.pageEntries) limit = Math.min(LIMITS.pageEntries, 4 * limit);
       else return { ...poll, due, hasMore: false };
@@ -107,11 +112,13 @@ export class Poller {
     return this.hasPriorities && !hasPriorities ? this.#pages(limit, start) : pages;
   }
 
-  /** Moves due jobs to the range that sorts by priority. An abort means that another worker was first, or shows in the claim too. */
+  /** Moves due jobs to the range that sorts by priority. A conflict means that another worker was first. */
   async #rank(jobs: readonly WaitingJob[]): Promise<void> {
     for (const some of chunksOf(jobs, RANKED_PER_COMMIT)) {
       const writes = some.flatMap(({ key, id, row }) => [del(key), put(rankedKey(this.#queue, id, row), row)]);
-      await this.#keys.transact(writes, { checks: some.map(unchanged) });
+      const result = await this.#keys.transact(writes, { checks: some.map(unchanged) });
+      const error = result.outcome === "committed" ? undefined : AyesError.ofResult(result);
+      if (error && error.kind !== "conflict") throw error;
     }
   }
 }

@@ -69,6 +69,21 @@ export const CLAIM_RULES: Rules = {
     t.strictSame(await s.drain(), numbers(8));
   },
 
+  "the highest priority comes first behind more groups and due jobs than one claim can sort": async (t, s) => {
+    for (const batch of numbers(30)) {
+      await s.write(numbers(15).map((number) => s.sending(0, { priority: 1, at: 1000, group: `${batch}-${number}` })));
+    }
+    await s.send("urgent", { priority: 2, at: 2000, group: "last" });
+    let claim = await s.request({ limit: 1 });
+    while (claim.jobs.length === 0 && claim.isWithheld && claim.nextMs === 0) claim = await s.request({ limit: 1 });
+    t.strictSame(dataOf(claim.jobs), ["urgent"]);
+  },
+
+  "a burst of replacements succeeds, and leaves one job": async (t, s) => {
+    await Promise.all(numbers(100).map((number) => s.send(number, { id: "product-7", replace: true })));
+    t.equal((await s.drain()).length, 1);
+  },
+
   "a delayed job waits, and the claim says how long": async (t, s) => {
     const start = performance.now();
     await s.send("soon", { delayMs: 600 });

@@ -83,6 +83,8 @@ export function* claiming(
   const { queue, globalConcurrency, rateLimit } = request;
   const { now, claims, leases } = yield* lockingQueue(sql, request);
   const { hasPromoted, hasMore } = yield* settling(sql, queue, now);
+  // Pending rows are in the order of time, so the most urgent job may be among the rest. The next claim continues with them.
+  if (hasMore) return { jobs: [], nextMs: 0, isWithheld: true, hasPromoted };
   const log = rateLimit && new ClaimLog(claims, rateLimit, now);
   const free = (globalConcurrency ?? Number.POSITIVE_INFINITY) - leases;
   const allowed = { ...wanted, limit: Math.max(0, Math.min(wanted.limit, free, log?.room ?? free)) };
@@ -91,7 +93,7 @@ export function* claiming(
   const count = taken.jobs.length;
   if (log && count > 0) yield [`update ${sql.queues} set claims = '${log.add(count)}' where queue = '${queue}'`];
   if (count < allowed.limit || count === wanted.limit) {
-    return { ...claimOf(wanted, taken), ...(hasMore && { nextMs: 0 }), hasPromoted };
+    return { ...claimOf(wanted, taken), hasPromoted };
   }
   const waitMs = Math.max(1, log?.waitMs ?? 0, count >= free ? FULL_MS : 0);
   return { ...(yield* cutShort(sql, wanted, taken, waitMs)), hasPromoted };
