@@ -8,4 +8,9 @@ routes.put("/orders/:id", async (request, response) => {
 });
 
 const server = routes.listen(Number(process.env.PORT ?? 3000));
-process.once("SIGTERM", () => server.close(close));
+process.once("SIGTERM", () => {
+  // A client that keeps using its connection would keep the server open.
+  server.prependListener("request", (_request, response) => response.setHeader("connection", "close"));
+  setTimeout(() => server.closeAllConnections(), 15_000).unref();
+  server.close(close);
+});

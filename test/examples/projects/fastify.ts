@@ -13,4 +13,7 @@ server.addHook("onSend", async (_request, reply) => {
 server.addHook("onClose", close);
 
 await server.listen({ port: Number(process.env.PORT ?? 3000) });
-process.once("SIGTERM", () => server.close());
+process.once("SIGTERM", () => {
+  setTimeout(() => server.server.closeAllConnections(), 15_000).unref();
+  void server.close();
+});

@@ -1,5 +1,7 @@
 /** The web servers of the manual: two instances of each share one database, and one shuts down while the other one serves. */
 
+import { once } from "node:events";
+import { createConnection } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "ayes";
 import { describe, expect, test } from "vitest";
@@ -29,6 +31,25 @@ const SHOP = [
 /** A bare pattern in `toMatchObject` would match any text. */
 const refusal = (pattern: RegExp) => ({ error: expect.stringMatching(pattern) });
 
+/** Begins a request. The result finishes it and keeps sending more, as a proxy does. It resolves with all responses. */
+async function busyConnection(origin: string): Promise<() => Promise<string>> {
+  const head = "GET / HTTP/1.1\r\nhost: localhost\r\n";
+  const socket = createConnection(Number(new URL(origin).port), "127.0.0.1").on("error", () => undefined);
+  const closed = new Promise((resolve) => socket.once("close", resolve));
+  await once(socket, "connect");
+  socket.write(head);
+  return async () => {
+    let responses = "";
+    socket.on("data", (chunk) => {
+      responses += chunk;
+    });
+    const requests = setInterval(() => socket.write(`\r\n${head}`), 200);
+    await closed;
+    clearInterval(requests);
+    return responses;
+  };
+}
+
 describe.skipIf(NO_POSTGRES)("web servers", { timeout: TIMEOUT_MS }, () => {
   const createDatabase = usePostgres();
 
@@ -47,10 +68,12 @@ describe.skipIf(NO_POSTGRES)("web servers", { timeout: TIMEOUT_MS }, () => {
     expect(await database.query("select n from stock")).toEqual([{ n: 2 }]);
 
     const lock = await lockOrders(database);
+    const keepUsing = await busyConnection(one.origin);
     const inProgress = one.put("4", { item: "tea", count: 1 });
     await lock.waitForWriter();
     one.child.kill("SIGTERM");
     await expect.poll(one.isListening, POLLING).toBe(false);
+    expect(await keepUsing(), "a connection in use is closed").toMatch(/connection: close/i);
     await lock.release();
     expect(await inProgress, "a request in progress finishes").toMatchObject([200, { count: 1 }]);
     const late = sleep(GRACE_PERIOD_MS, "still running", { ref: false });
@@ -76,10 +99,12 @@ describe.skipIf(NO_POSTGRES)("web servers", { timeout: TIMEOUT_MS }, () => {
     await expect.poll(server.output, POLLING).toContain("Confirming order 1");
 
     const lock = await lockOrders(database);
+    const keepUsing = await busyConnection(server.origin);
     const inProgress = server.put("2", { item: "tea" });
     await lock.waitForWriter();
     server.child.kill("SIGTERM");
     await expect.poll(server.isListening, POLLING).toBe(false);
+    expect(await keepUsing(), "a connection in use is closed").toMatch(/connection: close/i);
     await lock.release();
     expect(await inProgress, "a request in progress finishes").toEqual([200, { orderId: "2" }]);
     expect(await server.ended, "NestJS raises the signal again after its hooks").toBe("SIGTERM");

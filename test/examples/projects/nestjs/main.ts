@@ -1,18 +1,24 @@
+import type { Server } from "node:http";
 import { Body, Controller, Injectable, Module, Param, Put } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
-import { join, postgres } from "ayes";
+import { type JobWorker, join, postgres } from "ayes";
 import { Pool } from "pg";
 
 @Injectable()
 class AyesService {
   private readonly pool = new Pool({ connectionString: process.env.DATABASE_URL }).on("error", console.error);
   readonly ready = join({ db: postgres(this.pool, { schema: "ayes" }) }, { aborts: "throw" });
+  private worker?: JobWorker;
 
   async onApplicationBootstrap() {
     const app = await this.ready;
-    app.work<{ orderId: string }>("emails", async (job) => {
+    this.worker = app.work<{ orderId: string }>("emails", async (job) => {
       console.log(`Confirming order ${job.data.orderId}`);
     });
+  }
+
+  async onModuleDestroy() {
+    await this.worker?.close({ deadlineMs: 20_000 });
   }
 
   async onApplicationShutdown() {
@@ -45,4 +51,9 @@ class OrdersController {
 class AppModule {}
 
 const server = await NestFactory.create(AppModule);
-await server.enableShutdownHooks().listen(process.env.PORT ?? 3000);
+const http: Server = await server.enableShutdownHooks().listen(process.env.PORT ?? 3000);
+process.once("SIGTERM", () => {
+  // A client that keeps using its connection would keep the server open.
+  http.prependListener("request", (_request, response) => response.setHeader("connection", "close"));
+  setTimeout(() => http.closeAllConnections(), 25_000).unref();
+});
