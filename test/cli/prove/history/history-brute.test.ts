@@ -3,7 +3,7 @@
 import t from "tap";
 import { checkHistory } from "../../../../cli/prove/history/check.js";
 import type { HistoryEvent, Micro, Request } from "../../../../cli/prove/history/history.js";
-import { rounds } from "../../../sample.js";
+import { rounds, seeds } from "../../../sample.js";
 import { goodHistory, hasSerialOrder, Random, type Recipe } from "./histories.js";
 
 type Draw = Recipe["draw"];
@@ -80,7 +80,7 @@ function readsOf(event: HistoryEvent): Micro[] {
 for (const [name, draw] of Object.entries(DRAWS)) {
   t.test(`${name}: the same verdict as by trying every order`, async (t) => {
     const verdicts = { right: 0, wrong: 0 };
-    for (let seed = 0; seed < SEEDS; seed += 1) {
+    for (const seed of seeds(SEEDS, 0)) {
       const dice = new Random(seed);
       const recipe = { operations: 4 + dice.below(4), processes: 2 + dice.below(2), keys: 1 + dice.below(2), draw };
       const good = goodHistory(seed, { ...recipe, info: dice.pick([0, 0.15]), fail: dice.pick([0, 0.1]) });

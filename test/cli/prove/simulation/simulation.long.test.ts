@@ -6,7 +6,7 @@ import { minimize } from "../../../../cli/prove/simulation/minimize.js";
 import { MIXES, type Plan, planOf } from "../../../../cli/prove/simulation/plan.js";
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import { simulate } from "../../../../cli/prove/simulation/run.js";
-import { rounds } from "../../../sample.js";
+import { rounds, seeds } from "../../../sample.js";
 
 /** The slice of every test run. `npm run sim` does more. */
 const SEEDS = {
@@ -51,6 +51,22 @@ t.test("no promise is broken where only those vote that are up to date", async (
     committed += run.committed;
   }
   t.ok(committed > transactions / 3, "the death of one does not keep the others from committing");
+});
+
+// The other tests keep their seeds, because they also require that certain events occur.
+t.test("no invariant is violated with the seeds of this run", async (t) => {
+  for (const seed of seeds(3, 1000)) {
+    const plans = [
+      ...MIXES.map((protocol) => planOf(seed, protocol)),
+      planOf(seed, "3pc", { membership: "up-set" }),
+      planOf(seed, "2pc", { register: true, partition: true }),
+    ];
+    t.same(
+      plans.flatMap((plan) => simulate(plan).violations),
+      [],
+      `seed ${seed}`,
+    );
+  }
 });
 
 for (const register of [true, "store"] as const) {
