@@ -1,0 +1,141 @@
+/** The oldest version of each library that `peerDependencies` allows commits, rolls back, and survives a lost connection. */
+
+import { readFileSync } from "node:fs";
+import t, { type Test } from "tap";
+import { until } from "../../cli/terminal/polling.js";
+import { join, type Queue } from "../../runtime/client.js";
+import { skipUnlessChosen } from "../requirements.js";
+import { SKIP, startSqlServer } from "../servers/sql-servers.js";
+import { temporaryFolder } from "../storage/folder.js";
+import { EMBEDDED, type Library, NO_LIBRARIES, ON_MARIADB, ON_POSTGRES, PACKAGE, type Query } from "./libraries.js";
+
+/** Prisma 5.0 has only native engines, which it downloads from outside of the npm registry. 5.11 also runs on WebAssembly. */
+const SUBSTITUTES: Record<string, string> = { "@prisma/client 5.0.0": "5.11.0" };
+const PATIENCE_MS = 60_000;
+const DECLINED = new Error("the card was declined");
+
+// Lost connections cause warnings.
+process.removeAllListeners("warning");
+// Prisma's engine leaves the timer of each transaction running, which would keep the process alive for two minutes.
+t.teardown(() => void setTimeout(() => process.exit(), 3000).unref());
+
+t.test("the tested versions are the declared minimums", { skip: NO_LIBRARIES }, async (t) => {
+  const manifest = (folder: string) => JSON.parse(readFileSync(new URL(`${folder}/package.json`, PACKAGE), "utf8"));
+  const ranges: Record<string, string> = manifest("../..").peerDependencies;
+  t.same(Object.keys({ ...ON_POSTGRES, ...ON_MARIADB, ...EMBEDDED }).sort(), Object.keys(ranges).sort());
+  for (const [name, range] of Object.entries(ranges)) {
+    const minimum = `${range.replace(/^>=/, "")}.0.0`.split(".", 3).join(".");
+    t.equal(manifest(`node_modules/${name}`).version, SUBSTITUTES[`${name} ${minimum}`] ?? minimum, name);
+  }
+});
+
+/** The result checks that exactly these orders have a row and a job that has run. */
+function startWorker(
+  t: Test,
+  mails: Pick<Queue<string>, "work" | "counts">,
+  query: Query,
+): (...ids: string[]) => Promise<void> {
+  const mailed = new Set<string>();
+  mails.work(({ data }) => void mailed.add(data));
+  return async (...ids) => {
+    const rows = await query("select id from orders order by id");
+    t.same(
+      rows.map(({ id }) => id),
+      ids,
+      "the rows",
+    );
+    const countDone = (): Promise<number> =>
+      mails.counts().then(
+        ({ done }) => done,
+        () => 0,
+      );
+    await until("the jobs are done", async () => (await countDone()) >= ids.length, PATIENCE_MS);
+    t.same([...mailed].sort(), ids, "the jobs");
+    t.match(await mails.counts(), { waiting: 0, running: 0, done: ids.length });
+  };
+}
+
+/** Each order is a row and a job. `disconnect` ends all sessions of the library on the server. */
+async function check(t: Test, library: Library, query: Query, disconnect?: () => Promise<unknown>): Promise<void> {
+  t.teardown(() => library.close());
+  await library.transaction(async (tx) => library.run(tx, "create table orders (id varchar(40))"));
+  await using app = await join({ db: library.adapter }, { aborts: "throw", log: () => undefined });
+  const mails = app.queue<string>("mails");
+  const insert = (tx: unknown, id: string): unknown => library.run(tx, `insert into orders values ('${id}')`);
+  const inAyes = (id: string, last?: () => unknown): Promise<unknown> =>
+    app.transaction(
+      async (tx) => {
+        await insert(await tx.join("db"), id);
+        tx.send("mails", id);
+        await last?.();
+      },
+      { deadlineMs: PATIENCE_MS },
+    );
+  let ended: object = {};
+  const inLibrary = (id: string, last?: () => unknown): Promise<unknown> =>
+    library.transaction(async (transaction) => {
+      ended = transaction;
+      await insert(transaction, id);
+      await mails.send(id, { transaction });
+      await last?.();
+    });
+  await inAyes("a");
+  await inLibrary("b");
+  for (const order of [inAyes, inLibrary])
+    await t.rejects(
+      order("rolled back", () => Promise.reject(DECLINED)),
+      DECLINED,
+    );
+  const sendLate = async (): Promise<unknown> => mails.send("late", { transaction: ended });
+  if (!library.hidesRollback) await t.rejects(sendLate, { code: "invalid" }, "a send after the rollback");
+  const expect = startWorker(t, mails, query);
+  await expect("a", "b");
+  if (!disconnect) return;
+  let attempts = 0;
+  await inAyes("c", () => ++attempts === 1 && disconnect());
+  t.ok(attempts > 1, "a transaction that has lost its connection is retried");
+  await expect("a", "b", "c");
+  await t.rejects(inLibrary("lost", disconnect));
+  await inAyes("d");
+  await expect("a", "b", "c", "d");
+}
+
+t.test("PostgreSQL", { skip: NO_LIBRARIES || SKIP.PostgreSQL }, async (t) => {
+  const server = await startSqlServer(t, "PostgreSQL");
+  for (const [name, open] of Object.entries(ON_POSTGRES)) {
+    const { url, query } = await server.database();
+    const address = { ...loginOf(url), host: server.process.folder };
+    const others = "from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid()";
+    await t.test(name, async (t) =>
+      check(t, await open(address), query, () => query(`select pg_terminate_backend(pid, 10000) ${others}`)),
+    );
+  }
+});
+
+t.test("MariaDB", { skip: NO_LIBRARIES || SKIP.MariaDB }, async (t) => {
+  const server = await startSqlServer(t, "MariaDB");
+  for (const [name, open] of Object.entries(ON_MARIADB)) {
+    const { url, query } = await server.database();
+    const address = { ...loginOf(url), socketPath: `${server.process.folder}/socket` };
+    const disconnect = async (): Promise<void> => {
+      const sessions = await query(
+        "select id from information_schema.processlist where db = database() and id <> connection_id()",
+      );
+      // A session may have ended since it was listed.
+      for (const { id } of sessions) await query(`kill ${id}`).catch(() => undefined);
+    };
+    await t.test(name, async (t) => check(t, await open(address), query, disconnect));
+  }
+});
+
+for (const [name, open] of Object.entries(EMBEDDED)) {
+  t.test(name, { skip: NO_LIBRARIES || skipUnlessChosen(name.includes("pglite") ? "pglite" : "sqlite") }, async (t) => {
+    const library = await open(`${temporaryFolder(t)}/shop.db`);
+    await check(t, library, library.query);
+  });
+}
+
+function loginOf(url: string): { user: string; database: string } {
+  const { username, pathname } = new URL(url);
+  return { user: username, database: pathname.slice(1) };
+}
