@@ -2,14 +2,17 @@
 
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../runtime/api/errors.js";
+import type { Log } from "../../runtime/api/log.js";
 import { whyAway } from "../statements/families/status.js";
 import { embedded } from "../statements/link.js";
+import { ReplayNotices } from "../statements/replay-notices.js";
 import type { Command } from "../terminal/command.js";
+import { isInteractive } from "../terminal/confirm.js";
 import { type OpenOptions, open, urlOf } from "../terminal/engine.js";
+import { refuseIgnoredOptions } from "../terminal/leading-options.js";
 import { configurable, upIn } from "../terminal/option-sources.js";
 import { clusterOptions, collect, port, script } from "../terminal/options.js";
 import { DEFAULT_PORT } from "../terminal/place.js";
-import { misplacedOption, pathOf } from "../terminal/suggestions.js";
 import { runTexts } from "./exec.js";
 import { nodesIn } from "./repl.js";
 import type { ScriptFlags } from "./scripts.js";
@@ -30,7 +33,7 @@ export function addAyes(program: Command): void {
     .option("--port <port>", "HTTP port (default: 7411, or a free port if that is in use)", port)
     .option("-e, --execute <statements>", "run these statements instead of opening a prompt (repeatable)", collect)
     .option("-f, --file <file>", "run the statements in this file instead of opening a prompt (repeatable)", collect)
-    .hook("preAction", (_, acting) => warnOfIgnored(program, acting as Command))
+    .hook("preAction", (_, acting) => refuseIgnoredOptions(program, acting as Command))
     .runs((words: string[], flags: AyesFlags) => {
       const [first] = words;
       if (first === undefined) return openAndPrompt(flags);
@@ -41,27 +44,22 @@ export function addAyes(program: Command): void {
   configurable(program, upIn(program));
 }
 
-/** In `ayes --port 7500 put a 1` the option has no effect, so the command may reach another cluster than was meant. */
-function warnOfIgnored(program: Command, acting: Command): void {
-  if (acting === program || !acting.options.some(({ long }) => long === "--url")) return;
-  for (const name of ["port", "data"]) {
-    if (program.getOptionValueSource(name) !== "cli") continue;
-    const flag = `--${name}`;
-    const advice = misplacedOption(acting, flag, [flag, String(program.getOptionValue(name))]);
-    if (advice) process.stderr.write(`warning: ${flag} has no effect on \`${pathOf(acting)}\`. ${advice}\n`);
-  }
-}
-
 async function openAndPrompt(flags: AyesFlags): Promise<number> {
-  const { isInteractive, prompt, runScript } = await import("./prompt.js");
-  const log = await logTo(process.stderr, flags, "error");
+  const { prompt, runScript } = await import("./prompt.js");
+  const isScript = !isInteractive() || flags.execute !== undefined || flags.file !== undefined;
+  const logger = await logTo(process.stderr, flags, "error");
+  const notices = isScript || flags.logLevel !== undefined ? undefined : new ReplayNotices();
+  const log: Log = (entry) => {
+    logger(entry);
+    notices?.add(entry);
+  };
   const cluster = await open({ trace: true, ...flags, log }).catch((error) => refuseSecond(error, flags.data));
   const link = embedded(cluster);
   let served: { served: Serving; taken: boolean } | undefined;
   try {
-    if (!isInteractive() || flags.execute || flags.file) return await runScript(link, flags);
+    if (isScript) return await runScript(link, flags);
     served = await serveSomewhere(cluster, flags.port, flags.chaos === true);
-    return await prompt(link, flags, await banner(cluster, served));
+    return await prompt(link, flags, await banner(cluster, served), notices);
   } finally {
     await served?.served.close();
     await link.close();

@@ -21,7 +21,7 @@ export async function runClients(place: string, files: readonly string[], flags:
   const printer = shellPrinter(flags);
   const mistakes: Mistake[] = [];
   const streams: Stream[] = [];
-  for (const file of files) streams.push(await openStream(file, mistakes));
+  for (const file of files) streams.push(await openStream(file, mistakes, printer));
   for (const { problem, ...typed } of mistakes) printer.fail(problem, typed);
   if (mistakes.length > 0) return EXIT.usage;
   const links = Array.from({ length: flags.clients }, () => new Connection(() => connect(place)));

@@ -4,6 +4,7 @@ import type { Names } from "../statements/complete.js";
 import { Connection, type Link } from "../statements/link.js";
 import { Printer } from "../statements/printer.js";
 import { Repl } from "../statements/repl.js";
+import type { ReplayNotices } from "../statements/replay-notices.js";
 import { Runner } from "../statements/runner.js";
 import { Session } from "../statements/session.js";
 import { Bodies } from "../statements/steps.js";
@@ -11,11 +12,6 @@ import { onStopSignal, stopSignal } from "../terminal/signals.js";
 import { fileReader } from "../terminal/values.js";
 import { viewOf } from "../terminal/view.js";
 import { runSources, type ScriptFlags } from "./scripts.js";
-
-/** Whether a person sits at the terminal. */
-export function isInteractive(): boolean {
-  return process.stdin.isTTY === true && process.stdout.isTTY === true;
-}
 
 /** Runs the statements of -e and -f, else those of the standard input. A signal ends it cleanly. */
 export function runScript(link: Link, flags: ScriptFlags): Promise<number> {
@@ -25,12 +21,18 @@ export function runScript(link: Link, flags: ScriptFlags): Promise<number> {
 }
 
 /** Prompts until the person leaves. */
-export async function prompt(link: Link, flags: ScriptFlags, greeting: readonly string[]): Promise<number> {
+export async function prompt(
+  link: Link,
+  flags: ScriptFlags,
+  greeting: readonly string[],
+  notices?: ReplayNotices,
+): Promise<number> {
   const printer = new Printer(viewOf(process.stdout, flags, ""));
   const session = new Session(link, fileReader(undefined), new Bodies(), (question) => repl.ask(question));
-  for (const line of greeting) printer.say(line);
+  const replayed = notices?.subscribe((text) => repl.notify(text)) ?? [];
+  for (const line of [...replayed, ...greeting]) printer.say(line);
   const repl: Repl = new Repl({
-    runner: new Runner(session, printer, true),
+    runner: new Runner(session, printer, { atPrompt: true, isInteractive: true }),
     printer,
     link,
     names: namesOf(link, session),
@@ -40,6 +42,7 @@ export async function prompt(link: Link, flags: ScriptFlags, greeting: readonly 
   }
   const forget = onStopSignal(() => repl.close());
   const code = await repl.run();
+  notices?.subscribe(() => undefined);
   forget();
   return code;
 }

@@ -6,6 +6,7 @@ import { redactUrls } from "../../runtime/support/redaction.js";
 import { plural } from "../../runtime/support/text.js";
 import type { Link } from "../statements/link.js";
 import type { Command } from "../terminal/command.js";
+import { isInteractive } from "../terminal/confirm.js";
 import { remote } from "../terminal/options.js";
 import { placeOf } from "../terminal/place.js";
 import type { ScriptFlags } from "./scripts.js";
@@ -23,11 +24,11 @@ export function addRepl(program: Command): void {
 }
 
 async function repl(url: string | undefined, flags: ScriptFlags): Promise<number> {
-  const { isInteractive, prompt, runScript } = await import("./prompt.js");
+  const { prompt, runScript } = await import("./prompt.js");
   const place = placeOf(url ?? flags.url);
   const { withLink } = await import("./scripts.js");
   return withLink(place, async (link) => {
-    if (isInteractive()) return prompt(link, flags, [await greet(link, place)]);
+    if (isInteractive() && !flags.execute && !flags.file) return prompt(link, flags, [await greet(link, place)]);
     await link.cluster(); // Nothing to run on is an error, also when there is nothing to run.
     return runScript(link, flags);
   });

@@ -9,7 +9,7 @@ import { Session } from "../statements/session.js";
 import type { Statement } from "../statements/statement.js";
 import { Bodies } from "../statements/steps.js";
 import type { Command } from "../terminal/command.js";
-import { confirm } from "../terminal/confirm.js";
+import { confirm, isInteractive } from "../terminal/confirm.js";
 import type { RemoteFlags } from "../terminal/options.js";
 import { Problem } from "../terminal/problem.js";
 import { onStopSignal } from "../terminal/signals.js";
@@ -33,7 +33,7 @@ export function withSession(
 /** Runs one statement. A signal ends one that shows changes, and then the command, cleanly. */
 export function runStatement(statement: Statement, flags: RemoteFlags): Promise<number> {
   return withSession(flags, async (session, printer) => {
-    const runner = new Runner(session, printer);
+    const runner = new Runner(session, printer, { isInteractive: isInteractive() });
     const forget = statement.kind === "follow" ? onStopSignal(() => runner.interrupt()) : undefined;
     const { code } = await runner.runAll([statement], false);
     forget?.();
@@ -64,7 +64,8 @@ function statementIn(words: readonly string[], command: Command): Statement {
     // A statement that reads its own options may take `--port` for an argument, and then complain about another word.
     const flag = options.find(
       (option) =>
-        isForeign(option) && (named.includes(option) || (readsOptions && /^--(port|host|data)$/.test(option))),
+        isForeign(option) &&
+        (named.includes(option) || (readsOptions && /^--(port|host|data|coord|participant)$/.test(option))),
     );
     const advice = flag && misplacedOption(command, flag, given);
     throw advice ? new Problem(`unknown option ${flag}. ${advice}`) : error;

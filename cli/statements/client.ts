@@ -7,6 +7,7 @@ import { Problem } from "../terminal/problem.js";
 import { cannotRead, fileReader } from "../terminal/values.js";
 import type { Link } from "./link.js";
 import { type Piece, pieces } from "./parsing/pieces.js";
+import type { Printer } from "./printer.js";
 import { exitCode, type Reply } from "./reply.js";
 import { type Request, Session } from "./session.js";
 
@@ -29,7 +30,7 @@ const KEPT_BYTES = 64 * 1024 * 1024;
 const MISTAKES_MOST = 20;
 
 /** Checks a whole file, or the standard input (`-`), before any of it runs. Adds what is wrong with it to `mistakes`. */
-export async function openStream(file: string, mistakes: Mistake[]): Promise<Stream> {
+export async function openStream(file: string, mistakes: Mistake[], printer?: Printer): Promise<Stream> {
   const name = file === "-" ? "stdin" : file;
   const open = await reopenable(file);
   let size = 0;
@@ -37,6 +38,7 @@ export async function openStream(file: string, mistakes: Mistake[]): Promise<Str
     const problem = problemIn(piece);
     if (problem) mistakes.push({ problem, text: piece.text, place: `${name}:${piece.line}` });
     if (mistakes.length >= MISTAKES_MOST) break;
+    for (const statement of piece.statements ?? []) printer?.warnIfAmbiguous(statement, `${name}:${piece.line}`);
     size += piece.statements?.length ?? 0;
   }
   return { name, size, lines: () => linesOf(pieces(open()), name) };

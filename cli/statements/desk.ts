@@ -29,20 +29,24 @@ export function statementDesk(cluster: Cluster): Extra {
     path: "/v1/statements",
     summary: "Run statements of the prompt",
     word: "statement",
-    answer: ({ text, ...others }) => {
+    answer: ({ text, interactive = false, ...others }) => {
       const [unknown] = Object.keys(others);
       if (unknown !== undefined)
-        throw new AyesError("invalid", `unknown field ${JSON.stringify(unknown)}. The only field is "text"`);
+        throw new AyesError(
+          "invalid",
+          `unknown field ${JSON.stringify(unknown)}. The fields are "text" and "interactive"`,
+        );
+      if (typeof interactive !== "boolean") throw new AyesError("invalid", '"interactive" must be true or false');
       if (typeof text !== "string")
         throw new AyesError("invalid", '"text" must be a string that contains the statements');
       if (text.length > TEXT_MOST)
         throw new AyesError("too-large", `"text" is longer than the limit of ${TEXT_MOST} characters`);
-      return run(cluster, text);
+      return run(cluster, text, interactive);
     },
   };
 }
 
-async function run(cluster: Cluster, text: string): Promise<{ text: string; code: number }> {
+async function run(cluster: Cluster, text: string, isInteractive: boolean): Promise<{ text: string; code: number }> {
   const sheet = new Sheet();
   const printer = new Printer(VIEW, sheet, sheet);
   const refuse = () => Promise.reject(new Problem(NO_FILES));
@@ -51,7 +55,7 @@ async function run(cluster: Cluster, text: string): Promise<{ text: string; code
   try {
     const statements = parse(text);
     for (const statement of statements) requireBrief(statement);
-    code = (await new Runner(session, printer).runAll(statements, false)).code;
+    code = (await new Runner(session, printer, { isInteractive }).runAll(statements, false)).code;
     if (session.pending !== undefined)
       throw new Problem(
         "the line ended inside an open transaction, which was rolled back. Put `commit` on the same line",

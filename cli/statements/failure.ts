@@ -27,11 +27,17 @@ export function failureText(view: View, error: Failure, typed?: Typed): string {
   const place = typed?.place === undefined ? "" : `${typed.place}: `;
   const label = paint(view, "red", "error");
   if (!(error instanceof Problem)) {
-    const says = explain(error.why).replace(PLACE, placeText);
+    const says = explain(error.why).replace(PLACE, placeText) + npmAdvice(error.code);
     return `${place}${label}: ${harmless(says).replace(ADVISED, `\`${view.prefix}`)}`;
   }
   const pointer = typed ? pointAt(typed.text, error.position).map((line) => `  ${harmless(line)}\n`) : [];
   return `${pointer.join("")}${place}${label}: ${harmless(error.message)}`;
+}
+
+/** npm keeps the options of `npm start --chaos` for itself. */
+function npmAdvice(code: string): string {
+  const isNeeded = code === "no-chaos" && process.env.npm_lifecycle_event === "start";
+  return isNeeded ? ". With npm, options follow two dashes:\n  npm start -- --hosts processes --chaos" : "";
 }
 
 /** `position` counts characters of the statement. */

@@ -5,6 +5,7 @@ import { AyesError, asAyesError, type Why } from "../../runtime/api/errors.js";
 import type { TransactionFiles } from "../../runtime/api/files.js";
 import type { Check, Key, Operation } from "../../runtime/api/operations.js";
 import type { ReadOptions, ReadResult, ScanQuery } from "../../runtime/api/reads.js";
+import { isAbout } from "../../runtime/engines/retries.js";
 import { Attempt, type Look } from "../../runtime/transactions/attempt.js";
 import { Stagings } from "../../runtime/transactions/files/transaction-files.js";
 import { Problem } from "../terminal/problem.js";
@@ -103,6 +104,20 @@ export class OpenTransaction {
       throw new AyesError(code, `${detail}, so the transaction will abort when you commit`, about);
     }
   }
+}
+
+/**
+ * Names the winner after an abort over a key or file that has changed since it was read. A version is the id of the last
+ * transaction that wrote the key. A deleted key has no version, and a failed lookup must not hide the abort.
+ */
+export async function lastWriterOf(result: Ending, { read }: Account, cluster: Cluster): Promise<string | undefined> {
+  if (result.outcome !== "aborted" || result.why.code !== "check-failed") return undefined;
+  const check = read.find((one) => isAbout(one, result.why));
+  if (!check || "range" in check) return undefined;
+  const options = { deadlineMs: 2000 };
+  const lookup = "path" in check ? cluster.files.stat(check.path, options) : cluster.get(check.key, options);
+  const version = (await lookup.catch(() => undefined))?.version;
+  return check.is === "version" && check.version === version ? undefined : version;
 }
 
 export function sizeText({ reads, checks, writes }: Size): string {

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { Writable } from "node:stream";
 import type { FileReading } from "../../runtime/api/files.js";
 import type { Failure } from "../terminal/exit.js";
-import { colouredOnly, paint, type View, viewOf } from "../terminal/view.js";
+import { colouredOnly, harmless, paint, type View, viewOf } from "../terminal/view.js";
 import { wrappedExceptCommands } from "../terminal/width.js";
 import { failureFacts, failureText, type Typed } from "./failure.js";
 import { textIn } from "./families/files.js";
@@ -59,6 +59,14 @@ export class Printer {
   /** Prints a remark, unless --quiet is given. */
   say(text: string): void {
     if (!this.view.quiet) this.#remark(text);
+  }
+
+  /** Warns even with --quiet, because the statement may delete data by mistake. */
+  warnIfAmbiguous({ ambiguity }: { ambiguity?: string }, place: string | undefined): void {
+    if (ambiguity === undefined) return;
+    const warning = `this runs as one statement, but ${ambiguity}`;
+    const where = place === undefined ? "" : `${place}: `;
+    this.#remark(this.view.json ? jsonLine({ warning, place }) : harmless(`${where}warning: ${warning}`));
   }
 
   #remark(text: string): void {

@@ -5,6 +5,7 @@ import type { FileReading } from "../../runtime/api/files.js";
 import type { WatchOptions } from "../../runtime/api/watches.js";
 import { sleepUnlessAborted } from "../../runtime/async/wake-up.js";
 import { EXIT, exitCodeOf, type Failure, failureOf } from "../terminal/exit.js";
+import { Problem } from "../terminal/problem.js";
 import type { Typed } from "./failure.js";
 import { interruptionText } from "./families/watch.js";
 import { parse } from "./parsing/parse.js";
@@ -25,16 +26,24 @@ const READS: readonly string[] = ["get", "read", "scan"] satisfies Request["kind
 const LONG_READ_MS = 1000;
 const WAITS = "(still waiting: an undecided transaction may have locked the key. `status` lists in-doubt transactions)";
 
+type RunnerOptions = {
+  /** The prompt itself reports a lost connection. */
+  atPrompt?: boolean;
+  /** A person can correct an ambiguous write, so the write is refused. A script only gets a warning. */
+  isInteractive?: boolean;
+};
+
 export class Runner {
   readonly session: Session;
   readonly #printer: Printer;
   readonly #atPrompt: boolean;
+  readonly #isInteractive: boolean;
   #timing = false;
   #remarks = 0;
   #interrupted = new AbortController();
 
-  /** `atPrompt`: the prompt itself says when the connection is lost. */
-  constructor(session: Session, printer: Printer, atPrompt = false) {
+  constructor(session: Session, printer: Printer, { atPrompt = false, isInteractive = false }: RunnerOptions = {}) {
+    this.#isInteractive = isInteractive;
     this.session = session;
     this.#printer = printer;
     this.#atPrompt = atPrompt;
@@ -60,9 +69,22 @@ export class Runner {
 
   /** Runs statements in order. */
   async runAll(statements: readonly Statement[], keepGoing: boolean, place?: string): Promise<Ran> {
+    const refusal = this.#refusalOf(statements, place);
+    return refusal ? { code: this.#failed(refusal, place), quit: false } : this.#runEach(statements, keepGoing, place);
+  }
+
+  /** A statement with a place comes from a file, so it is part of a script even at a terminal. */
+  #refusalOf(statements: readonly Statement[], place: string | undefined): Problem | undefined {
+    if (!this.#isInteractive || place !== undefined) return undefined;
+    const write = statements.find(({ kind, ambiguity }) => ambiguity !== undefined && !READS.includes(kind));
+    return write && new Problem(`nothing was run, because ${write.ambiguity}`);
+  }
+
+  async #runEach(statements: readonly Statement[], keepGoing: boolean, place: string | undefined): Promise<Ran> {
     let worst = 0;
     for (const [index, statement] of statements.entries()) {
       if (statement.kind === "quit") return { code: worst, quit: true };
+      this.#printer.warnIfAmbiguous(statement, place);
       const code = await this.#one(statement, place);
       worst = Math.max(worst, code);
       const left = statements.length - index - 1;

@@ -12,7 +12,7 @@ import type { FileStep } from "./families/files.js";
 import { type Postponed, STEPPING } from "./families/stepping.js";
 import type { Ending, TxnOptions } from "./families/transaction.js";
 import type { Link } from "./link.js";
-import { OpenTransaction, type Size, sizeText } from "./open-transaction.js";
+import { lastWriterOf, OpenTransaction, type Size, sizeText } from "./open-transaction.js";
 import { type CommandName, helpText } from "./parsing/grammar.js";
 import type { Reply } from "./reply.js";
 import { HANDLERS, type Statement, type Step } from "./statement.js";
@@ -111,7 +111,8 @@ export class Session {
     try {
       const { result, account } = await open.commit(cluster);
       this.#end();
-      return { ...this.concluded(result), account };
+      const changedBy = await lastWriterOf(result, account, cluster);
+      return { ...this.concluded(result), account, ...(changedBy !== undefined && { changedBy }) };
     } catch (error) {
       // Refused before it became a transaction: the person may correct it. Otherwise it may have happened.
       if (!asAyesError(error).definite) this.#end();

@@ -18,8 +18,10 @@ import { type KeyStep, WRITES, type WriteStatement } from "./families/writes.js"
 import type { Request } from "./session.js";
 import type { Command, Handlers } from "./statement-family.js";
 
-/** A parsed statement: plain data. */
-export type Statement =
+/** A parsed statement: plain data. `ambiguity` explains a text that is valid, but probably lacks a separator. */
+export type Statement = AnyStatement & { ambiguity?: string };
+
+type AnyStatement =
   | WriteStatement
   | ReadStatement
   | FileStatement

@@ -19,3 +19,8 @@ export async function confirm(question: string): Promise<boolean> {
     asking.close();
   }
 }
+
+/** Whether a person sits at the terminal. */
+export function isInteractive(): boolean {
+  return process.stdin.isTTY === true && process.stdout.isTTY === true;
+}

@@ -8,6 +8,9 @@ import { DEFAULT_PORT, isUrl } from "./place.js";
 const LONG_WORD = 7;
 const OWNERS_MOST = 3;
 
+/** The clients of laboratory exercises use these names for --url. */
+export const URL_SYNONYMS: readonly string[] = ["--coord", "--participant"];
+
 /** The candidates that a word may be a typo of. They begin alike, and differ in one letter, or two in a long word. */
 export function typosOf(word: string, candidates: readonly string[]): string[] {
   const typed = word.toLowerCase().replace(/^-+/, "");
@@ -57,6 +60,9 @@ function placeAdvice(command: Command, flag: string, words: readonly string[]): 
   if (flag === "--url" && own.includes("--host")) return `To say where ${name} listens, use --host and --port`;
   if (flag === "--url") return `${name} does not take the URL of a cluster`;
   if (!own.includes("--url")) return undefined;
+  if (URL_SYNONYMS.includes(flag)) return `Use --url ${valueIn(words, flag) ?? "URL"}`;
+  if (flag === "--protocol")
+    return `Use \`ayes tx --protocol ${valueIn(words, flag) ?? "3pc"} ...\` for one transaction, or pass --protocol to \`ayes up\``;
   if (flag === "--port" || flag === "--host") return `To connect to that cluster, use --url ${urlIn(words)}`;
   if (flag !== "--data") return undefined;
   const start = `ayes up --data ${valueIn(words, flag) ?? "FOLDER"}`;

@@ -13,9 +13,14 @@ const ROOM_LEAST = 40;
 
 /**
  * A table as text, without a line end. One that is too wide for the terminal says once what all rows have in common, and
- * goes on in a second line of each row.
+ * goes on in a second line of each row. It omits a common column that is `implied` by the text around the table.
  */
-export function table(view: View, header: readonly string[], rows: readonly (readonly string[])[]): string {
+export function table(
+  view: View,
+  header: readonly string[],
+  rows: readonly (readonly string[])[],
+  implied?: string,
+): string {
   if (!view.terminal) return [header, ...rows].map((cells) => cells.join("\t")).join("\n");
   const columns = header.map((name, index): Column => {
     const cells = [paint(view, "dim", name.toUpperCase()), ...rows.map((row) => inLine(row[index] ?? ""))];
@@ -26,7 +31,7 @@ export function table(view: View, header: readonly string[], rows: readonly (rea
   const bands = hung ? [hung] : bandsOf(kept, view.columns);
   const lines = [header, ...rows].flatMap((_, row) => bands.map((band, index) => lineOf(band, row, index)));
   const said = common
-    .filter(({ cells }) => cells[1] !== "-")
+    .filter(({ name, cells }) => cells[1] !== "-" && name !== implied)
     .map(({ name, cells: [, cell = ""] }) => `${name} ${cell}`)
     .join(", ");
   const all = said === "" ? lines : [...lines, `${paint(view, "dim", "all:")} ${said}`];

@@ -38,7 +38,7 @@ export function addConfig(program: Command): void {
 
 /** Prints a row for each option, and for the settings of commands that talk to a running cluster. */
 function showConfig(config: Command, up: Command): number {
-  const view = viewOf(process.stdout, { json: config.opts().json === true }, "ayes ");
+  const view = viewOf(process.stdout, { json: config.optsWithGlobals().json === true }, "ayes ");
   const rows = [...rowsOf(config, up), ...clientRows()].map(withoutSecrets);
   const lines = view.json
     ? rows.map(({ name, value = null, source }) => jsonLine({ name, value, source }))

@@ -14,7 +14,7 @@ import {
 } from "./participant-list.js";
 import { type UpFlags, up } from "./up.js";
 
-type CoordinatorFlags = Omit<UpFlags, "participants"> & { participants?: ListedParticipant[] };
+type CoordinatorFlags = Omit<UpFlags, "participants"> & { participants?: ListedParticipant[]; wal?: string };
 
 export function addCoordinator(program: Command): void {
   withRegister(withLog(program.command("coordinator"), "info"))
@@ -43,6 +43,7 @@ export function addCoordinator(program: Command): void {
       "allow three-phase commit, although a network partition can make some participants commit while others abort",
     )
     .option("--data <folder>", "the coordinator's data folder (default: ./ayes-data)")
+    .addOption(new Option("--wal <folder>", "another name for --data").conflicts("data"))
     .option("--port <port>", "HTTP port, or 0 for any free port (default: 7411)", port)
     .option(
       "--host <address>",
@@ -62,7 +63,8 @@ export function addCoordinator(program: Command): void {
     .runs(coordinate);
 }
 
-async function coordinate({ participants: listed, ...flags }: CoordinatorFlags): Promise<number> {
+async function coordinate({ participants: listed, wal, ...given }: CoordinatorFlags): Promise<number> {
+  const flags = { ...(wal !== undefined && { data: wal }), ...given };
   const folder = resolve(flags.data ?? "ayes-data");
   if (listed) return up({ ...flags, participants: await resolveParticipants(listed, { ...flags, folder }) });
   if (await storedParticipants(folder)) return up(flags);

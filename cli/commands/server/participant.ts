@@ -2,6 +2,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { Option } from "commander";
+import type { Log } from "../../../runtime/api/log.js";
 import { isLoopback } from "../../../runtime/support/loopback.js";
 import { endpointOf } from "../../../runtime/validation/machine-addresses.js";
 import type { Command } from "../../terminal/command.js";
@@ -60,7 +61,10 @@ async function participate(flags: ParticipantFlags): Promise<number> {
     );
   const stopping = stopSignal(endsWithTerminal() ? undefined : ["SIGINT", "SIGTERM"]);
   const output = new ServiceLog();
-  const log = await logTo(output, flags, "info");
+  const logger = await logTo(output, flags, "info");
+  // A person at a terminal wants to see each vote. The log file of a service would only fill up.
+  const log: Log = (entry) =>
+    logger(output.isTTY && entry.event === "participant-step" ? { ...entry, level: "info" } : entry);
   output.listen(log);
   const { startParticipant } = await import("../../../runtime/server/replica-server.js");
   const { url, close } = await startParticipant({ id, listen, data, cert, chaos, log });

@@ -89,7 +89,10 @@ function remember(text: string, { answer, good }: Omit<Ran, "number" | "text">):
 
 async function answerTo(text: string): Promise<Omit<Ran, "number" | "text">> {
   try {
-    const { text: answer, code } = await tell<{ text: string; code: number }>("v1/statements", "statement", { text });
+    const { text: answer, code } = await tell<{ text: string; code: number }>("v1/statements", "statement", {
+      text,
+      interactive: true,
+    });
     return { answer: answer.trimEnd(), good: code === 0 };
   } catch (error) {
     return { answer: (error as Refusal).text, good: false };

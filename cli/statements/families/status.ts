@@ -88,6 +88,7 @@ function statusText(view: View, status: Status): string {
     view,
     ruled ? [...NODE_HEADER, "validator"] : NODE_HEADER,
     status.nodes.map((node) => [...nodeRow(view, node), ...(ruled ? [validatorOf(node)] : [])]),
+    "host",
   );
   const parts = [nodes, ...reasons(view, status.nodes)];
   const doubts = doubtText(view, status.inDoubt);

@@ -1,4 +1,4 @@
-/** `begin`, `commit`, `rollback`, `tx` and `outcome`: transactions of several operations, and their outcome. */
+/** `begin`, `commit`, `rollback`, `tx`, `race` and `outcome`: transactions of several operations, and their outcome. */
 
 import type { ProtocolName } from "../../../actors/transaction.js";
 import { LOOK_UP } from "../../../runtime/api/error-codes.js";
@@ -11,6 +11,7 @@ import { accountLines } from "../operations.js";
 import { type Arguments, choiceOf, textOf } from "../parsing/arguments.js";
 import type { Token } from "../parsing/tokens.js";
 import { deadline } from "../read-options.js";
+import type { Reply } from "../reply.js";
 import type { Step } from "../statement.js";
 import type { Family, Language } from "../statement-family.js";
 
@@ -24,6 +25,7 @@ export type TransactionStatement =
   | { kind: "commit" }
   | { kind: "rollback" }
   | { kind: "tx"; steps: Step[]; options: TxnOptions }
+  | { kind: "race"; steps: Step[] }
   | { kind: "outcome"; txn: string };
 
 /** The account of an open transaction: reads and requirements, as checks, and its operations. */
@@ -35,7 +37,9 @@ export type Ending =
 
 export type TransactionReply =
   /** With an account after `commit`, and the files that are called like keys that it has deleted. */
-  { kind: "result"; result: Ending; account?: Account; files?: string[] } | { kind: "outcome"; answer: OutcomeAnswer };
+  | { kind: "result"; result: Ending; account?: Account; files?: string[]; changedBy?: string }
+  | { kind: "race"; answers: Reply[] }
+  | { kind: "outcome"; answer: OutcomeAnswer };
 
 const TXN_OPTIONS = { "--id": "ID", "--protocol": "2pc|3pc", "--deadline": "MS" };
 const PROTOCOLS = ["2pc", "3pc"] as const;
@@ -111,6 +115,17 @@ export const TRANSACTION = {
       options: { "--deadline": "MS" },
       parse: startIn,
     },
+    race: {
+      usage: "race OPERATION, OPERATION, ...",
+      says: "send each operation as its own transaction, all at once",
+      details: [
+        "This provokes a conflict. The first transaction to arrive locks its key until it is decided.",
+        "Another transaction that arrives meanwhile aborts, and its answer names the winner.",
+      ],
+      examples: ["race put seat Ann, put seat Bob"],
+      promptOnly: true,
+      parse: (input, language) => ({ kind: "race", steps: stepsIn(input, language) }),
+    },
     outcome: {
       usage: "outcome ID",
       says: "show whether a transaction committed or aborted",
@@ -129,12 +144,20 @@ export const TRANSACTION = {
       session.requireNone();
       return session.transact(steps, options);
     },
+    race: async ({ steps }, session) => {
+      session.requireNone();
+      await session.cluster();
+      const answers = await Promise.all(steps.map((step) => session.run({ kind: "tx", steps: [step], options: {} })));
+      return { kind: "race", answers };
+    },
     outcome: async ({ txn }, session) => {
       session.remember(txn);
       return { kind: "outcome", answer: await (await session.cluster()).outcome(txn) };
     },
   },
   outputs: {
+    // The answers of a reply are printed after the reply itself.
+    race: { text: () => ({}), json: () => [] },
     result: {
       text: (view, { result, ...about }) => endingText(view, result, about),
       json: ({ result, account }) => [{ ...result, ...account }],
@@ -201,7 +224,11 @@ function reasonText({ outcome, txn }: Ending | OutcomeAnswer, why: Why): string 
 function endingText(
   view: View,
   answer: Ending | OutcomeAnswer,
-  { account, files = [] }: Pick<Extract<TransactionReply, { kind: "result" }>, "account" | "files"> = {},
+  {
+    account,
+    files = [],
+    changedBy,
+  }: Pick<Extract<TransactionReply, { kind: "result" }>, "account" | "files" | "changedBy"> = {},
 ): Shown {
   const { outcome, txn = "-" } = answer;
   const why = "why" in answer ? answer.why : undefined;
@@ -209,7 +236,9 @@ function endingText(
   const fields = [paint(view, OUTCOMES[outcome].style, outcome), harmless(txn), ...(why ? [why.code] : [])];
   const isOpen = outcome === "unknown" || outcome === "undecided";
   const remark = [
-    why && reasonText(answer, why),
+    changedBy === undefined
+      ? why && reasonText(answer, why)
+      : `conflict: transaction ${changedBy} wrote ${JSON.stringify(why?.key ?? why?.file)} after you read it, and committed first. Nothing was written. Begin again to retry.`,
     isOpen && `check the outcome with: ${view.prefix}outcome ${txn}`,
     why?.winner !== undefined && `check the other transaction with: ${view.prefix}outcome ${why.winner}`,
     ...files.map((path) => `a file with this name still exists. Delete it with: ${view.prefix}rm ${path}`),

@@ -64,7 +64,7 @@ export const WRITES = {
       step: (input) => ({
         kind: "put",
         key: input.key(),
-        value: input.value("the value"),
+        value: assignedValue(input),
         ...input.optional("ttlMs", "--ttl", durationOf),
       }),
     },
@@ -114,6 +114,11 @@ export const WRITES = {
     },
   },
 } satisfies Family<WriteStatement>;
+
+/** Traces and the playground write `put stock = 8`, so the prompt accepts that too. A lone `=` is a value. */
+function assignedValue(input: Arguments): ValueSource {
+  return input.takeKeyword("=") && !input.hasMore ? { literal: "=" } : input.value("the value");
+}
 
 function delStep(input: Arguments): KeyStep {
   const prefix = input.option("--prefix");

@@ -30,11 +30,18 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   participant: "`ayes up` starts the participants and their coordinator",
   coordinator: "`ayes up` starts the participants and their coordinator",
   prepare: "`tx` runs both phases, and `ayes lab` shows them step by step",
+  kill: "`crash NODE` kills a node. To kill its process from a shell, find the pid with `status`",
   cat: "`read` shows a file",
   select: "`scan` and `get` read keys",
   insert: "`put` sets a key",
   update: "`put` sets a key",
 };
+
+/** The commands of `ayes` that are not statements. A test compares this list with the program. */
+export const SHELL_COMMANDS: readonly string[] = [
+  "up repl exec run config folder jobs dashboard top record replay debug doctor migrate token cert verify compact",
+  "backup restore export import lab tour demo room grade compat simulate explore torture compare-protocols bench completion",
+].flatMap((names) => names.split(" "));
 
 /** Finds the command of a word, in upper or lower case. */
 export function commandNamed(word: string): CommandName | undefined {
@@ -56,7 +63,7 @@ export function hintFor(word: string): string {
 const GROUPS: Readonly<Record<string, readonly CommandName[]>> = {
   Keys: ["put", "get", "scan", "keys", "del", "add", "check", "constraint", "watch"],
   Files: ["write", "read", "ls", "stat", "mv", "rm", "cp"],
-  Transactions: ["tx", "start", "begin", "commit", "rollback", "outcome"],
+  Transactions: ["tx", "start", "begin", "commit", "rollback", "race", "outcome"],
   Inspection: ["status", "trace", "locks", "log"],
   "Manual voting": ["validator", "ballots", "vote"],
   Recovery: ["doubt", "repair", "node"],

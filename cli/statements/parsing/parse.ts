@@ -1,16 +1,30 @@
 /** Parses text into statements: finds the command of each, whose own parser reads the rest. */
 
 import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
+import { tryOr } from "../../../runtime/support/thrown-values.js";
 import { Problem } from "../../terminal/problem.js";
 import type { Statement, Step } from "../statement.js";
 import type { Language } from "../statement-family.js";
 import { Arguments, quote } from "./arguments.js";
-import { COMMAND_WORDS, commandNamed, describe, hintFor, STEP_NAMES, STEP_OPTIONS } from "./grammar.js";
-import { missingSeparator } from "./separators.js";
+import { parseCall, quotedCall, splitCalls } from "./file-calls.js";
+import { COMMAND_WORDS, commandNamed, describe, hintFor, SHELL_COMMANDS, STEP_NAMES, STEP_OPTIONS } from "./grammar.js";
+import { ambiguityIn, bothReadings, missingSeparator } from "./separators.js";
 import { type Token, takesOperations, tokenize, tokensOf } from "./tokens.js";
 
 /** Parses a text. Throws a `Problem`, which is `unfinished` when more text could complete it. */
 export function parse(text: string): Statement[] {
+  const { parts, unseparated } = splitCalls(text);
+  const several = parts.length > 1 ? tryOr([], () => parts.flatMap(parsePart)) : [];
+  if (several.length < 2) return parsePart(text);
+  if (unseparated === undefined) return several;
+  const separated = parts.join("; ");
+  const call = tryOr(undefined, () => parseCall(text));
+  if (!call)
+    throw new Problem(`missing ";" before ${quote(unseparated)}. Separate statements with semicolons:\n  ${separated}`);
+  return [{ ...call, ambiguity: bothReadings(unseparated, separated, quotedCall(text)) }];
+}
+
+function parsePart(text: string): Statement[] {
   const call = parseCall(text);
   return call ? [call] : tokenize(text).map((tokens) => parseWhole(tokens));
 }
@@ -25,14 +39,20 @@ export function parseWords(words: readonly string[], options: readonly string[] 
 
 /** Parses a whole statement, and reports a missing separator as such. Only a shell passes `shellOptions`. */
 function parseWhole(tokens: readonly Token[], shellOptions?: readonly string[]): Statement {
+  const inShell = shellOptions !== undefined;
   try {
-    return parseTokens(tokens, shellOptions);
+    const statement = parseTokens(tokens, shellOptions);
+    const ambiguity = ambiguityIn(withoutPrompt(tokens), isValid, inShell);
+    return ambiguity === undefined ? statement : { ...statement, ambiguity };
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
-    const inShell = shellOptions !== undefined;
     const words = inShell ? tokens.flatMap(splitComma) : tokens;
-    throw missingSeparator(COPIED.test(words[0]?.text ?? "") ? words.slice(1) : words, isValid, inShell) ?? error;
+    throw missingSeparator(withoutPrompt(words), isValid, inShell) ?? error;
   }
+}
+
+function withoutPrompt(tokens: readonly Token[]): readonly Token[] {
+  return COPIED.test(tokens[0]?.text ?? "") ? tokens.slice(1) : tokens;
 }
 
 function isValid(tokens: readonly Token[]): boolean {
@@ -119,6 +139,12 @@ function parseTokens(tokens: readonly Token[], around: readonly string[] = []): 
 
 function unknownCommand(command: Token | undefined): Problem {
   const text = command?.text ?? "";
+  if (SHELL_COMMANDS.includes(text)) {
+    return new Problem(
+      `${quote(text)} is not a statement of this prompt. Run \`npx ayes ${text}\` in a shell`,
+      command?.start,
+    );
+  }
   const hint = hintFor(text) || didYouMean(text, COMMAND_WORDS) || ". Type `help` for a list of commands";
   return new Problem(`unknown command ${quote(text)}${hint}`, command?.start);
 }
@@ -137,30 +163,4 @@ function parseStep([command, ...rest]: readonly Token[], all: Arguments): Step {
   const parsed = step(input);
   input.end(() => SEPARATE_OPERATIONS);
   return parsed;
-}
-
-const CALL = /^(\s*)(write|read|delete)(?:File)?(\s*\()/i;
-const USAGE = { write: "write(FILE, TEXT)", read: "read(FILE)", delete: "delete(FILE)" };
-
-/**
- * The statement about a file for such a line; undefined for any other one. Nothing in it is quoted or escaped: the path
- * goes up to the first comma, the text to the last bracket, both without the blanks around them.
- */
-export function parseCall(text: string): Statement | undefined {
-  const call = CALL.exec(text);
-  if (!call) return undefined;
-  const [head, , word = ""] = call;
-  const name = word.toLowerCase() as keyof typeof USAGE;
-  const line = text.trimEnd();
-  if (!line.endsWith(")")) throw new Problem(`the line must end with ) (usage: ${USAGE[name]})`, line.length);
-  if (line.includes("\n"))
-    throw new Problem(`only one request is allowed per line (usage: ${USAGE[name]})`, line.indexOf("\n"));
-  const inside = line.slice(head.length, -1);
-  const comma = name === "write" ? inside.indexOf(",") : inside.length;
-  if (comma < 0) throw new Problem(`the text is missing (usage: ${USAGE[name]})`, line.length - 1);
-  const path = inside.slice(0, comma).trim();
-  if (path === "") throw new Problem(`the file is missing (usage: ${USAGE[name]})`, head.length);
-  if (name === "read") return { kind: "readFile", path, options: {} };
-  if (name === "delete") return { kind: "step", step: { kind: "rm", path } };
-  return { kind: "step", step: { kind: "write", path, body: { text: inside.slice(comma + 1).trim() } } };
 }

@@ -1,4 +1,4 @@
-/** Explains a line that failed to parse because a comma or semicolon is missing, and shows the corrected line. */
+/** Explains a line that lacks a comma or a semicolon, and shows the corrected line. */
 
 import { Problem } from "../../terminal/problem.js";
 import { quote } from "./arguments.js";
@@ -28,9 +28,37 @@ export function missingSeparator(tokens: readonly Token[], isValid: IsValid, inS
     return new Problem(`a list of operations needs \`tx\` in front of it:\n  ${line}`, comma.start);
   }
   const { statements, gap } = separate(tokens, isValid);
-  if (!gap || !statements.every(isValid)) return undefined;
+  if (!gap || !statements.every(isValid)) {
+    const words = tokens.filter(({ kind }) => kind !== "comma");
+    if (!comma || !takesList(tokens) || !isValid(words)) return undefined;
+    return new Problem(`separate the names with spaces, not commas:\n  ${lineOf([words], inShell)}`, comma.start);
+  }
   const lines = [headline(gap, inShell), `  ${lineOf(statements, inShell)}`, ...quotingAdvice(gap)];
   return new Problem(lines.join("\n"), gap.token.start);
+}
+
+/** Only a command that takes any number of names can swallow the next statement and stay valid. */
+function takesList([command]: readonly Token[]): boolean {
+  const name = commandOf(command);
+  return name === "del" || name === "rm" || name === "get";
+}
+
+/** Shows both readings of a valid statement whose last words are statements too, such as `del a put b 2`. */
+export function ambiguityIn(tokens: readonly Token[], isValid: IsValid, inShell: boolean): string | undefined {
+  if (!takesList(tokens)) return undefined;
+  for (let at = Math.max(2, tokens.length - MAX_TOKENS); at < tokens.length; at += 1) {
+    const token = tokens[at];
+    if (!token || token.behindOptions || commandOf(token) === undefined) continue;
+    const statements = [tokens.slice(0, at), ...separate(tokens.slice(at), isValid).statements];
+    if (!statements.every(isValid)) continue;
+    const quoted = tokens.map((one, index) => (index >= at && commandOf(one) ? { ...one, bare: false } : one));
+    return bothReadings(token.text, lineOf(statements, inShell), lineOf([quoted], inShell));
+  }
+  return undefined;
+}
+
+export function bothReadings(word: string, separated: string, quoted: string): string {
+  return `a semicolon may be missing before ${quote(word)}:\n  ${separated}\nIf you mean one statement, use quotes:\n  ${quoted}`;
 }
 
 /** Inserts a separator before each command name that follows a complete statement or operation. */

@@ -22,7 +22,7 @@ export type Token = {
 
 /** Whether a command is made of operations, with commas between them. */
 export function takesOperations(command: string): boolean {
-  return /^(tx|start)$/i.test(command);
+  return /^(tx|start|race)$/i.test(command);
 }
 
 /** Cuts a text into statements that are not empty. Throws an unfinished `Problem` when a quote or bracket is open. */
@@ -105,7 +105,7 @@ class Scanner {
   #atCall(): boolean {
     const last = this.#current.at(-1);
     CALL.lastIndex = this.#at;
-    const begins = !last || (/^tx$/i.test(last.text) && this.#current.length === 1) || last.kind === "comma";
+    const begins = !last || (/^(tx|race)$/i.test(last.text) && this.#current.length === 1) || last.kind === "comma";
     return begins && CALL.test(this.#text);
   }
 

@@ -224,7 +224,9 @@ function checkMachines(folder: string, { coordinators, replicas, machines }: Sha
   if ((wanted && !isSame) || (id !== undefined && !coordinators.includes(id))) {
     const coordinator = id === undefined ? "a coordinator" : `coordinator ${id}`;
     const asked = wanted ? `${coordinator} with participants ${wanted.join(", ")}` : coordinator;
-    throw new AyesError("wrong-cluster", `${folder} holds ${known}, not ${asked}`);
+    throw new AyesError("wrong-cluster", `${folder} holds ${known}, not ${asked}`, {
+      next: "give this coordinator a folder of its own with --data",
+    });
   }
 }
 

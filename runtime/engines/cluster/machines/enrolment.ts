@@ -41,7 +41,7 @@ export function requireFit({ spec }: Enrolment, source: NodeId, { id, folder, kn
     throw new AyesError("foreign-store", detail);
   }
   if (!known && !spec.create && spec.copyFrom === undefined) {
-    const detail = `participant ${id} has lost its data: ${folder} on its machine is empty. Put the data back if you have a copy`;
+    const detail = `participant ${id} has lost its data: ${folder} on its machine is empty. Put the data back if you have a copy. To start a new, empty cluster instead, give the coordinator and every participant a new folder`;
     throw new AyesError("no-store", detail);
   }
   const { coordinators } = known ?? spec;

@@ -29,6 +29,7 @@ import { readEnrolment, requireFit, writeEnrolment } from "./enrolment.js";
 import { OwnReads, READER } from "./local-reads.js";
 import { Neighbours } from "./neighbours.js";
 import { relayedControl } from "./relayed-control.js";
+import { stepEntries } from "./step-log.js";
 import { Switchboard } from "./switchboard.js";
 
 export type PostOptions = {
@@ -101,7 +102,10 @@ export class Post {
       },
       epoch: (node, epoch) => this.#epochs.remember(node, epoch),
       report: (report) => {
-        if (report.notice === "journal") options.traces.take(report.line);
+        if (report.notice === "journal") {
+          options.traces.take(report.line);
+          for (const entry of stepEntries(report.line)) options.log?.(entry);
+        }
         if (report.notice !== "journal" || this.#asked) this.#coordinator?.send(report);
         if (report.notice === "log") options.log?.(report.entry);
       },

@@ -6,6 +6,7 @@ import { type NodeSpec, ROUTER } from "../node-spec.js";
 import { TimedNode } from "../phases.js";
 import { Signals, SignalWriter } from "../signals.js";
 import { fail, HostedNode, type HostServices } from "./hosted-node.js";
+import { replayReport } from "./replay-report.js";
 
 /** A failure is reported to the supervisor, and the node ends. */
 export async function runNode(spec: NodeSpec, host: HostServices): Promise<void> {
@@ -19,10 +20,13 @@ export async function runNode(spec: NodeSpec, host: HostServices): Promise<void>
     const options = { self, nodes, replicas, founders, epoch, reach, settings, validator, register, judge: ROUTER };
     const core = new TimedNode(options, meter.phases);
     const signals = spec.signals && new SignalWriter(new Signals(spec.signals));
+    let records = 0;
     for (const record of storage.replay()) {
+      records += 1;
       core.replay(record);
       signals?.note(record);
     }
+    if (epoch > 1) for (const entry of replayReport(core, spec, records)) host.notify({ notice: "log", entry });
     signals?.after(false, storage.frame, core);
     const node = new HostedNode({ spec, host, storage, core, signals, meter });
     if (spec.timed) node.time();

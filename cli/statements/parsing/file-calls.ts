@@ -1,0 +1,65 @@
+/** Parses the calls of a file service, such as `writeFile(notes.txt, some text)`, whose arguments have no quotes. */
+
+import { Problem } from "../../terminal/problem.js";
+import type { Statement } from "../statement.js";
+
+const CALL = /^(\s*)(write|read|delete)(?:File)?(\s*\()/i;
+const USAGE = { write: "write(FILE, TEXT)", read: "read(FILE)", delete: "delete(FILE)" };
+
+/**
+ * The statement about a file for such a line; undefined for any other one. Nothing in it is quoted or escaped: the path
+ * goes up to the first comma, the text to the last bracket, both without the blanks around them.
+ */
+export function parseCall(text: string): Statement | undefined {
+  const call = CALL.exec(text);
+  if (!call) return undefined;
+  const [head, , word = ""] = call;
+  const name = word.toLowerCase() as keyof typeof USAGE;
+  const line = text.trimEnd();
+  if (!line.endsWith(")")) throw new Problem(`the line must end with ) (usage: ${USAGE[name]})`, line.length);
+  if (line.includes("\n"))
+    throw new Problem(`only one request is allowed per line (usage: ${USAGE[name]})`, line.indexOf("\n"));
+  const inside = line.slice(head.length, -1);
+  const comma = name === "write" ? inside.indexOf(",") : inside.length;
+  if (comma < 0) throw new Problem(`the text is missing (usage: ${USAGE[name]})`, line.length - 1);
+  const path = inside.slice(0, comma).trim();
+  if (path === "") throw new Problem(`the file is missing (usage: ${USAGE[name]})`, head.length);
+  if (name === "read") return { kind: "readFile", path, options: {} };
+  if (name === "delete") return { kind: "step", step: { kind: "rm", path } };
+  return { kind: "step", step: { kind: "write", path, body: { text: inside.slice(comma + 1).trim() } } };
+}
+
+/** Cuts a line after each leading call. `unseparated` is the first word that follows a call without a semicolon. */
+export function splitCalls(line: string): { parts: string[]; unseparated: string | undefined } {
+  const parts: string[] = [];
+  let unseparated: string | undefined;
+  let rest = line;
+  for (let end = endOfCall(rest); end !== undefined; end = endOfCall(rest)) {
+    parts.push(rest.slice(0, end));
+    const [gap = ""] = /^[ \t;]*/.exec(rest.slice(end)) ?? [];
+    rest = rest.slice(end + gap.length);
+    if (!gap.includes(";")) unseparated ??= /^[^\s(]+/.exec(rest)?.[0];
+  }
+  return { parts: rest === "" ? parts : [...parts, rest], unseparated };
+}
+
+/** Parentheses that are balanced belong to the text, as in `write(a.js, open(); read(x))`. */
+function endOfCall(text: string): number | undefined {
+  if (!CALL.test(text) || text.includes("\n")) return undefined;
+  let depth = 0;
+  for (const { 0: sign, index } of text.matchAll(/[()]/g)) {
+    depth += sign === "(" ? 1 : -1;
+    if (depth === 0) return index + 1;
+  }
+  return undefined;
+}
+
+/** Returns a statement that means the same as the call, with its arguments in quotes. */
+export function quotedCall(text: string): string {
+  const call = parseCall(text);
+  const request = call?.kind === "step" ? call.step : call;
+  const path = JSON.stringify(request && "path" in request ? request.path : "");
+  if (request?.kind === "write" && "text" in request.body)
+    return `write ${path} --text ${JSON.stringify(request.body.text)}`;
+  return `${request?.kind === "rm" ? "rm" : "read"} ${path}`;
+}
