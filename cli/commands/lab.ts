@@ -83,10 +83,12 @@ async function run(lab: Lab, { hosts }: LabFlags, view: View): Promise<number> {
 /** A step as text, with the findings in colour. */
 export function stepText(view: View, { say, found, lines, trace }: StepResult, number: number): string {
   const columns = view.columns ?? COLUMNS;
+  // The picture says the same as the notation of the model checker, which stays in --json.
+  const needsLines = !trace || found.some(({ holds }) => !holds);
   const parts = [
     `\n${number}. ${say}`,
-    ...(lines.length > 0 && !view.quiet ? ["", ...lines.map((line) => `   ${line}`)] : []),
-    ...(trace && !view.quiet ? ["", textOf(diagramOf(trace), columns)] : []),
+    ...(needsLines && lines.length > 0 && !view.quiet ? ["", ...lines.map((line) => `   ${line}`)] : []),
+    ...(trace && !view.quiet ? ["", textOf(diagramOf(trace), columns, view.terminal)] : []),
     "",
     ...found.map(({ that, holds }) => {
       return holds ? `   ${paint(view, "green", "✓")} ${that}` : `   ${paint(view, "red", "✗ check failed:")} ${that}`;

@@ -2,25 +2,23 @@
 
 import type { Message } from "../../actors/message.js";
 import { listed } from "../../runtime/support/text.js";
-import { CLIENT } from "./causality.js";
+import { CLIENT, type PlayedTrace } from "./causality.js";
 import type { Arrow, Break, Diagram, Mark } from "./diagram.js";
 import { type Film, isTaken, type Moment } from "./film.js";
 import { LONG_MS } from "./folding.js";
 import { isFinalReply, meaningOf } from "./meanings.js";
 import { sceneAt } from "./scene.js";
-import { foldLabel, messageLabel, recordLabel, roleOf } from "./terms.js";
+import { cutsIn, cutText } from "./suspicions.js";
+import { ALL_TO_ALL, foldLabel, messageLabel, recordLabel, roleOf } from "./terms.js";
 
 /** `says` is what happens, and `means` explains it. */
 export type Caption = { says: string; means: string };
 
-/** The events of one frame. */
-type Events = { received: Arrow[]; written: Mark[]; sent: Arrow[] };
+/** The events of one frame, and the messages of earlier frames. */
+type Events = { received: Arrow[]; written: Mark[]; sent: Arrow[]; sentBefore: Arrow[] };
 
 /** Part of a sentence. The verb is in the plural. */
 type Deed = { verb: string; rest: string };
-
-/** Every node exchanges these with every other node. Without the names of the peers, the nodes share one sentence. */
-const ALL_TO_ALL: ReadonlySet<Message["kind"]> = new Set(["inquire", "undecided", "consult", "recovering"]);
 
 export function captionOf(film: Film, number: number): Caption {
   const { diagram, moments, flights } = film;
@@ -39,9 +37,46 @@ export function captionOf(film: Film, number: number): Caption {
     received: ending.filter(isTaken),
     written: diagram.marks.filter(within),
     sent: flights.filter(({ leaves }) => leaves === number).map(({ arrow }) => arrow),
+    sentBefore: flights.filter(({ leaves }) => leaves < number).map(({ arrow }) => arrow),
   };
-  const says = [...electionIn(events, diagram), ...sentencesOf(events, moment, diagram)].join(" ");
+  const cuts = cutsIn(diagram.suspicions).filter(({ turn }) => moment?.turns.some((one) => one.number === turn));
+  const says = [...cuts.map(cutText), ...electionIn(events, diagram), ...sentencesOf(events, moment, diagram)].join(
+    " ",
+  );
   return { says: says || "The transaction has not begun.", means: explanationOf(events, diagram) };
+}
+
+/** Counts the frames at the start of a film that an earlier film has shown. At least one frame is left to play. */
+export function sharedFrames(earlier: Film, film: Film): number {
+  const { trace, times } = earlier.diagram;
+  // Later events can regroup the earlier frames of a real transaction, so its frames are compared by their time.
+  if (isContinued(trace, film.diagram.trace)) {
+    const shown = film.moments.filter(({ turns }) => turns.every(({ ms }) => ms <= (times.at(-1) ?? 0)));
+    return Math.max(0, Math.min(shown.length, film.moments.length - 1));
+  }
+  const most = Math.min(earlier.moments.length, film.moments.length - 1);
+  let shared = 0;
+  while (shared < most && captionOf(earlier, shared + 1).says === captionOf(film, shared + 1).says) shared += 1;
+  return shared;
+}
+
+function isContinued(earlier: PlayedTrace, later: PlayedTrace): boolean {
+  const last = JSON.stringify(earlier.steps.at(-1));
+  return later.steps.some((step) => JSON.stringify(step) === last);
+}
+
+/** Says how the playground stands when more steps would change nothing. */
+export function settledText(film: Film): string {
+  const nodes = sceneAt(film, film.moments.length).members.filter(({ role }) => role !== "client");
+  const down = nodes.flatMap(({ state, lane }) => (state === "down" ? [lane] : []));
+  if (down.length === 0) return "The transaction is over. Start over to try another failure.";
+  const running = nodes.filter(({ state }) => state !== "down");
+  const isDecided = running.some(({ phase }) => phase === "committed" || phase === "aborted" || phase === "ended");
+  const how =
+    isDecided && running.every(({ locked }) => locked.length === 0)
+      ? `The survivors finished without ${listed(down)}`
+      : `Nothing more happens while ${listed(down)} ${down.length > 1 ? "are" : "is"} down`;
+  return `${how}. Click ${down[0]} to restart it.`;
 }
 
 const FATES: Readonly<Record<string, string>> = {
@@ -96,7 +131,9 @@ function sentencesOf(events: Events, moment: Moment | undefined, diagram: Diagra
   }
   return [...groups.values()].map(({ lanes, deeds }) => {
     const phrases = deeds.map(({ verb, rest }) => `${lanes.length > 1 ? verb : singular(verb)} ${rest}`);
-    return `${subjectOf(lanes, diagram)} ${joined(phrases)}.`;
+    // The person or rule that votes for a node shares the client's lane.
+    const isVoter = lanes[0] === CLIENT && deeds.every(({ rest }) => /^“(vote\?|yes|no)”/.test(rest));
+    return `${isVoter ? "The voter" : subjectOf(lanes, diagram)} ${joined(phrases)}.`;
   });
 }
 
@@ -112,7 +149,7 @@ function timesOut(lane: string, { received }: Events, { turns }: Moment, { timeo
   return !hasReceived && turns.some((turn) => turn.lane === lane && timeouts.includes(turn.number));
 }
 
-function deedsOf(lane: string, { received, written, sent }: Events): Deed[] {
+function deedsOf(lane: string, { received, written, sent, sentBefore }: Events): Deed[] {
   const records = (isForced: boolean) => {
     const own = written.filter((mark) => mark.lane === lane && mark.forced === isForced);
     return listed([...new Set(own.map(({ record }) => recordText(recordLabel(record))))]);
@@ -121,12 +158,17 @@ function deedsOf(lane: string, { received, written, sent }: Events): Deed[] {
   const votes = outgoing.filter(({ body }) => body.kind === "vote");
   const others = outgoing.filter(({ body }) => body.kind !== "vote");
   const incoming = received.filter(({ target }) => target === lane);
+  const decisions = others.filter(({ body }) => body.kind === "decide");
+  const isRepeated = decisions.every(({ target }) =>
+    sentBefore.some((one) => one.body.kind === "decide" && one.source === lane && one.target === target),
+  );
+  const marked = (text: string) => (isRepeated ? text.replace(/^(COMMIT|ABORT) /, "$1 again ") : text);
   const deeds: Deed[] = [
     ...messageTexts(incoming, "source").map((rest) => ({ verb: "receive", rest })),
     { verb: "flush", rest: records(true) },
     { verb: "write", rest: records(false) },
     { verb: "vote", rest: listed([...new Set(votes.map(({ body }) => messageLabel(body)))]) },
-    ...messageTexts(others, "target").map((rest) => ({ verb: "send", rest })),
+    ...messageTexts(others, "target").map((rest) => ({ verb: "send", rest: marked(rest) })),
   ];
   return deeds.filter(({ rest }) => rest !== "");
 }
@@ -141,7 +183,7 @@ function messageTexts(arrows: readonly Arrow[], end: "source" | "target"): strin
   for (const arrow of arrows) {
     const name = messageName(arrow.body);
     const known = peers.get(name) ?? new Set<string>();
-    if (!ALL_TO_ALL.has(arrow.body.kind)) known.add(arrow[end] === CLIENT ? "the client" : arrow[end]);
+    if (!ALL_TO_ALL.has(arrow.body.kind)) known.add(arrow[end] === CLIENT ? clientName(arrow.body) : arrow[end]);
     peers.set(name, known);
   }
   const preposition = end === "source" ? "from" : "to";
@@ -150,6 +192,10 @@ function messageTexts(arrows: readonly Arrow[], end: "source" | "target"): strin
   return sorted.map(([name, lanes]) => {
     return lanes.size === 0 ? name : `${name} ${preposition} ${listed([...lanes].sort())}`;
   });
+}
+
+function clientName({ kind }: Message): string {
+  return kind === "consider" || kind === "verdict" ? "the voter" : "the client";
 }
 
 function messageName(body: Message): string {

@@ -7,8 +7,15 @@ import type { Life, Step, Trace } from "../../runtime/api/cluster/tracing.js";
 /** A message that a person dropped. It is the latest message of its kind that was in flight on its link. */
 export type Loss = { source: string; target: string; kind: string; at: number };
 
-/** A trace of the playground is `stepped`: each action is a frame of its own, and dropped messages are known. */
-export type PlayedTrace = Trace & { stepped?: { losses: readonly Loss[] } };
+/** A trace, with facts that no node can know. */
+export type PlayedTrace = Trace & {
+  /** In the playground, each action is a frame of its own, and dropped messages are known. */
+  stepped?: { losses: readonly Loss[] };
+  /** The model checker was allowed to cut links, and `lives` lists every real crash. */
+  partitioned?: true;
+  /** The locks that other transactions held during this one. */
+  otherLocks?: readonly { node: string; txn: string; key: string }[];
+};
 
 /**
  * An event of a lane: a turn of a node, its crash or restart, a lost message, or a message of a client. The event happened

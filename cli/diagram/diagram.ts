@@ -10,6 +10,7 @@ import { type LockBar, locksOf, type PhaseSpan, phasesOf, type WaitBar, waitBar 
 import { CLIENT, flushOf, isOutside, type Order, orderOf, type PlayedTrace, type Point } from "./causality.js";
 import { type Part, type Row, type RowNumber, rowsOf } from "./rows.js";
 import { type End, endOf } from "./story.js";
+import { type Suspicion, separates, suspicionsOf } from "./suspicions.js";
 import { waitsOf } from "./waiting.js";
 
 /**
@@ -75,6 +76,7 @@ export type Diagram = {
   locks: LockBar[];
   waits: WaitBar[];
   breaks: Break[];
+  suspicions: Suspicion[];
   folds: Fold[];
   costs: Costs;
   end: End;
@@ -109,6 +111,7 @@ export function diagramOf(trace: PlayedTrace): Diagram {
     locks: locksOf(rows, order.lanes),
     waits: waits.map((wait) => waitBar(wait, rows)),
     breaks: rows.flatMap(breakIn),
+    suspicions: suspicionsOf(order),
     folds: [],
     costs: accountOf(order),
     end: endOf(order, waits),
@@ -154,9 +157,11 @@ function arrowIn(row: Row, number: RowNumber, txn: string, since: (point: Point)
 }
 
 /** What nobody took is lost if its target was down then, or one of its ends went down later, and else on its way. */
-function withFate(arrow: Omit<Arrow, "isLost">, { points }: Order, lanes: readonly Lane[]): Arrow {
+function withFate(arrow: Omit<Arrow, "isLost">, order: Order, lanes: readonly Lane[]): Arrow {
+  const { points } = order;
   const { source, target, takenAt, leaves } = arrow;
   if (takenAt !== undefined || arrow.droppedAt !== undefined) return { ...arrow, isLost: takenAt === undefined };
+  if (suspicionsOf(order).some((one) => separates(one, source, target))) return { ...arrow, isLost: true };
   const isDeath = ({ life }: Point) => life !== undefined && life.state !== "up";
   const then = points.slice(0, leaves).findLast(({ lane, life }) => lane === target && life);
   const diesLater = points.slice(leaves).some((point) => isDeath(point) && [source, target].includes(point.lane));

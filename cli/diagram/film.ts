@@ -2,6 +2,7 @@
 
 import { stillPrepared } from "./account.js";
 import type { Arrow, Diagram, Turn } from "./diagram.js";
+import { isDuplicate } from "./duplicates.js";
 import { LONG_MS, QUESTIONS } from "./folding.js";
 import type { RowNumber } from "./rows.js";
 
@@ -25,6 +26,11 @@ type Event = Turn & { first: RowNumber; last: RowNumber; ms: number };
 const IN_A_ROUND = 3;
 
 export function filmOf(diagram: Diagram): Film {
+  const arrows = diagram.arrows.filter((arrow) => !isDuplicate(arrow, diagram));
+  return { ...divided({ ...diagram, arrows }), diagram };
+}
+
+function divided(diagram: Diagram): Film {
   const groups: Event[][] = [];
   for (const event of eventsIn(diagram)) {
     const open = groups.at(-1);
@@ -147,8 +153,10 @@ function onlyAsks({ number, first, last }: Event, { marks, arrows }: Diagram): b
 }
 
 /** Acknowledgements and late copies are one moment, once the client and all participants know the outcome. */
-function isAftermath(first: Event, event: Event, { marks, arrows }: Diagram): boolean {
+function isAftermath(first: Event, event: Event, { marks, arrows, breaks }: Diagram): boolean {
   const known = marks.findLast(({ record }) => record.kind !== "ended");
+  // After a restart, the repeated COMMIT and its acknowledgements are what there is to see.
+  if (known && breaks.some(({ row }) => row > known.row)) return false;
   const answer = arrows.find(({ body }) => body.kind === "outcome" && body.standing.state !== "undecided");
   const isOver = marks.at(-1)?.record.kind === "ended" && known !== undefined && known.row < first.first;
   return isOver && (answer?.leaves ?? -1) < first.number && (answer?.arrives ?? -1) < event.number;

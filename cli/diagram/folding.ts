@@ -70,9 +70,9 @@ function repeatedIn({ arrows, lanes }: Diagram): RowNumber[] {
   });
 }
 
-function roundOf({ source, target, note, body }: Arrow, lanes: number): string {
+function roundOf({ source, target, note, body, epoch }: Arrow, lanes: number): string {
   const isOneOfMany = lanes > MANY_LANES && QUESTIONS.has(body.kind);
-  return JSON.stringify([source, isOneOfMany ? "all" : target, note]);
+  return JSON.stringify([source, epoch, isOneOfMany ? "all" : target, note]);
 }
 
 /** Repetitions with nothing but messages between them. */

@@ -4,10 +4,12 @@ import type { Message } from "../../actors/message.js";
 import type { Concluded, Decided } from "../../actors/record.js";
 import { GIVEN_UP } from "../../actors/two-phase/participant-state.js";
 import { shownWhy } from "../../runtime/encoding/user-keys.js";
+import { listed } from "../../runtime/support/text.js";
 import type { PhaseName } from "./bars.js";
 import type { Arrow, Diagram, Mark } from "./diagram.js";
 import type { Item } from "./drawing.js";
-import { reasonText } from "./terms.js";
+import { beliefText } from "./suspicions.js";
+import { DECISIONS, reasonText } from "./terms.js";
 
 const MESSAGES: Readonly<Partial<Record<Message["kind"], string>>> = {
   begin: "The coordinator will run the commit protocol for this transaction.",
@@ -29,7 +31,7 @@ const MESSAGES: Readonly<Partial<Record<Message["kind"], string>>> = {
 };
 
 const VOTES = {
-  yes: "The coordinator may commit only if no participant votes no.",
+  yes: "To commit, the coordinator needs YES from all participants.",
   no: "A participant that votes no aborts at once. The coordinator can then only abort.",
   read: "A participant with nothing to write leaves the protocol after its vote.",
 } as const;
@@ -63,7 +65,7 @@ const LIVES: Readonly<Record<string, string>> = {
 export function meaningOf(item: Item, diagram: Diagram): string {
   switch (item.is) {
     case "message":
-      return messageMeaning(item.of);
+      return messageMeaning(item.of, diagram);
     case "record":
       return recordMeaning(item.of, diagram);
     case "phase":
@@ -83,17 +85,49 @@ export function isFinalReply(body: Message): boolean {
   return body.kind === "outcome" && (body.standing.state === "committed" || body.standing.state === "aborted");
 }
 
-function messageMeaning({ body }: Arrow): string {
+function messageMeaning({ body, source, row }: Arrow, { breaks, coordinator }: Diagram): string {
   if (isFinalReply(body))
     return "The reply tells the client the outcome. It is final, even if a participant has not learned it yet.";
-  if (body.kind === "vote") return VOTES[body.vote];
+  if (body.kind === "vote") return conflictMeaning(body) ?? VOTES[body.vote];
   if (body.kind !== "decide") return MESSAGES[body.kind] ?? "";
   if (body.presumed) return "The coordinator has no commit record for this transaction, so it presumes an abort.";
+  const hasRestarted = breaks.some((one) => one.lane === source && one.state === "starting" && one.row < row);
+  if (source === coordinator && hasRestarted && body.outcome === "committed") {
+    return "The commit record is in its log, so the coordinator can finish the commit. The player omits duplicate messages.";
+  }
   return "The decision is final, so any node that knows it may pass it on or repeat it.";
+}
+
+function conflictMeaning(body: Message): string | undefined {
+  if (body.kind !== "vote" || body.why?.winner === undefined) return undefined;
+  const { key, file, winner } = shownWhy(body.why);
+  const subject = (key ?? file) === undefined ? "A key" : JSON.stringify(key ?? file);
+  return `${subject} is locked by ${winner}, which arrived first. A participant votes no instead of waiting.`;
+}
+
+/** Explains a record that a node writes because it mistakes a cut link for a crash. */
+function mistakeMeaning({ lane, row, record }: Mark, { suspicions, turns }: Diagram): string | undefined {
+  const own = suspicions.filter((one) => one.lane === lane && one.turn <= (turns[row]?.number ?? -1));
+  if (own.length === 0 || (record.kind !== "concluded" && record.kind !== "regrouped")) return undefined;
+  const verb = record.kind === "concluded" ? `${DECISIONS[record.outcome]}s` : "continues";
+  const suspects = listed(own.map(({ suspect }) => suspect));
+  return `${own.map(beliefText).join(" ")} So ${lane} ${verb} without ${suspects}, and the two sides can disagree.`;
+}
+
+/** A node can only believe that a participant is dead, so a commit without that participant is not called safe. */
+function threePhaseCommitMeaning({ lane, row }: Mark, { marks, participants }: Diagram): string {
+  const isPrecommitted = (node: string) =>
+    marks.some((one) => one.lane === node && one.row < row && one.record.kind === "precommitted");
+  const isPrepared = (node: string) => marks.some((one) => one.lane === node && one.record.kind === "prepared");
+  const absent = participants.filter((node) => node !== lane && isPrepared(node) && !isPrecommitted(node));
+  if (absent.length === 0) return "All running participants are pre-committed, so the commit is safe.";
+  return `${lane} believes that ${listed(absent)} crashed, and does not wait. That is safe only if the belief is right.`;
 }
 
 function recordMeaning(mark: Mark, diagram: Diagram): string {
   const { record } = mark;
+  const mistake = mistakeMeaning(mark, diagram);
+  if (mistake) return mistake;
   if (record.kind === "decided") return decisionMeaning(mark, record, diagram);
   if (record.kind === "concluded") return conclusionMeaning(mark, record, diagram);
   if (record.kind !== "ended") return RECORDS[record.kind] ?? "";
@@ -107,7 +141,7 @@ function decisionMeaning(mark: Mark, record: Decided | Concluded, diagram: Diagr
     const flush = mark.forced ? "" : " An abort need not be flushed: without a commit record, an abort is presumed.";
     return abortReason(mark, record, diagram) + flush;
   }
-  if (diagram.costs.protocol === "3pc") return "All running participants are pre-committed, so the commit is safe.";
+  if (diagram.costs.protocol === "3pc") return threePhaseCommitMeaning(mark, diagram);
   return mark.forced
     ? "This is the commit point. Once the commit record is on disk, no crash can undo the decision."
     : "The decision is already on disk elsewhere, so this record need not be flushed.";
@@ -137,7 +171,8 @@ function conclusionMeaning(mark: Mark, record: Concluded, diagram: Diagram): str
   }
   if (leads) return decisionMeaning(mark, record, diagram);
   if (isPrepared) return releaseMeaning(mark, isCommit);
-  if (sent.some((body) => body.kind === "vote" && body.vote === "no")) return VOTES.no;
+  const refusal = sent.find((body) => body.kind === "vote" && body.vote === "no");
+  if (refusal) return conflictMeaning(refusal) ?? VOTES.no;
   if (isTold) return "The node adopts the decision.";
   return isCommit
     ? "A single participant decides by itself (one-phase commit)."

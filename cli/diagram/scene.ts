@@ -6,6 +6,7 @@ import { type PhaseName, phaseAfter } from "./bars.js";
 import type { Mark } from "./diagram.js";
 import { type Film, type Flight, isTaken } from "./film.js";
 import type { RowNumber } from "./rows.js";
+import { cutsIn, type Suspicion } from "./suspicions.js";
 import { DECISIONS, type Role, roleOf } from "./terms.js";
 
 export type Member = {
@@ -16,6 +17,8 @@ export type Member = {
   phase: PhaseName | undefined;
   /** The keys that the node has locked. */
   locked: readonly string[];
+  /** The locks of other transactions, such as `seat: locked by Ann`. */
+  otherLocks: readonly string[];
   /** The node's log. The last `fresh` records were written in this frame. */
   log: readonly Mark[];
   fresh: number;
@@ -24,7 +27,13 @@ export type Member = {
 };
 
 /** `number` is how many moments are over. */
-export type Scene = { number: number; atMs: number; members: readonly Member[]; underWay: readonly Flight[] };
+export type Scene = {
+  number: number;
+  atMs: number;
+  members: readonly Member[];
+  underWay: readonly Flight[];
+  cuts: readonly Suspicion[];
+};
 
 /** A film up to a frame, whose last row is `row`. */
 type Past = { film: Film; number: number; row: RowNumber };
@@ -42,7 +51,8 @@ export function sceneAt(film: Film, number: number): Scene {
     return { ...facts, says: stateText(facts, past) };
   });
   const underWay = flights.filter(({ leaves, arrives }) => leaves <= number && number < arrives);
-  return { number, atMs: diagram.times[row] ?? 0, members, underWay };
+  const cuts = cutsIn(diagram.suspicions).filter(({ turn }) => turn <= (diagram.turns[row]?.number ?? -1));
+  return { number, atMs: diagram.times[row] ?? 0, members, underWay, cuts };
 }
 
 const UNAVAILABLE: Readonly<Record<string, Member["state"]>> = {
@@ -66,6 +76,9 @@ function factsOf(lane: string, past: Past): Facts {
     state: life && !life.up ? (UNAVAILABLE[life.state] ?? "down") : "up",
     phase: phaseOf(lane, log, past),
     locked: locks?.keys ?? [],
+    otherLocks: (diagram.trace.otherLocks ?? []).flatMap(({ node, key, txn }) =>
+      node === lane ? `${key}: locked by ${txn}` : [],
+    ),
     log,
     fresh: log.filter((one) => one.row >= (moments[number - 1]?.first ?? Number.POSITIVE_INFINITY)).length,
   };
@@ -141,6 +154,7 @@ function stateText(facts: Facts, past: Past): string {
   if (past.film.diagram.lanes.some(({ id, isUnseen }) => id === lane && isUnseen)) return "not traced here";
   const latest = log.at(-1)?.record;
   if (latest?.kind === "forced") return `heuristic ${DECISIONS[latest.outcome]}`;
+  if (phase === undefined && facts.otherLocks.length > 0) return PHASES.working;
   if (phase === undefined) return lastCrashOf(lane, past) < 0 ? "idle" : "has no record of it";
   return role === "coordinator" ? coordinatorText(lane, phase, past) : participantText(lane, phase, past);
 }

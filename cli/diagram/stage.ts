@@ -5,7 +5,7 @@ import type { Diagram } from "./diagram.js";
 import type { Flight } from "./film.js";
 import { fitted, widthOf } from "./fitting.js";
 import type { Scene } from "./scene.js";
-import { messageLabel } from "./terms.js";
+import { ALL_TO_ALL, messageLabel } from "./terms.js";
 
 type Spot = { x: number; y: number };
 export type Box = Spot & { width: number; height: number };
@@ -37,7 +37,7 @@ const GAP = 10;
 const SKY = 116;
 export const LABEL = { high: 22, size: 12, most: 140, narrowMost: 110 };
 
-export function stageOf({ lanes, coordinator }: Diagram, width: number): Stage {
+export function stageOf({ lanes, coordinator }: Pick<Diagram, "lanes" | "coordinator">, width: number): Stage {
   const isNarrow = width < NARROW;
   const isAbove = (id: string, isClient: boolean) => isClient || id === coordinator || id === REGISTER;
   const above = lanes.filter(({ id, isClient }) => isAbove(id, isClient)).map(({ id }) => id);
@@ -126,7 +126,10 @@ export function parcelsOf({ underWay, number }: Scene, stage: Stage): Parcel[] {
   }
   const placed: Box[] = [...stage.boxes.values()];
   const isLost = (flights: readonly Flight[]) => flights.every(({ arrow }) => arrow.isLost);
-  const ordered = [...groups].sort(([, one], [, other]) => Number(isLost(one)) - Number(isLost(other)));
+  const isMinor = (flights: readonly Flight[]) =>
+    isLost(flights) || flights.every(({ arrow }) => ALL_TO_ALL.has(arrow.body.kind));
+  const rank = (flights: readonly Flight[]) => Number(isLost(flights)) + Number(isMinor(flights));
+  const ordered = [...groups].sort(([, one], [, other]) => rank(one) - rank(other));
   return ordered.flatMap(([id, flights]): Parcel[] => {
     const [first] = flights;
     const way = first && wayBetween(first.arrow.source, first.arrow.target, stage);
@@ -135,9 +138,9 @@ export function parcelsOf({ underWay, number }: Scene, stage: Stage): Parcel[] {
     const width = widthOf(text, LABEL.size) + 14;
     const share = restOn(way, middleOf(first, number), { width, placed, stage });
     const box = labelBox(way, share, width, stage);
-    // A lost message cannot be clicked, so it keeps only its arrow if its label would cover another label.
+    // A lost message, or one of many questions, keeps only its arrow if its label would cover another label.
     const isCovering = placed.slice(stage.boxes.size).some((other) => common(box, other) > 0);
-    if (isLost(flights) && isCovering) return [{ id, text: "", width: 0, flights, way, share }];
+    if (isMinor(flights) && isCovering) return [{ id, text: "", width: 0, flights, way, share }];
     placed.push(box);
     return [{ id, text, width, flights, way, share }];
   });

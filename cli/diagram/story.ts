@@ -8,6 +8,7 @@ import { isTurnedAway, shownWhy } from "../../runtime/encoding/user-keys.js";
 import { type Cast, castOf, stillPrepared } from "./account.js";
 import { CLIENT, type Order, type Passage } from "./causality.js";
 import { spanText } from "./spans.js";
+import { beliefText, cutsIn, cutText, suspicionsOf } from "./suspicions.js";
 import { reasonText } from "./terms.js";
 import type { Wait } from "./waiting.js";
 
@@ -31,6 +32,7 @@ export function endOf(order: Order, blocked: readonly Wait[]): End {
   const shown = why && shownWhy(why);
   const waits = waitsFor(order, cast);
   const isBlocked = waits !== undefined && blocked.some(({ ends }) => ends === undefined);
+  const suspicions = suspicionsOf(order);
   const split = splitIn(order);
   return {
     outcome,
@@ -39,7 +41,7 @@ export function endOf(order: Order, blocked: readonly Wait[]): End {
       split ??
       (waits ? waitingFor(waits, outcome, isBlocked) : sentenceOf(outcome, shown, cast, order) + waited(blocked)),
     blocked: isBlocked,
-    learned: learnedIn(order, cast),
+    learned: [...cutsIn(suspicions).map(cutText), ...suspicions.map(beliefText), ...learnedIn(order, cast)],
     ...(shown && { why: shown }),
     ...(shown?.winner !== undefined && { winner: shown.winner }),
   };
@@ -87,7 +89,7 @@ function sentenceOf(outcome: End["outcome"], why: Why | undefined, cast: Cast, o
   if (outcome === "committed") return committed(cast, order);
   const how = isRefused(order.passages) ? "Refused before it began" : "Aborted";
   if (outcome === "aborted") return `${how}: ${why ? reasonText(why) : "the reason is no longer known"}.`;
-  return undecided(order);
+  return undecided(order, cast);
 }
 
 function committed(cast: Cast, order: Order): string {
@@ -108,7 +110,11 @@ function committed(cast: Cast, order: Order): string {
   return `Committed: ${listed(yes)} voted yes${read}, so ${decider}${isOther ? ", the new coordinator," : ""} decided to commit.`;
 }
 
-function undecided(order: Order): string {
+function undecided(order: Order, { coordinator = CLIENT, participants }: Cast): string {
+  const isDown = (node: string) => (order.trace.lives.findLast((life) => life.node === node)?.state ?? "up") !== "up";
+  if ([coordinator, ...participants].every(isDown)) {
+    return "Undecided: every node is down. The transaction waits until the nodes restart and read their logs.";
+  }
   const promised = stillPrepared(order.trace.steps);
   if (promised.length === 0) return "In progress: no participant is prepared yet.";
   return `In progress: ${prepared(promised)} and waiting for the decision.`;

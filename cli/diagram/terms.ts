@@ -13,6 +13,9 @@ export type Role = "client" | "coordinator" | "participant" | "decision log";
 
 export const DECISIONS: Readonly<Record<Outcome, string>> = { committed: "commit", aborted: "abort" };
 
+/** Every node exchanges these with every other node. Without the names of the peers, the nodes share one caption. */
+export const ALL_TO_ALL: ReadonlySet<Message["kind"]> = new Set(["inquire", "undecided", "consult", "recovering"]);
+
 const VOTES = { yes: "YES", no: "NO", read: "READ-ONLY" } as const;
 
 const MESSAGES: Readonly<Partial<Record<Message["kind"], string>>> = {
@@ -79,7 +82,7 @@ export function recordLabel(record: LogRecord): string {
 }
 
 /** A node that coordinates and also holds data is shown as the coordinator. */
-export function roleOf(lane: string, { coordinator }: Diagram): Role {
+export function roleOf(lane: string, { coordinator }: Pick<Diagram, "coordinator">): Role {
   if (lane === CLIENT) return "client";
   if (lane === REGISTER) return "decision log";
   return lane === coordinator ? "coordinator" : "participant";
@@ -90,14 +93,18 @@ export function roleOf(lane: string, { coordinator }: Diagram): Role {
  * nodes keep their wording, because `ayes replay` compares it with the text in earlier recordings.
  */
 export function reasonText(why: Why): string {
-  return causeOf(why).replace("went down before it voted", "went down before its vote arrived");
+  if (why.code === "vetoed" && why.detail === "no-next") return `${why.node ?? "a participant"} voted no`;
+  return causeOf(why)
+    .replace("went down before it voted", "went down before its vote arrived")
+    .replace(/^(\S+) did not vote in time/, "$1's vote did not arrive in time")
+    .replace(/^(.+) did not vote in time/, "the votes of $1 did not arrive in time");
 }
 
 export function foldLabel({ says }: Fold): string {
   return says.replace(/^\S+ sent/, "sent");
 }
 
-/** The terminal keeps the names that `ayes log` and the journal use. */
+/** A pipe or a wide terminal keeps the names that `ayes log` and the journal use. */
 export function inTextbookTerms(diagram: Diagram): Diagram {
   return {
     ...diagram,

@@ -6,6 +6,7 @@ import { folded } from "./folding.js";
 import { headOf, signsText } from "./heading.js";
 import type { RowNumber } from "./rows.js";
 import { durationText } from "./spans.js";
+import { inTextbookTerms } from "./terms.js";
 
 /** `┃` while a participant keeps keys locked, `█` while it is blocked, `╎` while it is down. */
 const LANE = { free: "│", locked: "┃", blocked: "█", down: "╎" } as const;
@@ -16,11 +17,19 @@ type Centre = (lane: string) => number;
 type Line = { row: RowNumber; draw(canvas: string[], centre: Centre): void };
 
 /** Draws at most `columns` characters wide. Where lanes do not fit it is a list. */
-export function textOf(whole: Diagram, columns = 100): string {
+export function textOf(whole: Diagram, columns = 100, isTerminal = false): string {
   const diagram = folded(whole);
   const column = Math.floor((columns - TIME_WIDTH) / Math.max(1, diagram.lanes.length));
-  const body = column < COLUMN.least ? listed(diagram) : lanesText(diagram, Math.min(COLUMN.most, column), columns);
+  const labelled = isTerminal && column < COLUMN.most ? withShortLabels(diagram) : diagram;
+  const body = column < COLUMN.least ? listed(diagram) : lanesText(labelled, Math.min(COLUMN.most, column), columns);
   return [...headOf(diagram), "", ...body, "", ...signsText(diagram)].join("\n");
+}
+
+/** The player's labels fit between narrow lanes, except one. "Committable" is the textbook's other word for it. */
+function withShortLabels(diagram: Diagram): Diagram {
+  const short = inTextbookTerms(diagram);
+  const arrows = short.arrows.map((arrow) => ({ ...arrow, note: arrow.note.replace("PRE-COMMITTED", "COMMITTABLE") }));
+  return { ...short, arrows };
 }
 
 function lanesText(diagram: Diagram, column: number, columns: number): string[] {
@@ -173,7 +182,9 @@ function write(canvas: string[], at: number, text: string, most: number): void {
   for (const [index, sign] of [...text].slice(0, most).entries()) if (at + index >= 0) canvas[at + index] = sign;
 }
 
+/** A short label may use the space around it. */
 function fitted(text: string, most: number): string {
+  if (text.length <= COLUMN.least - 3) return text;
   return most < 3 ? "" : cut(text, most);
 }
 

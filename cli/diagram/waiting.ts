@@ -13,14 +13,15 @@ export function waitsOf(order: Order): Wait[] {
   // A stepped trace can end before a participant has asked a peer that could help it.
   if (order.trace.stepped && watch.canPeerHelp(cast)) return watch.waits.filter(({ ends }) => ends !== undefined);
   // In three-phase commit the survivors decide, unless all of them have been down since they prepared.
-  return cast.protocol === "2pc" || watch.allHaveFailed ? watch.waits : [];
+  return cast.protocol === "2pc" ? watch.waits : watch.waitsAfterTotalFailure;
 }
 
 /** Follows the prepared participants and the coordinator, point by point. */
 class Watch {
   readonly #coordinator: string | undefined;
   readonly #prepared = new Set<string>();
-  readonly #failed = new Set<string>();
+  /** The first failure of each prepared participant. */
+  readonly #failed = new Map<string, Point>();
   readonly #down = new Set<string>();
   readonly #open = new Map<string, Wait>();
   #ended: Wait[] = [];
@@ -35,8 +36,13 @@ class Watch {
     return [...this.#ended, ...this.#open.values()];
   }
 
-  get allHaveFailed(): boolean {
-    return this.waits.length > 0 && this.waits.every(({ lane }) => this.#failed.has(lane));
+  /** These waits begin only when the last survivor fails. */
+  get waitsAfterTotalFailure(): Wait[] {
+    const last = [...this.#failed.values()].at(-1);
+    if (!last || !this.waits.every(({ lane }) => this.#failed.has(lane))) return [];
+    return this.waits
+      .filter(({ ends }) => ends === undefined || ends.row > last.row)
+      .map((wait) => (wait.begins.row < last.row ? { ...wait, begins: last } : wait));
   }
 
   /** Whether a running participant knows the outcome, or has not voted yes and can therefore abort. */
@@ -49,7 +55,8 @@ class Watch {
     if (life?.state === "up") this.#down.delete(lane);
     else if (life) this.#down.add(lane);
     if (life && lane === this.#coordinator) this.#coordinatorIs(life.state === "up", point);
-    else if (life && life.state !== "up" && this.#prepared.has(lane)) this.#failed.add(lane);
+    else if (life && life.state !== "up" && this.#prepared.has(lane))
+      this.#failed.set(lane, this.#failed.get(lane) ?? point);
     for (const { record } of step?.records ?? []) {
       if (record.kind === "prepared") this.#prepare(point);
       if (record.kind === "concluded") this.#conclude(point);

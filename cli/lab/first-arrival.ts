@@ -1,21 +1,20 @@
 /** A tour: of two transactions that want the same key, the first to arrive wins, and nobody waits. */
 
-import { holdAll, idAt, type Lab, lostTo, NODES, NOTHING_IN_DOUBT } from "./lab.js";
+import { holdAll, type Lab, lostTo, NODES, NOTHING_IN_DOUBT } from "./lab.js";
 
-const ANN = idAt("c1", "ann", 2);
-const BOB = idAt("c2", "bob", 2);
+const ANN = "Ann";
+const BOB = "Bob";
 
 export const FIRST_ARRIVAL: Lab = {
   name: "first-arrival",
   title: "First arrival wins",
   about:
     "The first transaction locks a key until it is decided. A later one aborts instead of waiting, so there is no deadlock.",
-  cluster: { coordinators: 2, protocol: "2pc" },
+  cluster: { coordinators: 1, protocol: "2pc" },
   steps: [
     {
       say:
-        "Ann books a seat through c1. n1 and n2 vote yes and lock the key. A person votes for n3, and has not " +
-        "answered yet.",
+        "Ann books a seat. n1 and n2 vote yes and lock the key. A person votes for n3, and has not " + "answered yet.",
       do: async ({ cluster, begin }) => {
         await cluster.validate("n3", { rule: "person" });
         begin(ANN, [{ op: "put", key: "seat", value: "Ann" }]);
@@ -33,21 +32,31 @@ export const FIRST_ARRIVAL: Lab = {
           holds: async ({ cluster }) => (await cluster.ballots("n3")).some(({ txn }) => txn === ANN),
         },
       ],
+      picture: ANN,
     },
     {
-      say: "Bob books the same seat through c2. n1 and n2 vote no immediately, because Ann's transaction holds the lock.",
-      do: async (stage) => stage.begin(BOB, [{ op: "put", key: "seat", value: "Bob" }]),
-      expect: [lostTo(ANN, BOB, "Bob's is aborted: Ann's was first")],
+      say: "Bob books the same seat. n1 and n2 vote no immediately, because Ann's transaction holds the lock.",
+      do: async ({ cluster, begin }) => {
+        // Only Ann's transaction waits for the person.
+        await cluster.validate("n3", { rule: "always" });
+        begin(BOB, [{ op: "put", key: "seat", value: "Bob" }]);
+      },
+      expect: [
+        lostTo(ANN, BOB, "Bob's transaction aborts, and its answer names Ann's as the winner"),
+        {
+          that: "Bob holds no lock",
+          holds: async ({ cluster }) => (await cluster.locks()).every(({ txn }) => txn !== BOB),
+        },
+      ],
       picture: BOB,
     },
     {
       say: "The person at n3 votes yes, so Ann's transaction commits.",
       do: async ({ cluster }) => {
         await cluster.castVote(ANN, "n3", true);
-        await cluster.validate("n3", { rule: "always" });
       },
       expect: [
-        { that: "Ann's committed", holds: (stage) => stage.told(ANN)?.outcome === "committed" },
+        { that: "Ann's transaction committed", holds: (stage) => stage.told(ANN)?.outcome === "committed" },
         NOTHING_IN_DOUBT,
         holdAll(NODES, "seat", "Ann"),
       ],

@@ -3,6 +3,7 @@
 import { AyesError } from "../../runtime/api/errors.js";
 import { newId } from "../../runtime/encoding/ids.js";
 import type { Extra } from "../../runtime/server/http/routes/extra.js";
+import { NODES } from "./lab.js";
 import { LABS } from "./labs.js";
 import { type StepResult, Tour, type TourOptions } from "./tour.js";
 
@@ -10,6 +11,8 @@ import { type StepResult, Tour, type TourOptions } from "./tour.js";
 export type LabState = {
   id: string;
   lab: string;
+  /** The nodes of the first step, with the coordinator first. */
+  nodes: readonly string[];
   /** How many steps there are, and those that were taken. */
   steps: number;
   taken: StepResult[];
@@ -131,5 +134,5 @@ function stateOf({ id, tour, busy }: { id: string; tour: Tour; busy: boolean }):
   const { lab, taken, isOver, hasFailed } = tour;
   const next = isOver ? undefined : lab.steps[taken.length]?.say;
   const about = { id, lab: lab.name, steps: lab.steps.length, taken, busy, over: isOver, failed: hasFailed };
-  return { ...about, ...(next !== undefined && { next }) };
+  return { ...about, nodes: lab.nodes ?? ["c1", ...NODES], ...(next !== undefined && { next }) };
 }

@@ -25,6 +25,8 @@ export type Lab = {
   about: string;
   /** Without a cluster it is simulated. */
   cluster?: Pick<OpenOptions, "coordinators" | "protocol" | "replicas">;
+  /** The nodes that are shown before the first step, with the coordinator first. Default: c1 and `NODES`. */
+  nodes?: readonly string[];
   steps: readonly LabStep[];
 };
 
@@ -87,9 +89,9 @@ export function wait(txn: string, nodes: readonly string[], missing: string): Cl
   };
 }
 
-export function ended(txn: string, outcome: "committed" | "aborted"): Claim {
+export function ended(txn: string, outcome: "committed" | "aborted", name = `transaction ${txn}`): Claim {
   const holds = async ({ cluster }: Stage) => (await cluster.outcome(txn)).outcome === outcome;
-  return { that: `${txn} ${outcome === "committed" ? "committed" : "was aborted"}`, holds };
+  return { that: `${name} ${outcome}`, holds };
 }
 
 /** Claims that all of these replicas have the value; without one, that the key is missing. */

@@ -35,7 +35,12 @@ export const NONBLOCKING: Lab = {
     {
       say: "c1 restarts. It may have missed a decision, so it does not decide. It asks the participants for the outcome.",
       do: ({ cluster }) => cluster.restart("c1"),
-      expect: [areUp("c1"), ended("early", "aborted"), ended("late", "committed"), NOTHING_IN_DOUBT],
+      expect: [
+        areUp("c1"),
+        ended("early", "aborted", "the first transaction"),
+        ended("late", "committed", "the second transaction"),
+        NOTHING_IN_DOUBT,
+      ],
       picture: "late",
     },
   ],

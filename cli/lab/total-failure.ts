@@ -1,5 +1,6 @@
 /** A tour: all nodes fail, and none decides before the last one to fail is back. */
 
+import { until } from "../terminal/polling.js";
 import { areUp, ended, holdAll, isDown, type Lab, NODES, NOTHING_IN_DOUBT, type Stage } from "./lab.js";
 
 const TXN = "last-words";
@@ -17,24 +18,24 @@ export const TOTAL_FAILURE: Lab = {
   steps: [
     {
       say:
-        "All four nodes crash during one transaction. The participants crash after acknowledging PRE-COMMIT. c1 " +
-        "crashes last, just before it commits.",
-      do: async ({ cluster, begin }) => {
+        "All four nodes crash during one transaction. The participants vote yes, and crash before they log PRE-COMMIT. c1 " +
+        "commits alone, and crashes last.",
+      do: async ({ cluster, begin, told }) => {
+        // Without acknowledgements, c1 reaches its decision only after it has seen all three crashes.
         for (const node of NODES) {
-          await cluster.crash(node, { at: "after-precommit-ack", txn: TXN, restart: false });
+          await cluster.crash(node, { at: "before-precommit-ack", txn: TXN, restart: false });
         }
-        await cluster.crash("c1", { at: "before-decision", txn: TXN, restart: false });
         begin(TXN, [{ op: "put", key: "will", value: "to my cat" }]);
+        await until("c1 has decided", () => told(TXN) !== undefined);
+        await cluster.crash("c1", { restart: false });
       },
       expect: [isDown("n1"), isDown("n2"), isDown("n3"), isDown("c1")],
       picture: TXN,
     },
     {
-      say:
-        "n1, n2 and n3 restart. They are pre-committed, but c1 may have decided without them, so they must wait for " +
-        "c1.",
+      say: "n1, n2 and n3 restart, all in doubt. Survivors in that state would abort. But these nodes were down and may have missed a decision, so they wait for c1.",
       do: async ({ cluster }) => {
-        await Promise.all(NODES.map((node) => cluster.restart(node)));
+        for (const node of NODES) await cluster.restart(node);
       },
       expect: [
         areUp(...NODES),
@@ -43,9 +44,7 @@ export const TOTAL_FAILURE: Lab = {
       picture: TXN,
     },
     {
-      say:
-        "c1 restarts. The last node to fail is now up, and knows that all voted yes. The nodes begin a new round and " +
-        "commit.",
+      say: "c1 restarts. As the last node to fail, it has the outcome in its log. The others ask it, and commit.",
       do: ({ cluster }) => cluster.restart("c1"),
       expect: [areUp("c1"), ended(TXN, "committed"), NOTHING_IN_DOUBT, holdAll(NODES, "will", "to my cat")],
       picture: TXN,

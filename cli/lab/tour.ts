@@ -4,6 +4,7 @@ import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Trace } from "../../runtime/api/cluster/tracing.js";
 import type { Operation, Result } from "../../runtime/api/operations.js";
+import type { PlayedTrace } from "../diagram/causality.js";
 import { diagramOf } from "../diagram/diagram.js";
 import { poll } from "../terminal/polling.js";
 import type { Claim, Lab, LabStep, Stage } from "./lab.js";
@@ -13,7 +14,7 @@ export type StepResult = {
   say: string;
   found: { that: string; holds: boolean }[];
   lines: string[];
-  trace?: Trace;
+  trace?: PlayedTrace;
 };
 
 export type TourOptions = {
@@ -28,6 +29,8 @@ const PATIENCE_MS = 30_000;
 const DEADLINE_MS = 300_000;
 /** How long a picture waits for messages that are in flight. */
 const ARRIVAL_MS = 500;
+/** How long a picture waits for the report of a step that has certainly happened. */
+const REPORT_MS = 10_000;
 /** On a busy computer, the default timeout would make participants ask for the outcome before the crash that a tour is about. */
 const SETTINGS = { inquireAfterMs: 2000 };
 
@@ -88,15 +91,21 @@ export class Tour {
     return poll(check, (isTrue) => isTrue || isClosed(), this.#options.patienceMs ?? PATIENCE_MS);
   }
 
-  async #pictureOf({ picture }: LabStep): Promise<{ trace?: Trace }> {
+  async #pictureOf({ picture }: LabStep): Promise<{ trace?: PlayedTrace }> {
     if (this.#drawn) return { trace: this.#drawn };
     if (picture === undefined || !this.#cluster) return {};
     const { tracing } = this.#cluster;
+    const others = (await this.#cluster.locks()).filter(({ txn }) => txn !== picture);
+    const otherLocks = others.flatMap(({ node, txn, writes }) =>
+      writes.map((key) => ({ node, txn, key: String(key) })),
+    );
     // The claims can hold before the last messages have arrived, and the picture must not end in the middle of an exchange.
     const isComplete = (trace: Trace | undefined) =>
       trace === undefined || diagramOf(trace).arrows.every(({ takenAt, isLost }) => takenAt !== undefined || isLost);
-    const trace = await poll(() => tracing.trace(picture).catch(() => undefined), isComplete, ARRIVAL_MS);
-    return trace ? { trace } : {};
+    const read = () => tracing.trace(picture).catch(() => undefined);
+    const arrived = await poll(read, isComplete, ARRIVAL_MS);
+    const trace = hasEverySender(arrived) ? arrived : await poll(read, hasEverySender, REPORT_MS);
+    return trace ? { trace: { ...trace, otherLocks } } : {};
   }
 
   get #stage(): Stage {
@@ -121,4 +130,11 @@ export class Tour {
       show: (...lines) => void this.#lines.push(...lines),
     };
   }
+}
+
+/** Nodes report their steps independently, so a receipt can be in the trace before its sending. */
+function hasEverySender(trace: Trace | undefined): boolean {
+  return (
+    !trace || diagramOf(trace).arrows.every(({ source, epoch }) => epoch !== undefined || !trace.nodes.includes(source))
+  );
 }

@@ -13,14 +13,20 @@ function recordedAt({ disk, running }: Actor): string {
   return records.map((record) => ("outcome" in record ? `${record.kind} ${record.outcome}` : record.kind)).join();
 }
 
+/** c1 has decided and is dead, and both participants are in doubt. */
+function blocked([c1, n1, n2]: readonly Actor[]): boolean {
+  const hasDecided = c1 !== undefined && recordedAt(c1) === "decided committed";
+  return hasDecided && !c1.running && [n1, n2].every((node) => node && recordedAt(node) === "prepared");
+}
+
 /** c1 stays dead, and both participants have committed. */
 function finished([c1, n1, n2]: readonly Actor[]): boolean {
   return !c1?.running && [n1, n2].every((node) => node && recordedAt(node) === "prepared,concluded committed");
 }
 
 /** c1 wanted to commit, and was told otherwise. */
-function obeyed([c1, n1]: readonly Actor[]): boolean {
-  const isTold = n1 !== undefined && recordedAt(n1) === "prepared,concluded aborted";
+function obeyed([c1, n1, n2]: readonly Actor[]): boolean {
+  const isTold = [n1, n2].every((node) => node && recordedAt(node) === "prepared,concluded aborted");
   return isTold && c1 !== undefined && recordedAt(c1) === "claimed,decided aborted";
 }
 
@@ -36,12 +42,13 @@ export const REGISTER: Lab = {
   about:
     "A register is an external decision log in which the first write wins. Participants need not wait for a crashed " +
     "coordinator, and a slow coordinator accepts the recorded decision.",
+  nodes: ["c1", "n1", "n2"],
   steps: [
     {
       say:
         "The model checker visits every state of c1 and two participants, without a register and with one. Any message " +
-        "may be lost, and one node may crash.",
-      do: async () => undefined,
+        "may be lost, and one node may crash. Here is a run without a register.",
+      do: async ({ draw }) => draw(shortestWay(TWO, blocked).traces[0]),
       expect: [
         { that: "without a register, some states block", holds: () => exploreCluster(TWO).blocking.states > 0 },
         {

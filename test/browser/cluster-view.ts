@@ -96,7 +96,7 @@ export async function nodePauses(_t: Test, visit: Visit): Promise<void> {
 
 export async function linkIsCut(t: Test, visit: Visit, stage: Stage): Promise<void> {
   const { page } = visit;
-  await visit.press("c1 to n2: whole");
+  await visit.press("c1 to n2: connected");
   await page.getByRole("radio", { name: /^cut/ }).check();
   await visit.press("Apply", "dialog");
   await visit.see(".matrix button", "cut");
@@ -107,7 +107,7 @@ export async function linkIsCut(t: Test, visit: Visit, stage: Stage): Promise<vo
   await visit.see(".matrix button", "+20 ms");
   t.match(await stage.run("put slow 1"), /committed/);
   await visit.press("c1 to n2: +20 ms");
-  await page.getByRole("radio", { name: /^whole/ }).check();
+  await page.getByRole("radio", { name: /^connected/ }).check();
   await visit.press("Apply", "dialog");
   await visit.miss(".matrix button.warn");
 }

@@ -59,13 +59,16 @@ if (browser) {
     t.same(visit.wrongs.splice(0), []);
   });
 
-  t.test("a tour plays each step from its first frame, with the controls and the next step in sight", async (t) => {
+  t.test("a tour plays each step, with the controls and the next step in sight", async (t) => {
+    await visit.see("[data-member=n1] .says", "idle");
     for (const [index, [width, height]] of SCREENS.entries()) {
       await page.setViewportSize({ width, height });
       await visit.see(`[data-next="${index + 1}"]`, `${index + 1} of 3`);
       await visit.press("Do it");
       await visit.see(`[data-step="${index + 1}"] .claims`, /✓/);
       await visit.see(".player .play", "Pause");
+      if (index === 1) await visit.see("[data-member=n1]", "order: locked by order-1");
+      if (index === 2) t.ok(Number(await page.getByRole("slider").inputValue()) >= 3, "it continues after step 1");
       await until("the controls and the next step are in sight", () => page.evaluate<boolean>(IN_SIGHT));
       t.ok((await page.evaluate<number>(STEP_TOP)) >= 0, `the text of step ${index + 1} starts on the screen`);
       await page.screenshot({ path: join(PICTURES, `tour-step-${index + 1}.png`) });

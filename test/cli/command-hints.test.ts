@@ -2,6 +2,8 @@
 
 import t from "tap";
 import { createProgram } from "../../cli/program.js";
+import { commandNamed } from "../../cli/statements/parsing/grammar.js";
+import { parse } from "../../cli/statements/parsing/parse.js";
 import { optionHint, typoHint } from "../../cli/terminal/suggestions.js";
 import { runAyes } from "./ayes.js";
 
@@ -57,10 +59,35 @@ t.test("a mistake in a statement's own option is still reported as that", async 
   t.match(await errorOf("put a 1 --josn"), /Did you mean --json\?/);
 });
 
-t.test("--port before the command has no effect, and a warning says so", async (t) => {
-  const { code, err } = await runAyes(folder, ["--port", "7500", "get", "a"]);
-  t.equal(code, 3);
-  t.match(err, /^warning: --port has no effect on `ayes get`\. .* --url http:\/\/127\.0\.0\.1:7500\n/);
+t.test("an option before the command is refused if the command would ignore it", async (t) => {
+  const advice = {
+    "--port 7500 del a": "--url http://127.0.0.1:7500",
+    "--data shop jobs retry mails": "`ayes up --data shop`",
+    "--protocol 3pc put a 1": "`ayes tx --protocol 3pc ...`",
+    "--protocol 3pc tx put a 1": "Put it after the command",
+    "--config other.conf del a": "Pass --config to `ayes up`",
+  };
+  for (const [line, text] of Object.entries(advice)) {
+    const error = await errorOf(line);
+    t.match(error, /^error: --\w+ before the command .* nothing was run/, line);
+    t.match(error, text);
+  }
+  t.match(await runAyes(folder, ["--json", "--port", "7500", "config"]), {
+    code: 0,
+    out: '"name":"port","value":7500',
+  });
+});
+
+t.test("the options of a laboratory's client lead to the line to type", async (t) => {
+  const { err } = await runAyes(folder, "--coord http://127.0.0.1:8000 start TX1 2PC SET x 1".split(" "));
+  t.match(err, "\n  ayes start TX1 2PC SET x 1 --url http://127.0.0.1:8000\n");
+  t.equal(hintOf("status --participant http://127.0.0.1:8001"), ". Use --url http://127.0.0.1:8001");
+});
+
+t.test("at the prompt, every command of the shell gets advice", async (t) => {
+  const names = program.commands.map((command) => command.name()).filter((name) => !commandNamed(name));
+  for (const name of names) t.throws(() => parse(name), /in a shell|`ayes up` starts/, name);
+  t.throws(() => parse("kill n1"), /`crash NODE`/);
 });
 
 t.test("statements of the prompt say what to use in a shell", async (t) => {

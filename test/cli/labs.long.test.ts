@@ -3,9 +3,11 @@
 import t from "tap";
 import { serve } from "../../cli/commands/serving.js";
 import { captionOf } from "../../cli/diagram/captions.js";
+import type { PlayedTrace } from "../../cli/diagram/causality.js";
 import { diagramOf } from "../../cli/diagram/diagram.js";
-import { filmOf } from "../../cli/diagram/film.js";
-import { folded } from "../../cli/diagram/folding.js";
+import { type Film, filmOf } from "../../cli/diagram/film.js";
+import { folded, withoutPolls } from "../../cli/diagram/folding.js";
+import { sceneAt } from "../../cli/diagram/scene.js";
 import { holdAll, type Lab } from "../../cli/lab/lab.js";
 import type { LabList, LabState } from "../../cli/lab/lab-desk.js";
 import { LabDesk } from "../../cli/lab/lab-desk.js";
@@ -13,6 +15,7 @@ import { LABS } from "../../cli/lab/labs.js";
 import { Tour } from "../../cli/lab/tour.js";
 import { open } from "../../cli/terminal/engine.js";
 import { until } from "../../cli/terminal/polling.js";
+import { errorsIn } from "./diagram/frames.js";
 
 async function toured(lab: Lab, patienceMs?: number): Promise<Tour> {
   const tour = new Tour(lab, { open, ...(patienceMs !== undefined && { patienceMs }) });
@@ -25,6 +28,28 @@ async function toured(lab: Lab, patienceMs?: number): Promise<Tour> {
   return tour;
 }
 
+/** The film as the dashboard plays it. */
+function playedFilm(trace: PlayedTrace): Film {
+  return filmOf(folded(diagramOf({ ...trace, steps: trace.steps.flatMap(withoutPolls) })));
+}
+
+/** The caption and the locks of every frame, and the summary. */
+function textOf(film: Film): string {
+  const frames = film.moments.map((_, index) => {
+    const locks = sceneAt(film, index + 1).members.flatMap(({ locked, otherLocks }) => [...locked, ...otherLocks]);
+    return [...Object.values(captionOf(film, index + 1)), ...locks].join(" ");
+  });
+  return [...frames, film.diagram.end.sentence].join("\n");
+}
+
+/** What the picture of a step must teach. */
+const LESSONS: Readonly<Record<string, readonly [step: number, RegExp][]>> = {
+  partition: [[2, /is cut.*n1 wrongly believes that n2 is dead.*n2 wrongly believes.*Split/s]],
+  register: [[1, /The protocol blocks/]],
+  "total-failure": [[1, /(Participant n\d crashes.*){3}Coordinator c1 crashes/s]],
+  "first-arrival": [[2, /seat: locked by Ann.*"seat" is locked by Ann, which arrived first/s]],
+};
+
 for (const lab of LABS) {
   t.test(lab.name, async (t) => {
     const { taken, isOver } = await toured(lab);
@@ -34,21 +59,17 @@ for (const lab of LABS) {
     }
     t.equal(taken.length, lab.steps.length);
     t.ok(isOver);
-    const drawn = taken.filter(({ trace }) => trace?.source === "journal").length;
-    // A tour without a cluster draws each conversation that it shows.
-    const wanted = lab.cluster
-      ? lab.steps.filter(({ picture }) => picture)
-      : taken.filter(({ lines }) => lines.length > 0);
-    t.equal(drawn, wanted.length, "each picture is there");
-    for (const diagram of taken.flatMap(({ trace }) => (trace ? [diagramOf(trace)] : []))) {
-      t.equal(new Set(diagram.lanes.map(({ id }) => id)).size, diagram.lanes.length, "each lane once");
-      const film = filmOf(folded(diagram));
-      const captions = film.moments.map((_, index) => captionOf(film, index + 1).says);
-      t.notOk(
-        captions.some((says) => !says.includes(" ")),
-        captions.join("\n"),
-      );
+    const films = taken.flatMap(({ trace }) => (trace?.source === "journal" ? [playedFilm(trace)] : []));
+    t.equal(films.length, taken.length, "each step has a picture");
+    for (const film of films) {
+      const { lanes, txn } = film.diagram;
+      t.equal(new Set(lanes.map(({ id }) => id)).size, lanes.length, "each lane once");
+      // The runs of the model checker share one id, but not their outcome.
+      const last = lab.cluster ? films.findLast(({ diagram }) => diagram.txn === txn) : film;
+      t.same(errorsIn(film, last?.diagram.end.outcome ?? ""), [], "every frame is true", { text: textOf(film) });
+      t.notMatch(textOf(film), /veto/);
     }
+    for (const [step, lesson] of LESSONS[lab.name] ?? []) t.match(textOf(films[step - 1] as Film), lesson);
   });
 }
 

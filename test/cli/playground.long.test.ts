@@ -2,8 +2,9 @@
 
 import t, { type Test } from "tap";
 import type { ProtocolName } from "../../actors/transaction.js";
-import { captionOf } from "../../cli/diagram/captions.js";
+import { captionOf, settledText } from "../../cli/diagram/captions.js";
 import { diagramOf } from "../../cli/diagram/diagram.js";
+import { isDuplicate } from "../../cli/diagram/duplicates.js";
 import { filmOf } from "../../cli/diagram/film.js";
 import { sceneAt } from "../../cli/diagram/scene.js";
 import { type Action, Playground } from "../../cli/lab/playground.js";
@@ -26,11 +27,14 @@ async function compareWithNodes(t: Test, { state, cluster }: Playground, after: 
   const { members, underWay } = sceneAt(film, film.moments.length);
   const [{ nodes }, locks] = await Promise.all([cluster.status(), cluster.locks()]);
   const running = members.filter((member) => member.state !== "down");
+  const duplicates = film.diagram.arrows.filter(
+    (arrow) => arrow.arrives === undefined && isDuplicate(arrow, film.diagram),
+  );
   const shown = {
     down: members.flatMap((member) => (member.state === "down" ? [member.lane] : [])),
     locking: running.flatMap(({ lane, locked }) => (locked.includes("stock") ? [lane] : [])),
-    inFlight: underWay
-      .flatMap(({ arrow: { source, target, body, isLost } }) => (isLost ? [] : [`${source} ${target} ${body.kind}`]))
+    inFlight: [...underWay.map(({ arrow }) => arrow), ...duplicates]
+      .flatMap(({ source, target, body, isLost }) => (isLost ? [] : [`${source} ${target} ${body.kind}`]))
       .sort(),
   };
   const real = {
@@ -54,9 +58,10 @@ async function play(t: Test, protocol: ProtocolName, script: Script, outcome: st
   const film = filmOf(diagramOf(playground.state.trace));
   const captions = film.moments.map((_, index) => Object.values(captionOf(film, index + 1)).join(" ")).join("\n");
   t.same(errorsIn(film, outcome), [], "every frame is true", { captions });
+  t.notMatch(captions, protocol === "2pc" ? /ACK to (c1(,| and) )?n\d/ : /The protocol blocks/);
   const { value } = await playground.cluster.get("stock", { replica: "n3" });
   t.equal(value, outcome === "committed" ? 8 : undefined);
-  return `${captions}\n${film.diagram.end.sentence}`;
+  return `${captions}\n${film.diagram.end.sentence}\n${settledText(film)}`;
 }
 
 const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told: RegExp][] = [
@@ -65,7 +70,7 @@ const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told
     "2pc",
     ["step", "step", "kill c1", "run", "restart c1", "run"],
     "committed",
-    /The protocol blocks.*can forget/s,
+    /The protocol blocks.*c1 sends COMMIT again to n1, n2 and n3\..*Participants n1, n2 and n3 receive COMMIT from c1, flush a commit record and send ACK to c1\..*can forget/s,
   ],
   [
     "the coordinator crashes before its decision",
@@ -86,7 +91,7 @@ const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told
     "2pc",
     ["step", "drop n2 c1", "run"],
     "aborted",
-    /loses YES from n2 to c1.*c1 times out, writes an abort/s,
+    /loses YES from n2 to c1.*c1 times out, writes an abort.*n2's vote did not arrive/s,
   ],
   ["a lost decision", "2pc", ["step", "step", "drop c1 n3", "run"], "committed", /n3 times out and sends “OUTCOME\?”/],
   [
@@ -101,7 +106,7 @@ const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told
     "3pc",
     ["vote-no n2", "run"],
     "aborted",
-    /n2 receives PREPARE from c1, writes an abort record and votes NO/,
+    /n2 receives PREPARE from c1, writes an abort record and votes NO.*Aborted: n2 voted no\./s,
   ],
   [
     "the survivors commit",
@@ -118,7 +123,13 @@ const CASES: readonly [name: string, ProtocolName, Script, outcome: string, told
     "aborted",
     /The client receives “aborted” from n1\./,
   ],
-  ["the survivors abort", "3pc", ["step", "kill c1", "run"], "aborted", /No survivor is pre-committed/],
+  [
+    "the survivors abort",
+    "3pc",
+    ["step", "kill c1", "run"],
+    "aborted",
+    /No survivor is pre-committed.*The survivors finished without c1/s,
+  ],
   [
     "a prepared participant restarts",
     "2pc",
@@ -142,6 +153,18 @@ for (const [protocol, reason] of [
     t.match(text, /^Aborted: n2 went down before its vote arrived\./m);
   });
 }
+
+t.test("3pc: survivors do not block, even if they all fail later", async (t) => {
+  const playground = await Playground.start(open, "3pc");
+  t.teardown(() => playground.close());
+  const filmAfter = async (...script: Script) => {
+    for (const line of script) await playground.act(actionOf(line, playground));
+    return filmOf(diagramOf(playground.state.trace));
+  };
+  const allDown = await filmAfter("step", "kill c1", "kill n1", "kill n2", "kill n3");
+  t.same(errorsIn(allDown, "aborted"), []);
+  t.match(settledText(allDown), /^Nothing more happens while c1, n1, n2 and n3 are down/);
+});
 
 t.test("wrong actions are refused, and leave the playground usable", async (t) => {
   const desk = new PlaygroundDesk(open);

@@ -22,11 +22,22 @@ type PlayerProps = {
   isSaved?: boolean;
   /** Present if the transaction is live, so that it can go on after its last frame. */
   interaction?: Interaction;
+  /** Shown above the nodes. */
+  hint?: ComponentChildren;
   /** Shown below the controls, and scrolled into view with them. */
   children?: ComponentChildren;
 };
 
-export function Player({ film, playing, number, isOurs = false, isSaved = false, interaction, children }: PlayerProps) {
+export function Player({
+  film,
+  playing,
+  number,
+  isOurs = false,
+  isSaved = false,
+  interaction,
+  hint,
+  children,
+}: PlayerProps) {
   const box = useRef<HTMLDivElement>(null);
   const width = useWidth(box);
   const last = film.moments.length;
@@ -34,11 +45,12 @@ export function Player({ film, playing, number, isOurs = false, isSaved = false,
   const whole = useRef<HTMLElement>(null);
   // On a phone its buttons lie below the first screen.
   useEffect(() => {
-    if (playing.isPlaying && width > 0) whole.current?.scrollIntoView({ block: "nearest" });
+    if ((playing.isPlaying || interaction) && width > 0) whole.current?.scrollIntoView({ block: "nearest" });
   }, [playing.isPlaying, width > 0]);
   const says = captions[number]?.says ?? "";
   return (
     <section ref={whole} class="player" aria-label="Player" onKeyDown={(event) => takeKey(event, playing, last)}>
+      {hint}
       <div class="on-stage" ref={box}>
         {width > 0 && <StageView film={film} at={Math.min(last, playing.at)} width={width} interaction={interaction} />}
       </div>

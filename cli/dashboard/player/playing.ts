@@ -24,9 +24,9 @@ export type Playing = {
 };
 
 /** By default the player stands at the last frame, and jumps to each new one. A `live` player plays new frames instead, as far as steps have asked for them. */
-export function usePlaying(last: number, begin: number | "play" | "live" = last): Playing {
+export function usePlaying(last: number, begin: number | "play" | "live" = last, playsFrom = 0): Playing {
   const playsAtOnce = begin === "play";
-  const [at, setAt] = useState(playsAtOnce ? 0 : Math.min(begin === "live" ? last : begin, last));
+  const [at, setAt] = useState(playsAtOnce ? playsFrom : Math.min(begin === "live" ? last : begin, last));
   const [goal, setGoal] = useState<number | undefined>(playsAtOnce ? last : undefined);
   const [isPlaying, setPlaying] = useState(playsAtOnce);
   const [isSlow, slow] = useState(false);

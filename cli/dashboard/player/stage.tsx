@@ -1,6 +1,8 @@
 /** A scene of a film: a card for each participant, with its locks and its log, and messages on their way. */
 
-import { useMemo, useState } from "preact/hooks";
+import { useMemo, useRef, useState } from "preact/hooks";
+import { CLIENT } from "../../diagram/causality.js";
+import type { Diagram } from "../../diagram/diagram.js";
 import type { Film } from "../../diagram/film.js";
 import { type Member, type Scene, sceneAt } from "../../diagram/scene.js";
 import {
@@ -14,8 +16,10 @@ import {
   type Way,
   wayBetween,
 } from "../../diagram/stage.js";
-import { recordLabel } from "../../diagram/terms.js";
+import type { Suspicion } from "../../diagram/suspicions.js";
+import { recordLabel, roleOf } from "../../diagram/terms.js";
 import { visible } from "../parts/text.js";
+import { useWidth } from "../parts/width.js";
 import { type Choice, type Interaction, Menu, type OpenMenu } from "./menu.js";
 
 /** Shares of the way from one moment to the next: messages arrive, are written down, and others leave. */
@@ -47,9 +51,12 @@ export function StageView({ film, at, width, interaction }: StageProps) {
   };
   return (
     <div class={`stage ${stage.isNarrow ? "is-narrow" : ""}`} style={{ height: `${stage.height}px` }}>
-      <Ways stage={stage} film={film} />
+      <Ways stage={stage} diagram={diagram} />
       {shown.members.map((member) => (
         <Card key={member.lane} member={member} stage={stage} isWriting={isWriting} clicks={clicks} />
+      ))}
+      {shown.cuts.map((cut) => (
+        <Cut key={`${cut.lane} ${cut.suspect}`} cut={cut} stage={stage} />
       ))}
       <Messages now={now} next={next} part={part} stage={stage} clicks={clicks} />
       {menu && <Menu menu={menu} stage={stage} close={() => setMenu(undefined)} />}
@@ -57,8 +64,50 @@ export function StageView({ film, at, width, interaction }: StageProps) {
   );
 }
 
+/** Shows the nodes before any transaction. The first node is the coordinator. */
+export function IdleStage({ nodes }: { nodes: readonly string[] }) {
+  const box = useRef<HTMLDivElement>(null);
+  const width = useWidth(box);
+  const lanes = [CLIENT, ...nodes].map((id) => ({ id, isClient: id === CLIENT, isUnseen: false }));
+  const diagram = { lanes, coordinator: nodes[0] };
+  const stage = stageOf(diagram, width);
+  const idle = { state: "up", phase: undefined, locked: [], otherLocks: [], log: [], fresh: 0, says: "idle" } as const;
+  return (
+    <div class="on-stage" ref={box}>
+      {width > 0 && (
+        <div class="stage" style={{ height: `${stage.height}px` }}>
+          <Ways stage={stage} diagram={diagram} />
+          {lanes.map(({ id }) => (
+            <Card
+              key={id}
+              member={{ ...idle, lane: id, role: roleOf(id, diagram) }}
+              stage={stage}
+              isWriting={false}
+              clicks={undefined}
+            />
+          ))}
+        </div>
+      )}
+    </div>
+  );
+}
+
+const CUT_WIDTH = 220;
+
+/** Draws a barrier across the link between two nodes. */
+function Cut({ cut: { lane, suspect }, stage }: { cut: Suspicion; stage: Stage }) {
+  const way = wayBetween(lane, suspect, stage);
+  if (!way) return null;
+  const { x, y } = labelBox(way, 0.5, CUT_WIDTH, stage);
+  return (
+    <span class="cut-link" style={{ left: `${x}px`, top: `${y}px`, width: `${CUT_WIDTH}px` }}>
+      link cut
+    </span>
+  );
+}
+
 /** The lines on which most messages travel. */
-function Ways({ stage, film: { diagram } }: { stage: Stage; film: Film }) {
+function Ways({ stage, diagram }: { stage: Stage; diagram: Pick<Diagram, "lanes" | "coordinator"> }) {
   const { coordinator } = diagram;
   const ways = diagram.lanes.flatMap(({ id }) => {
     return coordinator === undefined || id === coordinator ? [] : (wayBetween(coordinator, id, stage) ?? []);
@@ -96,6 +145,12 @@ function Card({ member, stage, isWriting, clicks }: CardProps) {
         <span class="holds" title={visible(locked.join(", "))}>
           <Padlock isClosed={locked.length > 0} />
           {locked.length > 0 ? visible(locked.join(", ")) : "unlocked"}
+        </span>
+      )}
+      {member.otherLocks.length > 0 && (
+        <span class="holds by-other">
+          <Padlock isClosed />
+          {visible(member.otherLocks.join(", "))}
         </span>
       )}
       <Log member={member} />

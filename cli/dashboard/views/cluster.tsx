@@ -1,4 +1,4 @@
-/** The first page: how the cluster is, where to begin, guided tours, and then its processes. */
+/** The first page: how the cluster is, its nodes, where to begin, and guided tours. */
 
 import type { Status } from "../../../runtime/api/cluster/status.js";
 import type { Life } from "../../../runtime/api/cluster/tracing.js";
@@ -34,11 +34,11 @@ export function ClusterView() {
     <section>
       <Headlines headlines={headlines} chaos={status.chaos} />
       <DeadLetters health={jobs} />
-      {has("server") && <Begin />}
-      {labs && <Tours labs={labs} />}
       <h2>Processes</h2>
       <p class="faint under-head">{summaryOf(status)}</p>
       <Processes status={status} />
+      {has("server") && <Begin />}
+      {labs && <Tours labs={labs} />}
       <div class="pair">
         <Links status={status} />
         <Lately lives={status.lives} />
@@ -63,7 +63,7 @@ const SHOWN = 12;
 function Lately({ lives }: { lives: readonly Life[] }) {
   return (
     <section>
-      <h2>Lately</h2>
+      <h2>Recent events</h2>
       <ol class="lately">
         {lives
           .slice(-SHOWN)

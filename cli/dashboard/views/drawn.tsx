@@ -4,6 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Costs } from "../../diagram/account.js";
 import type { PhaseName } from "../../diagram/bars.js";
+import { sharedFrames } from "../../diagram/captions.js";
 import type { Diagram } from "../../diagram/diagram.js";
 import type { Item } from "../../diagram/drawing.js";
 import { filmOf, type Moment } from "../../diagram/film.js";
@@ -24,16 +25,19 @@ type DrawnProps = {
   isOurs?: boolean;
   /** Whether this page is a file. */
   isSaved?: boolean;
+  /** The same transaction in an earlier step of a tour. The player skips the frames that were shown there. */
+  earlier?: Diagram | undefined;
   /** The next step of a tour. With it, the player starts at once, and the outcome is told below the player. */
   children?: ComponentChildren;
 };
 
-export function Drawn({ diagram: whole, isOurs = false, isSaved = false, children }: DrawnProps) {
+export function Drawn({ diagram: whole, isOurs = false, isSaved = false, earlier, children }: DrawnProps) {
   const [unfolded, unfold] = useState(false);
   const short = useMemo(() => (whole.trace.stepped ? whole : folded(whole)), [whole]);
   const film = useMemo(() => filmOf(inTextbookTerms(unfolded ? whole : short)), [whole, unfolded]);
   const last = film.moments.length;
-  const playing = usePlaying(last, children ? "play" : isOurs ? addressed() : undefined);
+  const seen = useMemo(() => (earlier ? sharedFrames(filmOf(folded(earlier)), film) : 0), [earlier, film]);
+  const playing = usePlaying(last, children ? "play" : isOurs ? addressed() : undefined, seen);
   const number = numberAt(playing.at, last);
   useEffect(() => {
     if (isOurs && !playing.isPlaying) address(number === last ? undefined : number);

@@ -9,6 +9,7 @@ import { ask, part, type Refusal, tell } from "../live/ask.js";
 import { usePolled } from "../live/polled.js";
 import { hrefOf } from "../parts/route.js";
 import { Alert, Lines, Text } from "../parts/text.js";
+import { IdleStage } from "../player/stage.js";
 import { Drawn } from "./drawn.js";
 import { TourList } from "./tours.js";
 
@@ -47,6 +48,7 @@ export function LabView() {
           </p>
         )}
       </div>
+      {running?.taken.length === 0 && <p>{answer.labs.find(({ lab }) => lab === running.lab)?.about}</p>}
       <Alert>{failure}</Alert>
       {running ? (
         <Running running={running} busy={busy || isBusy} next={() => go("next")} />
@@ -66,10 +68,10 @@ function Running(props: RunningProps) {
   const number = taken.length;
   const trace = step?.trace;
   // Each poll brings a new copy of the trace, which must not restart the player.
-  const diagram = useMemo(
-    () => trace && diagramOf({ ...trace, steps: trace.steps.flatMap(withoutPolls) }),
-    [id, number],
-  );
+  const [diagram, earlier] = useMemo(() => {
+    const before = taken.slice(0, -1).findLast((one) => one.trace?.txn === trace?.txn)?.trace;
+    return [trace, before].map((one) => one && diagramOf({ ...one, steps: one.steps.flatMap(withoutPolls) }));
+  }, [id, number]);
   // A new step begins with its sentence. The player then scrolls only as far as its controls need.
   useLayoutEffect(() => void scrollTo(0, 0), [number]);
   const next = <Next {...props} />;
@@ -77,16 +79,22 @@ function Running(props: RunningProps) {
     <article data-running={lab}>
       {step && <Step step={step} number={number} />}
       {diagram ? (
-        <Drawn key={number} diagram={diagram}>
+        <Drawn key={number} diagram={diagram} earlier={earlier}>
           {next}
         </Drawn>
       ) : (
-        <div class="player">{next}</div>
+        <div class="player">
+          <IdleStage nodes={props.running.nodes} />
+          {next}
+        </div>
       )}
       {step && step.lines.length > 0 && (
-        <div class="answer" data-lines={number}>
-          <Lines>{step.lines.join("\n")}</Lines>
-        </div>
+        <details data-lines={number}>
+          <summary>Raw output of this step</summary>
+          <div class="answer">
+            <Lines>{step.lines.join("\n")}</Lines>
+          </div>
+        </details>
       )}
       {number > 1 && <h2>Earlier steps</h2>}
       {taken.slice(0, -1).map((earlier, index) => (

@@ -58,7 +58,7 @@ function Link({ link, chaos }: { link: LinkStatus; chaos: boolean }) {
 
 function wordsFor({ cut, delayMs }: LinkStatus): [string, string] {
   if (cut) return ["cut", "bad"];
-  return delayMs > 0 ? [`+${spanText(delayMs)}`, "warn"] : ["whole", "quiet"];
+  return delayMs > 0 ? [`+${spanText(delayMs)}`, "warn"] : ["connected", "quiet"];
 }
 
 function linkBetween(one: string, other: string, links: readonly LinkStatus[]): LinkStatus {
@@ -86,7 +86,7 @@ function askForDamage(link: LinkStatus): void {
 const SUGGESTED_MS = 200;
 
 function Damage({ link, choose }: { link: LinkStatus; choose(damage: Partial<LinkStatus>): void }) {
-  const [kind, setKind] = useState(link.cut ? "cut" : link.delayMs > 0 ? "slow" : "whole");
+  const [kind, setKind] = useState(link.cut ? "cut" : link.delayMs > 0 ? "slow" : "connected");
   const [delayMs, setDelayMs] = useState(link.delayMs || SUGGESTED_MS);
   choose({ cut: kind === "cut", delayMs: kind === "slow" ? delayMs : 0 });
   const option = (name: string, says: string) => (
@@ -99,7 +99,7 @@ function Damage({ link, choose }: { link: LinkStatus; choose(damage: Partial<Lin
   );
   return (
     <div class="menu">
-      {option("whole", "everything arrives")}
+      {option("connected", "everything arrives")}
       {option("cut", "nothing gets through, and no node notices")}
       {option("slow", "everything arrives later, in order")}
       {kind === "slow" && (

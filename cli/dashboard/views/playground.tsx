@@ -1,6 +1,7 @@
 /** A live transaction on a temporary cluster: play it, pause it, kill and restart nodes, and drop or delay messages. */
 
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { settledText } from "../../diagram/captions.js";
 import { diagramOf } from "../../diagram/diagram.js";
 import { type Film, type Flight, filmOf } from "../../diagram/film.js";
 import { sceneAt } from "../../diagram/scene.js";
@@ -64,25 +65,25 @@ function Live(props: LiveProps) {
   const number = numberAt(playing.at, last);
   const { end } = film.diagram;
   const isOver = state.isSettled && number === last;
+  const hint = (
+    <p class="hint" data-settled={isOver}>
+      {isOver ? settledText(film) : "Click a node to kill or restart it. Click a message to drop or delay it."}{" "}
+      <a href={hrefOf("lab")}>Guided tours</a>
+    </p>
+  );
   return (
     <>
-      <Player film={film} playing={playing} number={number} interaction={interactionOf(film, state, act, pause)}>
-        <p class="hint" data-settled={isOver}>
-          {isOver ? settledText(film) : "Click a node to kill or restart it. Click a message to drop or delay it."}{" "}
-          <a href={hrefOf("lab")}>Guided tours</a>
-        </p>
-      </Player>
+      <Player
+        film={film}
+        playing={playing}
+        number={number}
+        interaction={interactionOf(film, state, act, pause)}
+        hint={hint}
+      />
       {isOver && (end.outcome !== "undecided" || end.blocked) && <Ending diagram={film.diagram} />}
       <Sequence diagram={film.diagram} moment={film.moments[number - 1]} />
     </>
   );
-}
-
-function settledText(film: Film): string {
-  const down = sceneAt(film, film.moments.length).members.find(({ state }) => state === "down");
-  return down
-    ? `Nothing more happens while ${down.lane} is down. Click ${down.lane} to restart it.`
-    : "The transaction is over. Start over to try another failure.";
 }
 
 /** Plays the recorded frames. A step beyond the last frame asks the cluster for more, and shows only the first new frame. */

@@ -31,7 +31,7 @@ function List() {
           {seen.share < 1 && `; too many to be looked at: about ${Math.max(1, Math.round(seen.share * 100))} % of all`}
         </p>
         <button type="button" aria-pressed={stopped} onClick={() => stop(!stopped)}>
-          {stopped ? "Go on" : "Stop the list"}
+          {stopped ? "Resume" : "Pause"}
         </button>
       </div>
       <Filters filter={filter} change={(changed) => refine({ ...filter, ...changed })} />

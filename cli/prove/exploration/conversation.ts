@@ -1,6 +1,7 @@
 /** Writes the way to a state as a conversation in the form of the golden files: commands, and the messages after each. */
 
 import type { Message } from "../../../actors/message.js";
+import type { Append } from "../../../actors/record.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Life, Trace } from "../../../runtime/api/cluster/tracing.js";
 import { released } from "../../../runtime/engines/cluster/node/journal.js";
@@ -8,6 +9,7 @@ import { journalText, messageText, recordText } from "../../../runtime/engines/c
 import { tracesIn } from "../traces.js";
 import type { Actor, Happening, Letter, Turn } from "./actor.js";
 import { CLIENT } from "./cast.js";
+import { VETO } from "./cluster.js";
 
 const DELIVER = "deliver ";
 
@@ -45,9 +47,17 @@ export function toldOf(acted: readonly Act[], flawed: boolean, commandOfLetter: 
 
 /** The same as traces, in which each act takes a millisecond. */
 export function tracesOf(acts: readonly Act[], nodes: readonly string[]): Trace[] {
-  const lines = acts.flatMap(({ line }, at) => (line ? [{ ...line, turn: at, at: at + 1 }] : []));
+  const lines = acts.flatMap(({ line }, at) =>
+    line ? [{ ...line, records: line.records.map(withoutVetoLock), turn: at, at: at + 1 }] : [],
+  );
   const lives = acts.flatMap(({ life }, at) => (life ? [{ ...life, at: at + 0.5 }] : []));
   return tracesIn({ lines, lives }, nodes);
+}
+
+/** The explorer reads one key only to make a node vote no. A lock on that key would puzzle the reader of a picture. */
+function withoutVetoLock({ record, forced }: Append): Append {
+  if (record.kind !== "prepared") return { record, forced };
+  return { record: { ...record, reads: record.reads.filter((key) => key !== VETO) }, forced };
 }
 
 /** Writes the last state of each node in a sentence. */

@@ -2,6 +2,7 @@
 
 import type { TxnId } from "../../../actors/transaction.js";
 import type { Trace } from "../../../runtime/api/cluster/tracing.js";
+import type { PlayedTrace } from "../../diagram/causality.js";
 import { entryOf } from "../cached.js";
 import type { Actor } from "./actor.js";
 import { explore, type Violation, type Watch, type Way } from "./breadth-first.js";
@@ -89,6 +90,18 @@ export function shortestWay(options: ClusterOptions, isWanted: (actors: readonly
   return { lines: conversation(cluster, start, path), traces: tracesOf(actsOf(cluster, start, path), cluster.nodes) };
 }
 
+/** Returns the shortest run of three-phase commit after which the nodes are as wanted. */
+export function shortestRun(
+  options: ProcessesOptions,
+  isWanted: (actors: readonly Actor[]) => boolean,
+): Trace | undefined {
+  const system = new Processes(options, (own) => [
+    { name: "wanted", holds: (state) => !isWanted(own.actors(state).map((number) => own.cast.actor(number))) },
+  ]);
+  const { violation: found } = explore(system);
+  return found ? tracesOf(rehearse(system, found.start, found.path).acts, system.nodes)[0] : undefined;
+}
+
 /** Explores three-phase commit as it is shipped, or with other roles. */
 export function exploreProcesses(options: ProcessesOptions, progress: Progress = SILENT): ProcessesReport {
   const system = new Processes(options, processInvariants);
@@ -99,8 +112,9 @@ export function exploreProcesses(options: ProcessesOptions, progress: Progress =
       if (system.isBeyond(state)) beyond += 1;
     },
   });
+  const marked = (trace: Trace): PlayedTrace => (options.partition ? { ...trace, partitioned: true } : trace);
   const traces = () =>
-    violation ? tracesOf(rehearse(system, violation.start, violation.path).acts, system.nodes) : [];
+    violation ? tracesOf(rehearse(system, violation.start, violation.path).acts, system.nodes).map(marked) : [];
   return { ...numbers, beyond, traces, violation: violation ? processesText(system, violation) : null };
 }
 

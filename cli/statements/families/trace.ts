@@ -53,7 +53,7 @@ export const TRACE = {
 } satisfies Family<TraceStatement, TraceReply>;
 
 function traceText(view: View, trace: Trace): Shown {
-  return { result: wrapped(harmless(textOf(diagramOf(trace), view.columns ?? COLUMNS)), view.columns) };
+  return { result: wrapped(harmless(textOf(diagramOf(trace), view.columns ?? COLUMNS, view.terminal)), view.columns) };
 }
 
 function tracesText(view: View, traces: readonly TraceSummary[], isFiltered = false): Shown {

@@ -80,7 +80,7 @@ t.test("why it was aborted, and who won", async (t) => {
   t.match(end, {
     outcome: "aborted",
     why: { code: "vetoed", node: "n2" },
-    sentence: /a validator rejected the transaction/,
+    sentence: /^Aborted: n2 voted no\.$/,
   });
   t.notOk(phases.some(({ lane, phase }) => lane === "n2" && phase === "prepared"));
   t.equal(costs.formula?.says.messages, "2n + yes");

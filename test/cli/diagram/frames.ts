@@ -8,10 +8,23 @@ import type { Film } from "../../../cli/diagram/film.js";
 import { type Member, sceneAt } from "../../../cli/diagram/scene.js";
 
 /** What a node has done in some of its steps. */
-type Journal = { received: Message[]; sent: Message[]; records: Append[]; life: string | undefined };
+type Journal = {
+  received: Message[];
+  sent: Message[];
+  records: Append[];
+  life: string | undefined;
+  /** The nodes that it believes to be dead. Only their own `life` says whether they are. */
+  suspects: string[];
+};
 
 /** `now` is the frame, and `past` is everything up to its end. Both are by node. */
-type Truth = { now(node: string): Journal; past(node: string): Journal; nodes: readonly string[]; outcome: string };
+type Truth = {
+  now(node: string): Journal;
+  past(node: string): Journal;
+  nodes: readonly string[];
+  outcome: string;
+  protocol: string;
+};
 
 const isVote = (vote: string) => (body: Message) => body.kind === "vote" && body.vote === vote;
 const isDecision = (outcome: string) => (body: Message) => body.kind === "decide" && body.outcome === outcome;
@@ -39,6 +52,9 @@ const MESSAGES: Readonly<Record<string, (body: Message) => boolean>> = {
   "“STATE?”": isKind("state-request"),
   "“outcome?”": isKind("ask"),
   "“vote?”": isKind("consider"),
+  "“ABORT?”": (body) => body.kind === "claim" && body.outcome === "aborted",
+  "“COMMIT?”": (body) => body.kind === "claim" && body.outcome === "committed",
+  "“yes”": isKind("verdict"),
   "“no”": isKind("verdict"),
   "“committed”": isReply("committed"),
   "“aborted”": isReply("aborted"),
@@ -49,7 +65,10 @@ const MESSAGES: Readonly<Record<string, (body: Message) => boolean>> = {
 function nameOf({ record }: Append): string {
   if (record.kind === "decided" || record.kind === "concluded")
     return record.outcome === "committed" ? "commit" : "abort";
-  return { prepared: "prepare", precommitted: "pre-commit", ended: "end" }[record.kind as string] ?? "survivors";
+  return (
+    { prepared: "prepare", precommitted: "pre-commit", ended: "end", claimed: "proposal" }[record.kind as string] ??
+    "survivors"
+  );
 }
 
 const has = ({ records }: Journal, ...names: string[]) => records.some((append) => names.includes(nameOf(append)));
@@ -58,6 +77,11 @@ const isInDoubt = (journal: Journal) => has(journal, "prepare") && !has(journal,
 const anyNode = (test: (now: Journal, past: Journal) => boolean) => (truth: Truth) =>
   truth.nodes.some((node) => test(truth.now(node), truth.past(node)));
 const unflushedAbort = ({ records }: Journal) => records.some((one) => nameOf(one) === "abort" && !one.forced);
+
+/** In three-phase commit, a prepared node that has never failed can still decide. */
+function hasSurvivor({ protocol, nodes, past }: Truth): boolean {
+  return protocol === "3pc" && nodes.map(past).some((one) => one.life === undefined && isInDoubt(one));
+}
 
 /** What must be true if an explanation contains these words. */
 const EXPLANATIONS: readonly [RegExp, (truth: Truth) => boolean][] = [
@@ -74,11 +98,24 @@ const EXPLANATIONS: readonly [RegExp, (truth: Truth) => boolean][] = [
   [/prepared participant/, anyNode((now) => has(now, "prepare"))],
   [/acknowledged the commit/, (truth) => truth.nodes.filter((node) => !has(truth.past(node), "commit")).length === 0],
   [/No survivor is pre-committed/, anyNode((now, past) => has(now, "abort") && !has(past, "pre-commit"))],
+  [
+    /commit is safe/,
+    ({ nodes, past }) => nodes.map(past).every((one) => !isUp(one) || !isInDoubt(one) || has(one, "pre-commit")),
+  ],
+  [
+    /is locked by/,
+    anyNode((_, { sent }) => sent.some((body) => body.kind === "vote" && body.why?.code === "conflict")),
+  ],
+  [/commit record is in its log/, anyNode((_, past) => past.life !== undefined && has(past, "commit"))],
+  [/blocks/, (truth) => !hasSurvivor(truth)],
   [/blocks/, (truth) => truth.nodes.map(truth.past).every((past) => !isUp(past) || isInDoubt(past))],
 ];
 
 /** What must be true of a node whose card says this. */
 const CARDS: readonly [RegExp, (past: Journal) => boolean][] = [
+  [/^no decision yet$/, (past) => !past.sent.some(isKind("decide"))],
+  [/^decision: commit$/, (past) => past.sent.some(isDecision("committed"))],
+  [/^decision: abort$/, (past) => past.sent.some(isDecision("aborted"))],
   [/^down$/, (past) => !isUp(past) && past.life !== "starting"],
   [/^reading its log$/, (past) => past.life === "starting"],
   [/^idle$/, (past) => isUp(past) && !has(past, "prepare", "commit", "abort") && !past.sent.some(isKind("vote"))],
@@ -104,7 +141,7 @@ const CARDS: readonly [RegExp, (past: Journal) => boolean][] = [
 const PRIVATE_WORDS = /promise|concluded|regrouped|settle|undecided|inquire|×|\\u0000|undefined/;
 const SUBJECT = /^(?:Coordinator|Participants?) (\w+(?:(?:, | and )[cn]\d)*) (.*)\.$/;
 const VERBS = /(?:^|, and |, | and )(?=(?:receives?|flush(?:es)?|writes?|votes?|sends?|times?) )/;
-const PEERS = / (from|to) (the client|\w+)((, | and )(the client|[cn]\d))*$/;
+const PEERS = / (from|to) (the client|the voter|\w+)((, | and )(the client|[cn]\d))*$/;
 /** A question or its unhelpful answer must not be explained in a frame that has one of the messages of `PROGRESS`. */
 const ABOUT_QUESTIONS = /cannot help|so it asks the coordinator|It asks the others/;
 const PROGRESS = /“committed”|“aborted”|COMMIT|ABORT|IN DOUBT|STATE\?/;
@@ -119,15 +156,21 @@ export function errorsIn(film: Film, outcome: string): string[] {
     // The frames of a round of questions show all questions first and all answers afterwards.
     const isRound = film.moments[number - 1]?.inRound !== undefined;
     const frame = isRound || number === 0 ? points : until.slice((ends[number - 1] ?? -1) + 1);
-    const truth = { now: journalOf(frame), past: journalOf(until), nodes, outcome };
+    const truth = {
+      now: journalOf(frame),
+      past: journalOf(until),
+      nodes,
+      outcome,
+      protocol: film.diagram.costs.protocol,
+    };
     const { says, means } = captionOf(film, number);
-    const { members, underWay } = sceneAt(film, number);
+    const { members, underWay, cuts } = sceneAt(film, number);
     const errors = [
       ...says.split(/(?<=\.) /).filter((sentence) => !isTrue(sentence, truth)),
       ...EXPLANATIONS.flatMap(([words, holds]) => (words.test(means) && !holds(truth) ? [means] : [])),
       ...emphasisErrors(says, means),
       ...members.flatMap((member) => cardErrors(member, truth)),
-      ...(isRound || number === 0 ? [] : omissions(says, truth)),
+      ...(isRound || number === 0 ? [] : [...omissions(says, truth), ...beliefErrors(means, cuts.length > 0, truth)]),
       ...(means === "" || PRIVATE_WORDS.test(says + means) ? [`badly worded: ${means}`] : []),
       ...(number === ends.length - 1 && /acknowledged the commit/.test(means) && !film.diagram.trace.stepped
         ? underWay.map(({ arrow }) => `${arrow.note} is still in flight`)
@@ -135,6 +178,26 @@ export function errorsIn(film: Film, outcome: string): string[] {
     ];
     return errors.map((error) => `frame ${number} (${says}): ${error}`);
   });
+}
+
+/** A belief must be the node's own. A wrong belief must be called wrong when the node acts on it, and its cut must be drawn. */
+function beliefErrors(means: string, isCutDrawn: boolean, truth: Truth): string[] {
+  const { nodes, now, past } = truth;
+  const invented = [...means.matchAll(/(\w+) (wrongly )?believes that (\w+)/g)].filter(
+    ([, node = "", wrongly, other = ""]) => {
+      return wrongly ? !mistakenFor(node, truth).includes(other) : past(other).life === undefined;
+    },
+  );
+  const untold = nodes
+    .filter((node) => has(now(node), "commit", "abort"))
+    .flatMap((node) => mistakenFor(node, truth).map((other) => `${node} wrongly believes that ${other} is dead`))
+    .filter((belief) => !means.includes(belief) || !isCutDrawn);
+  return [...invented.map(([text]) => `untrue: ${text}`), ...untold.map((belief) => `omits that ${belief}`)];
+}
+
+/** The nodes that `node` believes to be dead, although they have never failed. */
+function mistakenFor(node: string, { nodes, past }: Truth): string[] {
+  return past(node).suspects.filter((other) => nodes.includes(other) && past(other).life === undefined);
 }
 
 function emphasisErrors(says: string, means: string): string[] {
@@ -149,18 +212,23 @@ function journalOf(points: readonly Point[]): (node: string) => Journal {
       received: steps.flatMap(({ inputs }) => inputs.flatMap((event) => (event.kind === "message" ? event.body : []))),
       sent: steps.flatMap(({ messages }) => messages.map(({ body }) => body)),
       records: steps.flatMap(({ records }) => records),
+      suspects: steps.flatMap(({ inputs }) =>
+        inputs.flatMap((event) => (event.kind === "peer" && !event.up ? event.node : [])),
+      ),
       life: own.findLast(({ life }) => life)?.life?.state,
     };
   };
 }
 
 function isTrue(sentence: string, truth: Truth): boolean {
+  const [, one, other = ""] = /^The link between (\w+) and (\w+) is cut\.$/.exec(sentence) ?? [];
+  if (one) return mistakenFor(one, truth).includes(other);
   const elected = /^The survivors elect (\w+)\.$/.exec(sentence)?.[1];
   if (elected) return truth.now(elected).sent.some(isKind("state-request"));
-  const reply = /^The client receives (“.*?”)/.exec(sentence)?.[1];
+  const reply = /^The (?:client|voter) receives (“.*?”)/.exec(sentence)?.[1];
   if (reply) return truth.nodes.some((node) => truth.past(node).sent.some(MESSAGES[reply] ?? (() => false)));
-  if (/^(The client sends|The network loses|Nothing changes:) /.test(sentence)) return true;
-  const [, names, rest] = SUBJECT.exec(sentence) ?? [];
+  if (/^(The (client|voter) sends|The network loses|Nothing changes:) /.test(sentence)) return true;
+  const [, names, rest] = SUBJECT.exec(sentence.replace("The decision log", "Participant register")) ?? [];
   if (names === undefined || rest === undefined) return false;
   return names.split(/, | and /).every((node) => rest.split(VERBS).every((deed) => isDone(deed, node, truth)));
 }
@@ -179,7 +247,8 @@ function isDone(deed: string, node: string, truth: Truth): boolean {
   }
   const messages = verb.startsWith("receive") ? now.received : now.sent;
   // Each verb has one kind of message, so any other text after the peers makes the label unknown.
-  return messages.some(MESSAGES[rest.replace(PEERS, "")] ?? (() => false));
+  const isMeant = MESSAGES[rest.replace(PEERS, "").replace(/ again$/, "")] ?? (() => false);
+  return messages.some(isMeant) && (!rest.includes(" again ") || truth.past(node).sent.filter(isMeant).length > 1);
 }
 
 /** Every record and every crash must be told in its frame. */
@@ -201,6 +270,6 @@ function cardErrors({ lane, role, says, locked, state }: Member, truth: Truth): 
   const isRight = CARDS.some(([words, holds]) => words.test(says) && holds(past));
   const isLockRight = locked.length > 0 === isInDoubt(past) || past.life !== undefined;
   const knows = (node: string) => isUp(truth.past(node)) && has(truth.past(node), "commit", "abort");
-  const isBlockRight = state !== "blocked" || !truth.nodes.some(knows);
+  const isBlockRight = state !== "blocked" || !(truth.nodes.some(knows) || hasSurvivor(truth));
   return isRight && isLockRight && isBlockRight ? [] : [`${lane}'s card says "${says}" and locks [${locked}]`];
 }

@@ -1,8 +1,16 @@
 /** A missing separator between operations or statements is reported with the corrected line. */
 
+import { PassThrough } from "node:stream";
 import t from "tap";
+import { embedded } from "../../../cli/statements/link.js";
 import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
+import { Printer } from "../../../cli/statements/printer.js";
+import { Runner } from "../../../cli/statements/runner.js";
+import { Session } from "../../../cli/statements/session.js";
+import { open } from "../../../cli/terminal/engine.js";
 import { Problem } from "../../../cli/terminal/problem.js";
+import { fileReader } from "../../../cli/terminal/values.js";
+import { viewOf } from "../../../cli/terminal/view.js";
 
 function problemOf(read: () => unknown): Problem {
   try {
@@ -43,6 +51,8 @@ t.test("any operation or statement can follow another, and the corrected line pa
     "start T1 2pc SET a 1 start T2 2pc SET a 2": "start T1 2pc SET a 1; start T2 2pc SET a 2",
     "begin put a 1 commit": "begin; put a 1; commit",
     "status put a 1": "status; put a 1",
+    "del a, b": "del a b",
+    "writeFile(f, x) get a": "writeFile(f, x); get a",
     "get a, get b": "get a; get b",
     "put a 1, put b 2": "tx put a 1, put b 2",
     "ayes> put a 1 put b 2": "put a 1; put b 2",
@@ -76,4 +86,57 @@ t.test("in a shell the corrected line is a shell command", async (t) => {
   t.equal(correctedLine(inShell("put", "a", "1,", "put", "b", "2")), "ayes tx put a 1, put b 2");
   t.equal(correctedLine(inShell("put", "a", "1", "get", "a")), "ayes exec 'put a 1; get a'");
   t.equal(correctedLine(inShell("tx", "put", "a", "it's so", "del", "b")), `ayes exec 'tx put a "it'\\''s so", del b'`);
+});
+
+t.test("a statement that swallows the next one keeps its meaning, and shows both readings", async (t) => {
+  const separated = {
+    "del a put b 2": "del a; put b 2",
+    "del a b commit": "del a b; commit",
+    "rm f ls": "rm f; ls",
+    "get a del b": "get a; del b",
+    "writeFile(f, x) readFile(f)": "writeFile(f, x); readFile(f)",
+    "deleteFile(f) readFile(f)": "deleteFile(f); readFile(f)",
+  };
+  for (const [typed, expected] of Object.entries(separated)) {
+    const [{ ambiguity = "", ...meaning } = {}] = parse(typed);
+    const [, two = "", , one = ""] = ambiguity.split("\n").map((line) => line.trim());
+    t.equal(two, expected);
+    t.equal(parse(two).length, 2, two);
+    t.strictSame(parse(one), [meaning], one);
+  }
+  for (const clear of [
+    "del put",
+    "del a b",
+    "del a put",
+    "put a status",
+    "write(a.js, f(); read(x))",
+    "write(f, :) ok)",
+  ]) {
+    t.same(
+      parse(clear).map(({ ambiguity }) => ambiguity),
+      [undefined],
+      clear,
+    );
+  }
+  t.equal(parseWords(["del", "--", "a", "status"]).ambiguity, undefined);
+});
+
+t.test("a person's ambiguous line is refused as a whole, and a script's runs with a warning", async (t) => {
+  const cluster = await open({ temporary: true, replicas: 1 });
+  t.teardown(() => cluster.close());
+  const run = async (text: string, isInteractive: boolean) => {
+    const [out, err] = [new PassThrough(), new PassThrough()];
+    const printer = new Printer(viewOf({}, { quiet: true }, ""), out, err);
+    const runner = new Runner(new Session(embedded(cluster), fileReader(undefined)), printer, { isInteractive });
+    const { code } = await runner.run({ text });
+    return { code, err: String(err.read()), keys: (await cluster.keys("")).join() };
+  };
+  await run("put a 1; put b 1", true);
+  t.match(await run("put c 1; del a put b 2", true), { code: 2, err: /^error: nothing was run/, keys: /^a,b$/ });
+  t.match(await run("put c 1; del a put b 2", false), { code: 0, err: /^warning: .*semicolon/, keys: /^c$/ });
+});
+
+t.test("put accepts the equals sign that traces show", async (t) => {
+  t.strictSame(parse("put stock = 8"), parse("put stock 8"));
+  t.strictSame(parse("put sign ="), parse("put sign '='"));
 });
