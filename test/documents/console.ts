@@ -91,7 +91,7 @@ export function withoutChance(line: string): string {
     .replaceAll(/\b01[0-9A-Z]{24}\b/g, "ID")
     .replaceAll(/\b[0-9a-f]{16,64}\b/g, "ID")
     .replaceAll(/\d{4}-\d\d-\d\d(T[\d:.]+Z)?/g, "TIME")
-    .replaceAll(/\d+(\.\d+)? (ms|s|bytes|B|[KMG]iB)\b/g, "AMOUNT")
+    .replaceAll(/\d+(\.\d+)? (ms|s|bytes|B|[KMG]iB|records?)\b/g, "AMOUNT")
     .replaceAll(/v?\d[\d.]{2,}/g, "N")
     .replaceAll(/\s+/g, " ");
 }

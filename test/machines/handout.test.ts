@@ -18,12 +18,13 @@ async function start(t: Test, folder: string, words: readonly string[]) {
   return server;
 }
 
-t.test("on one computer, the lines of the manual run as they are", async (t) => {
+t.test("on one computer, the nodes of the manual start without certificates", async (t) => {
   const folder = temporaryFolder(t);
   const ports = await freePorts(3);
-  const [, block = ""] =
-    /^## Try it on one computer.*?```sh\n(.*?)```/ms.exec(textOf("docs/operations/machines.md")) ?? [];
-  const lines = block.replaceAll("/tmp/", "").replaceAll(/800(\d)/g, (_, index) => String(ports[Number(index)]));
+  const [, block = ""] = textOf("docs/start/scenarios.md").split("### On one computer");
+  const lines = block
+    .replaceAll(/^[ABC]\$ | --tell-delay-ms \d+| 2> .*/gm, "")
+    .replaceAll(/800(\d)/g, (_, index) => String(ports[Number(index)]));
   const [first = [], second = [], coordinator = []] = commandsIn(lines);
   const [a, b] = await Promise.all([coordinator, first, second].map((words) => start(t, folder, words)));
   const ayes = (...words: string[]) => runAyes(folder, words, { AYES_URL: `http://127.0.0.1:${ports[0]}` });

@@ -1,8 +1,8 @@
-/** The page about several machines, typed line by line into a shell on each: they print what it says. */
+/** The pages about several machines, typed line by line into a shell on each: they print what the pages say. */
 
 import { spawnSync } from "node:child_process";
 import { realpathSync } from "node:fs";
-import t from "tap";
+import t, { type Test } from "tap";
 import { commandsIn, isAsSaid, type Typed } from "../documents/console.js";
 import { textOf } from "../documents/pages.js";
 import { temporaryFolder } from "../storage/folder.js";
@@ -14,26 +14,45 @@ const skip = NO_MACHINES || (hasTerminal ? "" : "needs script");
 /** Time to pull a plug on a slow machine. */
 const DELAY = "--delay-ms 15000";
 
+const NAMES = ["A", "B", "C"];
+
 function typed(on: string, command: string, ...printed: string[]): Typed {
   return { on, command, printed };
 }
 
-t.test("all scenarios of a laboratory", { skip }, async (t) => {
+async function follow(t: Test, commands: readonly Typed[], isOneComputer = false): Promise<void> {
   const folder = realpathSync(temporaryFolder(t));
-  const { machines } = new Laboratory(t, ["A", "B", "C"]);
-  const shells = new Map(machines.map((machine) => [machine.name, new Shell(folder, machine)]));
-  const page = textOf("docs/operations/machines.md").replaceAll("--delay-ms 5000", DELAY);
-  const commands = commandsIn(page);
-  const start = commands.filter(({ command }) => /^ayes (participant|coordinator) .* 2> /.test(command));
-  const anew = [
-    ...machines.map(({ name }) => typed(name, `kill $(jobs -p); wait; rm -r ${name.toLowerCase()}`)),
-    ...start,
-    typed("A", "ayes get balance", "(not found)"),
-    typed("A", "ayes start TX1 2PC SET balance 1", "committed  TX1"),
-  ];
-  for (const line of [...commands, ...anew]) {
+  const laboratory = new Laboratory(t, NAMES);
+  const shells = new Map(
+    NAMES.map((name) => [name, new Shell(folder, { ...laboratory.machine(isOneComputer ? "A" : name), name })]),
+  );
+  for (const line of commands) {
     const printed = (await shells.get(line.on)?.type(line)) ?? [];
     if (isAsSaid(line.printed, printed)) t.pass(`${line.on}$ ${line.command}`);
-    else return t.same(printed, line.printed, `${line.on}$ ${line.command}`);
+    else return void t.same(printed, line.printed, `${line.on}$ ${line.command}`);
   }
+}
+
+const [, setUp = "", scenarios = "", localSetUp = ""] = textOf("docs/start/scenarios.md")
+  .replaceAll("--tell-delay-ms 3000", "--tell-delay-ms 8000")
+  .split(/^(?:## A laboratory|### 1\.|### On one computer)/m);
+
+t.test("a cluster on several machines", { skip }, async (t) => {
+  await follow(t, commandsIn(textOf("docs/operations/machines.md").replaceAll("--delay-ms 5000", DELAY)));
+});
+
+t.test("the laboratory on three computers, and a fresh start", { skip }, async (t) => {
+  await follow(t, [
+    ...commandsIn(setUp + scenarios),
+    ...NAMES.map((name) => typed(name, `kill $(jobs -p); wait; rm -r ${name.toLowerCase()}.wal`)),
+    ...commandsIn(setUp).filter(({ command }) => command.endsWith("&")),
+    typed("A", "ayes get balance", "(not found)"),
+    typed("A", "ayes start TX1 2PC SET balance 1", "committed  TX1"),
+  ]);
+});
+
+t.test("the laboratory on one computer, where a participant logs its steps", { skip }, async (t) => {
+  const page = localSetUp.replace("2> b.log", "--log-level debug 2> b.log") + scenarios.replace(" --cert certs/A", "");
+  const steps = typed("B", `grep -o 'B: TX1 [^"]*' b.log`, "B: TX1 voted YES", "B: TX1 committed");
+  await follow(t, [...commandsIn(page), steps], true);
 });

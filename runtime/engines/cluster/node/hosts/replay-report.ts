@@ -36,7 +36,7 @@ export function replayReport(core: Node, spec: NodeSpec, records: number): LogEn
 }
 
 function planFor({ txn, role, phase, waitingFor }: InDoubt, core: Node, { register }: NodeSpec): string {
-  const awaited = waitingFor.join(", ");
+  const awaited = waitingFor.toSorted().join(", ");
   if (role === "coordinator") {
     return phase === "committed"
       ? `committed, sending COMMIT to ${awaited}`
