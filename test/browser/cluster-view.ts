@@ -18,7 +18,7 @@ export async function clusterShowsNodes(t: Test, { page }: Visit): Promise<void>
   t.match(text, /\d+(\.\d)? [KM]?B/, "the size of its store");
   await page.locator("[data-tone=good] h1", { hasText: "All is well: 4 nodes are up." }).waitFor();
   t.match(
-    await page.locator(".under-head").last().innerText(),
+    await page.locator(".under-head").first().innerText(),
     /4 nodes in processes · two-phase commit · all replicas/,
   );
 }

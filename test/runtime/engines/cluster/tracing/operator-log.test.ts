@@ -14,7 +14,7 @@ t.test("a node that dies and comes back, and one that is kept down", async (t) =
   t.same(eventsOf("n1"), ["node-starting", "node-up"]);
   await cluster.crash("n1");
   await until("it is back", () => eventsOf("n1").includes("node-restarted"));
-  t.same(eventsOf("n1").slice(2), ["node-down", "node-starting", "node-restarted"]);
+  t.same(eventsOf("n1").slice(2), ["node-down", "node-starting", "log-replayed", "node-restarted"]);
   await cluster.crash("n2", { restart: false });
   await until("it is told", () => eventsOf("n2").includes("node-held"));
   t.match(told.at(-1), { level: "warn", says: /n2 is down and will not be restarted automatically: .*stay down/ });
