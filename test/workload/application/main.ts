@@ -12,6 +12,7 @@ import { CLOSE_DEADLINE_MS, Workers } from "./workers.js";
 /** Like a web server, the application sheds load when this many batches of calls are waiting. */
 const MAX_BATCHES = 8;
 const PAGE = 1000;
+const PARALLEL_READS = 12;
 
 const history = new HistoryFile(process.argv[2] ?? "");
 let application: Application;
@@ -64,21 +65,16 @@ const commands = {
 
   async list(queues: string[], states: JobState[]): Promise<StoredJob[]> {
     const jobs: StoredJob[] = [];
-    for (const queue of queues) {
-      for (const state of states) {
-        for (let offset = 0, isFull = true; isFull; offset += PAGE) {
-          const page = await application.store.queue<Data>(queue).list({ state, limit: PAGE, offset });
-          jobs.push(...page.map(storedOf));
-          isFull = page.length === PAGE;
-        }
-      }
-    }
+    for (const state of states) jobs.push(...(await Promise.all(queues.map((queue) => listAll(queue, state)))).flat());
     return jobs;
   },
 
   async get(ids: { queue: string; id: string }[]): Promise<StoredJob[]> {
     const jobs: (JobInfo<Data> | undefined)[] = [];
-    for (const { queue, id } of ids) jobs.push(await application.store.queue<Data>(queue).get(id));
+    while (jobs.length < ids.length) {
+      const some = ids.slice(jobs.length, jobs.length + PARALLEL_READS);
+      jobs.push(...(await Promise.all(some.map(({ queue, id }) => application.store.queue<Data>(queue).get(id)))));
+    }
     return jobs.filter((job) => job !== undefined).map(storedOf);
   },
 
@@ -99,6 +95,11 @@ const commands = {
 export type Commands = typeof commands;
 export type Message = { number: number; command: keyof Commands; values: unknown[] };
 export type Reply = { number: number; value?: unknown; error?: string };
+
+async function listAll(queue: string, state: JobState, offset = 0): Promise<StoredJob[]> {
+  const page = await application.store.queue<Data>(queue).list({ state, limit: PAGE, offset });
+  return [...page.map(storedOf), ...(page.length === PAGE ? await listAll(queue, state, offset + PAGE) : [])];
+}
 
 function storedOf({ data, ...job }: JobInfo<Data>): StoredJob {
   return { token: data?.token, ...job };

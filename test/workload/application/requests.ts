@@ -32,7 +32,9 @@ export class Requests {
 
   constructor(random: Random, queues: readonly string[]) {
     this.random = random;
-    this.#queues = queues.filter((queue) => queue !== "quick");
+    // The drained queue runs one job at a time, so it gets half as many jobs as the others.
+    const others = queues.filter((queue) => queue !== "quick" && queue !== DRAINED);
+    this.#queues = [DRAINED, ...others, ...others];
   }
 
   quickSend(): Send {

@@ -87,7 +87,7 @@ export class Workers {
       token: `after-${run}`,
       behavior: "return",
       workMs: 0,
-      group: "receipts",
+      group: `receipts-${job.data.token.at(-1)}`,
     };
     const call: Call = { name: run, operation: "job.transaction", requests: [next], hasWitness: true };
     return this.#application.record(call, async () => {

@@ -58,11 +58,12 @@ export class Fleet {
   }
 
   async fill(): Promise<void> {
-    for (const slot of this.slots.filter((slot) => !this.#working.has(slot))) {
+    const start = async (slot: number): Promise<void> => {
       const instance = await this.open();
       await instance.ask("work", slot);
       this.#working.set(slot, instance);
-    }
+    };
+    await Promise.all(this.slots.filter((slot) => !this.#working.has(slot)).map(start));
   }
 
   async kill(slot: number): Promise<undefined> {

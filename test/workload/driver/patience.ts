@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 const TICK_MS = 100;
-const POLL_MS = 500;
+export const POLL_MS = 500;
 
 export class Overdue extends Error {
   readonly tokens: string[];

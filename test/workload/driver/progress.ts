@@ -1,10 +1,11 @@
 /** Waits for the progress that Ayes owes after a fault, and reads what is stored at the end. */
 
-import type { Call, Send, StoredJob } from "../model/history.js";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Send, StoredJob } from "../model/history.js";
 import { keyOf, sendsOf } from "../model/model.js";
 import { queuesOf } from "../model/queues.js";
 import type { Fleet } from "./fleet.js";
-import { eventually, Overdue } from "./patience.js";
+import { eventually, Overdue, POLL_MS } from "./patience.js";
 
 const PROBE_PRIORITY = 100;
 const SHOWN_JOBS = 3;
@@ -41,24 +42,28 @@ export async function awaitMovement(fleet: Fleet, fault: string): Promise<void> 
   });
 }
 
-/** Waits until all calls have returned and all jobs have ended. The backlog may take any time, as long as it keeps shrinking. */
+/** Waits until all calls have returned and all jobs have ended. The backlog may take any time, as long as parts of it keep ending. */
 export async function awaitEnd(fleet: Fleet): Promise<void> {
-  // A job that changes its state between two listings can be missed, so the end must be seen twice.
-  for (let fewest = Number.POSITIVE_INFINITY, seen = 0; seen < 2; ) {
-    fewest = await eventually("the remaining work made no progress", fleet.recoveryMs, async () => {
-      const calls: Call[] = [];
-      for (const slot of fleet.slots) calls.push(...((await fleet.at(slot)?.ask("pending")) ?? []));
-      const prepared = (await fleet.backend.prepared?.()) ?? 0;
-      const jobs = await runnableJobs(fleet);
-      const left = calls.length + prepared + jobs.length;
-      if (left === 0 || left < fewest) return left;
-      const tokens = [...calls.flatMap(sendsOf), ...jobs].slice(0, SHOWN_JOBS).map(({ token }) => token);
-      throw new Overdue(
-        `${jobs.length} jobs, ${prepared} prepared transactions and the calls [${calls.map(({ name }) => name)}] are left`,
-        tokens,
-      );
-    });
-    if (fewest === 0) seen += 1;
+  const seen = new Set<string>();
+  const ended = new Set<string>();
+  const requireProgress = async (): Promise<boolean> => {
+    const calls = (await Promise.all(fleet.slots.map((slot) => fleet.at(slot)?.ask("pending") ?? []))).flat();
+    const prepared = (await fleet.backend.prepared?.()) ? ["a prepared transaction"] : [];
+    const jobs = await runnableJobs(fleet);
+    const left = [...prepared, ...calls.map(({ name }) => name), ...jobs.map(({ token }) => token)];
+    const endedBefore = ended.size;
+    for (const name of seen) if (!left.includes(name)) ended.add(name);
+    for (const name of left) seen.add(name);
+    if (left.length === 0 || ended.size > endedBefore) return left.length === 0;
+    const tokens = [...calls.flatMap(sendsOf), ...jobs].slice(0, SHOWN_JOBS).map(({ token }) => token);
+    throw new Overdue(`${left.length} calls or jobs are left, such as ${left.slice(0, SHOWN_JOBS).join(", ")}`, tokens);
+  };
+  // A job that changes its state between two listings can be missed, so the end must be seen twice in a row.
+  for (let streak = 0; streak < 2; ) {
+    streak = (await eventually("the remaining work made no progress", fleet.recoveryMs, requireProgress))
+      ? streak + 1
+      : 0;
+    if (streak === 0) await sleep(POLL_MS);
   }
 }
 

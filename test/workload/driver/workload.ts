@@ -34,6 +34,8 @@ export async function runWorkload(options: Options): Promise<Result> {
   const build = buildIn(options.package);
   const plan = planOf(options);
   const folder = mkdtempSync(join(tmpdir(), `ayes-workload-${setup}-${seed}-`));
+  const removeFolder = (): void => rmSync(folder, { recursive: true, force: true });
+  process.on("exit", removeFolder);
   const backend = await SETUPS[setup].start(folder, build);
   const history = new HistoryFile(join(folder, "history.jsonl"));
   const fleet = new Fleet({ ...plan, backend, build, history, recoveryMs });
@@ -51,7 +53,8 @@ export async function runWorkload(options: Options): Promise<Result> {
     await fleet.killAll();
     await backend.stop();
     history.close();
-    rmSync(folder, { recursive: true, force: true });
+    process.off("exit", removeFolder);
+    removeFolder();
   }
 }
 
