@@ -107,7 +107,6 @@ const entries = new Set([
   "test/crash/files/file-kills.ts",
   "test/crash/folders/folder-kills.ts",
   "test/crash/participants/store-kills.ts",
-  "test/crash/jobs/kills.ts",
   "test/crash/sagas/kills.ts",
   "test/runtime/jobs/worker-program.ts",
   "test/crash/matrix/write-matrix.ts",

@@ -8,8 +8,8 @@ import { type Behaviour, type Payments, startPayments } from "../../../cli/comma
 import { until } from "../../../cli/terminal/polling.js";
 import type { Store } from "../../../runtime/client.js";
 import { nextRandom } from "../../random.js";
-import { reached, unlessUnavailable } from "../jobs/place.js";
-import { query, type Way } from "../jobs/ways.js";
+import { reached, unlessUnavailable } from "./place.js";
+import { query, type Way } from "./ways.js";
 
 const PROGRAM = fileURLToPath(new URL("./worker-program.js", import.meta.url));
 const BEHAVIOURS: readonly Behaviour[] = ["works", "works", "works", "fails", "answers late", "acts, then fails"];

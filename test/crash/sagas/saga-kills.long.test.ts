@@ -4,8 +4,8 @@ import t from "tap";
 import { POINTS } from "../../../cli/commands/demo/saga/checkout.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES } from "../../servers/postgres-server.js";
-import { WAYS } from "../jobs/ways.js";
 import { killSagas } from "./killer.js";
+import { WAYS } from "./ways.js";
 
 // The tables meet every point. The three engines that share the key store share the points.
 const KEY_WAYS = ["open", "connect", "etcd"] as const;

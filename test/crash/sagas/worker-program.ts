@@ -3,7 +3,7 @@
 import { count, workCheckouts } from "../../../cli/commands/demo/saga/checkout.js";
 import { connect, join, open, type Store } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
-import { connectTo, type Place, reached } from "../jobs/place.js";
+import { connectTo, type Place, reached } from "./place.js";
 
 const [json = "", paymentsUrl = ""] = process.argv.slice(2);
 const place: Place = JSON.parse(json);

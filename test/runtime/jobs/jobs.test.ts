@@ -83,30 +83,6 @@ everywhere(t, "a job.transaction and the end of its job are one", async (t, [sho
   t.equal((await shop.get("bills")).value, 5);
 });
 
-everywhere(t, "one after the other in a group, all at once without", async (t, [shop, other]) => {
-  const order: Value[] = [];
-  let isOpen = false;
-  const work = async ({ data, attempt }: { data: Value; attempt: number }) => {
-    if (data === "poison") throw new Error("never");
-    if (data === "b1" && attempt === 1) throw new Error("once");
-    await until("all run", () => isOpen || order.length > 3);
-    order.push(data);
-  };
-  const options = { backoffMs: 20, maxAttempts: 3, concurrency: 4 };
-  for (const [data, group] of Object.entries({ poison: "c", c1: "c", b1: "b", b2: "b", b3: "b", a1: undefined })) {
-    await (data === "b2" ? other : shop).send("work", data, { group });
-  }
-  isOpen = true;
-  const workers = [shop, other].map((store) => store.work("work", work, options));
-  await until("all but the poisoned group", () => order.length === 4);
-  await Promise.all(workers.map((worker) => worker.close()));
-  t.same(
-    order.filter((data) => String(data).startsWith("b")),
-    ["b1", "b2", "b3"],
-  );
-  t.ok(order.includes("a1"));
-});
-
 everywhere(t, "a handler that takes too long loses its job", async (t, [shop, other]) => {
   const ended: string[] = [];
   let isOver = false;

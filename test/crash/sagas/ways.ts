@@ -1,4 +1,4 @@
-/** The setups of the kill loop: the four engines, and the ways in which `join` can hold jobs. Orders and bills are rows in PostgreSQL. */
+/** The setups of the kill loop: the four engines, and the ways in which `join` can hold jobs. Orders are rows in PostgreSQL. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,12 +19,13 @@ export async function query(database: PoolConfig, text: string): Promise<Record<
   return (await client.query(text).finally(() => client.end())).rows;
 }
 
-async function start(names: readonly string[] = ["orders", "stock"]) {
+async function start() {
+  const names = ["orders", "stock"];
   const server = await PostgresServer.start();
   const databases = Object.fromEntries(names.map((name) => [name, { ...server.options, database: `shop_${name}` }]));
   for (const database of Object.values(databases)) {
     await query(server.options, `create database ${database.database}`);
-    await query(database, "create table orders (id text); create table bills (id text)");
+    await query(database, "create table orders (id text)");
   }
   return { databases, end: () => server.stop() };
 }
@@ -45,8 +46,8 @@ async function connected(begin: () => Promise<Shop>): Promise<Way> {
 }
 
 /** The jobs are in the database `orders`, because that database has the tables for keys first. */
-async function joined(settings: Omit<Place, "databases">, names?: readonly string[]): Promise<Way> {
-  const { databases, end } = await start(names);
+async function joined(settings: Omit<Place, "databases">): Promise<Way> {
+  const { databases, end } = await start();
   const pool = new Pool(databases.orders);
   const alone = await join({ orders: postgres(pool) }, { aborts: "throw" });
   await alone.put("release", 1);
@@ -63,5 +64,4 @@ export const WAYS = {
   etcd: () => connected(inEtcd),
   join: () => joined({ decider: "orders" }),
   "join-voting": () => joined({ decider: "stock" }),
-  transaction: () => joined({ usesOwnTransaction: true }, ["orders"]),
 };

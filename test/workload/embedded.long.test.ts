@@ -1,0 +1,6 @@
+/** The job workload on engines that run inside the application. */
+
+import t from "tap";
+import { testSetups } from "./short-runs.js";
+
+testSetups(t, ["sqlite", "open-postgres"]);

@@ -1,0 +1,21 @@
+/** Adds a short run of the workload for each of some setups to a test file. */
+
+import type { Test } from "tap";
+import { rounds, seed } from "../sample.js";
+import { failureOf, summaryOf } from "./driver/report.js";
+import { SETUPS, type SetupName } from "./driver/setups.js";
+import { runWorkload } from "./driver/workload.js";
+import { RECOVERY_MS } from "./model/queues.js";
+
+/** Other tests share the machine, so these runs only tell a queue that hangs from one that moves. `npm run workload` checks the bound. */
+const recoveryMs = 3 * RECOVERY_MS;
+
+export function testSetups(t: Test, setups: readonly SetupName[]): void {
+  for (const setup of setups) {
+    t.test(`${setup}, seed ${seed}`, { skip: SETUPS[setup].skip() }, async (t) => {
+      const result = await runWorkload({ setup, seed, seconds: rounds(14, 120), recoveryMs });
+      for (const line of [summaryOf(result), ...failureOf(result)]) t.comment(line);
+      t.equal(result.violations.length, 0, "the history breaks no rule");
+    });
+  }
+}
