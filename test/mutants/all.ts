@@ -7,6 +7,7 @@ import { EXPIRY_MUTANTS } from "./expiries.js";
 import { FILE_MUTANTS } from "./files.js";
 import { FOLDERS } from "./folders.js";
 import { FORCED_MUTANTS } from "./forced.js";
+import { JOB_MUTANTS } from "./jobs.js";
 import { JOURNAL_MUTANTS } from "./journal.js";
 import { MUTANTS, type Mutant } from "./mutants.js";
 import { ONE_PHASE_MUTANTS } from "./one-phase.js";
@@ -32,4 +33,5 @@ export const ALL: readonly Mutant[] = [
   ...REGISTER_MUTANTS,
   ...BY_VOTES_MUTANTS,
   ...ONE_PHASE_MUTANTS,
+  ...JOB_MUTANTS,
 ];

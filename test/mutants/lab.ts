@@ -12,6 +12,7 @@ import type { Mutant, Patch } from "./mutants.js";
 const DIST = fileURLToPath(new URL("../../", import.meta.url));
 const LAB = join(DIST, "..", "node_modules", ".cache", "ayes-mutants");
 const PARTS = ["actors", "storage", "runtime", "cli", "test"];
+const WORKLOAD = { seeds: 12, seconds: 20 };
 
 /** Whether the mutant is found, by what, and after how many seeds. */
 export async function examine(mutant: Mutant, seeds: number): Promise<Hunt> {
@@ -19,6 +20,7 @@ export async function examine(mutant: Mutant, seeds: number): Promise<Hunt> {
   rmSync(folder, { recursive: true, force: true });
   try {
     plant(mutant, folder);
+    if (mutant.workload) return await byWorkload(folder, Math.min(seeds, WORKLOAD.seeds), mutant.workload);
     return mutant.test
       ? await byTest(join(folder, mutant.test))
       : await bySimulator(folder, seeds, mutant.protocol ?? "2pc");
@@ -86,6 +88,25 @@ async function bySimulator(folder: string, seeds: number, protocol: Mix): Promis
   ]);
   if (code !== 0) throw new Error(`the hunt failed: ${output}`);
   return JSON.parse(output.trim().split("\n").at(-1) ?? "") as Hunt;
+}
+
+async function byWorkload(
+  folder: string,
+  seeds: number,
+  { rules, ...choice }: NonNullable<Mutant["workload"]>,
+): Promise<Hunt> {
+  // These modules look for database servers, which the other mutants do not need.
+  const { SETUPS } = await import("../workload/driver/setups.js");
+  const { runWorkload } = await import("../workload/driver/workload.js");
+  const skipped = SETUPS[choice.setup].skip();
+  if (skipped) return { found: false, seeds: 0, by: "", skipped };
+  for (let seed = 1; seed <= seeds; seed += 1) {
+    const { violations, file } = await runWorkload({ ...choice, seed, seconds: WORKLOAD.seconds, package: folder });
+    rmSync(file, { force: true });
+    const found = violations.find(({ rule }) => rules.includes(rule));
+    if (found) return { found: true, seeds: seed, by: `${found.rule}: ${found.text}` };
+  }
+  return { found: false, seeds, by: "" };
 }
 
 async function byTest(file: string): Promise<Hunt> {

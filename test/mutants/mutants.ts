@@ -1,6 +1,7 @@
 /** Planted bugs: each one rule switched off by a patch of the compiled code, and what must find it. */
 
 import type { Mix } from "../../cli/prove/simulation/plan.js";
+import type { Choice } from "../workload/driver/plan.js";
 
 /** A place in a compiled file, and what stands there instead. The place must be there exactly once. */
 export type Patch = { file: string; find: string; put: string };
@@ -13,6 +14,8 @@ export type Mutant = {
   test?: string;
   /** What the simulator runs, if not two-phase commits. */
   protocol?: Mix;
+  /** Runs the job workload instead of the simulator. Only a violation of one of the `rules` counts. */
+  workload?: Pick<Choice, "setup" | "faults"> & { rules: string[] };
 };
 
 const LOOP = "runtime/engines/cluster/node/loop.js";

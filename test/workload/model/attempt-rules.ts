@@ -64,7 +64,9 @@ export const ATTEMPT_RULES: Rules = {
       if (!run) yield [`job ${job.token} has used attempt ${error.attempt} without running, in a living worker`, job];
     }
     for (const [job, { state, attempt, errors }] of fullyRecorded(model)) {
-      const known = new Set([...job.runs, ...errors.filter(isExpiry)].map((some) => some.attempt));
+      // A snooze uses no attempt, unless the lease has expired before the snooze was stored.
+      const runs = job.runs.filter(({ ending }) => ending !== "snooze");
+      const known = new Set([...runs, ...errors.filter(isExpiry)].map((some) => some.attempt));
       if ((state === "done" || state === "failed") && known.size < attempt)
         yield [`job ${job.token} has used ${attempt} attempts, but only ${known.size} have run or expired`, job];
     }
