@@ -18,8 +18,8 @@ import { batchesOf, type Choice, type Plan, planOf } from "./plan.js";
 import { awaitEnd, awaitMovement, recordStored } from "./progress.js";
 import { SETUPS } from "./setups.js";
 
-/** Beyond its pool, a process may have a reserved connection, a listener, and a connection that ends abandoned sessions. */
-const EXTRA_SESSIONS = 3;
+/** Beyond its pool, a process may have a reserved connection and a connection that ends abandoned sessions. */
+const EXTRA_SESSIONS = 2;
 const SAMPLE_MS = 1000;
 /** The calls slow down this long after a fault has begun, so that a long wait builds no large backlog and costs little processor time. */
 const BUSY_MS = 2000;
