@@ -17,6 +17,10 @@ import { storedIn } from "./values.js";
 const ALL = { key: DATA, end: after(PROGRAMS) };
 /** How long a stream waits for whom it was opened to ask again. */
 const PARKED_MS = 5000;
+/** A connection can go silent without a reset, so a stream is checked after this long without an event. */
+const QUIET_MS = 5000;
+/** How long a stream may lag behind a change that a read has found. */
+const LAG_MS = 1000;
 
 export class EtcdChanges {
   readonly #etcd: EtcdClient;
@@ -67,7 +71,7 @@ export class EtcdChanges {
     const parked = this.#takeParked(moment);
     const stream = parked ?? (await this.#open(moment));
     try {
-      const found = await stream.next(Math.max(1, until - performance.now()));
+      const found = await this.#next(stream, moment, until);
       if (this.#isClosed) throw new AyesError("closed");
       if (found && "compacted" in found) stream.close();
       else this.#park(momentAfter(moment, found?.events ?? []), stream);
@@ -78,6 +82,28 @@ export class EtcdChanges {
       if (parked && !this.#isClosed) return this.#read(moment, until);
       throw error;
     }
+  }
+
+  /** Resolves with undefined at `until` or after a check. Rejects if the stream has missed a change. */
+  async #next(stream: EventStream, moment: Moment, until: number): Promise<EtcdEvents | undefined> {
+    const checkAt = stream.confirmedAt + QUIET_MS;
+    const found = await stream.next(Math.max(1, Math.min(until, checkAt) - performance.now()));
+    if (found || until < checkAt) return found;
+    stream.confirmedAt = performance.now();
+    if (!(await this.#hasChangedSince(moment))) return undefined;
+    const late = await stream.next(LAG_MS);
+    if (!late) throw new AyesError("unavailable", "the connection of a watch no longer delivers the changes of etcd");
+    return late;
+  }
+
+  /**
+   * A quiet stream is not simply replaced, because etcd may have compacted its position. An expiry writes no mark, so a stream that
+   * has missed only expiries is noticed by the heartbeat entries, which are written every 30 seconds.
+   */
+  async #hasChangedSince({ revision, mark }: Moment): Promise<boolean> {
+    const { found } = await this.#etcd.transact({ do: [{ get: LATEST }, { get: PROGRAMS, end: after(PROGRAMS) }] });
+    const hasOtherMark = mark !== "" && found[0]?.entries[0]?.value !== mark;
+    return hasOtherMark || found.some(({ entries }) => entries.some(({ changed }) => changed > revision));
   }
 
   #takeParked(moment: Moment): EventStream | undefined {

@@ -23,6 +23,8 @@ const ENDED: IteratorResult<string, undefined> = { done: true, value: undefined 
 const BEGIN_MS = 5000;
 
 export class EventStream {
+  /** When the stream last delivered something or was checked, by `performance.now()`. */
+  confirmedAt: number = performance.now();
   readonly #etcd: EtcdClient;
   readonly #lines: Interface;
   readonly #iterator: AsyncIterator<string>;
@@ -80,6 +82,7 @@ export class EventStream {
     const line = await within(withinMs, this.#next);
     if (line === TIMED_OUT) return undefined;
     this.#next = undefined;
+    this.confirmedAt = performance.now();
     const page = line.done ? undefined : answerIn<{ result: WireEvents }>(line.value);
     if (!page) throw new AyesError("unavailable", `etcd ended the watch: ${line.value ?? "the connection was lost"}`);
     return page.result;

@@ -131,10 +131,16 @@ export class EtcdGateway {
       if (this.#token === asked) this.#token = undefined;
       return { ...tried, error: new AyesError("unavailable", tried.error.message), isFinal: false };
     } catch (error) {
+      if (stop.signal.aborted) this.#closeIdle();
       return lostAt(host, error, sent?.hasLeft() ?? false);
     } finally {
       clearTimeout(late);
     }
+  }
+
+  /** After a timeout, the idle connections may be silent too, and each of them would cost a request another timeout. */
+  #closeIdle(): void {
+    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
   }
 
   get #member(): URL {
