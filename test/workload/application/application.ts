@@ -9,7 +9,7 @@ import { type Database, type DatabaseAddress, LIBRARIES, type Package } from "./
 export type Address = { databases: Record<string, DatabaseAddress>; url?: string; data?: string };
 /** `entry` is the URL of the module that exports the package under test. */
 export type Settings = Address & { entry: string; poolSize: number };
-export type Data = Pick<Send, "token" | "behavior" | "workMs"> & { sentAt: number };
+export type Data = Pick<Send, "token" | "behavior" | "workMs" | "cancelled"> & { sentAt: number };
 
 /** The application knows that it has not asked for a commit. */
 export class RolledBack extends Error {}
@@ -76,8 +76,8 @@ export function witnessStatement({ name }: Call): string {
   return `insert into witnesses values ('${name}')`;
 }
 
-export function dataOf({ token, behavior, workMs }: Send): Data {
-  return { token, behavior, workMs, sentAt: Date.now() };
+export function dataOf({ token, behavior, workMs, cancelled }: Send): Data {
+  return { token, behavior, workMs, ...(cancelled && { cancelled }), sentAt: Date.now() };
 }
 
 /** Odd delays are given as a time, so that both options are used. */

@@ -74,6 +74,7 @@ export class Requests {
     if (has("grouped")) send.group = `group-${Math.floor(this.#count / SENDS_PER_GROUP)}`;
     if (has("prioritized") || (send.group && random.chance(0.3))) send.priority = random.whole(-2, 2);
     if (random.chance(0.12)) send.delayMs = random.whole(1, 2000);
+    if (send.id && random.chance(0.15)) send.cancelled = random.pick(["before", "racing"] as const);
     // Some jobs outlast a lease, so they depend on heartbeats.
     const isLong =
       !send.behavior.startsWith("throw") &&

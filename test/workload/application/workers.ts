@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Job, JobWorker, WorkOptions } from "../../../runtime/client.js";
 import type { Call, Ending, Send } from "../model/history.js";
-import { BACKOFF_MS, LEASE_MS, policyOf } from "../model/queues.js";
+import { BACKOFF_MS, LEASE_MS, policyOf, SHARED } from "../model/queues.js";
 import { type Application, type Data, dataOf, optionsOf } from "./application.js";
 
 /** A job fails or snoozes only for this long after its send, so that it can succeed later. */
@@ -72,12 +72,20 @@ export class Workers {
     else signal.addEventListener("abort", onAbort);
     const ending = endingOf(job);
     if (data.workMs > 0) await sleep(data.workMs);
+    if (isSuccessor(job, queue)) await sleep(LEASE_MS);
+    const cancelling = data.cancelled && this.#cancel(queue, id);
+    if (data.cancelled === "before") await cancelling;
     history.record({ type: "ended", run, ending });
     if (ending === "throw") throw new Error(run);
     if (ending === "fail") job.fail(run);
     if (ending === "snooze") job.retryAfter(SNOOZE_MS);
     if (ending === "commit") await this.#commit(job, run);
     return run;
+  }
+
+  #cancel(queue: string, id: string): Promise<void> {
+    const call: Call = { name: this.#newName("call"), operation: "cancel", requests: [{ kind: "cancel", queue, id }] };
+    return this.#application.record(call, () => this.#application.store.queue(queue).cancel(id));
   }
 
   #commit(job: Job<Data>, run: string): Promise<void> {
@@ -99,6 +107,11 @@ export class Workers {
       return undefined;
     });
   }
+}
+
+/** An attempt that follows an expired lease takes longer, so that it is still running when a frozen predecessor wakes up. */
+function isSuccessor({ attempt, data: { behavior, workMs } }: Job<Data>, queue: string): boolean {
+  return attempt === 2 && !behavior.startsWith("throw") && workMs > 0 && workMs < LEASE_MS && SHARED.includes(queue);
 }
 
 function endingOf({ attempt, data: { behavior, sentAt } }: Job<Data>): Ending {

@@ -21,8 +21,9 @@ const faults = {
   kill: { durations: [0], begin: ({ fleet, slot }) => fleet.kill(slot) },
   shutdown: { durations: [0], begin: ({ fleet, slot }) => fleet.close(slot) },
   freeze: {
-    durations: [2, 6, 12],
+    durations: [2, 6, 6, 12],
     async begin({ fleet, slot }) {
+      await fleet.at(slot)?.awaitHandler();
       fleet.at(slot)?.signal("SIGSTOP");
       return () => fleet.at(slot)?.signal("SIGCONT");
     },

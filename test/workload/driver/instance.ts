@@ -1,9 +1,12 @@
 /** A process of the application, as the driver sees it. */
 
 import { type ChildProcess, fork } from "node:child_process";
+import { poll } from "../../../cli/terminal/polling.js";
 import type { Commands, Message, Reply } from "../application/main.js";
 import type { HistoryFile } from "../history-file.js";
+import { SHARED } from "../model/queues.js";
 
+const HANDLER_WAIT_MS = 2000;
 const PROGRAM = new URL("../application/main.js", import.meta.url);
 
 /** A frozen process would not notice that the driver has gone. */
@@ -54,6 +57,16 @@ export class Instance {
   /** Like `ask`, for a command whose effect shows in the history. */
   tell<Name extends keyof Commands>(command: Name, ...values: Parameters<Commands[Name]>): void {
     this.ask(command, ...values).catch(() => undefined);
+  }
+
+  /** Waits a short time for a handler of a shared queue to be running, so that a fault meets a lease that others can take over. */
+  async awaitHandler(): Promise<void> {
+    const isRunning = (): boolean => {
+      const own = this.#history.read().filter(({ pid }) => pid === this.#child.pid);
+      const ended = new Set(own.map((event) => event.type === "ended" && event.run));
+      return own.some((event) => event.type === "started" && SHARED.includes(event.queue) && !ended.has(event.run));
+    };
+    await poll(isRunning, Boolean, HANDLER_WAIT_MS);
   }
 
   signal(signal: "SIGSTOP" | "SIGCONT"): void {

@@ -18,6 +18,8 @@ export type Send = {
   group?: string;
   priority?: number;
   delayMs?: number;
+  /** The application cancels the running job just before its handler ends, or at the same time. */
+  cancelled?: "before" | "racing";
   savepoint?: "released" | "undone";
 };
 export type Request = Send | { kind: "cancel" | "retry" | "get" | "close"; queue: string; id?: string };
