@@ -10,7 +10,7 @@ import { jobsIn } from "../../../runtime/jobs/jobs.js";
 import { dataKey, waitingKey } from "../../../runtime/jobs/keys/layout.js";
 import { BATCH_SIZE } from "../../../runtime/jobs/keys/requests.js";
 import { HEARTBEAT_MS } from "../../../runtime/jobs/leases.js";
-import { everywhere, inCluster } from "./shops.js";
+import { everywhere } from "./shops.js";
 
 everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t, [other, shop]) => {
   const numbers = Array.from({ length: 2 * BATCH_SIZE + 1 }, (_, number) => number);
@@ -32,16 +32,15 @@ everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t
 });
 
 t.test("a send is not refused because another transaction has lost the same key", async (t) => {
-  const { programs, close } = await inCluster();
-  t.teardown(close);
-  const [app, other] = programs;
+  // The reads of a replica in another process pass the router, which remembers the lost keys.
+  await using app = await open({ temporary: true, replicas: 1, hosts: "processes" });
   const options = { id: "product-7", replace: true, delayMs: 60_000 };
-  const interfere = AsyncResource.bind(() => other.send("reindex", 1, options));
+  const interfere = AsyncResource.bind(() => app.send("reindex", 1, options));
   const lost = await app.transaction(
     async (tx) => {
       await tx.get(dataKey("reindex", options.id));
       await interfere();
-      tx.put("a", 1);
+      await tx.get("a");
     },
     { maxAttempts: 1 },
   );
