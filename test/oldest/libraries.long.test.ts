@@ -12,6 +12,7 @@ import { EMBEDDED, type Library, NO_LIBRARIES, ON_MARIADB, ON_POSTGRES, PACKAGE,
 /** Prisma 5.0 has only native engines, which it downloads from outside of the npm registry. 5.11 also runs on WebAssembly. */
 const SUBSTITUTES: Record<string, string> = { "@prisma/client 5.0.0": "5.11.0" };
 const PATIENCE_MS = 60_000;
+const NEVER = new Promise(() => undefined);
 const DECLINED = new Error("the card was declined");
 
 // Lost connections cause warnings.
@@ -95,7 +96,7 @@ async function check(t: Test, library: Library, query: Query, disconnect?: () =>
   await inAyes("c", () => ++attempts === 1 && disconnect());
   t.ok(attempts > 1, "a transaction that has lost its connection is retried");
   await expect("a", "b", "c");
-  await t.rejects(inLibrary("lost", disconnect));
+  await t.rejects(inLibrary("lost", () => disconnect().then(() => library.crashesAfterLoss && NEVER)));
   await inAyes("d");
   await expect("a", "b", "c", "d");
 }

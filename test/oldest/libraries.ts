@@ -23,6 +23,8 @@ export type Library = {
   close(): unknown;
   /** After a rollback, the library runs the statements of that transaction in whichever transaction is open. Ayes cannot tell. */
   hidesRollback?: true;
+  /** Even without Ayes, the library throws an uncaught error if a callback ends after its transaction has lost the connection. */
+  crashesAfterLoss?: true;
 };
 type Openers<Address> = Record<string, (address: Address) => Library | Promise<Library>>;
 
@@ -68,6 +70,7 @@ export const ON_POSTGRES: Openers<{ user: string }> = {
   postgres(address) {
     const sql = load("postgres")({ ...address, onnotice: ignore });
     return ofPostgres(sql, {
+      crashesAfterLoss: true,
       run: (tx, text) => tx.unsafe(text),
       transaction: (work) => sql.begin(work),
       close: () => sql.end({ timeout: 1 }),
