@@ -29,7 +29,7 @@ const WAITS = "(still waiting: an undecided transaction may have locked the key.
 type RunnerOptions = {
   /** The prompt itself reports a lost connection. */
   atPrompt?: boolean;
-  /** A person can correct an ambiguous write, so the write is refused. A script only gets a warning. */
+  /** A person can correct an ambiguous write, so its whole line is refused. A script only gets a warning. */
   isInteractive?: boolean;
 };
 

@@ -1,10 +1,11 @@
 /** `ayes --help` fits one screen, `ayes help --all` leaves nothing out, and the help of each command fits 80 columns. */
 
+import { execFileSync } from "node:child_process";
 import t from "tap";
 import { createProgram } from "../../cli/program.js";
 import type { Command } from "../../cli/terminal/command.js";
 import { pathOf } from "../../cli/terminal/suggestions.js";
-import { runAyes } from "./ayes.js";
+import { MAIN, runAyes } from "./ayes.js";
 
 const folder = t.testdir();
 const program = createProgram(() => undefined);
@@ -85,3 +86,11 @@ t.test("the help of a command says what it does, and what its arguments are", as
   const cp = program.commands.find((command) => command.name() === "cp");
   t.match(cp && helpOf(cp), /\n\nCopy files to, from or within a cluster\.\n.*\nArguments:\n {2}source .*ayes:PATH/s);
 });
+
+t.test(
+  "the built command is executable, as `npx ayes` needs it in a checkout",
+  { skip: process.platform === "win32" },
+  async (t) => {
+    t.match(execFileSync(MAIN, ["--help"], { encoding: "utf8", env: { PATH: process.env.PATH } }), /ayes/);
+  },
+);

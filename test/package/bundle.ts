@@ -1,6 +1,6 @@
 /** Run or imported, puts all programs that we ship into few files, unless they are made of what is here. */
 
-import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { isAbsolute, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { OutputOptions, Plugin } from "rolldown";
@@ -81,6 +81,8 @@ async function bundleAll(): Promise<void> {
   const [made, place] = [`${FOLDER}bundled-${process.pid}`, fileURLToPath(bundlesOf(COMPILED))];
   const digest = digestOf(COMPILED);
   await Promise.all([...PROGRAMS.map((entries) => bundle(entries, made, PROGRAM)), bundle([CLIENT], made, LIBRARY)]);
+  // In a checkout, npx makes the command executable only on its first use, and each build replaces the file.
+  chmodSync(join(made, bundleName(SHELL)), 0o755);
   writeFileSync(join(made, MADE_OF), digest);
   rmSync(join(FOLDER, KEPT), { recursive: true, force: true, maxRetries: 3 });
   // Whoever begins a node meanwhile finds the bundles whole.
