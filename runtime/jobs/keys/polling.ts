@@ -31,6 +31,8 @@ export class Poller {
   /** The first key that a notification has reported since the latest poll began. */
   #notified: string | undefined;
   #frontAt = 0;
+  /** Since when each scan has found due jobs to rank. */
+  #backlogSince: number | undefined;
   /** Whether the queue has jobs with a priority. Without them, one scan for a single key is all that priorities cost. */
   hasPriorities = false;
 
@@ -51,16 +53,26 @@ export class Poller {
       const start = this.#start(isNotified);
       const { unranked, ...poll } = await this.#scan(limit, start);
       const due = poll.due.filter(({ row }) => allowsSuspects || !row.isSuspect);
-      // The most urgent job may be among those that are not ranked yet, so none is offered before they are.
-      if (unranked.length > 0 && rankings++ === RANKED_PAGES) return { ...poll, due: [] };
-      if (unranked.length > 0) {
+      const isWithheld = this.#noteBacklog(unranked);
+      if (unranked.length > 0 && rankings++ < RANKED_PAGES) {
         await this.#rank(unranked);
         limit = Math.max(limit, RANKED_PER_COMMIT);
-      } else if (due.length > 0) return { ...poll, due };
+      } else if (isWithheld) return { ...poll, due: [] };
+      else if (due.length > 0) return { ...poll, due };
       else if (start !== undefined) this.#cursor = undefined;
       else if (poll.hasMore && limit < LIMITS.pageEntries) limit = Math.min(LIMITS.pageEntries, 4 * limit);
       else return { ...poll, due, hasMore: false };
     }
+  }
+
+  /**
+   * Returns whether claims must wait, because the most urgent job may not be ranked yet. Jobs that became due after the backlog was
+   * noticed do not count, or fast senders could keep every job from running.
+   */
+  #noteBacklog([oldest]: readonly WaitingJob[]): boolean {
+    const since = this.#backlogSince ?? Date.now();
+    this.#backlogSince = oldest && since;
+    return oldest !== undefined && (oldest.row.dueAt ?? oldest.row.sentAt) <= since;
   }
 
   #start(isNotified: boolean): string | undefined {

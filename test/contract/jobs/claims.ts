@@ -79,6 +79,16 @@ export const CLAIM_RULES: Rules = {
     t.strictSame(dataOf(claim.jobs), ["urgent"]);
   },
 
+  "jobs are claimed although new ones arrive faster than claims can sort them by priority": async (t, s) => {
+    let [groups, claimed] = [0, 0];
+    const sending = () => s.sending(0, { priority: 1, delayMs: 1, group: String(groups++) });
+    for (let round = 0; round < 4 && claimed === 0; round += 1) {
+      for (const _ of numbers(30)) await s.write(numbers(15).map(sending));
+      claimed = (await s.claim({ limit: 1 })).length;
+    }
+    t.equal(claimed, 1);
+  },
+
   "a burst of replacements succeeds, and leaves one job": async (t, s) => {
     await Promise.all(numbers(100).map((number) => s.send(number, { id: "product-7", replace: true })));
     t.equal((await s.drain()).length, 1);

@@ -35,7 +35,10 @@ const LOCKED_MS = 100;
 const FULL_MS = 250;
 
 /** `hasPromoted` says that other workers may find jobs, too. */
-export type Claimed = Claim & { hasPromoted: boolean };
+export type Claimed = Claim & Backlog & { hasPromoted: boolean };
+
+/** Since when each claim of this process has left due rows unsettled, by the clock of the database. */
+type Backlog = { backlogSince?: number | undefined };
 
 /** Whether the end of a job may let the next job of a group run. `leased` and `expired` do not tell, so their jobs may. */
 export function mayUnblock(job: ClaimedJob): boolean {
@@ -43,7 +46,7 @@ export function mayUnblock(job: ClaimedJob): boolean {
 }
 
 /** `lease` is the random number that the claim writes into its rows. */
-export type LeaseRequest = ClaimRequest & { lease: number };
+export type LeaseRequest = ClaimRequest & Backlog & { lease: number };
 
 export function wantedBy({ queue, limit, leaseMs, allowsSuspects, isRenewed, lease }: LeaseRequest): Wanted {
   return { queue, limit, leaseMs, allowsSuspects, worker: workerOf({ isRenewed }), bytes: CLAIM_BYTES, lease };
@@ -75,16 +78,24 @@ export function* claiming(
   isPending: boolean,
   shortcuts: JobShortcuts | undefined,
 ): Script<Claimed> {
-  const wanted = wantedBy(request);
   if (!isPending && !isLimited(request)) {
+    const wanted = wantedBy(request);
     const { now, pendingMs } = yield* probing(sql, wanted, false);
     if (!isDue(pendingMs)) return { ...claimOf(wanted, yield* taking(sql, wanted, now)), hasPromoted: false };
   }
+  return yield* claimingUnderLock(sql, request, shortcuts);
+}
+
+function* claimingUnderLock(sql: Sql, request: LeaseRequest, shortcuts: JobShortcuts | undefined): Script<Claimed> {
+  const wanted = wantedBy(request);
   const { queue, globalConcurrency, rateLimit } = request;
   const { now, claims, leases } = yield* lockingQueue(sql, request);
-  const { hasPromoted, hasMore } = yield* settling(sql, queue, now);
+  const { hasPromoted, hasMore, reachedAt } = yield* settling(sql, queue, now);
+  const { backlogSince = now } = request;
+  const settled = hasMore ? { hasPromoted, backlogSince } : { hasPromoted };
   // Pending rows are in the order of time, so the most urgent job may be among the rest. The next claim continues with them.
-  if (hasMore) return { jobs: [], nextMs: 0, isWithheld: true, hasPromoted };
+  // Rows that became due later do not count, or fast senders could keep every job from running.
+  if (hasMore && reachedAt <= backlogSince) return { jobs: [], nextMs: 0, isWithheld: true, ...settled };
   const log = rateLimit && new ClaimLog(claims, rateLimit, now);
   const free = (globalConcurrency ?? Number.POSITIVE_INFINITY) - leases;
   const allowed = { ...wanted, limit: Math.max(0, Math.min(wanted.limit, free, log?.room ?? free)) };
@@ -93,10 +104,10 @@ export function* claiming(
   const count = taken.jobs.length;
   if (log && count > 0) yield [`update ${sql.queues} set claims = '${log.add(count)}' where queue = '${queue}'`];
   if (count < allowed.limit || count === wanted.limit) {
-    return { ...claimOf(wanted, taken), hasPromoted };
+    return { ...claimOf(wanted, taken), ...(hasMore && { nextMs: 0 }), ...settled };
   }
   const waitMs = Math.max(1, log?.waitMs ?? 0, count >= free ? FULL_MS : 0);
-  return { ...(yield* cutShort(sql, wanted, taken, waitMs)), hasPromoted };
+  return { ...(yield* cutShort(sql, wanted, taken, waitMs)), ...settled };
 }
 
 /** For a claim that has reached a limit, which has room again after `waitMs`. */

@@ -23,6 +23,8 @@ type Waiting = { endings: readonly Ending[]; written: Deferred<Results> };
 export class Exchange {
   readonly #database: JobDatabase;
   readonly #waiting = new Set<Waiting>();
+  /** The `backlogSince` of each queue that has a backlog. */
+  readonly #backlogs = new Map<string, number>();
 
   constructor(database: JobDatabase) {
     this.#database = database;
@@ -43,6 +45,14 @@ export class Exchange {
   }
 
   async claim(request: LeaseRequest): Promise<Claimed> {
+    const { queue } = request;
+    const { backlogSince, ...claim } = await this.#claim({ ...request, backlogSince: this.#backlogs.get(queue) });
+    if (backlogSince === undefined) this.#backlogs.delete(queue);
+    else this.#backlogs.set(queue, backlogSince);
+    return claim;
+  }
+
+  async #claim(request: LeaseRequest): Promise<Claimed> {
     const waiting = [...this.#waiting].find(({ endings }) => endings[0]?.job.queue === request.queue);
     if (waiting) this.#waiting.delete(waiting);
     const exchanging = this.#exchange(waiting?.endings ?? [], request);

@@ -39,12 +39,13 @@ type Settled = {
   isOwner: boolean;
   isNamed: boolean;
   dueAt: number;
+  sortAt: number;
   /** The job is the first of its group in the table, but older jobs of the group are keys. Adoption leaves a running job there. */
   isBehindKeys?: boolean;
 };
 
-/** `hasMore` says that the batch was full. */
-export type Settlement = { hasPromoted: boolean; hasMore: boolean };
+/** `hasMore` says that the batch was full. `reachedAt` is when its last row became due. */
+export type Settlement = { hasPromoted: boolean; hasMore: boolean; reachedAt: number };
 
 /** A job that `cause` may unblock, because it is the first of its group or replaces `cause`. */
 type Dependent = { number: number; cause: number; isNextInGroup: boolean; hasKeyJobs?: boolean };
@@ -60,6 +61,7 @@ export function* settling(sql: Sql, queue: string, now: number): Script<Settleme
     "reserved",
     "deduplicates_until",
     "due_at",
+    "sort_at",
   );
   const due = `${inStage(sql, STAGE.pending, `'${queue}'`)} and sort_rank = 0 and sort_at <= ${now}`;
   const found = (yield [`select ${selected} ${due} ${INDEX_ORDER} limit ${BATCH} ${sql.skipLocked}`]).map((row) =>
@@ -81,12 +83,13 @@ export function* settling(sql: Sql, queue: string, now: number): Script<Settleme
   return {
     hasPromoted: [...places.values()].some(({ stage }) => stage === STAGE.ready),
     hasMore: places.size > 0 && (found.length === BATCH || pending.length < found.length),
+    reachedAt: pending.at(-1)?.sortAt ?? now,
   };
 }
 
 function settledIn(
   sql: Sql,
-  [number, id, group, state, stage, turn, reserved, deduplicatesUntil, dueAt]: Row,
+  [number, id, group, state, stage, turn, reserved, deduplicatesUntil, dueAt, sortAt]: Row,
 ): Settled {
   return {
     number: Number(number),
@@ -98,6 +101,7 @@ function settledIn(
     isOwner: numberIn(reserved) === OWNER,
     isNamed: deduplicatesUntil !== null,
     dueAt: Number(dueAt),
+    sortAt: Number(sortAt),
   };
 }
 
