@@ -204,6 +204,8 @@ if (browser) {
       await visit.press("Do it");
       await visit.see(`[data-step="${step}"] .claims`);
     }
+    await visit.see(".cut-link", "link cut");
+    await page.getByText("Raw output of this step").click();
     const [shown = ""] = await visit.texts('[data-lines="2"] pre');
     t.ok(shown.split("\n").length > 3, shown);
     t.notMatch(shown, /\\u000a|…$/);
