@@ -21,11 +21,14 @@ const faults = {
   kill: { durations: [0], begin: ({ fleet, slot }) => fleet.kill(slot) },
   shutdown: { durations: [0], begin: ({ fleet, slot }) => fleet.close(slot) },
   freeze: {
-    durations: [2, 6, 6, 12],
-    async begin({ fleet, slot }) {
+    durations: [2, 2, 6, 12],
+    async begin({ fleet, slot, random }) {
       await fleet.at(slot)?.awaitHandler();
       fleet.at(slot)?.signal("SIGSTOP");
-      return () => fleet.at(slot)?.signal("SIGCONT");
+      return async () => {
+        if (fleet.slots.length > 1 && random.chance(0.7)) await fleet.at(slot)?.awaitTakeover();
+        fleet.at(slot)?.signal("SIGCONT");
+      };
     },
   },
   /** The server carries out a request, and the connection breaks in place of the response. */

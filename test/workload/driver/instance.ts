@@ -4,9 +4,11 @@ import { type ChildProcess, fork } from "node:child_process";
 import { poll } from "../../../cli/terminal/polling.js";
 import type { Commands, Message, Reply } from "../application/main.js";
 import type { HistoryFile } from "../history-file.js";
+import type { Event, Start } from "../model/history.js";
 import { SHARED } from "../model/queues.js";
 
 const HANDLER_WAIT_MS = 2000;
+const TAKEOVER_WAIT_MS = 6000;
 const PROGRAM = new URL("../application/main.js", import.meta.url);
 
 /** A frozen process would not notice that the driver has gone. */
@@ -36,6 +38,7 @@ export class Instance {
     child.on("message", (reply: Reply) => this.#waiting.get(reply.number)?.(reply));
     this.#exited = new Promise((resolve) => child.once("close", resolve)).then(() => {
       running.delete(child);
+      stderr += ` (${child.signalCode ?? `exit code ${child.exitCode}`})`;
       if (!this.#isKilled) history.record({ type: "crashed", target: child.pid ?? 0, stderr: stderr.slice(-2000) });
       for (const settle of this.#waiting.values()) settle({ error: "the process has exited" });
     });
@@ -61,12 +64,23 @@ export class Instance {
 
   /** Waits a short time for a handler of a shared queue to be running, so that a fault meets a lease that others can take over. */
   async awaitHandler(): Promise<void> {
-    const isRunning = (): boolean => {
-      const own = this.#history.read().filter(({ pid }) => pid === this.#child.pid);
-      const ended = new Set(own.map((event) => event.type === "ended" && event.run));
-      return own.some((event) => event.type === "started" && SHARED.includes(event.queue) && !ended.has(event.run));
-    };
-    await poll(isRunning, Boolean, HANDLER_WAIT_MS);
+    await poll(() => this.#unfinished().length > 0, Boolean, HANDLER_WAIT_MS);
+  }
+
+  /** Waits a short time for another process to start a job whose handler is still running here. */
+  async awaitTakeover(): Promise<void> {
+    const held = this.#unfinished();
+    const isSuccessor = (event: Event): boolean =>
+      event.type === "started" && held.some(({ token, attempt }) => event.token === token && event.attempt > attempt);
+    if (held.length > 0) await poll(() => this.#history.read().some(isSuccessor), Boolean, TAKEOVER_WAIT_MS);
+  }
+
+  #unfinished(): Start[] {
+    const own = this.#history.read().filter(({ pid }) => pid === this.#child.pid);
+    const ended = new Set(own.map((event) => event.type === "ended" && event.run));
+    return own
+      .filter((event) => event.type === "started")
+      .filter(({ queue, run }) => SHARED.includes(queue) && !ended.has(run));
   }
 
   signal(signal: "SIGSTOP" | "SIGCONT"): void {

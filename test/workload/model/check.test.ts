@@ -8,7 +8,7 @@ const PID = 1;
 
 /** Writes a history in which each event comes `stepMs` after the previous one. */
 class Story {
-  stepMs = 300;
+  stepMs = 200;
   #now = 0;
   readonly #queue: string;
   readonly #events: Event[] = [];
@@ -260,7 +260,7 @@ rejects(
   },
   "rated",
 );
-rejects("delay", "an early start", (s, isBad) => s.send("a", { delayMs: isBad ? 610 : 600 }).complete("a"));
+rejects("delay", "an early start", (s, isBad) => s.send("a", { delayMs: isBad ? 410 : 400 }).complete("a"));
 rejects("delay", "no backoff", (s, isBad) => {
   s.stepMs = isBad ? 10 : 200;
   s.send("a").start("a").end("a1", "throw").fail("a", "no").complete("a", 2);

@@ -6,6 +6,8 @@ import type { Finding, Rules } from "./rule.js";
 
 /** Stored times are rounded to milliseconds. */
 const ROUNDING_MS = 2;
+/** A claim on PostgreSQL may overlook a job for some time if the job has taken longer than this to commit. */
+const QUICK_COMMIT_MS = 200;
 
 type Held = Span & { token: string };
 
@@ -73,12 +75,14 @@ export const ORDER_RULES: Rules = {
     for (const jobs of groupBy(model.jobs.filter(isPlain), ({ queue }) => queue).values()) {
       for (const high of jobs) {
         const claimedAt = high.stored?.startedAt ?? 0;
-        if (model.isDisturbed({ from: high.call.from, to: claimedAt })) continue;
+        const { from, to } = high.call;
+        // Among keys, a job without a priority can be overlooked until its notification arrives.
+        if (!high.priority || to - from > QUICK_COMMIT_MS || model.isDisturbed({ from, to: claimedAt })) continue;
         const low = jobs
           .filter(
             (job) => (job.priority ?? 0) < (high.priority ?? 0) && (job.call === high.call || precedes(high, job)),
           )
-          .find(({ stored }) => (stored?.startedAt ?? NEVER) < claimedAt - ROUNDING_MS);
+          .find(({ stored }) => Number(stored?.startedAt) > to && Number(stored?.startedAt) < claimedAt - ROUNDING_MS);
         if (low)
           yield [`job ${low.token} was claimed before job ${high.token}, which has a higher priority`, high, low];
       }
