@@ -18,7 +18,7 @@ const ROUND_MS = 1000;
 const FIRST_ROUND_MS = 100;
 /** How long the pool is watched after a timeout. */
 const ALERT_MS = 30_000;
-/** A connection that somebody still waits for is examined after it has had no traffic for this long. */
+/** A connection that a caller still waits for is examined after it has had no traffic for this long. */
 export const QUIET_MS = 2000;
 const PROBE_MS = 5000;
 /** If no probe succeeds for this long, the abandoned connections are closed: they may be what keeps the probe from connecting. */
@@ -46,10 +46,10 @@ export type Probe = {
 };
 
 export type WatchedPool = {
-  /** The connections that wait, whoever uses them. An ORM does not show which connection has a statement of Ayes. */
+  /** The connections that wait, including those of the application. An ORM does not show which connection has a statement of Ayes. */
   waiting(): Waiting[];
   probe(): Probe;
-  /** Sends a statement over each idle connection. Connections fail together, and each would otherwise cost somebody a timeout. */
+  /** Sends a statement over each idle connection. Connections fail together, and each would otherwise cause a timeout. */
   testIdle(): void;
   isEnded(): boolean;
 };
@@ -137,7 +137,7 @@ export class Watchdog {
       let hasCut = false;
       for (const suspect of due) {
         const own = isDirect ? sessions.find(({ id }) => id === suspect.session) : undefined;
-        // After a failover the same id can belong to somebody else, so only the port proves whose session it is.
+        // After a failover the same id can belong to another client, so only the port proves whose session it is.
         const isProven = own?.clientPort !== undefined && own.clientPort === suspect.socket.localPort;
         // Behind a pooler, any slow session can be the one.
         const candidates = sessions.filter((one) => (isDirect ? one === own : one.isSlow));
@@ -160,7 +160,7 @@ export class Watchdog {
   }
 }
 
-/** An answer can be on its way during one probe, so a connection that somebody waits for is dead only after two probes agree. */
+/** An answer can be on its way during one probe, so a connection that a caller waits for is dead only after two probes agree. */
 function isDead(suspect: Suspect, sessions: readonly ServerSession[]): boolean {
   const { isAbandoned, wasIdle, socket, traffic } = suspect;
   suspect.isStalled = sessions.some(({ state }) => state !== "idle" && !(isAbandoned && state === "reading"));
