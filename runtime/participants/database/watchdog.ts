@@ -63,6 +63,7 @@ type Suspect = Waiting & {
   wasIdle?: boolean;
   isStalled?: boolean;
   isAbandoned?: boolean;
+  onClosed?: () => void;
 };
 
 export class Watchdog {
@@ -87,10 +88,11 @@ export class Watchdog {
     const closed = deferred();
     const suspect: Suspect = { ...connection, traffic: 0, since: performance.now(), isAbandoned: true };
     this.#suspects.set(connection.socket, suspect);
-    connection.socket.once("close", () => {
+    suspect.onClosed = () => {
       this.#suspects.delete(connection.socket);
       closed.resolve();
-    });
+    };
+    connection.socket.once("close", suspect.onClosed);
     this.#rounds.wake(FIRST_ROUND_MS);
     return {
       closed: closed.promise,
@@ -102,6 +104,8 @@ export class Watchdog {
 
   async #round(): Promise<number | undefined> {
     const now = performance.now();
+    // mariadb removes all listeners from a socket that fails, so the event "close" may never arrive.
+    for (const { socket, onClosed } of this.#suspects.values()) if (socket.destroyed) onClosed?.();
     if (this.#suspects.size === 0 && now > this.#alertUntil) return undefined;
     this.#sample(now);
     for (const { socket, since, isAbandoned } of this.#suspects.values()) {
