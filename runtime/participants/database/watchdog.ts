@@ -8,7 +8,6 @@
  * 4. A commit is never interrupted. A commit that waits for a standby would become visible, and be acknowledged, before the standby has it.
  */
 
-import type { Socket } from "node:net";
 import { Rounds } from "../../async/background-loop.js";
 import { withinOrThrow } from "../../async/deadline.js";
 import { deferred } from "../../async/deferred.js";
@@ -23,6 +22,18 @@ export const QUIET_MS = 2000;
 const PROBE_MS = 5000;
 /** If no probe succeeds for this long, the abandoned connections are closed: they may be what keeps the probe from connecting. */
 const UNPROBED_MS = 60_000;
+
+/** What is used of `net.Socket`. The package's declarations must compile without the types of Node. */
+type Socket = {
+  readonly bytesRead: number;
+  readonly bytesWritten: number;
+  readonly destroyed: boolean;
+  readonly localPort?: number;
+  isPaused(): boolean;
+  on(event: "error", listener: () => void): Socket;
+  once(event: "close", listener: () => void): unknown;
+  destroy(error?: Error): unknown;
+};
 
 /** A connection that waits for the server. It has no session before the server's greeting. */
 export type Waiting = { socket: Socket; session: number | undefined };
