@@ -1,6 +1,6 @@
 /**
  * Where jobs are kept. `keys/` implements this on hidden keys, for clusters and etcd, and `engines/sql/jobs/` on tables. The worker and
- * the queue API know only this interface. `test/contract/job-store.test.ts` runs one suite over all implementations.
+ * the queue API know only this interface. `test/contract/jobs/stores.ts` runs one suite over all implementations.
  *
  * Arguments have been validated. Times are milliseconds since 1970. A method that cannot do its work rejects with an `AyesError`.
  */

@@ -1,0 +1,87 @@
+/** The contract of `JobStore`, for all implementations. Each kind starts one server, and each rule has a queue of its own. */
+
+import t, { type Test } from "tap";
+import { open } from "../../../runtime/client.js";
+import type { Engine } from "../../../runtime/engines/engine.js";
+import { openEtcdEngine } from "../../../runtime/engines/etcd/engine.js";
+import { connectRemote } from "../../../runtime/engines/remote/engine.js";
+import { openSqlEngine } from "../../../runtime/engines/sql/engine.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { DATABASES, type Database } from "../../runtime/jobs/joined.js";
+import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
+import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
+import { CHANGE_RULES } from "./changes.js";
+import { CLAIM_RULES } from "./claims.js";
+import { LEASE_RULES } from "./leases.js";
+import { Processes, Scene } from "./scene.js";
+import { SEQUENCE_RULES } from "./sequences.js";
+
+/** `start` resolves with a function that opens the engine for one more process. */
+type Kind = { start(t: Test): Promise<() => Promise<Engine>>; skip?: string | false; usesKeys?: boolean };
+
+function joined({ start, skip }: Database): Kind {
+  return {
+    skip,
+    async start(t) {
+      const { stores, end } = await start();
+      t.teardown(end);
+      return () => openSqlEngine(stores(), {});
+    },
+  };
+}
+
+const KINDS: Record<string, Kind> = {
+  "a cluster": {
+    async start(t) {
+      const cluster = await open({ temporary: true, replicas: 1 });
+      const serving = await serve(cluster, { port: 0, chaos: false });
+      t.teardown(() => serving.close().then(cluster.close));
+      return () => connectRemote(serving.url);
+    },
+  },
+  etcd: {
+    skip: NO_ETCD,
+    async start(t) {
+      const server = await EtcdServer.start();
+      t.teardown(() => server.stop());
+      return () => openEtcdEngine(server.url(), {});
+    },
+  },
+  "keys in PostgreSQL": { ...joined(DATABASES.PostgreSQL), usesKeys: true },
+  ...Object.fromEntries(Object.entries(DATABASES).map(([name, database]) => [`tables in ${name}`, joined(database)])),
+  "tables in MySQL": {
+    skip: SKIP.MySQL,
+    async start(t) {
+      const database = await (await startSqlServer(t, "MySQL")).database();
+      return () => openSqlEngine({ orders: database.store() }, {});
+    },
+  },
+};
+
+/** Limits a run to the kinds whose name matches. */
+const CHOSEN = new RegExp(process.env.AYES_JOB_STORES ?? "");
+
+/** Two files share the kinds, because one file would come close to its time limit on a busy machine. */
+export function testJobStores(on: "keys" | "tables"): void {
+  for (const [name, { start, skip = false, usesKeys = false }] of Object.entries(KINDS)) {
+    if (!CHOSEN.test(name) || name.startsWith("tables") !== (on === "tables")) continue;
+    t.test(name, { skip }, async (t) => {
+      const openEngine = await start(t);
+      const processes = new Processes([await openEngine(), await openEngine()], usesKeys);
+      try {
+        if (name.startsWith("tables") && !processes.hasOwnStore) return;
+        for (const [rule, test] of Object.entries({
+          ...CLAIM_RULES,
+          ...LEASE_RULES,
+          ...CHANGE_RULES,
+          ...SEQUENCE_RULES,
+        })) {
+          await t.test(rule, (t) => test(t, new Scene(processes)));
+        }
+        t.strictSame(processes.warnings, [], "no background work has failed");
+      } finally {
+        await processes.close();
+      }
+    });
+  }
+}
