@@ -1,5 +1,5 @@
 /**
- * Where jobs are kept. `keys/` implements this on hidden keys, for clusters and etcd, and `engines/sql/jobs/` on tables. The worker and
+ * Where jobs are kept. `keys/` implements this on hidden keys, for clusters and etcd, and `jobs/tables/` on tables. The worker and
  * the queue API know only this interface. `test/contract/jobs/stores.ts` runs one suite over all implementations.
  *
  * Arguments have been validated. Times are milliseconds since 1970. A method that cannot do its work rejects with an `AyesError`.

@@ -10,8 +10,8 @@ import { AttemptMeter } from "./observability/attempt-meter.js";
 import { StatsReader } from "./observability/stats-reader.js";
 import { JobReports } from "./reports.js";
 import { Results } from "./results.js";
-import { SagaStore } from "./sagas/saga-store.js";
-import { Workers } from "./workers.js";
+import { SagaStore } from "./sagas/sagas.js";
+import { Workers } from "./worker/workers.js";
 
 type OpenJobStore = (keys: KeyAccess, outages: Outages) => JobStore;
 

@@ -16,7 +16,7 @@ import { requireObject } from "../validation/transactions.js";
 import type { Claim, ClaimedJob, ClaimRequest, Ending, JobStore } from "./job-store.js";
 import { type Jobs, jobsIn } from "./jobs.js";
 import { outcomeOf } from "./observability/attempt-meter.js";
-import { crashOf, failureOf } from "./retry-policy.js";
+import { crashOf, failureOf } from "./policy.js";
 import { undoingOf } from "./sagas/inspection.js";
 import { ScheduleTimer } from "./schedule-timer.js";
 import { checkPolicy, checkQueue, DAY_MS, DEFAULT_POLICY } from "./validation.js";

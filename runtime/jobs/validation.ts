@@ -17,7 +17,7 @@ import { warnOfOptions } from "../validation/options.js";
 import { parsedBy } from "../validation/schemas.js";
 import { checkId, requireFields, requireObject } from "../validation/transactions.js";
 import type { JobPage, NewJob } from "./job-store.js";
-import { checkBackoff, DEFAULT_RETRY_POLICY, type RetryPolicy } from "./retry-policy.js";
+import { checkBackoff, DEFAULT_RETRY_POLICY, type RetryPolicy } from "./policy.js";
 
 export const DAY_MS: number = 24 * 60 * 60 * 1000;
 /** No `Date` can show a later time. */

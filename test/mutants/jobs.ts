@@ -3,7 +3,7 @@
 import type { FaultName } from "../workload/driver/faults.js";
 import type { Mutant, Patch } from "./mutants.js";
 
-const TABLES = "runtime/engines/sql/jobs";
+const TABLES = "runtime/jobs/tables";
 const KEYS = "runtime/jobs/keys";
 
 function planted(name: string, rules: string[], patch: Patch, faults: FaultName[] = []): Mutant {
@@ -98,7 +98,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     put: "log.add(1)",
   }),
   planted("the id of a finished job does not deduplicate in a table", ["deduplication"], {
-    file: `${TABLES}/inserts.js`,
+    file: `${TABLES}/sending/inserts.js`,
     find: 'stored("deduplicates_until")',
     put: "0",
   }),

@@ -24,7 +24,7 @@ export class KeyHomes {
   /** Whether the engine never writes, and so runs no maintenance. */
   readonly isReadOnly: boolean;
   /** Is awaited when this process has created the key tables, before they are used. It must not reject. */
-  afterCreation: ((home: KeyHome) => Promise<unknown>) | undefined;
+  afterCreation?: (home: Able) => Promise<unknown>;
   #found: KeyHome | undefined;
   readonly #finding = new Lazy(() => this.#find());
 

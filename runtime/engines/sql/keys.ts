@@ -9,6 +9,8 @@ import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { Lazy } from "../../async/lazy.js";
 import type { JobChange } from "../../jobs/job-store.js";
+import type { JobCommits, RowsPart } from "../../jobs/tables/commits.js";
+import { jobEntries } from "../../jobs/upgrade/export.js";
 import type { KeysInBranch } from "../../participants/branches.js";
 import { Branches } from "../../participants/branches.js";
 import type { Coordinator } from "../../participants/coordinator.js";
@@ -29,12 +31,10 @@ import { KeyChanges } from "./change-feed.js";
 import { KeyMaintenance } from "./expiry.js";
 import { entriesIn } from "./export.js";
 import { FirstUse } from "./first-use.js";
-import type { JobCommits } from "./jobs/commits.js";
-import { jobEntries } from "./jobs/upgrade/export.js";
 import type { KeyHome, KeyHomes } from "./key-database.js";
 import { type Moment, markOf, textOf } from "./positions.js";
 import { type Found, KeyReader, type Question } from "./reads.js";
-import { type KeyPart, KeyWriter, type RowsPart, requireKeys } from "./writes.js";
+import { type KeyPart, KeyWriter, requireKeys } from "./writes.js";
 
 const PAUSE_MS = 20;
 /** The backoff after a standby has answered. Each attempt opens a new connection. */

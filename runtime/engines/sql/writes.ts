@@ -9,6 +9,7 @@ import { addTo } from "../../../actors/data/value.js";
 import type { Check, ClientOperation, Key, Stored } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
 import { refusal, shownKey } from "../../encoding/user-keys.js";
+import type { RowsPart } from "../../jobs/tables/commits.js";
 import type {
   Closing,
   KeyBranch,
@@ -35,9 +36,6 @@ export type KeyPart = {
   once?: { key: Key; value: string };
   rows?: RowsPart;
 };
-
-/** Statements on other tables, which select nothing. They run after the writes of the keys, and under the locks of `locked`. */
-export type RowsPart = { locked: readonly Key[]; statements: readonly string[] };
 
 /** Keys as they are under their locks. */
 type Seen = ReadonlyMap<Key, Stored | undefined>;

@@ -3,11 +3,11 @@
 import type { Value as Encoded } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
 import { type Claim, type ClaimRequest, type KeyAccess, workerOf } from "../job-store.js";
+import { BATCH_SIZE, isTooLarge, readEncoded } from "../key-requests.js";
 import type { Heartbeats } from "./heartbeat.js";
 import { dataKey, type RunningRow, runningKey } from "./layout.js";
 import { type Allowance, ClaimLimits } from "./limits.js";
 import { Poller, unchanged, type WaitingJob } from "./polling.js";
-import { BATCH_SIZE, isTooLarge, readEncoded } from "./requests.js";
 import { del, type LeasedJob, leasedJob, plainRow, put } from "./rows.js";
 
 /** How often an idle worker polls if no notification comes. */

@@ -8,9 +8,9 @@ import { isRefusal } from "../../diagnostics/outages.js";
 import { unicodeEscape } from "../../support/text.js";
 import { truncate } from "../../support/thrown-values.js";
 import type { Ending, KeyAccess } from "../job-store.js";
+import { BATCH_SIZE, commit } from "../key-requests.js";
 import { historyWrites } from "./history.js";
 import { dataKey, runningKey } from "./layout.js";
-import { BATCH_SIZE, commit } from "./requests.js";
 import { del, type LeasedJob, requeueWrites } from "./rows.js";
 import { Transitions } from "./transitions.js";
 

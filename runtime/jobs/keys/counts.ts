@@ -5,9 +5,9 @@ import type { ScanPage, Snapshot } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
 import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
 import type { KeyAccess, QueueStatus } from "../job-store.js";
+import { countOf, entriesOf } from "../key-requests.js";
 import { blockedJobs } from "./inspection.js";
 import { allOf, idIn, type JobRow, type ReplacementRow, rangeOf, SCHEDULE, WAITING_RANGES } from "./layout.js";
-import { countOf, entriesOf } from "./requests.js";
 
 export type Counting = Pick<KeyAccess, "snapshot" | "count">;
 

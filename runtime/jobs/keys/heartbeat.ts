@@ -6,8 +6,8 @@ import type { KeyOperation } from "../../api/store.js";
 import { eachOf } from "../../async/each-of.js";
 import { newProgram } from "../../encoding/ids.js";
 import type { ClaimedJob, ClaimRequest, KeyAccess, LeaseState } from "../job-store.js";
+import { chunksOf, readAll } from "../key-requests.js";
 import { type RunningRow, renewalKey, runningKey, signKey } from "./layout.js";
-import { chunksOf, readAll } from "./requests.js";
 import { type LeasedJob, leasedJob, put } from "./rows.js";
 
 /** How far the clocks of the processes may differ where they decide when a key expires. */

@@ -7,6 +7,7 @@ import type { Check } from "../../api/operations.js";
 import type { ReadResult } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
 import type { JobPage, JobRecord, KeyAccess, WaitingKind } from "../job-store.js";
+import { chunksOf, entriesOf, type KeyReader, readAll, readEncoded } from "../key-requests.js";
 import { type FinishedRow, finishedRecord } from "./history.js";
 import {
   allOf,
@@ -26,7 +27,6 @@ import {
 } from "./layout.js";
 import { JobLookup, keysOfId } from "./lookup.js";
 import { byUrgency } from "./polling.js";
-import { chunksOf, entriesOf, type KeyReader, readAll, readEncoded } from "./requests.js";
 import { inlineData, recordOf } from "./rows.js";
 
 /** The ids whose keys share the first read. A read returns up to 32 MiB, and the data of a job has up to 1 MiB. */

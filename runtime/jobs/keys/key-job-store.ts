@@ -23,6 +23,7 @@ import type {
   QueueStats,
   QueueStatus,
 } from "../job-store.js";
+import { chunksOf, commit, entriesOf } from "../key-requests.js";
 import { LostClaims } from "../lost-claims.js";
 import { Claimer } from "./claiming.js";
 import { Completion } from "./completion.js";
@@ -33,7 +34,6 @@ import { allOf, idIn, type RunningRow, runningKey } from "./layout.js";
 import { LeaseMonitor } from "./lease-expiry.js";
 import { JobLookup, scannerOf } from "./lookup.js";
 import { Notifications } from "./notifications.js";
-import { chunksOf, commit, entriesOf } from "./requests.js";
 import { leasedJob } from "./rows.js";
 import { Sender } from "./sending.js";
 import { queueStats } from "./stats.js";

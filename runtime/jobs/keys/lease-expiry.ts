@@ -4,9 +4,9 @@
  */
 
 import type { ClaimedJob, Expired, KeyAccess } from "../job-store.js";
+import { entriesOf, readAll } from "../key-requests.js";
 import type { Heartbeats } from "./heartbeat.js";
 import { allOf, idIn, type RunningRow, signKey } from "./layout.js";
-import { entriesOf, readAll } from "./requests.js";
 import { isClaimedByEarlierRelease, type LeasedJob, leasedJob } from "./rows.js";
 
 const POLL_MS = 2000;

@@ -10,9 +10,9 @@ import type { RateLimit } from "../../api/jobs.js";
 import { LIMITS } from "../../api/limits.js";
 import type { KeyCheck, KeyOperation } from "../../api/store.js";
 import type { ClaimRequest, KeyAccess } from "../job-store.js";
+import { countOf } from "../key-requests.js";
 import { CLOCK_SKEW_MS } from "./heartbeat.js";
 import { allOf, claimsKey, idIn, limitKey } from "./layout.js";
-import { countOf } from "./requests.js";
 import { put } from "./rows.js";
 
 /** No notification tells that another process has ended a lease, or that a key has expired. */

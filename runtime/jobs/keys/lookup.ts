@@ -6,6 +6,7 @@
 import { LIMITS } from "../../api/limits.js";
 import type { ReadResult, SnapshotScan } from "../../api/reads.js";
 import type { JobTransaction, KeyAccess } from "../job-store.js";
+import { entriesOf, type KeyReader } from "../key-requests.js";
 import { placedIn } from "./groups.js";
 import type { Finished, FinishedRow } from "./history.js";
 import {
@@ -30,7 +31,6 @@ import {
   waitingKey,
   withSender,
 } from "./layout.js";
-import { entriesOf, type KeyReader } from "./requests.js";
 import { type LeasedJob, leasedJob } from "./rows.js";
 
 /** Earlier releases read the clock for `sentAt` just before they generate the id. */

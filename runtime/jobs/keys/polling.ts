@@ -5,9 +5,9 @@ import { LIMITS } from "../../api/limits.js";
 import type { Entry, ScanPage } from "../../api/reads.js";
 import type { KeyCheck } from "../../api/store.js";
 import type { KeyAccess } from "../job-store.js";
+import { chunksOf } from "../key-requests.js";
 import { ClockCheck } from "./clock-check.js";
 import { allOf, idIn, type JobRow, laterOf, rankedKey, readyOf, SCHEDULE, withSender } from "./layout.js";
-import { chunksOf } from "./requests.js";
 import { del, put } from "./rows.js";
 
 /** During a backlog, a poll starts from the front this often, in case a notification was lost. */

@@ -4,12 +4,12 @@ import { LIMITS } from "../../api/limits.js";
 import type { SnapshotScan } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
 import type { QueueStats } from "../job-store.js";
+import { countOf, entriesOf } from "../key-requests.js";
 import { type DoneSample, recentOf, SAMPLE_SIZE, sortedByQueue } from "../queue-status.js";
 import { CONCURRENCY, type Counting, queuesUnder, statusOf } from "./counts.js";
 import type { FinishedRow } from "./history.js";
 import { blockedJobs, take } from "./inspection.js";
 import { allOf, idIn, type JobRow, rangeOf, SCHEDULE } from "./layout.js";
-import { countOf, entriesOf } from "./requests.js";
 
 /** Only a row tells a delay from a retry. Jobs beyond this many count as delayed, or as ready if they wait for their group. */
 const MAX_ROWS = 5000;

@@ -6,6 +6,7 @@ import type { KeyOperation } from "../../api/store.js";
 import { idAt } from "../../encoding/ids.js";
 import { decodeValue } from "../../encoding/values.js";
 import type { JobRecord, KeyAccess } from "../job-store.js";
+import { readEncoded } from "../key-requests.js";
 import { type KeyTransaction, leaveGroup } from "./groups.js";
 import { historyWrites } from "./history.js";
 import {
@@ -24,7 +25,6 @@ import {
   WAITING_RANGES,
   waitingKey,
 } from "./layout.js";
-import { readEncoded } from "./requests.js";
 import { indexed, indexWrites, inlineData, isInline, put, putEncoded, recordOf } from "./rows.js";
 
 type Taken = { id: string; state: "waiting" | "failed"; row: JobRow };

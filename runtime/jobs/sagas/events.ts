@@ -8,7 +8,7 @@ import type { Value } from "../../api/operations.js";
 import { decodeValue } from "../../encoding/values.js";
 import { draftOf } from "../job-draft.js";
 import type { JobStore, KeyAccess } from "../job-store.js";
-import { commit } from "../keys/requests.js";
+import { commit } from "../key-requests.js";
 import { DAY_MS } from "../validation.js";
 import { Inbox } from "./inbox.js";
 import { type Head, headKey, internalId, type JobEvent, type JobName } from "./layout.js";

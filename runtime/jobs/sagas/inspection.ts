@@ -4,7 +4,7 @@ import type { SagaInfo, StepInfo, Undoing } from "../../api/sagas.js";
 import { decodeValue } from "../../encoding/values.js";
 import { compact } from "../../support/defined-properties.js";
 import type { JobRecord, JobStore, KeyAccess } from "../job-store.js";
-import { readAll } from "../keys/requests.js";
+import { readAll } from "../key-requests.js";
 import {
   type Head,
   headKey,

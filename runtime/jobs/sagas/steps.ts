@@ -27,7 +27,7 @@ import {
   stepKey,
   writePart,
 } from "./layout.js";
-import { withSteps } from "./saga-store.js";
+import { withSteps } from "./sagas.js";
 import { Suspension, type SuspensionHost, Waiting } from "./suspension.js";
 import { ALREADY_ENDED, SagaTransitions } from "./transitions.js";
 import { type CheckedUndo, checkCall, checkSleep, checkStep, checkStepName, checkWait } from "./validation.js";

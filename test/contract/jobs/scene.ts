@@ -19,7 +19,7 @@ import type {
   NewJob,
 } from "../../../runtime/jobs/job-store.js";
 import { KeyJobStore } from "../../../runtime/jobs/keys/key-job-store.js";
-import type { SagaStore } from "../../../runtime/jobs/sagas/saga-store.js";
+import type { SagaStore } from "../../../runtime/jobs/sagas/sagas.js";
 import { EngineStore } from "../../../runtime/transactions/store.js";
 
 export const KEEP_MS = 60_000;

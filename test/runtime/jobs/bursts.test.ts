@@ -7,9 +7,9 @@ import { poll, until } from "../../../cli/terminal/polling.js";
 import { open } from "../../../runtime/client.js";
 import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
+import { BATCH_SIZE } from "../../../runtime/jobs/key-requests.js";
 import { dataKey, waitingKey } from "../../../runtime/jobs/keys/layout.js";
-import { BATCH_SIZE } from "../../../runtime/jobs/keys/requests.js";
-import { HEARTBEAT_MS } from "../../../runtime/jobs/leases.js";
+import { HEARTBEAT_MS } from "../../../runtime/jobs/worker/leases.js";
 import { everywhere } from "./shops.js";
 
 everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t, [other, shop]) => {

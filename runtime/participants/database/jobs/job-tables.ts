@@ -1,4 +1,4 @@
-/** What an adapter provides so that its database can hold jobs in tables. `engines/sql/jobs/` has the logic that all databases share. */
+/** What an adapter provides so that its database can hold jobs in tables. `jobs/tables/` has the logic that all databases share. */
 
 import type { Value } from "../../../../actors/transaction.js";
 import type { ApplicationTransaction, Backend } from "../connections.js";

@@ -1,4 +1,4 @@
-/** The release e813e223 and this checkout on one cluster or etcd. `engines/sql/jobs/upgrade/upgrade.long.test.ts` has the same for SQL. */
+/** The release e813e223 and this checkout on one cluster or etcd. `jobs/upgrade/upgrade.long.test.ts` has the same for SQL. */
 
 import t, { type Test } from "tap";
 import * as current from "../../../../runtime/client.js";

@@ -4,7 +4,7 @@ import t from "tap";
 import { join } from "../../../../runtime/client.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { startSqlServer } from "../../../servers/sql-servers.js";
-import { appOn, drained } from "../../engines/sql/jobs/scene.js";
+import { appOn, drained } from "../../jobs/tables/scene.js";
 
 /** A number writes a row and sends a job, and a text is a statement. */
 const SCRIPTS: readonly (readonly (string | number)[])[] = [

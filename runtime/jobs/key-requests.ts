@@ -1,0 +1,64 @@
+/** Reads and commits that the parts of the key store share. */
+
+import type { Value as Encoded } from "../../actors/transaction.js";
+import { AyesError } from "../api/errors.js";
+import { LIMITS } from "../api/limits.js";
+import type { Entry, ReadResult, SnapshotScan } from "../api/reads.js";
+import type { StoreFunction } from "../api/store.js";
+import { encodeValue } from "../encoding/values.js";
+import type { KeyAccess } from "./job-store.js";
+
+/** The most jobs that share a commit. */
+export const BATCH_SIZE = 100;
+
+/** The store, or a transaction function. */
+export type KeyReader = { read(keys: readonly string[]): Promise<ReadResult[]> };
+
+export function isTooLarge(error: unknown): boolean {
+  return error instanceof AyesError && error.code === "too-large";
+}
+
+/** Reads any number of keys, in as many requests as their number and size require. */
+export async function readAll(reader: KeyReader, keys: readonly string[]): Promise<ReadResult[]> {
+  if (keys.length === 0) return [];
+  try {
+    if (keys.length <= LIMITS.readKeys) return await reader.read(keys);
+  } catch (error) {
+    if (keys.length === 1 || !isTooLarge(error)) throw error;
+  }
+  const half = keys.length >> 1;
+  return [...(await readAll(reader, keys.slice(0, half))), ...(await readAll(reader, keys.slice(half)))];
+}
+
+export async function readEncoded(reader: KeyReader, keys: readonly string[]): Promise<(Encoded | undefined)[]> {
+  return (await readAll(reader, keys)).map(({ value }) => (value === undefined ? undefined : encodeValue(value)));
+}
+
+/** Iterates over a range. Unlike `scanAll`, it can leave out the values. */
+export async function* entriesOf<T>(keys: Pick<KeyAccess, "snapshot">, scan: SnapshotScan): AsyncGenerator<Entry<T>> {
+  const { limit = LIMITS.readKeys, values = true } = scan;
+  for (let next: SnapshotScan | undefined = scan; next; ) {
+    const query: SnapshotScan = { ...next, limit, values };
+    const [page] = (await keys.snapshot({ scans: [query] })).pages;
+    yield* (page?.entries ?? []) as Entry<T>[];
+    next = page?.next;
+  }
+}
+
+export async function countOf(keys: Pick<KeyAccess, "snapshot" | "count">, prefix: string): Promise<number> {
+  if (keys.count) return keys.count(prefix);
+  let count = 0;
+  for await (const _ of entriesOf(keys, { prefix, limit: LIMITS.pageEntries, values: false })) count += 1;
+  return count;
+}
+
+/** Runs a transaction function, and rejects unless it has committed. */
+export async function commit<T>(keys: Pick<KeyAccess, "transaction">, work: StoreFunction<T>): Promise<T> {
+  const result = await keys.transaction(work);
+  if (result.outcome === "committed") return result.value;
+  throw AyesError.ofResult(result);
+}
+
+export function chunksOf<T>(items: readonly T[], size: number): T[][] {
+  return Array.from({ length: Math.ceil(items.length / size) }, (_, n) => items.slice(n * size, (n + 1) * size));
+}

@@ -1,0 +1,236 @@
+/**
+ * Wraps a job store, so that each call which ends a job also ends its saga, in the same commit. A job that has no history and has used no
+ * step costs no further request.
+ */
+
+import { AyesError, asAyesError } from "../../api/errors.js";
+import { LIMITS } from "../../api/limits.js";
+import { eachOf } from "../../async/each-of.js";
+import { isRefusal } from "../../diagnostics/outages.js";
+import { draftOf } from "../job-draft.js";
+import type {
+  Claim,
+  ClaimedJob,
+  ClaimRequest,
+  Ending,
+  JobChange,
+  JobRecord,
+  JobStore,
+  JobTransaction,
+  KeyAccess,
+} from "../job-store.js";
+import { commit, readAll } from "../key-requests.js";
+import { variantsOf } from "../keys/completion.js";
+import { KeyJobStore } from "../keys/key-job-store.js";
+import type { JobReports } from "../reports.js";
+import { InternalJobs } from "./internal-jobs.js";
+import { type Head, headKey, headsOf, internalKindOf, type JobName, type StepRow, stepUndoneBy } from "./layout.js";
+import { SagaTransitions } from "./transitions.js";
+
+/** How many sagas of one batch end concurrently. It is below 10, the default size of most connection pools. */
+const CONCURRENCY = 8;
+
+/** The claims whose handlers have used a step. `stored` returns all steps of the job if the attempt is certain of them. */
+export const withSteps: WeakMap<ClaimedJob, { stored(): StepRow[] | undefined }> = new WeakMap();
+
+export class SagaStore implements JobStore {
+  readonly #store: JobStore;
+  readonly #keys: KeyAccess;
+  readonly #internal: InternalJobs;
+
+  readonly send: JobStore["send"] = (job) => this.#store.send(job);
+  readonly sendIn: JobStore["sendIn"] = (transaction, job) => this.#store.sendIn(transaction, job);
+  readonly renew: JobStore["renew"] = (jobs) => this.#store.renew(jobs);
+  readonly expired: JobStore["expired"] = (queue, isHeld) => this.#store.expired(queue, isHeld);
+  readonly leased: JobStore["leased"] = (queue, id, lease) => this.#store.leased(queue, id, lease);
+  readonly subscribe: JobStore["subscribe"] = (queue, listener) => this.#store.subscribe(queue, listener);
+  readonly get: JobStore["get"] = (queue, ids) => this.#store.get(queue, ids);
+  readonly list: JobStore["list"] = (queue, state, page) => this.#store.list(queue, state, page);
+  readonly counts: JobStore["counts"] = (queue) => this.#store.counts(queue);
+  readonly queues: JobStore["queues"] = () => this.#store.queues();
+  readonly stats: JobStore["stats"] = () => this.#store.stats();
+  readonly prepare: JobStore["prepare"] = () => this.#store.prepare();
+
+  constructor(store: JobStore, keys: KeyAccess, reports: JobReports) {
+    this.#store = store;
+    this.#keys = keys;
+    this.#internal = new InternalJobs(keys, store, reports);
+  }
+
+  write(t: JobTransaction, changes: readonly JobChange[]): Promise<void> | undefined {
+    return changes.some(mayConcernSaga) ? this.#writeWithSagas(t, changes) : this.#store.write(t, changes);
+  }
+
+  async #writeWithSagas(t: JobTransaction, changes: readonly JobChange[]): Promise<void> {
+    const sagas = new SagaTransitions(t, this.#keys);
+    const cancelled = changes.filter((change) => change.kind === "cancel");
+    requireCancellable(cancelled, changes);
+    // One request reads the heads that the loop needs.
+    if (cancelled.length > 1) await t.read(cancelled.map(headKey));
+    const written: JobChange[] = [];
+    for (const change of changes) written.push(mayConcernSaga(change) ? await apply(sagas, change) : change);
+    await this.#store.write(t, [...written, ...sagas.sends]);
+  }
+
+  claim(request: ClaimRequest): Promise<Claim> {
+    return this.#internal.claim(request);
+  }
+
+  finish(given: readonly Ending[]): Promise<boolean[]> {
+    const endings = given.map(sparingInternalJobs);
+    return endings.some(mayConcernSaga) ? this.#finishWithSagas(endings) : this.#store.finish(endings);
+  }
+
+  async #finishWithSagas(endings: readonly Ending[]): Promise<boolean[]> {
+    const candidates = endings.filter(mayConcernSaga);
+    const doubtful = candidates.filter(
+      (one) => !withSteps.has(one.job) && !stepUndoneBy(one.job.id) && !("crash" in one),
+    );
+    const heads = await this.#headsOf(doubtful.map(({ job }) => job));
+    const plain = new Set(doubtful.filter((_, index) => !heads[index]));
+    const results = new Map<Ending, boolean>();
+    // An expired lease needs the commit even without a head, because its worker may be committing the first step.
+    const ofSagas = candidates.filter((ending) => !plain.has(ending));
+    await eachOf(ofSagas, CONCURRENCY, async (ending) => (await this.#finishSaga(ending)) && results.set(ending, true));
+    const others = endings.filter((ending) => !results.has(ending));
+    const held = others.length > 0 ? await this.#store.finish(others) : [];
+    return endings.map((ending) => results.has(ending) || held.shift() === true);
+  }
+
+  /** Resolves with false if the job is no longer running under this lease. */
+  async #finishSaga(ending: Ending): Promise<boolean> {
+    let refusal: unknown;
+    for (const variant of variantsOf(ending)) {
+      try {
+        await commit(this.#keys, (t) => draftOf(t).add(variant));
+        return true;
+      } catch (error) {
+        if (asAyesError(error).code === "declined") return false;
+        if (!isRefusal(asAyesError(error))) throw error;
+        refusal = error;
+      }
+    }
+    throw refusal;
+  }
+
+  /**
+   * Cancels the waiting, running or failed job with this id, and its replacement. Resolves with whether there was one. A running job
+   * keeps its lease until its worker finishes it or the lease expires, so its group and `globalConcurrency` still wait for it.
+   */
+  async cancel(queue: string, id: string, keepMs: number): Promise<boolean> {
+    return (await this.#mayBeUnfinished(queue, id)) && this.#commitOne({ kind: "cancel", queue, id, keepMs });
+  }
+
+  /** Makes a delayed job due, and resolves with whether there was one. */
+  async wake(queue: string, id: string): Promise<boolean> {
+    return (await this.#mayBeUnfinished(queue, id)) && this.#commitOne({ kind: "wake", queue, id });
+  }
+
+  /** In a database, a commit would create the job tables even for a job that does not exist. */
+  async #mayBeUnfinished(queue: string, id: string): Promise<boolean> {
+    return this.#store instanceof KeyJobStore || isUnfinished((await this.get(queue, [id]))[0]);
+  }
+
+  async #commitOne(change: JobChange & { kind: "cancel" | "wake" }): Promise<boolean> {
+    let hasChanged = false;
+    await commit(this.#keys, (t) => {
+      hasChanged = false;
+      draftOf(t).add({ ...change, onChange: () => (hasChanged = true) });
+    });
+    if (!hasChanged) await this.#store.requireChangeable?.(change.queue, change.id);
+    return hasChanged;
+  }
+
+  async remove(queue: string, id: string): Promise<boolean> {
+    const [job] = await this.get(queue, [id]);
+    if (!job) return false;
+    const wasUnfinished = isUnfinished(job) && (await this.#commitOne({ kind: "cancel", queue, id, keepMs: 0 }));
+    const wasKept = await this.#store.remove(queue, id);
+    if (!wasUnfinished) await commit(this.#keys, (t) => new SagaTransitions(t, this.#keys).forget(job));
+    return wasUnfinished || wasKept;
+  }
+
+  /** Leaves out the jobs whose compensation has begun. A job that slips through by a race fails at its first step. */
+  async retry(queue: string, id?: string): Promise<number> {
+    const failed = id === undefined ? await this.#failedIfSagas(queue) : await this.get(queue, [id]);
+    if (!failed) return this.#store.retry(queue);
+    const jobs = failed.filter((job) => job?.state === "failed") as JobRecord[];
+    const heads = await this.#headsOf(jobs);
+    let count = 0;
+    for (const [index, job] of jobs.entries()) {
+      const head = heads[index];
+      if (head?.sentAt !== job.sentAt || head.state === "open") count += await this.#store.retry(queue, job.id);
+    }
+    return count;
+  }
+
+  /** All failed jobs, or undefined if the queue has no saga. */
+  async #failedIfSagas(queue: string): Promise<JobRecord[] | undefined> {
+    const failed: JobRecord[] = [];
+    for (let offset = 0; failed.length === offset; offset += LIMITS.pageEntries) {
+      failed.push(...(await this.list(queue, "failed", { limit: LIMITS.pageEntries, offset, isSummary: true })));
+      if (offset === 0 && failed.length > 0 && !(await this.#hasSagas(queue))) return undefined;
+    }
+    return failed;
+  }
+
+  async #hasSagas(queue: string): Promise<boolean> {
+    const { pages } = await this.#keys.snapshot({ scans: [{ prefix: headsOf(queue), limit: 1, values: false }] });
+    return pages.some(({ entries, next }) => entries.length > 0 || next);
+  }
+
+  async #headsOf(jobs: readonly JobName[]): Promise<(Head | undefined)[]> {
+    return (await readAll(this.#keys, jobs.map(headKey))).map(({ value }) => value as Head | undefined);
+  }
+
+  async close(): Promise<void> {
+    if (this.#internal.isBusy) await this.#internal.ended();
+    await this.#store.close();
+  }
+}
+
+function requireCancellable(cancelled: readonly JobName[], changes: readonly JobChange[]): void {
+  if (cancelled.length > LIMITS.checks) {
+    const detail = `the transaction cancels ${cancelled.length} jobs, and the limit is ${LIMITS.checks}. Nothing was written`;
+    throw new AyesError("too-large", detail, { next: "cancel these jobs in several transactions" });
+  }
+  // The cancellation would not see the compensation of the step that commits with it.
+  const own = changes.find((change) => change.kind === "hold")?.job;
+  if (!cancelled.some(({ queue, id }) => queue === own?.queue && id === own.id)) return;
+  throw new AyesError("invalid", "a step cannot cancel its own job. Nothing was written", {
+    next: "call job.fail() after the step",
+  });
+}
+
+function isUnfinished(job: JobRecord | undefined): boolean {
+  return job !== undefined && job.state !== "done" && job.state !== "cancelled";
+}
+
+function mayConcernSaga(change: JobChange): boolean {
+  if (change.kind === "cancel") return true;
+  if (change.kind === "released") return change.waitingFor !== undefined;
+  if (change.kind !== "done" && (change.kind !== "failed" || change.retryMs !== undefined)) return false;
+  const { job } = change;
+  return job.hasHistory || withSteps.has(job) || (change.kind === "done" && stepUndoneBy(job.id) !== undefined);
+}
+
+/** Resolves with the change to write. */
+async function apply(sagas: SagaTransitions, change: JobChange): Promise<JobChange> {
+  if (change.kind === "released") {
+    return (await sagas.suspend(change.job, change.waitingFor ?? [])) ? change : { ...change, delayMs: 0 };
+  }
+  if (change.kind === "failed") await sagas.fail(change.job);
+  if (change.kind === "done") {
+    await sagas.advance(change.job, "done");
+    await sagas.succeed(change.job, change.keepMs, withSteps.get(change.job)?.stored());
+  } else if (change.kind === "cancel") {
+    await sagas.advance(change, "cancelled");
+    await sagas.cancel(change, change.keepMs);
+  }
+  return change;
+}
+
+/** A worker rescues all jobs of its queue by its own `maxAttempts`, which must not dead-letter an event. */
+function sparingInternalJobs(ending: Ending): Ending {
+  return ending.kind === "failed" && internalKindOf(ending.job.id) ? { ...ending, retryMs: 0 } : ending;
+}

@@ -1,0 +1,284 @@
+/**
+ * The job store of `join()`. New jobs go into the job table, or into hidden keys if this role cannot have that table. Jobs only ever move
+ * from keys to the table, so a call that visits the keys first cannot miss a job.
+ */
+
+import type { JobCounts, JobState } from "../api/jobs.js";
+import type { FunctionResult } from "../api/transactions.js";
+import { Rounds } from "../async/background-loop.js";
+import type { Outages } from "../diagnostics/outages.js";
+import type {
+  Claim,
+  ClaimedJob,
+  ClaimRequest,
+  Ending,
+  Expired,
+  JobChange,
+  JobPage,
+  JobRecord,
+  JobStore,
+  JobTransaction,
+  KeyAccess,
+  LeaseState,
+  NewJob,
+  QueueListener,
+  QueueStats,
+  QueueStatus,
+} from "./job-store.js";
+import { needsLease } from "./job-store.js";
+import { KeyJobStore } from "./keys/key-job-store.js";
+import { generatedAt } from "./keys/layout.js";
+import { isKeyJob } from "./keys/rows.js";
+import type { JobCommits } from "./tables/commits.js";
+import type { JobDatabase } from "./tables/job-database.js";
+import { TableJobStore } from "./tables/table-job-store.js";
+import { Adoption } from "./upgrade/adoption.js";
+import { joinLists, sumOfCounts, sumOfQueues, sumOfStats } from "./upgrade/merging.js";
+import { Subscribers } from "./upgrade/subscribers.js";
+
+/** How often a process without the job table checks whether `ayes migrate` has created it. */
+const RECHECK_MS = 5000;
+
+export class SqlJobStore implements JobStore {
+  readonly #database: JobDatabase;
+  readonly #table: TableJobStore;
+  readonly #keys: KeyJobStore;
+  readonly #adoption: Adoption;
+  readonly #subscribers = new Subscribers();
+  readonly #rechecks = new Rounds(() => this.#recheck());
+  /** The subscribed queues for which no key job has been reported since their leases were last checked. */
+  readonly #withoutKeyLeases = new Set<string>();
+  #isClosed = false;
+
+  constructor(commits: JobCommits, keys: KeyAccess, outages: Outages) {
+    this.#database = commits.database;
+    this.#table = new TableJobStore(commits, keys, outages);
+    this.#keys = new KeyJobStore(keys, outages);
+    this.#adoption = new Adoption(keys, outages);
+    this.#table.onKeyJobs((queue) => {
+      this.#noteKeyJobs(queue);
+      for (const listener of this.#subscribers.listenersOf(queue)) {
+        listener.ready();
+        listener.leases();
+      }
+    });
+  }
+
+  /** While it is unknown whether there can be a table, the changes go to it. The commit finds out, and is retried if there is none. */
+  write(t: JobTransaction, changes: readonly JobChange[]): Promise<void> | undefined {
+    if (this.#known() === this.#keys) return this.#keys.write(t, changes);
+    if (changes.some((change) => this.#mayConcernKeys(change))) return this.#writeBoth(t, changes);
+    return this.#table.write(t, changes);
+  }
+
+  #mayConcernKeys(change: JobChange): boolean {
+    if (needsLease(change)) return isKeyJob(change.job);
+    if (change.kind !== "send") return change.kind !== "adopt";
+    if (!change.job.replace) return false;
+    return !this.#database.home || this.#database.hasKeyIds || generatedAt(change.job.id) !== undefined;
+  }
+
+  /** A change by id goes to both places, and a replacement to where its job is. A queue without key jobs costs one read. */
+  async #writeBoth(t: JobTransaction, changes: readonly JobChange[]): Promise<void> {
+    const queues = new Map<string, boolean>();
+    const inKeys = new Set<JobChange>();
+    for (const change of changes.filter((one) => this.#mayConcernKeys(one))) {
+      const { queue } = "job" in change ? change.job : change;
+      if (!needsLease(change) && !queues.has(queue)) queues.set(queue, await this.#keys.hasUnfinished(t, queue));
+      const isThere = needsLease(change) || queues.get(queue);
+      if (isThere && (change.kind !== "send" || (await this.#keys.isUnfinished(t, change.job)))) inKeys.add(change);
+    }
+    await this.#keys.write(t, [...inKeys]);
+    this.#table.write(
+      t,
+      changes.filter((change) => !("job" in change) || !inKeys.has(change)),
+    );
+  }
+
+  send(job: NewJob): Promise<FunctionResult<void>> {
+    return (this.#known() ?? this.#table).send(job);
+  }
+
+  sendIn(transaction: unknown, job: NewJob): Promise<void> | undefined {
+    return this.#table.sendIn(transaction, job);
+  }
+
+  async claim(request: ClaimRequest): Promise<Claim> {
+    const { queue } = request;
+    const store = this.#known() ?? (await this.#choose());
+    if (store === this.#keys) return store.claim(request);
+    // Without a subscription, no poll reports key jobs.
+    const isPolled = this.#subscribers.has(queue);
+    if (!isPolled) this.#adoption.note(queue);
+    while (this.#adoption.isNeeded(queue)) {
+      if (await this.#adoption.step(queue)) break;
+      // A worker gets the chance to close, or to serve its other queues.
+      if (isPolled) return { jobs: [], nextMs: 0, isWithheld: true };
+    }
+    const claim = await store.claim(request);
+    return this.#adoption.isNeeded(queue) ? { ...claim, nextMs: 0 } : claim;
+  }
+
+  finish(endings: readonly Ending[]): Promise<boolean[]> {
+    return this.#byStore(
+      endings,
+      ({ job }) => job,
+      async (store, some) => {
+        const results = await store.finish(some);
+        if (store === this.#keys) for (const { job } of some) this.#adoption.note(job.queue);
+        return results;
+      },
+    );
+  }
+
+  renew(jobs: readonly ClaimedJob[]): Promise<LeaseState[]> {
+    return this.#byStore(
+      jobs,
+      (job) => job,
+      (store, some) => store.renew(some),
+    );
+  }
+
+  /** Passes each item to the store of its job, and returns the results in the order of the items. */
+  async #byStore<Item, Result>(
+    items: readonly Item[],
+    jobOf: (item: Item) => ClaimedJob,
+    call: (store: JobStore, items: readonly Item[]) => Promise<Result[]>,
+  ): Promise<Result[]> {
+    const isInKeys = (item: Item): boolean => isKeyJob(jobOf(item));
+    if (!items.some(isInKeys)) return call(this.#table, items);
+    const others = items.filter((item) => !isInKeys(item));
+    const [inKeys, inTable] = await Promise.all([
+      call(this.#keys, items.filter(isInKeys)),
+      others.length > 0 ? call(this.#table, others) : [],
+    ]);
+    return items.map((item) => (isInKeys(item) ? inKeys : inTable).shift() as Result);
+  }
+
+  async expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
+    const store = this.#known() ?? (await this.#choose());
+    if (store === this.#keys || this.#withoutKeyLeases.has(queue)) return store.expired(queue, isHeld);
+    if (this.#subscribers.has(queue)) this.#withoutKeyLeases.add(queue);
+    const inKeys = await this.#keys.expired(queue, isHeld);
+    const inTable = await store.expired(queue, isHeld);
+    return {
+      jobs: [...inKeys.jobs, ...inTable.jobs],
+      nextMs: this.#subscribers.has(queue) ? inTable.nextMs : Math.min(inKeys.nextMs, inTable.nextMs),
+    };
+  }
+
+  async leased(queue: string, id: string, lease: string): Promise<ClaimedJob | undefined> {
+    const inTable = (await this.#database.findExisting()) && (await this.#table.leased(queue, id, lease));
+    return inTable ?? (this.#hasKeyTables ? this.#keys.leased(queue, id, lease) : undefined);
+  }
+
+  subscribe(queue: string, listener: QueueListener): () => void {
+    if (!this.#subscribers.has(queue)) this.#noteKeyJobs(queue);
+    if (!this.#known()) this.#rechecks.wake(0);
+    const unsubscribe = this.#subscribers.add(queue, listener);
+    return () => {
+      unsubscribe();
+      if (!this.#subscribers.has(queue)) this.#withoutKeyLeases.delete(queue);
+    };
+  }
+
+  /** Most jobs are in the table, so it is read first, and again for a job that may have been adopted meanwhile. */
+  async get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
+    const found = new Map<string, JobRecord | undefined>();
+    for (const store of [this.#table, this.#keys, this.#table]) {
+      const missing = ids.filter((id) => !found.get(id));
+      if (missing.length === 0 || (store === this.#keys && !this.#hasKeyTables)) break;
+      for (const [index, job] of (await store.get(queue, missing)).entries()) found.set(missing[index] ?? "", job);
+    }
+    return ids.map((id) => found.get(id));
+  }
+
+  async list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]> {
+    const all = { ...page, limit: page.offset + page.limit, offset: 0 };
+    const inKeys = (await this.#hasKeysOf(queue)) ? await this.#keys.list(queue, state, all) : [];
+    if (inKeys.length === 0) return this.#table.list(queue, state, page);
+    return joinLists(state, inKeys, await this.#table.list(queue, state, all)).slice(page.offset, all.limit);
+  }
+
+  async counts(queue: string): Promise<JobCounts> {
+    const inKeys = (await this.#hasKeysOf(queue)) && (await this.#keys.counts(queue));
+    const inTable = await this.#table.counts(queue);
+    return inKeys ? sumOfCounts(inKeys, inTable) : inTable;
+  }
+
+  async queues(): Promise<QueueStatus[]> {
+    await this.#database.findExisting();
+    return sumOfQueues(this.#hasKeyTables ? await this.#keys.queues() : [], await this.#table.queues());
+  }
+
+  async stats(): Promise<QueueStats[]> {
+    await this.#database.findExisting();
+    return sumOfStats(this.#hasKeyTables ? await this.#keys.stats() : [], await this.#table.stats());
+  }
+
+  async remove(queue: string, id: string): Promise<boolean> {
+    const inKeys = (await this.#hasKeysOf(queue)) && (await this.#keys.remove(queue, id));
+    return (await this.#table.remove(queue, id)) || inKeys;
+  }
+
+  async retry(queue: string, id?: string): Promise<number> {
+    const inKeys = (await this.#hasKeysOf(queue)) ? await this.#keys.retry(queue, id) : 0;
+    if (inKeys > 0) this.#adoption.note(queue);
+    return inKeys + (await this.#table.retry(queue, id));
+  }
+
+  requireChangeable(queue: string, id: string): Promise<void> {
+    return this.#table.requireChangeable(queue, id);
+  }
+
+  prepare(): void {
+    if (!this.#known()) this.#table.prepare();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#subscribers.moveTo(undefined);
+    // A check that is in progress may be waiting for a database that is down, and changes nothing any more.
+    void this.#rechecks.close();
+    await Promise.all([this.#keys.close(), this.#table.close()]);
+  }
+
+  /** The store for new jobs, or undefined before that is known. */
+  #known(): JobStore | undefined {
+    const { home, isRefused } = this.#database;
+    const store = home ? this.#table : isRefused ? this.#keys : undefined;
+    if (store === this.#keys) this.#rechecks.wake(RECHECK_MS);
+    if (!this.#isClosed) this.#subscribers.moveTo(store);
+    return store;
+  }
+
+  async #choose(): Promise<JobStore> {
+    await this.#database.open().catch((error: unknown) => {
+      if (!this.#database.isRefused) throw error;
+    });
+    return this.#known() ?? this.#table;
+  }
+
+  /** A worker's own requests report a database that is unavailable. */
+  async #recheck(): Promise<number | undefined> {
+    const database = this.#database;
+    await (database.isRefused ? database.findExisting() : database.open()).catch(() => undefined);
+    if (database.home) this.#known();
+    return database.home || this.#subscribers.isEmpty || !this.#known() ? undefined : RECHECK_MS;
+  }
+
+  #noteKeyJobs(queue: string): void {
+    this.#adoption.note(queue);
+    this.#withoutKeyLeases.delete(queue);
+  }
+
+  /** Is current after `findExisting`. Reading a key would create the tables for keys. */
+  get #hasKeyTables(): boolean {
+    return this.#database.expected.hasKeyTables;
+  }
+
+  async #hasKeysOf(queue: string): Promise<boolean> {
+    if (!this.#database.isRefused) await this.#database.findExisting();
+    return this.#hasKeyTables && this.#keys.mayHaveJobs(queue);
+  }
+}

@@ -1,0 +1,128 @@
+/** Deletes finished jobs when their retention ends, and the heartbeats of leases that have ended. */
+
+import { Rounds } from "../../async/background-loop.js";
+import type { LoopHealth } from "../../diagnostics/outages.js";
+import { OWNER, STAGE } from "../../participants/database/jobs/layout.js";
+import type { Script } from "../../participants/database/jobs/script.js";
+import { columns, inStage, type Sql, update } from "../../participants/database/jobs/sql.js";
+import type { JobDatabase } from "./job-database.js";
+
+const STAGES = [STAGE.done, STAGE.cancelled, STAGE.forgotten];
+const BATCH = 2000;
+/** The least time between two rounds, unless rows were left. It is at least `REST_FACTOR` times as long as the last batch took. */
+const REST_MS = 1000;
+const REST_FACTOR = 20;
+/** How often a process looks for rows in the queues that it does not work on, and for old heartbeats. */
+const SWEEP_MS = 60_000;
+
+/** The clauses that select the rows of a queue whose clean-up has become due after `since`. */
+export function cleanupIn(sql: Sql, queue: string, since: string | number): string {
+  return `${inStage(sql, STAGES, queue)} and sort_rank = 0 and sort_at between ${since} and ${sql.now} order by stage, queue, sort_rank, sort_at`;
+}
+
+export class Cleanup {
+  readonly #database: JobDatabase;
+  readonly #health: LoopHealth;
+  readonly #rounds = new Rounds(() => this.#round());
+  readonly #queues = new Set<string>();
+  #notBefore = 0;
+  /** The first round sweeps, so that processes which only drain a queue do it, too. */
+  #sweepAt = 0;
+  readonly #startedAt = performance.now();
+
+  constructor(database: JobDatabase, health: LoopHealth) {
+    this.#database = database;
+    this.#health = health;
+  }
+
+  /** Has the next round look at this queue. */
+  request(queue: string): void {
+    if (this.#queues.has(queue)) return;
+    this.#queues.add(queue);
+    this.#rounds.wake(Math.max(0, this.#notBefore - performance.now()));
+  }
+
+  /** Starts a round if the other queues have not been looked at for a while. */
+  sweepIfDue(): void {
+    const now = performance.now();
+    if (now >= (this.#sweepAt || this.#startedAt + SWEEP_MS)) this.#rounds.wake(Math.max(0, this.#notBefore - now));
+  }
+
+  async close(): Promise<void> {
+    await this.#rounds.close();
+    this.#health.reset();
+  }
+
+  async #round(): Promise<number | undefined> {
+    const startedAt = performance.now();
+    try {
+      if (startedAt >= this.#sweepAt) await this.#sweep();
+      const { hasMore, tookMs } = await this.#cleanRequested();
+      this.#health.reset();
+      this.#notBefore = performance.now() + (hasMore ? 0 : Math.min(SWEEP_MS, Math.max(REST_MS, tookMs * REST_FACTOR)));
+    } catch (error) {
+      this.#notBefore = performance.now() + Math.max(REST_MS, this.#health.failed(error, startedAt));
+    }
+    return this.#queues.size > 0 ? Math.max(0, this.#notBefore - performance.now()) : undefined;
+  }
+
+  async #sweep(): Promise<void> {
+    this.#sweepAt = performance.now() + SWEEP_MS;
+    for (const queue of await this.#database.transaction(sweeping)) this.#queues.add(queue);
+  }
+
+  /** `tookMs` is the time that was spent on finding nothing. It grows while an old transaction keeps dead rows in the index. */
+  async #cleanRequested(): Promise<{ hasMore: boolean; tookMs: number }> {
+    const outcome = { hasMore: false, tookMs: 0 };
+    for (const queue of [...this.#queues]) {
+      const startedAt = performance.now();
+      const count = await this.#database.transaction((sql) => cleaning(sql, queue));
+      if (count === BATCH) outcome.hasMore = true;
+      else this.#queues.delete(queue);
+      outcome.tookMs = Math.max(outcome.tookMs, performance.now() - startedAt);
+    }
+    return outcome;
+  }
+}
+
+/** Returns the number of rows. A row whose id still deduplicates only loses its data. */
+function* cleaning(sql: Sql, queue: string): Script<number> {
+  const deduplicates = `case when reserved = ${OWNER} and deduplicates_until > ${sql.now} then 1 else 0 end`;
+  const rows = yield [
+    `select ${columns("number", deduplicates)} ${cleanupIn(sql, `'${queue}'`, 0)} limit ${BATCH} ${sql.skipLocked}`,
+  ];
+  const [deleted = [], forgotten = []] = [0, 1].map((kind) =>
+    rows.filter((row) => Number(row[1]) === kind).map(([number]) => Number(number)),
+  );
+  const emptied = { data: null, data_bytes: null, result: null, result_bytes: null, error: null, errors: null };
+  if (deleted.length > 0) yield [sql.deleteFrom(sql.jobs, `number in (${deleted.join(", ")})`)];
+  if (forgotten.length > 0)
+    yield [update(sql, forgotten, { ...emptied, stage: STAGE.forgotten, sort_at: "deduplicates_until" })];
+  return rows.length;
+}
+
+/** Deletes old heartbeats, and returns the queues whose clean-up is due. It reads one row of each queue. */
+function* sweeping(sql: Sql): Script<string[]> {
+  const isHeld = `exists (select 1 from ${sql.jobs} j where j.number = l.number and j.lease = l.lease)`;
+  for (let count = BATCH; count === BATCH; ) {
+    const ended = yield [
+      `select ${columns("number", "lease")} from ${sql.leases} l where expires_at < ${sql.now} and not ${isHeld} limit ${BATCH} ${sql.skipLocked}`,
+    ];
+    count = ended.length;
+    const among = (column: number) => [...new Set(ended.map((row) => Number(row[column])))].join(", ");
+    if (count > 0)
+      yield [
+        `delete from ${sql.leases} where number in (${among(0)}) and lease in (${among(1)}) and expires_at < ${sql.now}`,
+      ];
+  }
+  const due: string[] = [];
+  for (const stage of STAGES) {
+    for (let last: string | undefined = ""; last !== undefined; ) {
+      const next: string = `from ${sql.jobs} ${sql.using("stage")} where stage = ${stage} and queue > '${last}' order by queue, sort_rank, sort_at limit 1`;
+      const [row] = yield [`select ${columns("queue", `sort_at - ${sql.now}`)} ${next}`];
+      last = row && String(row[0]);
+      if (last !== undefined && Number(row?.[1]) <= 0) due.push(last);
+    }
+  }
+  return due;
+}

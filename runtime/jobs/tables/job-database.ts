@@ -1,0 +1,262 @@
+/** The database that holds the job tables: finds or creates them, runs statements there, and turns the driver's errors into ours. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { AyesError } from "../../api/errors.js";
+import type { Log } from "../../api/log.js";
+import { Lazy } from "../../async/lazy.js";
+import { warnOnce } from "../../diagnostics/warnings.js";
+import { isPoolClosed, poolClosed, refusalOf } from "../../participants/branch-errors.js";
+import type { Coordinator } from "../../participants/coordinator.js";
+import type { Ask, DecidingAdapter, KeyTables, Row } from "../../participants/database/adapter.js";
+import type { Script } from "../../participants/database/jobs/script.js";
+import { type Sql, sqlOf } from "../../participants/database/jobs/sql.js";
+import { reasonIn } from "../../participants/error-causes.js";
+import { factsOf, namedError } from "../../participants/error-labels.js";
+import type { Member } from "../../participants/member.js";
+import { AddedColumns, type JobHome } from "./added-columns.js";
+import { hasKeyIds } from "./key-jobs.js";
+
+/** How often a statement is attempted when it meets a deadlock, a lock timeout or a serialization failure. */
+const ATTEMPTS = 4;
+const BACKOFF_MS = 20;
+/** How long the answer to whether ids are stored as keys is used before it is checked again. */
+const KEY_IDS_MS = 10_000;
+const DENIED = "this role may not read the table ayes_jobs";
+const UNREADABLE = `${DENIED}, so any jobs in that table are left out. Grant it SELECT on ayes_jobs`;
+
+export type { JobHome };
+
+type KeyHome = { member: Member; tables: KeyTables };
+
+/** Finds the database that holds the keys, because that database holds the jobs too. The SQL engine implements it. */
+type KeyHomes = {
+  readonly isLazy: boolean;
+  readonly isReadOnly: boolean;
+  readonly found: KeyHome | undefined;
+  readonly expected: KeyHome;
+  afterCreation?(home: KeyHome): Promise<unknown>;
+  find(): Promise<KeyHome>;
+  findExisting(): Promise<KeyHome | undefined>;
+};
+
+export class JobDatabase {
+  /** Throws `closed` once the engine is closed. */
+  readonly requireOpen: () => void;
+  readonly #coordinator: Coordinator;
+  readonly #homes: KeyHomes;
+  readonly #log: Log | undefined;
+  readonly #columns: AddedColumns;
+  readonly #opening = new Lazy(() => this.#open());
+  #home: JobHome | undefined;
+  #isRefused = false;
+  #readable: JobHome | undefined;
+  #hasKeyIds = false;
+  #keyIdsCheckedAt = 0;
+
+  constructor(coordinator: Coordinator, homes: KeyHomes, requireOpen: () => void, log: Log | undefined) {
+    this.#log = log;
+    this.requireOpen = requireOpen;
+    this.#coordinator = coordinator;
+    this.#homes = homes;
+    this.#columns = new AddedColumns(coordinator, !homes.isLazy, log);
+    // Otherwise a first transaction that reads a key and sends a job would be retried. The first use of jobs reports a failure.
+    homes.afterCreation = (home) => this.#findOrCreate(home).catch(() => undefined);
+  }
+
+  /** Present once the tables are ready. */
+  get home(): JobHome | undefined {
+    return this.#home;
+  }
+
+  /** Whether this role or this server has turned out not to allow the tables. `findExisting` can still find them later. */
+  get isRefused(): boolean {
+    return this.#isRefused && !this.#home;
+  }
+
+  /** The database that holds the jobs or is going to, known without waiting. */
+  get expected(): Pick<JobHome, "member" | "adapter"> & { hasKeyTables: boolean } {
+    const { member } = this.#homes.expected;
+    return { member, adapter: adapterOf(member), hasKeyTables: this.#homes.found !== undefined };
+  }
+
+  /** Whether hidden keys may deduplicate ids, as they do for a day after an upgrade. A use refreshes the answer in the background. */
+  get hasKeyIds(): boolean {
+    if (this.#home && performance.now() - this.#keyIdsCheckedAt > KEY_IDS_MS) {
+      // The send that asks reports a database that is unavailable.
+      this.#checkKeyIds(this.#home).catch(() => undefined);
+    }
+    return this.#hasKeyIds;
+  }
+
+  /** Finds or creates the tables. Rejects with `invalid` if this role or this server cannot have them. */
+  async open(): Promise<JobHome> {
+    this.requireOpen();
+    return this.#home ?? this.#opening.get();
+  }
+
+  /** Like `open`, but resolves with undefined where that would create tables. */
+  async findExisting(): Promise<JobHome | undefined> {
+    this.requireOpen();
+    if (this.#home) return this.#home;
+    const found = this.#homes.found ?? (await this.#homes.findExisting());
+    return found && this.#explaining(found.member, () => this.#find(found));
+  }
+
+  /** Like `findExisting`, but also for a role that may only read the jobs. */
+  async findReadable(): Promise<JobHome | undefined> {
+    const home = (await this.findExisting()) ?? this.#readable;
+    const { found, isLazy, isReadOnly } = this.#homes;
+    if (home || !found) return home;
+    return this.#explaining(found.member, async () => {
+      const candidate = await homeIn(found);
+      const { jobs } = candidate.adapter;
+      // A database without roles has no `readAccess`.
+      const access =
+        (await jobs.readAccess?.(candidate.place)) ?? (isReadOnly && (await jobs.find(candidate.place)) && "granted");
+      // A dashboard that leaves out the table would say that all is well.
+      if (access === "denied" && isReadOnly)
+        throw new AyesError("invalid", DENIED, { next: "grant it SELECT on ayes_jobs" });
+      // An application with such a role keeps its jobs as keys. A command is expected to show the jobs of all applications.
+      if (access === "denied" && isLazy) warnOnce("AYES_SCHEMA", UNREADABLE);
+      if (access !== "granted") return undefined;
+      await this.#examineReadable(candidate);
+      this.#readable = candidate;
+      return candidate;
+    });
+  }
+
+  async #examineReadable(home: JobHome): Promise<void> {
+    const { adapter, member, sql } = home;
+    await this.#columns.find(home);
+    await adapter.keys.ask(sql.onPrimary(`select 1 as one from ${sql.leases} where 1 = 0`)).catch((error: unknown) => {
+      if (this.#coordinator.explain(member.name, error)?.code === "unavailable") throw error;
+      sql.mayReadLeases = false;
+    });
+  }
+
+  /** Runs work in the database, and retries it after a conflict. */
+  async use<Result>(work: (home: JobHome) => Promise<Result>, known = this.#home): Promise<Result> {
+    const home = known ?? (await this.open());
+    this.#columns.refresh(home);
+    for (let attempt = 1; ; attempt += 1) {
+      this.requireOpen();
+      try {
+        return await work(home);
+      } catch (thrown) {
+        const error = this.explain(home.member, thrown);
+        if (error.code !== "conflict" || attempt === ATTEMPTS) throw error;
+      }
+      await sleep(Math.random() * BACKOFF_MS);
+    }
+  }
+
+  /** Runs one query on the primary. `ask` is another connection than one of the pool. */
+  read(query: (sql: Sql) => string, ask?: Ask): Promise<readonly Row[]> {
+    return this.use(({ adapter, sql }) => {
+      const statements = sql.onPrimary(query(sql));
+      return ask ? ask(statements) : adapter.keys.ask(statements);
+    });
+  }
+
+  /** A connection that is lost during the commit leaves the outcome unknown, so the script is not repeated then. */
+  transaction<Result>(script: (sql: Sql, home: JobHome) => Script<Result>): Promise<Result> {
+    return this.use(async (home) => {
+      const { adapter, member, sql } = home;
+      let isCommitting = false;
+      try {
+        return await adapter.jobs.transaction(function* () {
+          if (isCommitting) throw new AyesError("unavailable", "the connection was lost");
+          const result = yield* script(sql, home);
+          isCommitting = true;
+          return result;
+        });
+      } catch (thrown) {
+        if (!isCommitting || this.explain(member, thrown).code === "conflict") throw thrown;
+        throw new AyesError("timeout", `${member.label} did not confirm the commit: ${factsOf(thrown)}`, {
+          next: "the change may have been written. It is safe to repeat the call",
+        });
+      }
+    });
+  }
+
+  explain({ name, label }: Member, error: unknown): AyesError {
+    if (isPoolClosed(error)) return poolClosed(label);
+    const own = error instanceof AyesError && error.code !== "unavailable";
+    if (own) return namedError(label, error);
+    const why = this.#coordinator.explain(name, error) ?? refusalOf(error, label, undefined);
+    const { code, detail, ...about } = why;
+    return new AyesError(code, detail, about);
+  }
+
+  async #explaining<Result>(member: Member, work: () => Promise<Result>): Promise<Result> {
+    try {
+      return await work();
+    } catch (error) {
+      throw this.explain(member, error);
+    }
+  }
+
+  async #open(): Promise<JobHome> {
+    if (this.#homes.isReadOnly) throw new AyesError("forbidden", "jobs cannot be changed in read-only mode");
+    const found = await this.#homes.find().catch((error: unknown) => {
+      throw error instanceof AyesError ? error : this.explain(this.#homes.expected.member, error);
+    });
+    return this.#findOrCreate(found);
+  }
+
+  #findOrCreate(found: KeyHome): Promise<JobHome> {
+    return this.#explaining(found.member, async () => (await this.#find(found)) ?? (await this.#create(found)));
+  }
+
+  async #find(found: KeyHome): Promise<JobHome | undefined> {
+    if (this.#home || this.#homes.isReadOnly) return this.#home;
+    const home = await homeIn(found);
+    if (!(await home.adapter.jobs.find(home.place))) return undefined;
+    await this.#columns.ensure(home);
+    await this.#checkKeyIds(home);
+    this.#home ??= home;
+    return this.#home;
+  }
+
+  async #create(found: KeyHome): Promise<JobHome> {
+    const { member, tables } = found;
+    const failure = await adapterOf(member)
+      .jobs.create(await tables.make())
+      .catch((error: unknown) => error);
+    // Another process may have been faster.
+    const home = await this.#find(found);
+    if (home) return home;
+    if (failure instanceof AyesError && failure.code === "invalid") throw this.#refuse(member, failure);
+    if (failure instanceof AyesError || this.#coordinator.explain(member.name, failure)) throw failure;
+    const detail =
+      failure === undefined
+        ? "the database has tables for jobs, but this role may not use them"
+        : `the database has no tables for jobs, and Ayes could not create them: ${reasonIn(failure)}`;
+    const next =
+      "have the owner of the schema run `ayes migrate --url URL --grant ROLE`, with the role of this application";
+    throw this.#refuse(member, new AyesError("invalid", detail, { next }));
+  }
+
+  #refuse({ name, label }: Member, error: AyesError): AyesError {
+    const says = `${label} keeps its jobs as keys, which is slower and does not allow the option \`transaction\`: ${error.message}`;
+    if (!this.#isRefused) this.#log?.({ level: "warn", event: "jobs-as-keys", says, store: name });
+    this.#isRefused = true;
+    return error;
+  }
+
+  async #checkKeyIds({ adapter, sql }: JobHome): Promise<void> {
+    this.#keyIdsCheckedAt = performance.now();
+    this.#hasKeyIds = (await adapter.keys.ask(sql.onPrimary(hasKeyIds(sql)))).length > 0;
+  }
+}
+
+async function homeIn({ member, tables }: KeyHome): Promise<JobHome> {
+  const adapter = adapterOf(member);
+  const place = await tables.make();
+  return { member, adapter, place, sql: sqlOf(tables.dialect, adapter.jobs.dialect, place) };
+}
+
+/** A member that holds the keys has a built-in adapter. */
+function adapterOf({ decider }: Member): DecidingAdapter<unknown> {
+  return decider as DecidingAdapter<unknown>;
+}

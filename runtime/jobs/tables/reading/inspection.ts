@@ -1,0 +1,216 @@
+/** Reads jobs and counts them. A done or cancelled job disappears from all answers when its retention ends, before the clean-up runs. */
+
+import { AyesError } from "../../../api/errors.js";
+import type { JobCounts, JobState } from "../../../api/jobs.js";
+import type { Row } from "../../../participants/database/adapter.js";
+import { ADDED_COLUMNS, JOBS_TABLE, OWNER, STAGE } from "../../../participants/database/jobs/layout.js";
+import type { Script } from "../../../participants/database/jobs/script.js";
+import {
+  columns,
+  encodedIn,
+  inOrderOf,
+  inStage,
+  numberIn,
+  numbersWithin,
+  type Sql,
+  selectAdded,
+  selectEncoded,
+  sizeOf,
+  textIn,
+  withIds,
+  withNumbers,
+} from "../../../participants/database/jobs/sql.js";
+import { compact } from "../../../support/defined-properties.js";
+import type { JobPage, JobRecord, QueueStatus } from "../../job-store.js";
+import { errorsIn } from "../endings.js";
+import { forExport, forListing } from "./invalid-data.js";
+
+/** The data and results in one answer of the database, and in one page. */
+const FETCH_BYTES = 8 * 2 ** 20;
+const PAGE_BYTES = 256 * 2 ** 20;
+const SNAPSHOT_ROWS = 1000;
+
+/** The stages that a job in each state can have. */
+const STAGES: Readonly<Record<JobState, readonly number[]>> = {
+  waiting: [STAGE.ready, STAGE.pending, STAGE.blocked],
+  running: [STAGE.leased],
+  failed: [STAGE.pending, STAGE.failed],
+  done: [STAGE.pending, STAGE.done],
+  cancelled: [STAGE.pending, STAGE.leased, STAGE.cancelled],
+};
+
+export const NO_JOBS: JobCounts = {
+  waiting: 0,
+  running: 0,
+  done: 0,
+  failed: 0,
+  cancelled: 0,
+  ready: 0,
+  delayed: 0,
+  retrying: 0,
+};
+
+function isKept(sql: Sql): string {
+  return `(kept_until is null or kept_until > ${sql.now})`;
+}
+
+/** The field of `JobCounts` that a row counts for. */
+function kindOf(sql: Sql): string {
+  return `case when state <> 'waiting' then state when due_at <= ${sql.now} then 'ready' when attempt = 0 then 'delayed' else 'retrying' end`;
+}
+
+export function* getting(sql: Sql, queue: string, ids: readonly string[]): Script<(JobRecord | undefined)[]> {
+  if (ids.length === 0) return [];
+  const rows = yield sql.onPrimary(
+    `select ${recordColumns(sql)} ${withIds(sql, queue, ids)} and reserved = ${OWNER} and ${isKept(sql)}`,
+  );
+  const found = new Map(rows.map((row) => forListing(recordIn(sql, row))).map((record) => [record.id, record]));
+  return ids.map((id) => found.get(id));
+}
+
+export function* listing(sql: Sql, queue: string, state: JobState, page: JobPage): Script<JobRecord[]> {
+  const { limit, offset, isSummary, only } = page;
+  const direction = state === "done" || state === "cancelled" ? " desc" : "";
+  const order = ["stage", "queue", "sort_rank", "sort_at", "number"].map((column) => column + direction).join(", ");
+  // Jobs that are not due are never in the stage `ready`, so a backlog does not slow their listing down.
+  const stages = STAGES[state].filter((stage) => stage !== STAGE.ready || (only ?? "ready") === "ready");
+  const selected = only === undefined ? "" : ` and (stage = ${STAGE.ready} or ${kindOf(sql)} = '${only}')`;
+  const where = `${inStage(sql, stages, `'${queue}'`)} and state = '${state}' and ${isKept(sql)}${selected}`;
+  const sized = yield sql.onPrimary(
+    `select ${sizeColumns(sql, isSummary)} ${where} order by ${order} limit ${limit} offset ${offset}`,
+  );
+  if (sized.reduce((sum, [, size]) => sum + Number(size), 0) > PAGE_BYTES) {
+    throw new AyesError(
+      "too-large",
+      `the ${sized.length} jobs of this page have more than ${PAGE_BYTES / 2 ** 20} MiB of data`,
+      { next: "use a lower limit" },
+    );
+  }
+  return (yield* fetching(sql, sized, `state = '${state}' and ${isKept(sql)}`, isSummary)).records.map(forListing);
+}
+
+/**
+ * Reads the next jobs of all queues after a number, from a snapshot. It includes the rows that only deduplicate an id: their
+ * `keptUntil` has passed. `last` is undefined after the last job.
+ */
+export function* scanning(sql: Sql, after: number, condition: string): Script<ScannedPage> {
+  const sized = yield [
+    `select ${sizeColumns(sql)}, reserved from ${sql.jobs} where number > ${after} and ${condition} order by number limit ${SNAPSHOT_ROWS}`,
+  ];
+  const page = sized.slice(0, numbersWithin(sized, FETCH_BYTES).length);
+  const { records, last } = yield* fetching(sql, page, "1 = 1");
+  return { jobs: records.map((job, index) => ({ job: forExport(job), reserved: numberIn(page[index]?.[2]) })), last };
+}
+
+export type ScannedPage = { jobs: { job: JobRecord; reserved: number | undefined }[]; last: number | undefined };
+
+function sizeColumns(sql: Sql, isSummary = false): string {
+  return columns("number", `${isSummary ? 0 : sizeOf(sql, "data", "result")} + coalesce(${sql.size("errors")}, 0)`);
+}
+
+function* fetching(
+  sql: Sql,
+  sized: readonly Row[],
+  condition: string,
+  isSummary = false,
+): Script<{ records: JobRecord[]; last: number | undefined }> {
+  const records: JobRecord[] = [];
+  for (let rest = sized; rest.length > 0; ) {
+    const numbers = numbersWithin(rest, FETCH_BYTES);
+    const rows = yield sql.onPrimary(
+      `select ${recordColumns(sql, isSummary)} ${withNumbers(sql, numbers)} and ${condition}`,
+    );
+    for (const row of inOrderOf(numbers, rows)) records.push(recordIn(sql, row));
+    rest = rest.slice(numbers.length);
+  }
+  return { records, last: numberIn(sized.at(-1)?.[0]) };
+}
+
+function recordColumns(sql: Sql, isSummary = false): string {
+  const texts = [
+    ...["id", "group_name", "errors"].map(sql.storedText),
+    ...ADDED_COLUMNS.map((column) => selectAdded(sql, column)),
+  ];
+  const values = [...selectEncoded(sql, "data"), ...selectEncoded(sql, "result")].map((value) =>
+    isSummary ? "null" : value,
+  );
+  const times = [
+    "sent_at",
+    "due_at",
+    "started_at",
+    "finished_at",
+    "kept_until",
+    `case when reserved = ${OWNER} then deduplicates_until end`,
+    ...leaseColumns(sql),
+  ];
+  return columns("number", "queue", "state", "attempt", "priority", ...texts, ...values, ...times);
+}
+
+/** Until when the claim and the last heartbeat have leased a running job. */
+function leaseColumns({ leases, mayReadLeases }: Sql): string[] {
+  const renewed = `(select expires_at from ${leases} l where l.number = ${JOBS_TABLE}.number and l.lease = ${JOBS_TABLE}.lease)`;
+  return mayReadLeases ? ["sort_at", renewed].map((time) => `case when state = 'running' then ${time} end`) : [];
+}
+
+function recordIn(sql: Sql, row: Row): JobRecord {
+  const [, queue, state, attempt, priority, id, group, errors, worker, traceparent, ...values] = row;
+  const [data, dataHex, result, resultHex, ...times] = values;
+  const [sentAt = 0, dueAt = 0, startedAt, finishedAt, keptUntil, deduplicatesUntil, leasedUntil, renewedUntil = 0] =
+    times.map(numberIn);
+  const leaseExpiresAt = leasedUntil && Math.max(leasedUntil, renewedUntil);
+  return {
+    queue: String(queue),
+    id: sql.idIn(id),
+    state: state as JobState,
+    attempt: Number(attempt),
+    priority: Number(priority),
+    group: group === null ? undefined : sql.idIn(group),
+    data: encodedIn(data, dataHex) ?? "null",
+    result: encodedIn(result, resultHex),
+    errors: errorsIn(errors),
+    sentAt,
+    dueAt: dueAt > sentAt ? dueAt : undefined,
+    startedAt,
+    finishedAt,
+    keptUntil,
+    deduplicatesUntil,
+    ...compact({ worker: textIn(worker), traceparent: textIn(traceparent), leaseExpiresAt }),
+  };
+}
+
+/** The stages that can be large are counted in the index alone. */
+export function* counting(sql: Sql, queue: string): Script<JobCounts> {
+  const whole = (name: keyof JobCounts & keyof typeof STAGE, condition = "") =>
+    `select ${columns(`'${name}'`, "count(*)")} ${inStage(sql, STAGE[name], `'${queue}'`)}${condition}`;
+  const kept = ` and sort_rank = 0 and sort_at > ${sql.now}`;
+  const mixed = `select ${columns(kindOf(sql))} ${inStage(sql, [STAGE.pending, STAGE.blocked, STAGE.leased], `'${queue}'`)} and ${isKept(sql)}`;
+  const parts = [
+    `select c0, count(*) as c1 from (${mixed}) m group by c0`,
+    whole("ready"),
+    whole("failed"),
+    whole("done", kept),
+    whole("cancelled", kept),
+  ];
+  const counts = { ...NO_JOBS };
+  for (const [name, count] of yield sql.onPrimary(parts.join(" union all ")))
+    counts[String(name) as keyof JobCounts] += Number(count);
+  return { ...counts, waiting: counts.ready + counts.delayed + counts.retrying };
+}
+
+export function* listingQueues(sql: Sql): Script<QueueStatus[]> {
+  const counts = ["waiting", "running", "failed"].map((state) => `sum(case when state = '${state}' then 1 else 0 end)`);
+  const isReady = `stage = ${STAGE.ready} or (stage = ${STAGE.pending} and state = 'waiting' and due_at <= ${sql.now})`;
+  const oldest = `${sql.now} - min(case when ${isReady} then case when due_at > sent_at then due_at else sent_at end end)`;
+  const unfinished = `from ${sql.jobs} ${sql.using("stage")} where stage <= ${STAGE.failed} and kept_until is null`;
+  const rows = yield sql.onPrimary(`select ${columns("queue", ...counts, oldest)} ${unfinished} group by queue`);
+  const queues = rows.map(([queue, waiting, running, failed, oldestMs]) => {
+    return {
+      queue: String(queue),
+      waiting: Number(waiting),
+      running: Number(running),
+      failed: Number(failed),
+      oldestMs: Math.max(0, Number(oldestMs)),
+    };
+  });
+  return queues.sort((one, other) => (one.queue < other.queue ? -1 : 1));
+}

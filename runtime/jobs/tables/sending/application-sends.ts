@@ -1,0 +1,166 @@
+/** Inserts jobs in transactions that the application has begun. The statements take no lock that other sends need. */
+
+import { AyesError } from "../../../api/errors.js";
+import { TIMED_OUT, within } from "../../../async/deadline.js";
+import type { ApplicationTransaction, Backend } from "../../../participants/database/connections.js";
+import { DECISIONS_TABLE } from "../../../participants/database/decision-rows.js";
+import type { Creation } from "../../../participants/database/jobs/job-tables.js";
+import { missingColumns } from "../../../participants/database/jobs/layout.js";
+import { runScript, type Script } from "../../../participants/database/jobs/script.js";
+import { columns, sqlOf } from "../../../participants/database/jobs/sql.js";
+import type { NewJob } from "../../job-store.js";
+import type { JobDatabase, JobHome } from "../job-database.js";
+import { amongKeys, keysHolding } from "../key-jobs.js";
+import { insertStatements } from "./inserts.js";
+
+/** How long a send waits for another connection, which the application's transaction may keep from it. */
+const OTHER_CONNECTION_MS = 5000;
+
+/** `creation` is present while the tables may be missing. */
+type Setting = { home: JobHome; scope: string; hasKeyIds: boolean; backend: Backend | undefined; creation?: Creation };
+
+export class ApplicationSends {
+  readonly #database: JobDatabase;
+  /** The scope of the decision log, if that was replaced since the member has read it. */
+  #newScope: { replaces: string | undefined; scope: string } | undefined;
+
+  constructor(database: JobDatabase) {
+    this.#database = database;
+  }
+
+  send(given: unknown, job: NewJob): Promise<void> | undefined {
+    const { home } = this.#database;
+    const direct = home && isUnnamedText(job) ? home.adapter.jobs.shortcuts?.insertDirectly(job, given) : undefined;
+    if (home && direct) return direct.catch((error: unknown) => refuse(home, error));
+    const transaction = (home ?? this.#database.expected).adapter.connections.transactionOf(given);
+    return home ? this.#insert(transaction, job, home) : this.#sendFirst(transaction, job);
+  }
+
+  #sendFirst(transaction: ApplicationTransaction, job: NewJob): Promise<void> | undefined {
+    const { member, adapter } = this.#database.expected;
+    const create = (creation: Creation) => {
+      const sql = sqlOf(adapter.keys.dialect, adapter.jobs.dialect, creation.place);
+      return this.#insert(transaction, job, { member, adapter, sql, place: creation.place }, creation);
+    };
+    const opening = this.#database.open();
+    // Only a send that waits for the tables reports this failure. The next use meets it again.
+    opening.catch(() => undefined);
+    const creation = adapter.jobs.creationIn?.(transaction);
+    if (creation && "place" in creation) return create(creation);
+    return (async () => {
+      const found = await within(
+        OTHER_CONNECTION_MS,
+        Promise.resolve(creation).then<Creation | JobHome>((own) => own ?? opening),
+      );
+      if (found === TIMED_OUT) throw notReady(member.label);
+      await ("statements" in found ? create(found) : this.#insert(transaction, job, found));
+    })();
+  }
+
+  #insert(
+    transaction: ApplicationTransaction,
+    job: NewJob,
+    home: JobHome,
+    creation?: Creation,
+  ): Promise<void> | undefined {
+    const { member } = home;
+    const scope = (this.#newScope?.replaces === member.scope ? this.#newScope?.scope : undefined) ?? member.scope ?? "";
+    const hasKeyIds =
+      job.isNamed && !job.replace && (creation ? this.#database.expected.hasKeyTables : this.#database.hasKeyIds);
+    let sent: Promise<boolean> | boolean = false;
+    try {
+      sent = runScript(
+        inserting(job, { home, scope, hasKeyIds, backend: transaction.backend, ...(creation && { creation }) }),
+        (texts) => transaction.ask(texts),
+      );
+    } catch (error) {
+      refuse(home, error);
+    }
+    if (sent === true) return undefined;
+    if (sent === false) throw elsewhere(member.label);
+    return sent.then(
+      (isSent) => (isSent ? undefined : this.#retry(transaction, job, home, scope)),
+      (error: unknown) => refuse(home, error),
+    );
+  }
+
+  /** Tests empty all tables, and then another process may give the decision log a new scope. */
+  async #retry(transaction: ApplicationTransaction, job: NewJob, home: JobHome, stale: string): Promise<void> {
+    const { member, adapter } = home;
+    const scope = adapter.jobs.isLocal
+      ? undefined
+      : await within(OTHER_CONNECTION_MS, adapter.formerScope()).catch(() => undefined);
+    if (typeof scope !== "string" || scope === stale) throw elsewhere(member.label);
+    this.#newScope = { replaces: member.scope, scope };
+    await this.#insert(transaction, job, home);
+  }
+}
+
+/** Returns false, and writes nothing, if the transaction belongs to another database. */
+function* inserting(job: NewJob, setting: Setting): Script<boolean> {
+  const { home, scope, hasKeyIds, creation } = setting;
+  const { sql, place, adapter } = home;
+  const shortcut = creation ? undefined : shortcutFor(job, setting);
+  if (shortcut) return yield* shortcut;
+  const flag = (condition: string) => `case when ${condition} then 1 else 0 end`;
+  const isDuplicate = hasKeyIds ? flag(`exists (select 1 ${amongKeys(sql, keysHolding(job))})`) : 0;
+  const check = `select ${columns(flag(adapter.jobs.isElsewhere(place, scope)), isDuplicate)}`;
+  // The decision log exists before the tables for jobs do.
+  const lock = sql.beginWriting?.(creation ? place + DECISIONS_TABLE : sql.jobs);
+  const [[isElsewhere, isHeld] = []] = yield lock ? [lock, check] : [check];
+  if (Number(isElsewhere) !== 0) return false;
+  if (Number(isHeld) !== 0) return true;
+  // The statements leave a table of an earlier release as it is.
+  if (creation)
+    sql.hasAddedColumns = missingColumns(yield [...creation.statements, sql.listColumns(place)]).length === 0;
+  yield insertStatements(sql, [job], sql.guardedZero);
+  return true;
+}
+
+function shortcutFor(job: NewJob, { home, scope, hasKeyIds, backend }: Setting): Script<boolean> | undefined {
+  const { shortcuts } = home.adapter.jobs;
+  const { data, isNamed, replace } = job;
+  if (!shortcuts?.canInsert || replace || typeof data !== "string") return undefined;
+  return shortcuts.insert(
+    { ...job, data, heldKeys: isNamed ? (hasKeyIds ? keysHolding(job) : []) : undefined },
+    scope,
+    backend,
+  );
+}
+
+function isUnnamedText(job: NewJob): job is NewJob & { data: string } {
+  return !job.isNamed && typeof job.data === "string";
+}
+
+function refuse({ member, adapter }: JobHome, error: unknown): never {
+  if (adapter.jobs.isTooNew?.(error)) throw tooNew(member.label);
+  if (!adapter.jobs.isMissing(error)) throw error;
+  adapter.jobs.noteMissing?.();
+  throw elsewhere(member.label, error);
+}
+
+function elsewhere(label: string, cause?: unknown): AyesError {
+  const where = cause === undefined ? "another database" : "a database without the tables for jobs";
+  const error = new AyesError(
+    "invalid",
+    `the option "transaction" belongs to ${where}, but the jobs are stored in ${label}. The job was not sent`,
+    {
+      next: `pass a transaction on ${label}${cause === undefined ? "" : ". If the tables were dropped there, or the role may not use them, run `ayes migrate`"}`,
+    },
+  );
+  return cause === undefined ? error : Object.assign(error, { cause });
+}
+
+function tooNew(label: string): AyesError {
+  const detail = `the tables for jobs in ${label} were created after this transaction had begun, so it cannot use them. The job was not sent`;
+  return new AyesError("conflict", detail, {
+    next: "retry the transaction. To avoid this, run `ayes migrate` before the first start",
+  });
+}
+
+function notReady(label: string): AyesError {
+  const detail = `the tables for jobs in ${label} were not ready within ${OTHER_CONNECTION_MS} ms. Preparing them needs a connection besides that of the transaction. The job was not sent`;
+  return new AyesError("store-away", detail, {
+    next: "try again, call app.queue() earlier at startup, or make the pool larger",
+  });
+}

@@ -1,0 +1,188 @@
+/**
+ * Moves the pending rows of a queue to their stages: delayed jobs that have become due, and the rows that block or unblock others. Only
+ * one transaction at a time does that, under the lock of the queue, so a group never gets two heads.
+ *
+ * It waits for no row. If another transaction has locked a job that is to be unblocked, the row that led to it stays pending.
+ */
+
+import type { Row } from "../../participants/database/adapter.js";
+import { OWNER, REPLACED, STAGE, TURN } from "../../participants/database/jobs/layout.js";
+import type { Script } from "../../participants/database/jobs/script.js";
+import {
+  type Assignments,
+  columns,
+  INDEX_ORDER,
+  inStage,
+  numberIn,
+  type Sql,
+  updateEach,
+  withIds,
+  withNumbers,
+} from "../../participants/database/jobs/sql.js";
+import { NEGATED_PRIORITY } from "./endings.js";
+import { groupLiteralsOf, hasKeysOfGroup } from "./key-jobs.js";
+
+/** The most pending rows that one claim settles. */
+const BATCH = 1000;
+/** Each group costs a subquery. */
+const MAX_GROUPS = 200;
+/** When to check again whether a group still has jobs as keys. An earlier release ends such a job without touching the table. */
+const KEY_JOBS_MS = 1000;
+
+type Settled = {
+  number: number;
+  id: string;
+  group: string | undefined;
+  state: string;
+  stage: number;
+  turn: number | undefined;
+  isOwner: boolean;
+  isNamed: boolean;
+  dueAt: number;
+  sortAt: number;
+  /** The job is the first of its group in the table, but older jobs of the group are keys. Adoption leaves a running job there. */
+  isBehindKeys?: boolean;
+};
+
+/** `hasMore` says that the batch was full. `reachedAt` is when its last row became due. */
+export type Settlement = { hasPromoted: boolean; hasMore: boolean; reachedAt: number };
+
+/** A job that `cause` may unblock, because it is the first of its group or replaces `cause`. */
+type Dependent = { number: number; cause: number; isNextInGroup: boolean; hasKeyJobs?: boolean };
+
+export function* settling(sql: Sql, queue: string, now: number): Script<Settlement> {
+  const selected = columns(
+    "number",
+    sql.storedText("id"),
+    sql.storedText("group_name"),
+    "state",
+    "stage",
+    "turn",
+    "reserved",
+    "deduplicates_until",
+    "due_at",
+    "sort_at",
+  );
+  const due = `${inStage(sql, STAGE.pending, `'${queue}'`)} and sort_rank = 0 and sort_at <= ${now}`;
+  const found = (yield [`select ${selected} ${due} ${INDEX_ORDER} limit ${BATCH} ${sql.skipLocked}`]).map((row) =>
+    settledIn(sql, row),
+  );
+  const pending = withinGroupLimit(found);
+  const rows = new Map(pending.map((row) => [row.number, row]));
+  const dependents = [...(yield* nextInGroups(sql, queue, pending)), ...(yield* replacements(sql, queue, pending))];
+  const others = dependents.map(({ number }) => number).filter((number) => !rows.has(number));
+  const locked = others.length > 0 ? yield [`select ${selected} ${withNumbers(sql, others)} ${sql.skipLocked}`] : [];
+  promote(
+    rows,
+    dependents,
+    locked.map((row) => settledIn(sql, row)),
+  );
+  const replaced = yield* stillRunning(sql, queue, [...rows.values()]);
+  const places = new Map([...rows].map(([number, row]) => [number, placeOf(row, replaced.has(row.id), now)]));
+  if (places.size > 0) yield updateEach(sql, places);
+  return {
+    hasPromoted: [...places.values()].some(({ stage }) => stage === STAGE.ready),
+    hasMore: places.size > 0 && (found.length === BATCH || pending.length < found.length),
+    reachedAt: pending.at(-1)?.sortAt ?? now,
+  };
+}
+
+function settledIn(
+  sql: Sql,
+  [number, id, group, state, stage, turn, reserved, deduplicatesUntil, dueAt, sortAt]: Row,
+): Settled {
+  return {
+    number: Number(number),
+    id: sql.idIn(id),
+    group: group === null ? undefined : sql.idIn(group),
+    state: String(state),
+    stage: Number(stage),
+    turn: numberIn(turn),
+    isOwner: numberIn(reserved) === OWNER,
+    isNamed: deduplicatesUntil !== null,
+    dueAt: Number(dueAt),
+    sortAt: Number(sortAt),
+  };
+}
+
+function withinGroupLimit(rows: readonly Settled[]): readonly Settled[] {
+  const groups = new Set<string | undefined>();
+  const end = rows.findIndex(({ group }) => groups.add(group).size > MAX_GROUPS);
+  return end < 0 ? rows : rows.slice(0, end);
+}
+
+/** The first job of each group that has no head. One statement reads both tables, so it cannot miss a job that is being adopted. */
+function* nextInGroups(sql: Sql, queue: string, pending: readonly Settled[]): Script<Dependent[]> {
+  const causes = new Map(
+    pending.flatMap(({ group, turn, number }) => (group === undefined || turn === TURN.head ? [] : [[group, number]])),
+  );
+  if (causes.size === 0) return [];
+  const first = (group: unknown) =>
+    `(select case when turn > ${TURN.head} then number end from ${sql.jobs} ${sql.using("group")}
+      where group_name = ${group} and queue = '${queue}' and turn is not null order by turn, number limit 1)`;
+  const literals = [...causes].map(([group, cause]) => [
+    String(cause),
+    sql.text(group),
+    ...groupLiteralsOf(sql, queue, group),
+  ]);
+  const rows = yield [
+    sql.forEach(literals, ([cause = "", group, ...bounds]) =>
+      columns(cause, first(group), hasKeysOfGroup(sql, bounds)),
+    ),
+  ];
+  return rows
+    .filter(([, number]) => number !== null)
+    .map(([cause, number, keys]) => ({
+      number: Number(number),
+      cause: Number(cause),
+      isNextInGroup: true,
+      hasKeyJobs: Number(keys) === 1,
+    }));
+}
+
+/** The blocked jobs that replace those whose lease has ended. */
+function* replacements(sql: Sql, queue: string, pending: readonly Settled[]): Script<Dependent[]> {
+  const causes = new Map(pending.flatMap(({ id, isOwner, number }) => (isOwner ? [] : [[id, number]])));
+  if (causes.size === 0) return [];
+  const selected = columns("number", sql.storedText("id"), "stage");
+  const rows = yield [`select ${selected} ${withIds(sql, queue, [...causes.keys()])} and reserved = ${OWNER}`];
+  return rows
+    .filter(([, , stage]) => Number(stage) === STAGE.blocked)
+    .map(([number, id]) => ({ number: Number(number), cause: causes.get(sql.idIn(id)) ?? 0, isNextInGroup: false }));
+}
+
+/** Adds the dependents to `rows`, and takes out the causes of those that are locked or have changed since they were read. */
+function promote(rows: Map<number, Settled>, dependents: readonly Dependent[], locked: readonly Settled[]): void {
+  const available = new Map([...rows.values(), ...locked].map((row) => [row.number, row]));
+  for (const { number, cause, isNextInGroup, hasKeyJobs } of dependents) {
+    const row = available.get(number);
+    const isUnchanged = isNextInGroup ? row?.turn !== undefined : row?.state === "waiting";
+    if (!row || !isUnchanged) rows.delete(cause);
+    else if (hasKeyJobs && row.turn === TURN.sent) rows.set(number, Object.assign(row, { isBehindKeys: true }));
+    else rows.set(number, Object.assign(row, isNextInGroup && { turn: TURN.head }));
+  }
+}
+
+/** The ids of the waiting jobs whose predecessor still has a lease. */
+function* stillRunning(sql: Sql, queue: string, rows: readonly Settled[]): Script<Set<string>> {
+  const ids = rows.filter(({ state, isNamed, turn }) => state === "waiting" && isNamed && !turn).map(({ id }) => id);
+  if (ids.length === 0) return new Set();
+  const found = yield [
+    `select ${columns(sql.storedText("id"))} ${withIds(sql, queue, ids)} and reserved = ${REPLACED}`,
+  ];
+  return new Set(found.map(([id]) => sql.idIn(id)));
+}
+
+function placeOf({ state, turn, dueAt, isBehindKeys }: Settled, isReplacing: boolean, now: number): Assignments {
+  const at = (stage: number, sort_at: string, sort_rank: string | number = 0) => ({
+    stage,
+    sort_rank,
+    sort_at,
+    turn: turn ?? null,
+  });
+  if (state === "done" || state === "cancelled") return at(STAGE[state], "kept_until");
+  if (state === "failed") return at(STAGE.failed, "finished_at");
+  if (isBehindKeys) return at(STAGE.pending, String(now + KEY_JOBS_MS));
+  if (isReplacing || (turn ?? TURN.head) !== TURN.head) return at(STAGE.blocked, "due_at");
+  return dueAt > now ? at(STAGE.pending, "due_at") : at(STAGE.ready, "due_at", NEGATED_PRIORITY);
+}

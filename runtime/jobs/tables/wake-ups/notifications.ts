@@ -1,0 +1,174 @@
+/** Tells other processes about new and cancelled jobs, where the database passes that on. A notification that is lost costs a poll. */
+
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Rounds } from "../../../async/background-loop.js";
+import type { LoopHealth } from "../../../diagnostics/outages.js";
+import { isPoolClosed } from "../../../participants/branch-errors.js";
+import type { Listening } from "../../../participants/database/adapter.js";
+import type { JobDatabase } from "../job-database.js";
+
+/** The first event is sent at once. Later ones wait this long, and share a notification. */
+const COALESCE_MS = 5;
+/** After a commit that has carried a notification, the next one waits so many times as long as that commit took. */
+const COMMIT_PAUSE_FACTOR = 5;
+/** The same wait after such a commit has failed. */
+const FAILED_COMMIT_MS = 1000;
+/** With names of 64 characters, so many events fit into one payload. */
+const MAX_EVENTS = 90;
+/** How long to do without notifications where the library or a pooler does not pass them on. */
+const RETRY_LISTEN_MS = 60_000;
+/** When a job that was sent in the application's transaction is first announced, how often at most, and for how long. */
+const UNSEEN = { firstMs: 3, everyMs: 40, untilMs: 600 };
+
+export type QueueEvent = "ready" | "cancelled";
+/** Without a queue, notifications may have been lost. */
+type Hear = (event: QueueEvent, queue?: string) => void;
+
+/** A notification that a commit carries. `committed` must be called after that commit. */
+export type Carried = { statement: string; committed(): void };
+
+export class Notifications {
+  readonly #database: JobDatabase;
+  readonly #hear: Hear;
+  readonly #health: LoopHealth;
+  /** Lets this process recognize its own notifications. */
+  readonly #sender = randomBytes(6).toString("hex");
+  readonly #outgoing = new Set<string>();
+  #sending: Promise<void> | undefined;
+  #sentAt = Number.NEGATIVE_INFINITY;
+  #carryAt = 0;
+  /** The queues that have got a job in a transaction of the application, with the time of the latest one. */
+  readonly #unseen = new Map<string, number>();
+  readonly #announcing = new Rounds(async () => this.#announceUnseen());
+  #nextUnseenAt = Number.POSITIVE_INFINITY;
+  #announcedAt = Number.NEGATIVE_INFINITY;
+  /** Present from the start of an attempt to listen. */
+  #listener: { listening?: Listening | undefined; retryAt: number } | undefined;
+
+  constructor(database: JobDatabase, hear: Hear, health: LoopHealth) {
+    this.#database = database;
+    this.#hear = hear;
+    this.#health = health;
+  }
+
+  get isListening(): boolean {
+    return this.#listener?.listening?.isOver === false;
+  }
+
+  /** Reports an event in this process and in all others. */
+  announce(event: QueueEvent, queue: string): void {
+    this.#hear(event, queue);
+    if (!this.#database.home?.adapter.connections.notify) return;
+    this.#outgoing.add(`${event}:${queue}`);
+    this.#sending ??= this.#send();
+  }
+
+  /**
+   * Lets a commit carry the notification of its jobs, which saves a round trip. PostgreSQL runs such commits one at a time, so a
+   * process uses only a small share of the time for them, and none while it sends many jobs. Returns undefined otherwise.
+   */
+  carry(queues: readonly string[]): Carried | undefined {
+    const startedAt = performance.now();
+    if (startedAt < Math.max(this.#carryAt, this.#sentAt + 2 * COALESCE_MS) || queues.length > MAX_EVENTS)
+      return undefined;
+    const payload = [this.#sender, ...queues.map((queue) => `ready:${queue}`)].join(" ");
+    const statement = this.#database.home?.adapter.connections.notifying?.(payload);
+    if (statement === undefined) return undefined;
+    this.#carryAt = startedAt + FAILED_COMMIT_MS;
+    const committed = (): void => {
+      const now = performance.now();
+      this.#carryAt = now + COMMIT_PAUSE_FACTOR * (now - startedAt);
+      for (const queue of queues) this.#hear("ready", queue);
+    };
+    return { statement, committed };
+  }
+
+  /** We cannot see when the application's transaction commits, so its job is announced several times, with growing delays. */
+  announceLater(queue: string): void {
+    const now = performance.now();
+    this.#unseen.set(queue, now);
+    const at = Math.max(now + UNSEEN.firstMs, this.#announcedAt + UNSEEN.everyMs);
+    if (at >= this.#nextUnseenAt) return;
+    this.#nextUnseenAt = at;
+    this.#announcing.wake(at - now);
+  }
+
+  /** Starts to listen, unless it does or has tried lately. */
+  listen(): void {
+    const connections = this.#database.home?.adapter.connections;
+    if (!connections?.listen || this.isListening || performance.now() < (this.#listener?.retryAt ?? 0)) return;
+    const listener: { listening?: Listening | undefined; retryAt: number } = { retryAt: Number.POSITIVE_INFINITY };
+    this.#listener = listener;
+    const take = (listening: Listening | undefined): void => {
+      if (this.#listener !== listener) return listening?.close();
+      Object.assign(listener, { listening, retryAt: listening ? 0 : performance.now() + RETRY_LISTEN_MS });
+      // A job may have been sent since the last claim.
+      if (listening) this.#hear("ready");
+    };
+    // The poll reports a database that is unavailable, and tries again.
+    connections.listen(this.#receive).then(take, () => Object.assign(listener, { retryAt: 0 }));
+  }
+
+  stopListening(): void {
+    this.#listener?.listening?.close();
+    this.#listener = undefined;
+  }
+
+  async close(): Promise<void> {
+    this.stopListening();
+    void this.#announcing.close();
+    for (const queue of this.#unseen.keys()) this.announce("ready", queue);
+    this.#unseen.clear();
+    await this.#sending;
+    this.#health.reset();
+  }
+
+  readonly #receive = (payload?: string): void => {
+    const [sender, ...events] = payload?.split(" ") ?? [];
+    if (sender === this.#sender) return;
+    for (const [event, queue] of events.map((text) => text.split(":"))) {
+      if ((event === "ready" || event === "cancelled") && queue) this.#hear(event, queue);
+    }
+  };
+
+  async #send(): Promise<void> {
+    // The other events of the same commit go along.
+    await Promise.resolve();
+    while (this.#outgoing.size > 0) {
+      const restMs = this.#sentAt + COALESCE_MS - performance.now();
+      if (restMs > 0) await sleep(restMs);
+      const events = [...this.#outgoing].slice(0, MAX_EVENTS);
+      for (const event of events) this.#outgoing.delete(event);
+      this.#sentAt = performance.now();
+      try {
+        await this.#database.home?.adapter.connections.notify?.([this.#sender, ...events].join(" "));
+        this.#health.reset();
+      } catch (error) {
+        this.#outgoing.clear();
+        this.#noteFailure(error, this.#sentAt);
+      }
+    }
+    this.#sending = undefined;
+  }
+
+  /** An application may close its pool right after its last commit. */
+  #noteFailure(error: unknown, startedAt: number): void {
+    const member = this.#database.home?.member;
+    if (member && !isPoolClosed(error)) this.#health.failed(this.#database.explain(member, error), startedAt);
+  }
+
+  #announceUnseen(): number | undefined {
+    const now = performance.now();
+    let youngestMs = Number.POSITIVE_INFINITY;
+    for (const [queue, sentAt] of this.#unseen) {
+      this.announce("ready", queue);
+      if (now - sentAt >= UNSEEN.untilMs) this.#unseen.delete(queue);
+      else youngestMs = Math.min(youngestMs, now - sentAt);
+    }
+    const nextMs = Math.max(UNSEEN.everyMs, 2 * youngestMs);
+    this.#announcedAt = now;
+    this.#nextUnseenAt = now + nextMs;
+    return this.#unseen.size > 0 ? nextMs : undefined;
+  }
+}

@@ -1,0 +1,324 @@
+/** One attempt of a job in this process: runs its handler, and turns the outcome into the ending of its lease. */
+
+import type { Value as Encoded } from "../../../actors/transaction.js";
+import { AyesError } from "../../api/errors.js";
+import type { Job } from "../../api/jobs.js";
+import type { Undoing } from "../../api/sagas.js";
+import type { Store, StoreFunction, StoreFunctionOptions, StoreTransaction } from "../../api/store.js";
+import type { FunctionResult } from "../../api/transactions.js";
+import { decodeValue, encodeValue } from "../../encoding/values.js";
+import { messageOf, reportOf } from "../../support/thrown-values.js";
+import { parsedBy } from "../../validation/schemas.js";
+import { draftOf } from "../job-draft.js";
+import {
+  type ClaimedJob,
+  type Ending,
+  handedBack,
+  type JobStore,
+  type KeyAccess,
+  LEASE_LOST,
+  type LeaseState,
+} from "../job-store.js";
+import { startAttempt } from "../observability/spans.js";
+import { failureOf } from "../policy.js";
+import { type JobReports, nameOf } from "../reports.js";
+import { undoingOf } from "../sagas/inspection.js";
+import { stepUndoneBy } from "../sagas/layout.js";
+import { Steps } from "../sagas/steps.js";
+import { checkDuration } from "../sagas/validation.js";
+import type { Task } from "../validation.js";
+import { HandlerScope } from "./handler-scope.js";
+
+const UNFINISHED = "the handler returned, but its job.transaction() did not commit";
+
+type Context = { keys: KeyAccess; store: JobStore; reports: JobReports };
+
+/** Thrown by `job.retryAfter()` and `job.fail()`. */
+class HandlerEnded extends Error {}
+
+export class RunningJob {
+  readonly claimed: ClaimedJob;
+  readonly scope: HandlerScope = new HandlerScope();
+  /** When the request began that last extended the lease, by `performance.now()`. */
+  renewedAt: number;
+  readonly #task: Task;
+  readonly #context: Context;
+  /** Created on first use, because that takes longer than all else that a job needs here. */
+  #controller: AbortController | undefined;
+  #abortReason: AyesError | undefined;
+  #lease: LeaseState | "completed" = "held";
+  /** The transactions that the handler has begun, which it may have forgotten to await. */
+  readonly #transactions: Promise<unknown>[] = [];
+  /** How many of them are committing. A heartbeat can then find the job gone although its lease was never lost. */
+  #committing = 0;
+  /** The ending that `retryAfter` or `fail` has chosen. */
+  #chosen: Ending | undefined;
+  /** Ends the attempt. It is undefined before the handler starts and after the attempt has ended. */
+  #settle: ((ending: Ending | undefined) => void) | undefined;
+  #hasStarted = false;
+  /** Created by the first step. */
+  #steps: Steps | undefined;
+  readonly #receivedAt = performance.now();
+
+  constructor(claimed: ClaimedJob, claimedAt: number, task: Task, context: Context) {
+    this.claimed = claimed;
+    this.renewedAt = claimedAt;
+    this.#task = task;
+    this.#context = context;
+  }
+
+  /** A cancelled job keeps its lease until its handler has ended. */
+  get needsHeartbeat(): boolean {
+    return this.#lease === "held" || this.#lease === "cancelled";
+  }
+
+  /** False once the job is known to be cancelled, or its lease to be lost. */
+  get isHeld(): boolean {
+    return this.#lease === "held";
+  }
+
+  get isCompleted(): boolean {
+    return this.#lease === "completed";
+  }
+
+  /** Resolves when the handler has ended or is abandoned. There is no ending to record if `job.transaction()` has completed the job. */
+  run(): Promise<Ending | undefined> {
+    this.#hasStarted = true;
+    return new Promise((resolve) => {
+      const { deadlineMs } = this.#task.policy;
+      // An answer that arrived while the event loop was blocked still counts.
+      const timer = setTimeout(() => setImmediate(() => this.#timeOut()), deadlineMs);
+      const span = startAttempt(this.claimed);
+      this.#settle = (ending) => {
+        this.#settle = undefined;
+        clearTimeout(timer);
+        this.scope.leave();
+        span?.endAttempt(ending);
+        resolve(ending);
+      };
+      void this.scope.enter(() => (span ? span.run(() => this.#handle()) : this.#handle()));
+    });
+  }
+
+  /** Ends the attempt without running the handler. */
+  skip(): Ending {
+    this.#hasStarted = true;
+    return handedBack(this.claimed, this.#task.policy.keepMs);
+  }
+
+  /** Receives the answer to a heartbeat. */
+  noteLease(state: LeaseState): void {
+    const hasEnded = this.#hasStarted && !this.#settle;
+    if (state === "held" || this.#lease !== "held" || hasEnded || this.#committing > 0) return;
+    if (state === "lost") {
+      this.#lose();
+      return;
+    }
+    this.#lease = state;
+    this.#abort(new AyesError("job-cancelled", `${nameOf(this.claimed)} was cancelled`));
+  }
+
+  /** Call this when a write was fenced off. A lease that was renewed in time cannot have expired, so the job was cancelled. */
+  noteFenced(): void {
+    if (this.#lease !== "held") return;
+    if (performance.now() - this.renewedAt >= this.claimed.leaseMs) this.#lose();
+    else this.noteLease("cancelled");
+  }
+
+  /** Abandons the handler, and has the job wait again without using an attempt. */
+  handBack(): void {
+    const detail = `the worker was closed, and ${nameOf(this.claimed)} did not finish within the deadline of close()`;
+    this.#abandon(new AyesError("closed", detail, { next: "stop the work, because the job will run again" }), {
+      ...handedBack(this.claimed, this.#task.policy.keepMs),
+      isClosing: true,
+    });
+  }
+
+  #timeOut(): void {
+    const detail = `the job did not finish within ${this.#task.policy.deadlineMs} ms (the worker's deadlineMs)`;
+    const error = new AyesError("timeout", detail);
+    if (this.#settle) this.#abandon(error, this.#failure(reportOf(error)));
+  }
+
+  /** The attempt ends before the signal is aborted, so that nothing which the handler does in response can count. */
+  #abandon(reason: AyesError, ending: Ending | undefined): void {
+    if (!this.#settle) return;
+    this.#end(ending);
+    this.#abort(reason);
+  }
+
+  #lose(): void {
+    this.#lease = "lost";
+    this.#context.reports.lostLease(this.claimed);
+    const next = "stop the work, because another worker may be running the job";
+    this.#abort(new AyesError("abandoned", `this worker lost its lease on ${nameOf(this.claimed)}`, { next }));
+  }
+
+  #abort(reason: AyesError): void {
+    this.#abortReason ??= reason;
+    this.#controller?.abort(this.#abortReason);
+  }
+
+  async #handle(): Promise<void> {
+    const { handler, schema } = this.#task;
+    try {
+      const sent = decodeValue(this.claimed.data ?? "null");
+      const data = schema ? parsedBy(await schema["~standard"].validate(sent), () => "the data of the job") : sent;
+      const { id } = this.claimed;
+      const value = await handler(this.#jobWith(data, stepUndoneBy(id) && (await undoingOf(this.#context.keys, id))));
+      // A step that the handler has not awaited must not fail unnoticed.
+      const unseen = this.#steps && (await this.#steps.end());
+      if (unseen?.length) return this.#end(this.#failure(reportOf(unseen[0])));
+      if (this.#transactions.length === 0)
+        return this.#end({ ...this.#about, kind: "done", result: this.#encode(value) });
+      await Promise.allSettled(this.#transactions);
+      this.#end(this.isCompleted ? undefined : this.#failure(UNFINISHED));
+    } catch (error) {
+      // Parallel steps get the chance to store their values.
+      if (this.#steps) await this.#steps.end(messageOf(error));
+      if (this.#settle) this.#end(this.#failure(reportOf(error)));
+    }
+  }
+
+  #end(ending: Ending | undefined): void {
+    const chosen = this.#chosen ?? ending;
+    if (!this.#settle) return;
+    if (this.isCompleted && chosen?.kind === "failed")
+      this.#context.reports.failedAfterCommit(this.claimed, chosen.error);
+    this.#settle(this.isCompleted ? undefined : chosen);
+  }
+
+  #signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#abortReason) this.#controller.abort(this.#abortReason);
+    return this.#controller.signal;
+  }
+
+  #jobWith(data: unknown, undoing: Undoing | undefined): Job<unknown, Store["transaction"]> {
+    const { id, attempt } = this.claimed;
+    const signal = (): AbortSignal => this.#signal();
+    return {
+      id,
+      data,
+      attempt,
+      undoing,
+      get signal() {
+        return signal();
+      },
+      transaction: (work, options) => {
+        const ending = this.#transaction(work, options);
+        this.#transactions.push(ending);
+        return this.#steps?.completeWith(ending) ?? ending;
+      },
+      retryAfter: (ms) => {
+        const delayMs = checkDuration(ms, "the delay of job.retryAfter()");
+        return this.#choose("retryAfter", { ...this.#about, kind: "released", delayMs });
+      },
+      fail: (reason = "the handler called job.fail()") => this.#fail(reason),
+      step: (name, work, options) => this.#saga().step(name, work, options) as Promise<never>,
+      call: (name, work, options) => this.#saga().call(name, work, options) as Promise<never>,
+      sleep: (name, ms) => this.#saga().sleep(name, ms) as Promise<void>,
+      waitFor: (name: string, options?: unknown) => this.#saga().waitFor(name, options) as Promise<never>,
+    };
+  }
+
+  #saga(): Steps {
+    this.#steps ??= new Steps({
+      job: this.claimed,
+      keys: this.#context.keys,
+      store: this.#context.store,
+      signal: this.#signal(),
+      now: () => this.claimed.startedAt + Math.round(performance.now() - this.#receivedAt),
+      requireRunning: () => {
+        const reason = this.#whyNotRunning();
+        if (reason) throw new AyesError("declined", reason);
+      },
+      commit: (work, options) => this.#commitStep(work, options),
+      suspend: (delayMs, waitingFor) => this.#end({ ...this.#about, kind: "released", delayMs, waitingFor }),
+      wentOn: (what) => this.#context.reports.wentOn(this.claimed, what),
+      fail: (reason) => this.#fail(reason),
+    });
+    return this.#steps;
+  }
+
+  /** A step that began before `job.fail()` may still commit, and is then undone like the others. */
+  async #commitStep<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<T> {
+    const ended = await this.#context.keys.transaction((t) => {
+      if (this.#lease !== "held" || !this.#settle) t.abort(this.#whyNotRunning() ?? LEASE_LOST);
+      draftOf(t).addFirst({ kind: "hold", job: this.claimed });
+      return work(t);
+    }, options);
+    if (ended.outcome === "committed") return ended.value;
+    if (ended.why.detail === LEASE_LOST && this.#settle && this.#transactions.length === 0) this.noteFenced();
+    throw AyesError.ofResult(ended);
+  }
+
+  #fail(reason: unknown): never {
+    return this.#choose("fail", failureOf(this.claimed, reportOf(reason), { ...this.#task.policy, maxAttempts: 0 }));
+  }
+
+  #choose(call: string, ending: Ending): never {
+    if (this.isCompleted) {
+      throw new AyesError("invalid", `job.${call}() has no effect, because job.transaction() has completed the job`);
+    }
+    this.#chosen ??= ending;
+    throw new HandlerEnded(`job.${call}() has ended the handler of ${nameOf(this.claimed)}`);
+  }
+
+  async #transaction<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<FunctionResult<T>> {
+    const { keys } = this.#context;
+    if (Object(options).id !== undefined) {
+      const detail = "job.transaction() does not accept an id, because it already commits at most once for each job";
+      throw new AyesError("invalid", detail);
+    }
+    if (typeof work !== "function") return keys.transaction(work, options);
+    let isCommitting = false;
+    const setCommitting = (is: boolean): void => {
+      this.#committing += Number(is) - Number(isCommitting);
+      isCommitting = is;
+    };
+    const completing = async (t: StoreTransaction): Promise<T> => {
+      setCommitting(false);
+      this.#requireRunning(t);
+      const value = await work(t);
+      this.#requireRunning(t);
+      draftOf(t).addFirst({ ...this.#about, kind: "done", result: this.#encode(value) });
+      setCommitting(true);
+      return value;
+    };
+    const ended = await keys.transaction(completing, options).finally(() => setCommitting(false));
+    if (ended.outcome === "committed") this.#lease = "completed";
+    else if (ended.why.detail === LEASE_LOST && this.#settle && this.#transactions.length === 1) this.noteFenced();
+    return ended;
+  }
+
+  /** The commit checks the lease too. This spares a function that cannot commit from running. */
+  #requireRunning(t: StoreTransaction): void {
+    const reason = this.#whyNotRunning();
+    if (reason) t.abort(reason);
+  }
+
+  #whyNotRunning(): string | undefined {
+    if (this.isCompleted) return `${nameOf(this.claimed)} is already completed`;
+    if (this.#chosen) return "job.retryAfter() or job.fail() has ended this attempt";
+    return this.#lease !== "held" || !this.#settle ? LEASE_LOST : undefined;
+  }
+
+  #encode(result: unknown): Encoded | undefined {
+    if (result === undefined) return undefined;
+    try {
+      return encodeValue(result, "the result");
+    } catch (error) {
+      this.#context.reports.droppedResult(this.claimed, messageOf(error));
+      return undefined;
+    }
+  }
+
+  #failure(error: string): Ending {
+    return failureOf(this.claimed, error, this.#task.policy);
+  }
+
+  get #about(): Pick<Ending, "job" | "keepMs"> {
+    return { job: this.claimed, keepMs: this.#task.policy.keepMs };
+  }
+}

@@ -1,0 +1,283 @@
+/** A worker of one queue: claims jobs for its free slots and runs them, retries jobs whose lease has expired, and fires schedules. */
+
+import { asAyesError } from "../../api/errors.js";
+import type { Drained } from "../../api/queues.js";
+import { deferred } from "../../async/deferred.js";
+import type { Semaphore } from "../../async/semaphore.js";
+import { isRefusal, type LoopHealth } from "../../diagnostics/outages.js";
+import { type ClaimedJob, type Ending, handedBack, type JobStore, type KeyAccess } from "../job-store.js";
+import { outcomeOf, type QueueMeter } from "../observability/attempt-meter.js";
+import { crashOf } from "../policy.js";
+import type { JobReports } from "../reports.js";
+import { ScheduleTimer } from "../schedule-timer.js";
+import type { Policy, Task } from "../validation.js";
+import type { Leases } from "./leases.js";
+import { PollLoop } from "./poll-loop.js";
+import { type Recorded, Recorder } from "./recorder.js";
+import { RunningJob } from "./running-job.js";
+import { Slots } from "./slots.js";
+
+/** What the workers of one store share. */
+export type Shared = {
+  keys: KeyAccess;
+  store: JobStore;
+  leases: Leases;
+  reports: JobReports;
+  polls: Semaphore;
+  writes: Semaphore;
+  /** Is called when the ending of an attempt has been written. */
+  onEnded(job: ClaimedJob): void;
+};
+
+/** A worker stops claiming while this many of its jobs wait for their ending to be written. */
+const MAX_UNRECORDED = 1000;
+const MIN_ATTEMPTS_AHEAD = 5;
+/** How long `drain` retries while the engine is unavailable. */
+const DRAIN_PATIENCE_MS = 10_000;
+const NEVER = Number.POSITIVE_INFINITY;
+
+/** A crash ends the whole process, so all of its workers run only one suspect at a time. See `crashOf`. */
+const suspects = { isRunning: false, skippedBy: new Set<PollLoop>() };
+
+export class Worker {
+  readonly task: Task;
+  readonly #shared: Shared;
+  readonly #meter: QueueMeter;
+  readonly #recorder: Recorder;
+  readonly #recording: LoopHealth;
+  readonly #schedule: ScheduleTimer;
+  readonly #claiming: PollLoop;
+  /** A draining worker has only the loop that claims. */
+  readonly #loops: PollLoop[];
+  readonly #unsubscribe: () => void;
+  /** The jobs whose ending is not recorded yet. */
+  readonly #jobs = new Map<RunningJob, Promise<void>>();
+  readonly #slots: Slots;
+  /** Whether the last claim has found a backlog, and the worker may claim ahead of its free slots. */
+  #hasBacklog = false;
+  /** Whether a due job was left for lack of a slot, and whether one was withheld by a limit. */
+  #needsSlot = false;
+  #isWithheld = false;
+  #isHandingBack = false;
+  readonly #counts: Drained = { done: 0, failed: 0 };
+  readonly #drained = deferred<Drained>();
+  readonly #isDraining: boolean;
+  #hasFiredSchedules = false;
+  /** When a draining worker next checks for expired leases. */
+  #rescueAt = 0;
+  /** How many cancellations were reported, and the check that finds out whether they concern a job of this worker. */
+  #cancellations = 0;
+  #checking: Promise<void> | undefined;
+
+  constructor(shared: Shared, task: Task, isDraining: boolean) {
+    const { queue } = task;
+    const { polls, reports } = shared;
+    const loop = (consequence: string, poll: () => Promise<number>): PollLoop => {
+      const onFailure = (error: unknown, failingMs: number): void => this.#onFailure(error, failingMs);
+      return new PollLoop({ poll, polls, health: reports.outages.loop(consequence), onFailure });
+    };
+    this.task = task;
+    this.#shared = shared;
+    this.#meter = reports.meter.of(queue);
+    this.#isDraining = isDraining;
+    this.#slots = new Slots(task.policy.concurrency);
+    this.#recording = reports.outages.loop(
+      `the result of a job of queue ${queue} cannot be recorded, so the job may run again`,
+    );
+    this.#recorder = new Recorder(shared.store, shared.writes, this.#recording);
+    this.#recorder.mayGiveUp = isDraining;
+    this.#schedule = new ScheduleTimer(shared.keys, queue);
+    this.#claiming = loop(`jobs of queue ${queue} cannot be claimed`, () =>
+      isDraining ? this.#drain() : this.#claim(),
+    );
+    const [rescuing, scheduling] = isDraining
+      ? []
+      : [
+          loop(`abandoned jobs of queue ${queue} cannot be rescued`, () => this.#rescue()),
+          loop(`queue ${queue} cannot be checked for schedules that are due`, () => this.#schedule.fire()),
+        ];
+    this.#loops = [this.#claiming, rescuing, scheduling].filter((one) => one !== undefined);
+    this.#unsubscribe = shared.store.subscribe(queue, {
+      ready: () => this.#claiming.wake(),
+      leases: () => {
+        this.#rescueAt = 0;
+        (rescuing ?? this.#claiming).wake();
+      },
+      cancelled: () => this.#checkCancellations(),
+      schedules: () => {
+        this.#schedule.invalidate();
+        scheduling?.wake();
+      },
+    });
+  }
+
+  /** Resolves when a draining worker has nothing left to do, or is closed. */
+  get drained(): Promise<Drained> {
+    return this.#drained.promise;
+  }
+
+  /** How many jobs are running, or wait for their ending to be written. */
+  get unrecorded(): number {
+    return this.#jobs.size;
+  }
+
+  /** It may be called again, with an earlier deadline. */
+  async close(deadlineMs?: number): Promise<void> {
+    const timer = deadlineMs === undefined ? undefined : setTimeout(() => this.#handBack(), deadlineMs);
+    for (const loop of this.#loops) loop.close();
+    this.#slots.close();
+    this.#recorder.mayGiveUp = true;
+    await this.#loopsEnded();
+    await Promise.all(this.#jobs.values());
+    clearTimeout(timer);
+    suspects.skippedBy.delete(this.#claiming);
+    this.#unsubscribe();
+    this.#recording.reset();
+    this.#drained.resolve(this.#counts);
+  }
+
+  /** After `close`, resolves when each job has ended or its handler has called a `close()` itself. */
+  async othersEnded(): Promise<void> {
+    await this.#loopsEnded();
+    await Promise.all([...this.#jobs].map(([{ scope }, ended]) => Promise.race([ended, scope.closing])));
+  }
+
+  #loopsEnded(): Promise<unknown> {
+    return Promise.all(this.#loops.map(({ ended }) => ended));
+  }
+
+  #handBack(): void {
+    this.#isHandingBack = true;
+    for (const job of this.#jobs.keys()) job.handBack();
+  }
+
+  #checkCancellations(): void {
+    this.#cancellations += 1;
+    const checking = this.#shared.leases.check().then(() => {
+      if (this.#checking === checking) this.#checking = undefined;
+    });
+    this.#checking = checking;
+  }
+
+  #onFailure(error: unknown, failingMs: number): void {
+    const isFinal = isRefusal(asAyesError(error)) || failingMs >= DRAIN_PATIENCE_MS;
+    if (this.#isDraining && isFinal) this.#drained.reject(error);
+  }
+
+  /** Resolves with the time until the next claim. */
+  async #claim(): Promise<number> {
+    const { queue, policy } = this.task;
+    const { leaseMs, globalConcurrency, rateLimit } = policy;
+    const slots = this.#slots;
+    const isAhead = this.#hasBacklog && slots.isQuick;
+    const limit = slots.room(isAhead);
+    this.#needsSlot = limit === 0 || this.#jobs.size - slots.size >= MAX_UNRECORDED;
+    if (this.#needsSlot) return NEVER;
+    const allowsSuspects = !suspects.isRunning;
+    if (!allowsSuspects) suspects.skippedBy.add(this.#claiming);
+    // A store can send the endings and the claim in one round trip.
+    this.#recorder.flush();
+    const claimedAt = performance.now();
+    const cancellations = this.#cancellations;
+    const request = { queue, limit, leaseMs, isRenewed: true, allowsSuspects, globalConcurrency, rateLimit };
+    const { jobs, nextMs, isWithheld, allowsAhead = false } = await this.#shared.store.claim(request);
+    this.#isWithheld = isWithheld;
+    this.#hasBacklog = allowsAhead && jobs.length === limit && mayClaimAhead(policy);
+    const admitted = jobs.some(({ isSuspect }) => isSuspect) ? await this.#admit(jobs) : jobs;
+    if (isAhead && this.#hasBacklog) slots.pause();
+    // A check that began during the claim has not covered these jobs. This check begins after they have been added.
+    if (admitted.length > 0 && cancellations !== this.#cancellations) this.#checkCancellations();
+    for (const job of admitted) this.#start(new RunningJob(job, claimedAt, this.task, this.#shared));
+    return jobs.length === limit || admitted.length < jobs.length ? 0 : nextMs;
+  }
+
+  /** Keeps one suspect, and releases the others before any job starts that could kill the process. */
+  async #admit(jobs: readonly ClaimedJob[]): Promise<readonly ClaimedJob[]> {
+    const kept = suspects.isRunning ? undefined : jobs.find(({ isSuspect }) => isSuspect);
+    suspects.isRunning = true;
+    const others = jobs.filter((job) => job.isSuspect && job !== kept);
+    await Promise.all(others.map((job) => this.#recorder.record(handedBack(job, this.task.policy.keepMs))));
+    return jobs.filter((job) => !others.includes(job));
+  }
+
+  #start(job: RunningJob): void {
+    this.#meter.noteClaim(job.claimed);
+    this.#shared.leases.add(job);
+    this.#jobs.set(job, this.#run(job));
+  }
+
+  async #run(job: RunningJob): Promise<void> {
+    const { claimed } = job;
+    const slot = this.#slots.take();
+    const hasSlot = typeof slot === "boolean" ? slot : await slot;
+    if (this.#checking) await this.#checking;
+    const startedAt = performance.now();
+    // The claim may have been in flight when the deadline of `close` passed.
+    const runs = hasSlot && job.isHeld && !this.#isHandingBack;
+    const ending = await (runs ? job.run() : job.skip());
+    const tookMs = performance.now() - startedAt;
+    const recording = ending && this.#recorder.record(ending);
+    if (hasSlot) this.#slots.free(tookMs);
+    if (this.#needsSlot) this.#claiming.wake();
+    const recorded = recording ? await recording : "recorded";
+    this.#noteRecorded(job, ending, recorded);
+    if (runs)
+      this.#meter.noteEnd(recorded === "fenced" || recorded === "failed" ? "discarded" : outcomeOf(ending), tookMs);
+    // The next suspect may kill the process, which must not cost this job its last attempt.
+    if (claimed.isSuspect) freeSuspectSlot();
+    this.#jobs.delete(job);
+    this.#shared.leases.delete(job);
+    this.#shared.onEnded(claimed);
+    if (this.#needsSlot || this.#isWithheld || this.#isDraining) this.#claiming.wake();
+  }
+
+  #noteRecorded(job: RunningJob, ending: Ending | undefined, recorded: Recorded): void {
+    if (recorded === "fenced") {
+      job.noteFenced();
+      return;
+    }
+    if (!ending || ending.kind === "done") this.#counts.done += recorded === "failed" ? 0 : 1;
+    else this.#claiming.wake(ending.kind === "failed" ? (ending.retryMs ?? NEVER) : ending.delayMs);
+    if (ending?.kind !== "failed") return;
+    this.#counts.failed += 1;
+    this.#shared.reports.failed(ending, recorded !== "failed");
+  }
+
+  /** Counts the expired leases as failed attempts. Resolves with the time until the next check. */
+  async #rescue(): Promise<number> {
+    const { store, leases, reports } = this.#shared;
+    const { jobs, nextMs } = await store.expired(this.task.queue, (job) => leases.holds(job));
+    if (jobs.length === 0) return nextMs;
+    const failures = jobs.map((job) => crashOf(job, this.task.policy));
+    const recorded = await store.finish(failures);
+    for (const failure of failures.filter((_, index) => recorded[index])) {
+      reports.failed(failure, true);
+      this.#claiming.wake(failure.retryMs ?? NEVER);
+    }
+    return nextMs;
+  }
+
+  /** The queue is drained when a claim finds nothing, although all earlier jobs had been recorded before it. */
+  async #drain(): Promise<number> {
+    if (performance.now() >= this.#rescueAt) this.#rescueAt = performance.now() + (await this.#rescue());
+    if (!this.#hasFiredSchedules) await this.#schedule.fire();
+    this.#hasFiredSchedules = true;
+    const wasIdle = this.#jobs.size === 0;
+    const nextMs = await this.#claim();
+    if (this.#jobs.size > 0 || this.#isWithheld) return Math.min(nextMs, this.#rescueAt - performance.now());
+    if (!wasIdle || nextMs === 0) return 0;
+    this.#drained.resolve(this.#counts);
+    return NEVER;
+  }
+}
+
+/** A job that is claimed ahead would use up a shared limit while it waits, and loses an attempt if the process dies. */
+function mayClaimAhead({ globalConcurrency, rateLimit, maxAttempts }: Policy): boolean {
+  return globalConcurrency === undefined && rateLimit === undefined && maxAttempts >= MIN_ATTEMPTS_AHEAD;
+}
+
+function freeSuspectSlot(): void {
+  suspects.isRunning = false;
+  for (const loop of suspects.skippedBy) loop.wake();
+  suspects.skippedBy.clear();
+}

@@ -1,0 +1,239 @@
+/** What only PostgreSQL has: `ayes_send`, other character sets, poolers, and claims that skip dead rows. */
+
+import { type Client, Pool } from "pg";
+import t from "tap";
+import { until } from "../../../../cli/terminal/polling.js";
+import { join, postgres } from "../../../../runtime/client.js";
+import { claimFunctionIn, FIELD, RECORD } from "../../../../runtime/participants/postgres/jobs/claim-function.js";
+import { NO_PGBOUNCER, PgBouncerServer } from "../../../servers/pgbouncer-server.js";
+import { NO_POSTGRES, type PostgresServer } from "../../../servers/postgres-server.js";
+import { startSqlServer } from "../../../servers/sql-servers.js";
+import { takeWarning } from "../warnings.js";
+import { appOn, begin, claim, complete, drained, numbers } from "./scene.js";
+
+t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
+  const server = await startSqlServer(t, "PostgreSQL");
+
+  await t.test("ayes_send takes each kind of JSON and its options, also in a prepared transaction", async (t) => {
+    const database = await server.database();
+    const queue = (await appOn(t, database)).queue("q");
+    await queue.send(0);
+    const send = async (values: string) => String((await database.query(`select ayes_send(${values}) as id`))[0]?.id);
+    for (const data of ["'1'", "'2'::text", "' [3,\n 3]'::json", "jsonb_build_object('n', 4)", "null"])
+      await send(`'q', ${data}`);
+    for (const data of [5, 6]) t.equal(await send(`'q', '${data}', id => 'once', group_name => 'g'`), "once");
+    await send("'q', '7', priority => 1");
+    const delayed = await queue.get(await send("'q', '8', delay => '1 hour'"));
+    t.equal(Number(delayed?.dueAt) - Number(delayed?.sentAt), 3_600_000);
+    await database.query("begin; select ayes_send('q', '9'); prepare transaction 'later'");
+    await database.query("commit prepared 'later'");
+    t.strictSame(await drained(queue), [7, 0, 1, 2, [3, 3], { n: 4 }, null, 5, 9]);
+    await t.rejects(send("'no queue', '1'"), /the name of a queue/);
+    await t.rejects(send("'q', 'no JSON'"), /invalid input syntax for type json/);
+    await t.rejects(send("'q', to_json(repeat('x', 1048576))"), /must not exceed/);
+    await t.rejects(send("'q', '1', id => chr(31)"), /control characters/);
+    await t.rejects(send("'q', '1', delay => '-1 s'"), /delay must be/);
+  });
+
+  await t.test("data, ids, results and errors survive LATIN1", async (t) => {
+    const database = await server.database("encoding 'LATIN1' template template0");
+    const queue = (await appOn(t, database)).queue<string>("q");
+    const text = "é 🍕 \0 ? $1 \\ '";
+    const transaction = await begin(t, database);
+    await queue.send(text, { id: "ü🍕", group: "🍕", transaction });
+    await transaction.query("commit");
+    await queue.send(text, { id: "ü🍕" });
+    await queue.drain(
+      ({ id, data, attempt }) => {
+        if (attempt === 1) throw new Error(data);
+        return [id, data];
+      },
+      { backoffMs: 0 },
+    );
+    await takeWarning("failed on attempt 1");
+    const job = await queue.get("ü🍕");
+    t.strictSame([job?.group, job?.data, job?.result], ["🍕", text, ["ü🍕", text]]);
+    t.ok(job?.errors[0]?.error.includes(text));
+    t.match(await queue.counts(), { done: 1 });
+  });
+
+  await t.test("a commit carries its notification, unless it is prepared", async (t) => {
+    const [database, other] = [await server.database(), await server.database()];
+    const listener = (await begin(t, database)) as Client;
+    const heard: string[] = [];
+    listener.on("notification", ({ payload = "" }) => heard.push(payload.replace(/^\w+ /, "")));
+    await listener.query("listen ayes_jobs; commit");
+    await (await appOn(t, database)).queue("carried").send(1);
+    await using app = await join({ jobs: database.store(), orders: other.store({}, true) }, { aborts: "throw" });
+    await app.transaction(async (t) => {
+      await (await t.join("orders")).query("create table orders (id integer)");
+      t.send("prepared", 1);
+    });
+    await until("both are announced", () => heard.length >= 2);
+    t.strictSame(heard, ["ready:carried", "ready:prepared"]);
+  });
+
+  await t.test("a busy connection sends by a prepared statement, unless it is reset", async (t) => {
+    const database = await server.database();
+    const queue = (await appOn(t, database)).queue("q");
+    await queue.send(-1, { priority: 1 });
+    const sendMany = async (between: string) => {
+      const transaction = (await begin(t, database)) as Client;
+      for (const round of numbers(30)) {
+        await Promise.all([0, 1, 2].map((index) => queue.send(`it's ${index}`, { transaction, priority: -index })));
+        for (const text of [round % 3 === 0 ? "rollback" : "commit", between, "begin"]) await transaction.query(text);
+      }
+      const { rows } = await transaction.query(
+        "select sum(generic_plans + custom_plans) as uses from pg_prepared_statements",
+      );
+      return Number(rows[0].uses);
+    };
+    t.ok((await sendMany("select")) > 10);
+    t.equal(await sendMany("discard all"), 0);
+    t.strictSame(await drained(queue), [-1, ...[0, 1, 2].flatMap((index) => Array(40).fill(`it's ${index}`))]);
+  });
+
+  await t.test("a connection with the prepared statement still needs an open transaction and the tables", async (t) => {
+    const database = await server.database();
+    const queue = (await appOn(t, database)).queue("q");
+    await queue.send(-1);
+    const [transaction, ended] = [await begin(t, database), await begin(t, database)] as [Client, Client];
+    for (const client of [transaction, ended]) {
+      for (const number of numbers(50)) {
+        await queue.send(number, { transaction: client });
+        await client.query("commit; begin");
+      }
+      const { rows } = await client.query("select generic_plans + custom_plans as uses from pg_prepared_statements");
+      t.equal(Number(rows[0].uses), 10);
+    }
+    await ended.query("commit");
+    await t.rejects(queue.send("late", { transaction: ended }), {
+      code: "invalid",
+      message: /not an open transaction/,
+    });
+    await queue.send("named", { transaction, id: "once" });
+    await queue.send("duplicate", { transaction, id: "once" });
+    await queue.send("delayed", { transaction, delayMs: 3_600_000 });
+    await transaction.query("commit");
+    t.strictSame(await drained(queue), [-1, ...numbers(50), ...numbers(50), "named"]);
+    await transaction.query("begin; drop table ayes_jobs");
+    await t.rejects(queue.send("dropped", { transaction }), {
+      code: "invalid",
+      message: /without the tables for jobs/,
+    });
+    await transaction.query("rollback");
+  });
+
+  await t.test("the statement for a single job claims what the scan would claim", async (t) => {
+    const database = await server.database();
+    const app = await appOn(t, database);
+    for (const queue of ["one", "two", "due", "later", "retried"]) await app.send(queue, "tea 🍵", { priority: -3 });
+    await app.send("bytes", new Uint8Array([0, 255]));
+    await app.send("two", "urgent");
+    await app.send("due", "urgent", { delayMs: 1 });
+    await app.send("later", "later", { delayMs: 3_600_000 });
+    await app.queue("retried").drain((job) => job.retryAfter(3_600_000));
+    await database.query("update ayes_jobs set stage = 1 where queue = 'retried'");
+    const client = (await begin(t, database)) as Client;
+    const claimed = async (queue: string, expectsOne: boolean) => {
+      const values = `null, null, null, null, '${queue}', 5, 1000, 7, 8000, true, null, null, 'me', ${expectsOne}`;
+      const [{ answer }] = (await client.query(`select ${claimFunctionIn("public.").name}(${values}) as answer`)).rows;
+      const { rows } = await client.query(
+        "select state, attempt, lease, worker, stage, sort_rank, sort_at - started_at as lease_ms from ayes_jobs where lease = 7",
+      );
+      await client.query("rollback; begin");
+      const [head, ...jobs] = answer.split(RECORD);
+      const [, , pendingAt, isLeft = "", took] = head.split(FIELD);
+      return { hasScanned: took !== undefined, claim: { pendingAt, isLeft, jobs, rows } };
+    };
+    const counts = { one: 1, bytes: 1, later: 1, two: 2, due: 0, retried: 1, empty: 0 };
+    for (const [queue, count] of Object.entries(counts)) {
+      const [single, scan] = [await claimed(queue, true), await claimed(queue, false)];
+      t.strictSame(single.claim, scan.claim, queue);
+      t.equal(single.claim.jobs.length, count);
+      t.equal(single.hasScanned, !["one", "bytes", "later"].includes(queue));
+    }
+  });
+
+  await t.test("jobs run without the stored functions", async (t) => {
+    const database = await server.database();
+    const [queue, sender] = [(await appOn(t, database)).queue("q"), (await appOn(t, database)).queue("q")];
+    await queue.send(1);
+    await sender.send("later", { delayMs: 3_600_000 });
+    for (const { name } of await database.query(
+      "select oid::regproc::text as name from pg_proc where proname ~ '^ayes_(claim|insert)'",
+    )) {
+      await database.query(`drop routine ${name}`);
+    }
+    t.strictSame(await drained(queue), [1]);
+    await t.rejects(sender.send(0, { transaction: await begin(t, database) }), { code: "invalid" });
+    const transaction = await begin(t, database);
+    await sender.send(2, { transaction });
+    await transaction.query("commit");
+    t.strictSame(await drained(queue), [2]);
+  });
+
+  await t.test("a job that commits late is found behind the dead rows of a long transaction", async (t) => {
+    const database = await server.database();
+    const app = await appOn(t, database);
+    await app.send("other", 0);
+    const [late, long] = [await begin(t, database), await begin(t, database, "repeatable read")];
+    await long.query("select 1");
+    await app.queue("q").send("late", { transaction: late });
+    await database.query("select count(ayes_send('q', '0', priority => n % 2)) from generate_series(1, 20000) n");
+    const ids = new Set<string>();
+    for (
+      let jobs = await claim(app, "q", { limit: 200 });
+      jobs.length > 0;
+      jobs = await claim(app, "q", { limit: 200 })
+    ) {
+      for (const { id } of jobs) ids.add(id);
+      await complete(app, jobs);
+    }
+    t.equal(ids.size, 20_000);
+    await late.query("commit");
+    t.strictSame(await drained(app.queue("q")), ["late"]);
+  });
+
+  await t.test("a send gives up when its transaction has the only connection and the tables are missing", async (t) => {
+    const pool = new Pool({ connectionString: (await server.database()).url, max: 1 });
+    const app = await join({ db: postgres(pool, { decides: true }) }, { aborts: "throw" });
+    const transaction = await pool.connect();
+    await transaction.query("begin");
+    await t.rejects(app.send("q", 1, { transaction }), {
+      code: "store-away",
+      message: /The job was not sent.*app\.queue\(\)/s,
+    });
+    await transaction.query("rollback");
+    transaction.release();
+    await app.send("q", 2);
+    t.strictSame(await drained(app.queue("q")), [2]);
+    await app.close();
+    await pool.end();
+  });
+
+  await t.test("behind PgBouncer in transaction mode", { skip: NO_PGBOUNCER }, async (t) => {
+    const bouncer = await PgBouncerServer.start(server.process as PostgresServer, "transaction");
+    const pools = [new Pool(bouncer.options), new Pool(bouncer.options)] as const;
+    const [sender, working] = [
+      await join({ db: postgres(pools[0], { decides: true }) }, { aborts: "throw" }),
+      await join({ db: postgres(pools[1], { decides: true }) }),
+    ];
+    const seen: unknown[] = [];
+    working.work("q", ({ data }) => void seen.push(data));
+    await sender.send("q", 1, { group: "g" });
+    await until("the first job has run", () => seen.length === 1);
+    const transaction = await pools[0].connect();
+    await transaction.query("begin");
+    await sender.send("q", 2, { transaction });
+    for (const number of numbers(50)) await sender.send("other", number, { transaction });
+    t.strictSame((await transaction.query("select from pg_prepared_statements")).rows, [], "nothing is prepared");
+    await transaction.query("commit");
+    transaction.release();
+    await until("the poll has found the second job", () => seen.length === 2);
+    t.strictSame(seen, [1, 2]);
+    await Promise.all([sender.close(), working.close()]);
+    await Promise.all(pools.map((pool) => pool.end()));
+    await bouncer.stop();
+  });
+});
