@@ -1,9 +1,9 @@
 /** Every library, with a database that stalls and with connections that never answer. The libraries of a test run concurrently. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { join, postgres } from "ayes";
+import { join, mysql, postgres } from "ayes";
 import { Kysely, PostgresDialect } from "kysely";
-import { createConnection } from "mysql2/promise";
+import { createConnection, createPool } from "mysql2/promise";
 import { Client, Pool } from "pg";
 import connectTo from "postgres";
 import { expect, onTestFinished, test } from "vitest";
@@ -34,6 +34,17 @@ const WATCHED: Record<string, Open> = {
   "Kysely with its pool"(options: object, max) {
     const pool = closing(new Pool({ ...options, max }).on("error", ignore), (pool) => pool.end());
     return { adapter: postgres(new Kysely<object>({ dialect: new PostgresDialect({ pool }) }), { pool }) };
+  },
+};
+
+const WATCHED_ON_MYSQL: Record<string, Open> = {
+  ...pick(ON_MYSQL, "mariadb"),
+  // The application can recover before its last dead connection is closed. mysql2 then reports that connection when the pool ends.
+  mysql2(options: object, connectionLimit) {
+    const pool = closing(createPool({ ...options, connectionLimit }), (pool) =>
+      pool.end().catch((error) => expect(error).toMatchObject({ code: "ETIMEDOUT" })),
+    );
+    return { adapter: mysql(pool) };
   },
 };
 
@@ -173,7 +184,7 @@ test.skipIf(NO_POSTGRES || NO_MARIADB || NO_PGBOUNCER)(
     const groups: [Server, App[]][] = [
       [direct, await startApps(direct, WATCHED)],
       [pooled, [await startApp("PgBouncer", WATCHED.pg as Open, pooled, "postgres")]],
-      [mariadb, await startApps(mariadb, pick(ON_MYSQL, "mysql2", "mariadb"))],
+      [mariadb, await startApps(mariadb, WATCHED_ON_MYSQL)],
     ];
     await Promise.all(groups.map(([server, apps]) => checkAll(server, apps)));
   },
