@@ -73,7 +73,11 @@ export async function listJobs(
   for (const state of states) {
     if (found.size === limit) break;
     // A job that changes its state between two requests is listed once.
-    for (const job of await store.list(queue, state, { limit: limit - found.size, offset, ...compact({ only }) })) {
+    for (const job of await store.reader.list(queue, state, {
+      limit: limit - found.size,
+      offset,
+      ...compact({ only }),
+    })) {
       found.set(identityOf(job), job);
     }
   }
@@ -88,7 +92,7 @@ function identityOf({ sentAt, id }: JobRecord): string {
 /** The queues that have unfinished jobs or a schedule. */
 export async function queuesOf(inspected: Inspected): Promise<QueueStatus[]> {
   const { store, keys } = jobsIn(inspected);
-  return withSchedules(store.queues(), keys, NO_STATUS);
+  return withSchedules(store.reader.queues(), keys, NO_STATUS);
 }
 
 /** Without a state, summaries of the unfinished jobs and the schedules. With a state, everything that is stored about each job. */
@@ -119,7 +123,7 @@ function statesOf(state: unknown): readonly JobState[] {
 async function unfinishedJobs(store: JobStore, queue: string, page: JobPage): Promise<JobRecord[]> {
   let found: JobRecord[] = [];
   for (const state of ["waiting", "running", "failed", "waiting"] as const) {
-    const jobs = await store.list(queue, state, page);
+    const jobs = await store.reader.list(queue, state, page);
     const seen = new Set(jobs.map(identityOf));
     found = [...found.filter((job) => !seen.has(identityOf(job))), ...jobs];
   }
@@ -171,7 +175,7 @@ export async function jobOf(
   state?: unknown,
 ): Promise<JobStatus & Pick<JobInfo, "data" | "result"> & SagaInfo> {
   const [name, wanted, states] = [checkQueue(queue), checkJobId(id), statesOf(state)];
-  const [job] = await jobsIn(inspected).store.get(name, [wanted]);
+  const [job] = await jobsIn(inspected).store.reader.get(name, [wanted]);
   if (!job || !states.includes(job.state)) throw missing(name, wanted, states, job, inQuery);
   const [saga] = await sagasOf(jobsIn(inspected), [job], true);
   return { ...(state === undefined ? { ...statusOf(job, false), data: decodeValue(job.data) } : infoOf(job)), ...saga };
@@ -233,9 +237,9 @@ export async function awaitResult(
 export async function retry(inspected: Inspected, queue: unknown, id?: unknown): Promise<number> {
   const [name, wanted] = [checkQueue(queue), id === undefined ? undefined : checkJobId(id)];
   const { store } = jobsIn(inspected);
-  const count = await store.retry(name, wanted);
+  const count = await jobsIn(inspected).sagas.retry(name, wanted);
   if (count > 0 || wanted === undefined) return count;
-  const [job] = await store.get(name, [wanted]);
+  const [job] = await store.reader.get(name, [wanted]);
   if (job?.state !== "failed") throw missing(name, wanted, ["failed"], job);
   throw new AyesError(
     "invalid",
@@ -250,10 +254,10 @@ export async function retry(inspected: Inspected, queue: unknown, id?: unknown):
 export async function runNow(inspected: Inspected, queue: unknown, id: unknown): Promise<boolean> {
   const [name, wanted] = [checkQueue(queue), checkJobId(id)];
   const { store } = jobsIn(inspected);
-  const [before] = await store.get(name, [wanted]);
+  const [before] = await store.reader.get(name, [wanted]);
   if (before && (before.dueAt ?? 0) > Date.now()) await requireNotSuspended(jobsIn(inspected), before);
-  if (await store.wake(name, wanted)) return true;
-  const [job] = await store.get(name, [wanted]);
+  if (await jobsIn(inspected).sagas.wake(name, wanted)) return true;
+  const [job] = await store.reader.get(name, [wanted]);
   if (job?.state !== "waiting") throw missing(name, wanted, ["waiting"], job);
   return false;
 }
@@ -277,10 +281,10 @@ export async function notify(
 ): Promise<void> {
   const [name, wanted] = [checkQueue(queue), checkJobId(id)];
   const { store } = jobsIn(inspected);
-  const [before] = await store.get(name, [wanted]);
+  const [before] = await store.reader.get(name, [wanted]);
   if (!before) throw missing(name, wanted, UNFINISHED, before);
   if (await inspected.queue(name).notify(wanted, event as string, value)) return;
-  const [job] = await store.get(name, [wanted]);
+  const [job] = await store.reader.get(name, [wanted]);
   if (!job || !UNFINISHED.includes(job.state)) throw missing(name, wanted, UNFINISHED, job);
   const [saga] = await sagasOf(jobsIn(inspected), [job], false);
   const reason = saga?.compensation ? "has begun its compensation" : `has an event ${event} waiting already`;
@@ -292,7 +296,7 @@ export async function notify(
 export async function cancel(inspected: Inspected, queue: unknown, id: unknown): Promise<void> {
   const [name, wanted] = [checkQueue(queue), checkJobId(id)];
   if (await inspected.queue(name).cancel(wanted)) return;
-  throw missing(name, wanted, UNFINISHED, (await jobsIn(inspected).store.get(name, [wanted]))[0]);
+  throw missing(name, wanted, UNFINISHED, (await jobsIn(inspected).store.reader.get(name, [wanted]))[0]);
 }
 
 /** Removes a job, or else a schedule. The `job.transaction()` of a running job is refused from then on. */
@@ -305,9 +309,9 @@ export async function remove(
 ): Promise<"job" | "schedule"> {
   const { store, keys } = jobsIn(inspected);
   const [name, wanted, states] = [checkQueue(queue), checkJobId(id), statesOf(state)];
-  const [job] = await store.get(name, [wanted]);
+  const [job] = await store.reader.get(name, [wanted]);
   const isSelected = job !== undefined && states.includes(job.state);
-  if (isSelected && (await store.remove(name, wanted))) return "job";
+  if (isSelected && (await jobsIn(inspected).sagas.remove(name, wanted))) return "job";
   const schedules = state === undefined ? await readSchedules(keys, name) : [];
   const schedule = schedules.find((one) => scheduleStatusOf(one).id === wanted);
   if (!schedule) throw missing(name, wanted, states, isSelected ? undefined : job, spell);

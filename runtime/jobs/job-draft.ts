@@ -4,7 +4,7 @@ import { AyesError } from "../api/errors.js";
 import type { SendOptions } from "../api/jobs.js";
 import type { StoreTransaction } from "../api/store.js";
 import type { FunctionEnd } from "../api/transactions.js";
-import type { JobChange, JobStore, JobTransaction } from "./job-store.js";
+import type { JobChange, JobTransaction, JobWriter } from "./job-store.js";
 import { startSend } from "./observability/spans.js";
 import { eventJob } from "./sagas/layout.js";
 import { checkEvent } from "./sagas/validation.js";
@@ -12,7 +12,7 @@ import { checkJobId, checkNewJob, namedQueue, requireValidData } from "./validat
 
 /** What a transaction function needs of the jobs of its store. */
 export type JobSink = {
-  readonly store: JobStore;
+  readonly sagas: Pick<JobWriter, "write">;
   /** How long a job of this queue is kept after it is cancelled. */
   keepMsOf(queue: string): number;
 };
@@ -112,8 +112,8 @@ export class JobDraft {
     const changes = kept.map((change) =>
       change.kind === "cancel" ? { ...change, keepMs: change.keepMs ?? sink.keepMsOf(change.queue) } : change,
     );
-    if (this.#validations.length === 0) return sink.store.write(t, changes);
-    return Promise.all(this.#validations).then(() => sink.store.write(t, changes));
+    if (this.#validations.length === 0) return sink.sagas.write(t, changes);
+    return Promise.all(this.#validations).then(() => sink.sagas.write(t, changes));
   }
 }
 

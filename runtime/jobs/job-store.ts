@@ -13,6 +13,57 @@ import type { KeyOperation, Store, StoreTransaction } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 
 export interface JobStore {
+  readonly writer: JobWriter;
+  /** Callers do not keep it, because it can be another object after `adopt`. */
+  readonly claimer: JobClaimer;
+  readonly leases: JobLeases;
+  readonly reader: JobReader;
+  /** Whether the first write creates tables. */
+  readonly usesTables: boolean;
+  /** Moves some of the queue's jobs from keys into the table. It must precede each claim. */
+  adopt?(queue: string): Promise<Adopted>;
+  /** Reports events until the returned function is called. It does not keep the process alive. */
+  subscribe(queue: string, listener: QueueListener): () => void;
+  /** Starts in the background what the first use would otherwise wait for, such as creating tables. */
+  prepare(): void;
+  /** Stops the background work. The engine is still open. */
+  close(): Promise<void>;
+}
+
+/** After `too-few`, the remaining jobs are older than those in the table, so nothing may be claimed yet. */
+export type Adopted = "all" | "some" | "too-few";
+
+export interface JobClaimer {
+  /**
+   * Leases jobs that are due: higher priorities first, then those that have been due longest. Each claim counts as an attempt. If the
+   * call rejects although the claim commits, the store hands those jobs back.
+   */
+  claim(request: ClaimRequest): Promise<Claim>;
+}
+
+export interface JobLeases {
+  /** Extends each lease by its `leaseMs`, and reports its state. Where it can, it does not wait for the application's pool. */
+  renew(jobs: readonly ClaimedJob[]): Promise<LeaseState[]>;
+  /** The jobs whose lease has expired, which the caller then finishes. `isHeld` tells which jobs this process is running. */
+  expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired>;
+  /** The job that runs under this lease, for callers that keep no state between the claim and the end. */
+  leased(queue: string, id: string, lease: string): Promise<ClaimedJob | undefined>;
+}
+
+export interface JobReader {
+  /** The newest job with each id. A done or cancelled job is returned only until its `keepMs` has passed. */
+  get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]>;
+  /** Waiting jobs come roughly in the order of their claims, and done or cancelled jobs roughly newest first. */
+  list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]>;
+  counts(queue: string): Promise<JobCounts>;
+  /** All queues that have waiting, running or failed jobs, sorted by name. The cost does not grow with the finished jobs. */
+  queues(): Promise<QueueStatus[]>;
+  /** Like `queues`, with more figures, and also for the queues that have only finished jobs. */
+  stats(): Promise<QueueStats[]>;
+}
+
+/** Only sends call it directly. All other changes go through `Sagas`, which keeps a job and its saga consistent. */
+export interface JobWriter {
   /** Adds the changes of a transaction function that has returned to its commit. Returns undefined if there is nothing to wait for. */
   write(t: JobTransaction, changes: readonly JobChange[]): Promise<void> | undefined;
   /** Sends a job in a commit of its own, which concurrent sends may share. */
@@ -24,34 +75,12 @@ export interface JobStore {
   sendIn(transaction: unknown, job: NewJob): Promise<void> | undefined;
 
   /**
-   * Leases jobs that are due: higher priorities first, then those that have been due longest. Each claim counts as an attempt. If the
-   * call rejects although the claim commits, the store hands those jobs back.
-   */
-  claim(request: ClaimRequest): Promise<Claim>;
-  /**
    * Ends leases. Resolves with false for each job whose lease was not held any more, or that was cancelled. A cancelled job stays
    * cancelled, and only its lease ends. A job that has a replacement waiting is cancelled instead of being retried or dead-lettered.
    * If the call rejects, any part may have been written, and it is safe to repeat.
    */
   finish(endings: readonly Ending[]): Promise<boolean[]>;
-  /** Extends each lease by its `leaseMs`, and reports its state. Where it can, it does not wait for the application's pool. */
-  renew(jobs: readonly ClaimedJob[]): Promise<LeaseState[]>;
-  /** The jobs whose lease has expired, which the caller then finishes. `isHeld` tells which jobs this process is running. */
-  expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired>;
-  /** The job that runs under this lease, for callers that keep no state between the claim and the end. */
-  leased(queue: string, id: string, lease: string): Promise<ClaimedJob | undefined>;
-  /** Reports events until the returned function is called. It does not keep the process alive. */
-  subscribe(queue: string, listener: QueueListener): () => void;
 
-  /** The newest job with each id. A done or cancelled job is returned only until its `keepMs` has passed. */
-  get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]>;
-  /** Waiting jobs come roughly in the order of their claims, and done or cancelled jobs roughly newest first. */
-  list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]>;
-  counts(queue: string): Promise<JobCounts>;
-  /** All queues that have waiting, running or failed jobs, sorted by name. The cost does not grow with the finished jobs. */
-  queues(): Promise<QueueStatus[]>;
-  /** Like `queues`, with more figures, and also for the queues that have only finished jobs. */
-  stats(): Promise<QueueStats[]>;
   /** Like the change `cancel` with a `keepMs` of zero, and also forgets a done or cancelled job. The id still deduplicates. */
   remove(queue: string, id: string): Promise<boolean>;
   /** Makes a failed job due, or all failed jobs of the queue, with their attempts reset to zero. Resolves with their number. */
@@ -59,11 +88,6 @@ export interface JobStore {
 
   /** Rejects if this job is in a table that the role may only read. A change by id passes over such a job without an error. */
   requireChangeable?(queue: string, id: string): Promise<void>;
-
-  /** Starts in the background what the first use would otherwise wait for, such as creating tables. */
-  prepare(): void;
-  /** Stops the background work. The engine is still open. */
-  close(): Promise<void>;
 }
 
 /** The keys of the engine. Schedules are keys in every engine. */

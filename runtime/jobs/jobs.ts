@@ -10,14 +10,17 @@ import { AttemptMeter } from "./observability/attempt-meter.js";
 import { StatsReader } from "./observability/stats-reader.js";
 import { JobReports } from "./reports.js";
 import { Results } from "./results.js";
-import { SagaStore } from "./sagas/sagas.js";
+import { InternalJobs } from "./sagas/internal-jobs.js";
+import { Sagas } from "./sagas/sagas.js";
 import { Workers } from "./worker/workers.js";
 
 type OpenJobStore = (keys: KeyAccess, outages: Outages) => JobStore;
 
 export class Jobs implements JobSink {
   readonly keys: KeyAccess;
-  readonly store: SagaStore;
+  readonly store: JobStore;
+  readonly sagas: Sagas;
+  readonly internal: InternalJobs;
   readonly workers: Workers;
   readonly results: Results;
   readonly meter: AttemptMeter;
@@ -31,13 +34,24 @@ export class Jobs implements JobSink {
     meter: AttemptMeter = new AttemptMeter(),
   ) {
     const reports = new JobReports(log, meter);
-    const store = new SagaStore(open?.(keys, reports.outages) ?? new KeyJobStore(keys, reports.outages), keys, reports);
+    const store = open?.(keys, reports.outages) ?? new KeyJobStore(keys, reports.outages);
+    const sagas = new Sagas(store, keys);
+    const internal = new InternalJobs(keys, store, reports);
+    this.sagas = sagas;
+    this.internal = internal;
     this.keys = keys;
     this.store = store;
     this.meter = meter;
-    this.stats = new StatsReader(() => store.stats(), keys);
+    this.stats = new StatsReader(() => store.reader.stats(), keys);
     this.results = new Results(store);
-    this.workers = new Workers({ keys, store, reports, onEnded: ({ queue }) => this.results.noteEnded(queue) });
+    this.workers = new Workers({
+      keys,
+      store,
+      sagas,
+      internal,
+      reports,
+      onEnded: ({ queue }) => this.results.noteEnded(queue),
+    });
   }
 
   keepMsOf(queue: string): number {
@@ -47,7 +61,8 @@ export class Jobs implements JobSink {
   close(deadlineMs: number | undefined, closeEngine: () => Promise<void>): Promise<void> {
     return this.workers.close(deadlineMs, async () => {
       this.results.close();
-      const closing = this.store.close();
+      const { internal, store } = this;
+      const closing = internal.isBusy ? internal.ended().then(() => store.close()) : store.close();
       // Without workers nothing is left to write, and the engine refuses further calls from this moment on.
       if (this.workers.hasStarted) await closing;
       await Promise.all([closing, closeEngine()]);

@@ -1,4 +1,4 @@
-/** Reads and commits that the parts of the key store share. */
+/** Reads and commits of hidden keys, for the key store, sagas and schedules. */
 
 import type { Value as Encoded } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
@@ -6,10 +6,14 @@ import { LIMITS } from "../api/limits.js";
 import type { Entry, ReadResult, SnapshotScan } from "../api/reads.js";
 import type { StoreFunction } from "../api/store.js";
 import { encodeValue } from "../encoding/values.js";
-import type { KeyAccess } from "./job-store.js";
+import { NESTING_LIMIT } from "../support/json-shape.js";
+import type { JobTransaction, KeyAccess } from "./job-store.js";
 
 /** The most jobs that share a commit. */
 export const BATCH_SIZE = 100;
+
+/** Data and results of up to this many characters of JSON are stored in the row of their job. */
+const INLINE_CHARACTERS = 1000;
 
 /** The store, or a transaction function. */
 export type KeyReader = { read(keys: readonly string[]): Promise<ReadResult[]> };
@@ -61,4 +65,18 @@ export async function commit<T>(keys: Pick<KeyAccess, "transaction">, work: Stor
 
 export function chunksOf<T>(items: readonly T[], size: number): T[][] {
   return Array.from({ length: Math.ceil(items.length / size) }, (_, n) => items.slice(n * size, (n + 1) * size));
+}
+
+/** A transaction function that holds a connection must not wait for another one. */
+export function scannerOf(
+  t: Pick<JobTransaction, "snapshot">,
+  keys: Pick<KeyAccess, "snapshot">,
+): Pick<KeyAccess, "snapshot"> {
+  return t.snapshot ? { snapshot: t.snapshot } : keys;
+}
+
+/** A row adds a level of nesting, so data that may be close to that limit does not count as small. */
+export function isSmall(data: Encoded): data is string {
+  if (typeof data !== "string" || data.length > INLINE_CHARACTERS) return false;
+  return data.length < NESTING_LIMIT || data.split(/[[{]/).length < NESTING_LIMIT;
 }

@@ -6,8 +6,8 @@
 import { asAyesError } from "../api/errors.js";
 import { Rounds } from "../async/background-loop.js";
 import type { LoopHealth, Outages } from "../diagnostics/outages.js";
-import { type ClaimedJob, type Expired, handedBack, type JobStore } from "./job-store.js";
-import { DEFAULT_POLICY } from "./validation.js";
+import { type ClaimedJob, type Expired, handedBack, type JobWriter } from "./job-store.js";
+import { DEFAULT_POLICY } from "./policy.js";
 
 /** The checks get no backoff, because they must find the jobs before another worker counts them as crashed. */
 const CHECK_MS = 500;
@@ -17,7 +17,7 @@ const CHECKS = 30;
 const MAX_CLAIMS = 1000;
 
 /** A token is a text that a claim writes into each of its jobs. */
-type Parts = Pick<JobStore, "finish"> & {
+type Parts = Pick<JobWriter, "finish"> & {
   tokenOf(job: ClaimedJob): string;
   /** The jobs that are leased with one of these tokens. */
   find(queue: string, tokens: ReadonlySet<string>): Promise<ClaimedJob[]>;

@@ -21,7 +21,7 @@ export async function overviewOf(inspected: Pick<Store, "queue">, job?: unknown)
   const id = job === undefined ? undefined : checkJobId(job);
   const overviews: (QueueOverview | undefined)[] = [];
   await eachOf([...(await queueStatsOf(inspected)).entries()], CONCURRENCY, async ([index, stats]) => {
-    if (id !== undefined && !(await store.get(stats.queue, [id]))[0]) return;
+    if (id !== undefined && !(await store.reader.get(stats.queue, [id]))[0]) return;
     overviews[index] = { ...stats, expiredLeases: stats.running > 0 ? await expiredLeases(store, stats.queue) : 0 };
   });
   return overviews.filter((overview) => overview !== undefined);
@@ -40,6 +40,6 @@ export async function queueNamesOf(inspected: Pick<Store, "queue">): Promise<str
 
 async function expiredLeases(store: JobStore, queue: string): Promise<number> {
   const now = Date.now();
-  const running = await store.list(queue, "running", { limit: LEASES_EXAMINED, offset: 0, isSummary: true });
+  const running = await store.reader.list(queue, "running", { limit: LEASES_EXAMINED, offset: 0, isSummary: true });
   return running.filter(({ leaseExpiresAt }) => leaseExpiresAt !== undefined && leaseExpiresAt <= now).length;
 }

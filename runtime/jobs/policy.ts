@@ -1,8 +1,10 @@
-/** Decides whether a failed job is retried or dead-lettered, and how long its backoff is. */
+/** The defaults of workers, and the decision whether a failed job is retried or dead-lettered. */
 
+import type { RateLimit } from "../api/jobs.js";
 import { LIMITS } from "../api/limits.js";
 import { type Backoff, backoffMs } from "../async/backoff.js";
 import { handled } from "../async/handled-promises.js";
+import { unicodeEscape } from "../support/text.js";
 import { truncate } from "../support/thrown-values.js";
 import { checkInteger } from "../validation/numbers.js";
 import type { ClaimedJob, Ending } from "./job-store.js";
@@ -10,11 +12,34 @@ import type { ClaimedJob, Ending } from "./job-store.js";
 /** `attempt` is the attempt that has failed, and counts from 1. */
 export type RetryPolicy = { maxAttempts: number; backoffMs(attempt: number): number };
 
-export const DEFAULT_RETRY_POLICY: RetryPolicy = { maxAttempts: 20, backoffMs: defaultBackoffMs };
+export const DAY_MS: number = 24 * 60 * 60 * 1000;
+
+export type Policy = RetryPolicy & {
+  concurrency: number;
+  deadlineMs: number;
+  leaseMs: number;
+  keepMs: number;
+  globalConcurrency?: number | undefined;
+  rateLimit?: RateLimit | undefined;
+};
+
+export const DEFAULT_POLICY: Policy = {
+  concurrency: 10,
+  deadlineMs: 10 * 60_000,
+  leaseMs: 8000,
+  keepMs: DAY_MS,
+  maxAttempts: 20,
+  backoffMs: defaultBackoffMs,
+};
+
+/** The deadlines of `job.call()` and `queue.result()`. */
+export const DEFAULT_CALL_MS = 30_000;
+export const DEFAULT_RESULT_MS = 30_000;
 
 const BACKOFF: Backoff = { firstMs: 1000, maxMs: 60 * 60 * 1000 };
 
 const ERROR_CHARACTERS = 2000;
+const UNSTORABLE = "the database refused to store the text of the error; the worker has written it to stderr";
 const LEASE_EXPIRED = "the lease on the job expired: the worker crashed, stopped responding or did not finish in time";
 
 export type Failure = Ending & { kind: "failed" };
@@ -56,4 +81,17 @@ export function checkBackoff(backoff: unknown, name: string): RetryPolicy["backo
       return defaultBackoffMs(attempt);
     }
   };
+}
+
+/** An engine can refuse a text alone: its character set may lack a character, or a size may be limited. Each variant stores less. */
+export function variantsOf(ending: Ending): Ending[] {
+  const variants: Ending[] = [ending];
+  if (ending.kind === "done" && ending.result !== undefined) variants.push({ ...ending, result: undefined });
+  if (ending.kind === "failed") {
+    const escaped = truncate(ending.error.replace(/[^\t\n -~]/g, unicodeEscape), ERROR_CHARACTERS);
+    if (escaped !== ending.error) variants.push({ ...ending, error: escaped });
+    variants.push({ ...ending, error: UNSTORABLE });
+  }
+  const last = variants.at(-1) ?? ending;
+  return last.keepMs === 0 ? variants : [...variants, { ...last, keepMs: 0 }];
 }

@@ -11,7 +11,6 @@ import { decodeValue } from "../encoding/values.js";
 import type { JobRecord, JobStore } from "./job-store.js";
 import { nameOf } from "./reports.js";
 
-export const DEFAULT_RESULT_MS = 30_000;
 const POLL_BACKOFF: Backoff = { firstMs: 5, maxMs: 250 };
 const IDS_PER_POLL = 100;
 
@@ -73,7 +72,7 @@ export class Results {
   /** An outage fails a caller only at its deadline. */
   async #check(queue: string, watched: Watched, waiters: readonly Waiter[]): Promise<void> {
     try {
-      const jobs = await this.#store.get(
+      const jobs = await this.#store.reader.get(
         queue,
         waiters.map(({ id }) => id),
       );

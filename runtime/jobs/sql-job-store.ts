@@ -3,29 +3,22 @@
  * from keys to the table, so a call that visits the keys first cannot miss a job.
  */
 
-import type { JobCounts, JobState } from "../api/jobs.js";
 import type { FunctionResult } from "../api/transactions.js";
 import { Rounds } from "../async/background-loop.js";
 import type { Outages } from "../diagnostics/outages.js";
 import type {
-  Claim,
   ClaimedJob,
-  ClaimRequest,
   Ending,
   Expired,
   JobChange,
-  JobPage,
-  JobRecord,
   JobStore,
   JobTransaction,
   KeyAccess,
   LeaseState,
   NewJob,
   QueueListener,
-  QueueStats,
-  QueueStatus,
 } from "./job-store.js";
-import { needsLease } from "./job-store.js";
+import { type Adopted, type JobClaimer, type JobLeases, type JobWriter, needsLease } from "./job-store.js";
 import { KeyJobStore } from "./keys/key-job-store.js";
 import { generatedAt } from "./keys/layout.js";
 import { isKeyJob } from "./keys/rows.js";
@@ -33,13 +26,17 @@ import type { JobCommits } from "./tables/commits.js";
 import type { JobDatabase } from "./tables/job-database.js";
 import { TableJobStore } from "./tables/table-job-store.js";
 import { Adoption } from "./upgrade/adoption.js";
-import { joinLists, sumOfCounts, sumOfQueues, sumOfStats } from "./upgrade/merging.js";
+import { MergedReader } from "./upgrade/merging.js";
 import { Subscribers } from "./upgrade/subscribers.js";
 
 /** How often a process without the job table checks whether `ayes migrate` has created it. */
 const RECHECK_MS = 5000;
 
-export class SqlJobStore implements JobStore {
+export class SqlJobStore implements JobStore, JobWriter, JobLeases {
+  readonly writer: JobWriter = this;
+  readonly leases: JobLeases = this;
+  readonly reader: MergedReader;
+  readonly usesTables = true;
   readonly #database: JobDatabase;
   readonly #table: TableJobStore;
   readonly #keys: KeyJobStore;
@@ -54,6 +51,7 @@ export class SqlJobStore implements JobStore {
     this.#database = commits.database;
     this.#table = new TableJobStore(commits, keys, outages);
     this.#keys = new KeyJobStore(keys, outages);
+    this.reader = new MergedReader(this.#database, this.#keys, this.#table.reader);
     this.#adoption = new Adoption(keys, outages);
     this.#table.onKeyJobs((queue) => {
       this.#noteKeyJobs(queue);
@@ -96,27 +94,28 @@ export class SqlJobStore implements JobStore {
   }
 
   send(job: NewJob): Promise<FunctionResult<void>> {
-    return (this.#known() ?? this.#table).send(job);
+    return (this.#known() ?? this.#table).writer.send(job);
   }
 
   sendIn(transaction: unknown, job: NewJob): Promise<void> | undefined {
     return this.#table.sendIn(transaction, job);
   }
 
-  async claim(request: ClaimRequest): Promise<Claim> {
-    const { queue } = request;
-    const store = this.#known() ?? (await this.#choose());
-    if (store === this.#keys) return store.claim(request);
+  get claimer(): JobClaimer {
+    return (this.#known() ?? this.#table).claimer;
+  }
+
+  async adopt(queue: string): Promise<Adopted> {
+    if ((this.#known() ?? (await this.#choose())) === this.#keys) return "all";
     // Without a subscription, no poll reports key jobs.
     const isPolled = this.#subscribers.has(queue);
     if (!isPolled) this.#adoption.note(queue);
     while (this.#adoption.isNeeded(queue)) {
       if (await this.#adoption.step(queue)) break;
       // A worker gets the chance to close, or to serve its other queues.
-      if (isPolled) return { jobs: [], nextMs: 0, isWithheld: true };
+      if (isPolled) return "too-few";
     }
-    const claim = await store.claim(request);
-    return this.#adoption.isNeeded(queue) ? { ...claim, nextMs: 0 } : claim;
+    return this.#adoption.isNeeded(queue) ? "some" : "all";
   }
 
   finish(endings: readonly Ending[]): Promise<boolean[]> {
@@ -124,7 +123,7 @@ export class SqlJobStore implements JobStore {
       endings,
       ({ job }) => job,
       async (store, some) => {
-        const results = await store.finish(some);
+        const results = await store.writer.finish(some);
         if (store === this.#keys) for (const { job } of some) this.#adoption.note(job.queue);
         return results;
       },
@@ -135,7 +134,7 @@ export class SqlJobStore implements JobStore {
     return this.#byStore(
       jobs,
       (job) => job,
-      (store, some) => store.renew(some),
+      (store, some) => store.leases.renew(some),
     );
   }
 
@@ -157,10 +156,10 @@ export class SqlJobStore implements JobStore {
 
   async expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
     const store = this.#known() ?? (await this.#choose());
-    if (store === this.#keys || this.#withoutKeyLeases.has(queue)) return store.expired(queue, isHeld);
+    if (store === this.#keys || this.#withoutKeyLeases.has(queue)) return store.leases.expired(queue, isHeld);
     if (this.#subscribers.has(queue)) this.#withoutKeyLeases.add(queue);
     const inKeys = await this.#keys.expired(queue, isHeld);
-    const inTable = await store.expired(queue, isHeld);
+    const inTable = await store.leases.expired(queue, isHeld);
     return {
       jobs: [...inKeys.jobs, ...inTable.jobs],
       nextMs: this.#subscribers.has(queue) ? inTable.nextMs : Math.min(inKeys.nextMs, inTable.nextMs),
@@ -168,8 +167,8 @@ export class SqlJobStore implements JobStore {
   }
 
   async leased(queue: string, id: string, lease: string): Promise<ClaimedJob | undefined> {
-    const inTable = (await this.#database.findExisting()) && (await this.#table.leased(queue, id, lease));
-    return inTable ?? (this.#hasKeyTables ? this.#keys.leased(queue, id, lease) : undefined);
+    const inTable = (await this.#database.findExisting()) && (await this.#table.leases.leased(queue, id, lease));
+    return inTable ?? (this.#database.expected.hasKeyTables ? this.#keys.leased(queue, id, lease) : undefined);
   }
 
   subscribe(queue: string, listener: QueueListener): () => void {
@@ -182,47 +181,13 @@ export class SqlJobStore implements JobStore {
     };
   }
 
-  /** Most jobs are in the table, so it is read first, and again for a job that may have been adopted meanwhile. */
-  async get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
-    const found = new Map<string, JobRecord | undefined>();
-    for (const store of [this.#table, this.#keys, this.#table]) {
-      const missing = ids.filter((id) => !found.get(id));
-      if (missing.length === 0 || (store === this.#keys && !this.#hasKeyTables)) break;
-      for (const [index, job] of (await store.get(queue, missing)).entries()) found.set(missing[index] ?? "", job);
-    }
-    return ids.map((id) => found.get(id));
-  }
-
-  async list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]> {
-    const all = { ...page, limit: page.offset + page.limit, offset: 0 };
-    const inKeys = (await this.#hasKeysOf(queue)) ? await this.#keys.list(queue, state, all) : [];
-    if (inKeys.length === 0) return this.#table.list(queue, state, page);
-    return joinLists(state, inKeys, await this.#table.list(queue, state, all)).slice(page.offset, all.limit);
-  }
-
-  async counts(queue: string): Promise<JobCounts> {
-    const inKeys = (await this.#hasKeysOf(queue)) && (await this.#keys.counts(queue));
-    const inTable = await this.#table.counts(queue);
-    return inKeys ? sumOfCounts(inKeys, inTable) : inTable;
-  }
-
-  async queues(): Promise<QueueStatus[]> {
-    await this.#database.findExisting();
-    return sumOfQueues(this.#hasKeyTables ? await this.#keys.queues() : [], await this.#table.queues());
-  }
-
-  async stats(): Promise<QueueStats[]> {
-    await this.#database.findExisting();
-    return sumOfStats(this.#hasKeyTables ? await this.#keys.stats() : [], await this.#table.stats());
-  }
-
   async remove(queue: string, id: string): Promise<boolean> {
-    const inKeys = (await this.#hasKeysOf(queue)) && (await this.#keys.remove(queue, id));
+    const inKeys = (await this.reader.hasKeysOf(queue)) && (await this.#keys.remove(queue, id));
     return (await this.#table.remove(queue, id)) || inKeys;
   }
 
   async retry(queue: string, id?: string): Promise<number> {
-    const inKeys = (await this.#hasKeysOf(queue)) ? await this.#keys.retry(queue, id) : 0;
+    const inKeys = (await this.reader.hasKeysOf(queue)) ? await this.#keys.retry(queue, id) : 0;
     if (inKeys > 0) this.#adoption.note(queue);
     return inKeys + (await this.#table.retry(queue, id));
   }
@@ -270,15 +235,5 @@ export class SqlJobStore implements JobStore {
   #noteKeyJobs(queue: string): void {
     this.#adoption.note(queue);
     this.#withoutKeyLeases.delete(queue);
-  }
-
-  /** Is current after `findExisting`. Reading a key would create the tables for keys. */
-  get #hasKeyTables(): boolean {
-    return this.#database.expected.hasKeyTables;
-  }
-
-  async #hasKeysOf(queue: string): Promise<boolean> {
-    if (!this.#database.isRefused) await this.#database.findExisting();
-    return this.#hasKeyTables && this.#keys.mayHaveJobs(queue);
   }
 }

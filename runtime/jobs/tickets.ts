@@ -13,13 +13,14 @@ import { decodeValue, encodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { checkInteger } from "../validation/numbers.js";
 import { requireObject } from "../validation/transactions.js";
+import { claimJobs } from "./claim.js";
 import type { Claim, ClaimedJob, ClaimRequest, Ending, JobStore } from "./job-store.js";
 import { type Jobs, jobsIn } from "./jobs.js";
 import { outcomeOf } from "./observability/attempt-meter.js";
-import { crashOf, failureOf } from "./policy.js";
+import { crashOf, DAY_MS, DEFAULT_POLICY, failureOf } from "./policy.js";
 import { undoingOf } from "./sagas/inspection.js";
 import { ScheduleTimer } from "./schedule-timer.js";
-import { checkPolicy, checkQueue, DAY_MS, DEFAULT_POLICY } from "./validation.js";
+import { checkPolicy, checkQueue } from "./validation.js";
 
 export type TicketedJob = { ticket: string; id: string; attempt: number; data: Value; undoing?: Undoing };
 type Completion = { result?: unknown; keepMs?: unknown };
@@ -74,30 +75,30 @@ export async function takeTickets(served: Served, asked: unknown, gone: AbortSig
 
 /** Also does the work of a worker's other loops, because the queue may have no other worker. */
 async function poll(
-  { store, keys, meter }: Jobs,
+  { store, sagas, internal, keys, meter }: Jobs,
   request: ClaimRequest,
   gone: AbortSignal,
 ): Promise<Omit<Claim, "isWithheld">> {
   const { queue } = request;
   const [expired, scheduleMs] = await Promise.all([
-    store.expired(queue, () => false),
+    store.leases.expired(queue, () => false),
     new ScheduleTimer(keys, queue).fire(),
   ]);
   const crashes = expired.jobs.map((job) => crashOf(job, { ...DEFAULT_POLICY, backoffMs: () => 0 }));
   if (crashes.length > 0) {
-    const recorded = await store.finish(crashes);
+    const recorded = await sagas.finish(crashes);
     meter.of(queue).expiredLeases += recorded.filter(Boolean).length;
   }
   if (gone.aborted) return { jobs: [], nextMs: 0 };
-  let claim = await store.claim(request);
+  let claim = await claimJobs({ store, internal }, request);
   // A backlog is being sorted by priority. A caller that does not wait would take an empty answer for an empty queue.
   while (claim.jobs.length === 0 && claim.isWithheld && claim.nextMs === 0 && !gone.aborted)
-    claim = await store.claim(request);
+    claim = await claimJobs({ store, internal }, request);
   const { jobs, nextMs } = claim;
   for (const job of jobs) meter.of(queue).noteClaim(job);
   if (!gone.aborted) return { jobs, nextMs: Math.min(nextMs, expired.nextMs, scheduleMs) };
   // Nobody would receive these tickets, and the jobs would wait for their leases to expire.
-  if (jobs.length > 0) await store.finish(jobs.map((job) => releaseOf(job, 0)));
+  if (jobs.length > 0) await sagas.finish(jobs.map((job) => releaseOf(job, 0)));
   return { jobs: [], nextMs: 0 };
 }
 
@@ -134,8 +135,8 @@ function releaseOf(job: ClaimedJob, delayMs: number): Ending {
   return { kind: "released", job, keepMs: DEFAULT_POLICY.keepMs, delayMs };
 }
 
-async function end({ store, meter }: Jobs, ending: Ending): Promise<void> {
-  const [wasHeld] = await store.finish([ending]);
+async function end({ sagas, meter }: Jobs, ending: Ending): Promise<void> {
+  const [wasHeld] = await sagas.finish([ending]);
   const { queue, startedAt } = ending.job;
   meter.of(queue).noteEnd(wasHeld ? outcomeOf(ending) : "discarded", Math.max(0, Date.now() - startedAt));
   if (!wasHeld) throw lost();
@@ -154,7 +155,7 @@ async function leasedBy(store: JobStore, ticket: string): Promise<ClaimedJob> {
   const [queue, lease = "", encoded = ""] = ticket.split(SEPARATOR);
   const id = Buffer.from(encoded, "base64url").toString();
   if (id === "") throw new AyesError("invalid", "the job ticket is not valid");
-  const job = await store.leased(checkQueue(queue), id, lease);
+  const job = await store.leases.leased(checkQueue(queue), id, lease);
   if (!job) throw lost();
   return job;
 }

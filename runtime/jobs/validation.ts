@@ -17,9 +17,8 @@ import { warnOfOptions } from "../validation/options.js";
 import { parsedBy } from "../validation/schemas.js";
 import { checkId, requireFields, requireObject } from "../validation/transactions.js";
 import type { JobPage, NewJob } from "./job-store.js";
-import { checkBackoff, DEFAULT_RETRY_POLICY, type RetryPolicy } from "./policy.js";
+import { checkBackoff, DAY_MS, DEFAULT_POLICY, type Policy } from "./policy.js";
 
-export const DAY_MS: number = 24 * 60 * 60 * 1000;
 /** No `Date` can show a later time. */
 const LAST_DATE = 8.64e15;
 const MILLION = 1_000_000;
@@ -39,23 +38,6 @@ const WORK_FIELDS = [
 
 /** In the order in which listings show them. */
 export const JOB_STATES: readonly JobState[] = ["failed", "running", "waiting", "cancelled", "done"];
-
-export type Policy = RetryPolicy & {
-  concurrency: number;
-  deadlineMs: number;
-  leaseMs: number;
-  keepMs: number;
-  globalConcurrency?: number | undefined;
-  rateLimit?: RateLimit | undefined;
-};
-
-export const DEFAULT_POLICY: Policy = {
-  concurrency: 10,
-  deadlineMs: 10 * 60_000,
-  leaseMs: 8000,
-  keepMs: DAY_MS,
-  ...DEFAULT_RETRY_POLICY,
-};
 
 export type Handler = JobHandler<unknown, Store["transaction"]>;
 /** A queue as its calls know it. */

@@ -11,7 +11,7 @@ import { infosOf, listJobs } from "../jobs/inspection.js";
 import type { JobStore, NewJob } from "../jobs/job-store.js";
 import type { Jobs } from "../jobs/jobs.js";
 import { startSend } from "../jobs/observability/spans.js";
-import { DEFAULT_RESULT_MS } from "../jobs/results.js";
+import { DAY_MS, DEFAULT_RESULT_MS } from "../jobs/policy.js";
 import { deliver } from "../jobs/sagas/events.js";
 import { eventJob } from "../jobs/sagas/layout.js";
 import { checkEvent } from "../jobs/sagas/validation.js";
@@ -22,7 +22,6 @@ import {
   checkSchedule,
   checkScheduleName,
   checkWork,
-  DAY_MS,
   namedQueue,
   requireNoOptions,
   requireValidData,
@@ -67,7 +66,7 @@ export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
   }
 
   async get(id: string): Promise<JobInfo<T> | undefined> {
-    const [job] = await this.#jobs.store.get(this.name, [checkJobId(id)]);
+    const [job] = await this.#jobs.store.reader.get(this.name, [checkJobId(id)]);
     const [info] = job ? await infosOf(this.#jobs, [job], true) : [];
     return info && this.#parsed(info);
   }
@@ -84,7 +83,7 @@ export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
   }
 
   counts(): Promise<JobCounts> {
-    return this.#jobs.store.counts(this.name);
+    return this.#jobs.store.reader.counts(this.name);
   }
 
   async result<Result>(id: string, options: unknown = {}): Promise<Result> {
@@ -96,13 +95,13 @@ export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
   async cancel(id: string, options?: unknown): Promise<boolean> {
     requireNoOptions("cancel", options);
     requireOutside();
-    return this.#jobs.store.cancel(this.name, checkJobId(id), this.#jobs.keepMsOf(this.name));
+    return this.#jobs.sagas.cancel(this.name, checkJobId(id), this.#jobs.keepMsOf(this.name));
   }
 
   async retry(id: string, options?: unknown): Promise<boolean> {
     requireNoOptions("retry", options);
     requireOutside();
-    return (await this.#jobs.store.retry(this.name, checkJobId(id))) > 0;
+    return (await this.#jobs.sagas.retry(this.name, checkJobId(id))) > 0;
   }
 
   /** Like `send`, it inserts or throws before it returns if the application's transaction is synchronous. */
@@ -113,7 +112,7 @@ export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
       requireObject(options, "the options", ["transaction"]);
       const event = checkEvent(id, name, value);
       if (transaction !== undefined)
-        return Promise.resolve(store.sendIn(transaction, eventJob(this.name, event))).then(() => true);
+        return Promise.resolve(store.writer.sendIn(transaction, eventJob(this.name, event))).then(() => true);
       requireOutside();
       return deliver(keys, store, this.name, event);
     } catch (error) {
@@ -177,7 +176,11 @@ function write(store: JobStore, job: NewJob, transaction: object | undefined): P
 function insert(store: JobStore, job: NewJob, transaction: object | undefined): Promise<FunctionResult<string>> {
   const value = job.id;
   if (transaction === undefined) {
-    return store.send(job).then((ended) => (ended.outcome === "committed" ? { ...ended, value } : { ...ended }));
+    return store.writer.send(job).then((ended) => (ended.outcome === "committed" ? { ...ended, value } : { ...ended }));
   }
-  return Promise.resolve(store.sendIn(transaction, job)).then(() => ({ outcome: "committed", value, attempts: 1 }));
+  return Promise.resolve(store.writer.sendIn(transaction, job)).then(() => ({
+    outcome: "committed",
+    value,
+    attempts: 1,
+  }));
 }

@@ -5,10 +5,9 @@ import type { KeyCheck, KeyOperation } from "../../api/store.js";
 import { eachOf } from "../../async/each-of.js";
 import { Semaphore } from "../../async/semaphore.js";
 import { isRefusal } from "../../diagnostics/outages.js";
-import { unicodeEscape } from "../../support/text.js";
-import { truncate } from "../../support/thrown-values.js";
 import type { Ending, KeyAccess } from "../job-store.js";
 import { BATCH_SIZE, commit } from "../key-requests.js";
+import { variantsOf } from "../policy.js";
 import { historyWrites } from "./history.js";
 import { dataKey, runningKey } from "./layout.js";
 import { del, type LeasedJob, requeueWrites } from "./rows.js";
@@ -16,8 +15,6 @@ import { Transitions } from "./transitions.js";
 
 /** The most commits in progress, for all queues together. */
 const CONCURRENCY = 16;
-const ERROR_CHARACTERS = 2000;
-const UNSTORABLE = "the database refused to store the text of the error; the worker has written it to stderr";
 
 /** `writes` is set if they are right for as long as the job's row has not changed. */
 type Planned = { ending: Ending; writes: KeyOperation[] | undefined; isHeld: boolean };
@@ -111,17 +108,4 @@ function blindWrites(ending: Ending): KeyOperation[] | undefined {
   if (row.group !== undefined || data === undefined) return undefined;
   const history = historyWrites(job, { state: "done", keepMs: ending.keepMs, data, result: ending.result });
   return [release, ...(row.data === undefined ? [del(dataKey(queue, id))] : []), ...history];
-}
-
-/** An engine can refuse a text alone: its character set may lack a character, or a size may be limited. Each variant stores less. */
-export function variantsOf(ending: Ending): Ending[] {
-  const variants: Ending[] = [ending];
-  if (ending.kind === "done" && ending.result !== undefined) variants.push({ ...ending, result: undefined });
-  if (ending.kind === "failed") {
-    const escaped = truncate(ending.error.replace(/[^\t\n -~]/g, unicodeEscape), ERROR_CHARACTERS);
-    if (escaped !== ending.error) variants.push({ ...ending, error: escaped });
-    variants.push({ ...ending, error: UNSTORABLE });
-  }
-  const last = variants.at(-1) ?? ending;
-  return last.keepMs === 0 ? variants : [...variants, { ...last, keepMs: 0 }];
 }

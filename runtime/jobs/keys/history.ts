@@ -4,9 +4,9 @@ import type { Value as Encoded } from "../../../actors/transaction.js";
 import type { KeyOperation } from "../../api/store.js";
 import { newId } from "../../encoding/ids.js";
 import type { JobRecord } from "../job-store.js";
-import { type KeyReader, readEncoded } from "../key-requests.js";
+import { isSmall, type KeyReader, readEncoded } from "../key-requests.js";
 import { type FinishedState, finishedKey, finishedPartKey, type IndexEntry, indexKey, type JobRow } from "./layout.js";
-import { del, isSmall, plainRow, put, putEncoded, recordOf, type StoredJob } from "./rows.js";
+import { del, plainRow, put, putEncoded, recordOf, type StoredJob } from "./rows.js";
 
 /** `data` and `result` are JSON text. `true` stands for a value at `finishedPartKey`. */
 export type FinishedRow = {

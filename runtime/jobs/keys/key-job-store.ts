@@ -1,7 +1,6 @@
 /** Keeps jobs in hidden keys: for clusters, for etcd, and for SQL databases without the job table. `layout.ts` describes the keys. */
 
 import { AyesError } from "../../api/errors.js";
-import type { JobCounts, JobState } from "../../api/jobs.js";
 import type { FunctionResult } from "../../api/transactions.js";
 import { Semaphore } from "../../async/semaphore.js";
 import type { Outages } from "../../diagnostics/outages.js";
@@ -12,18 +11,18 @@ import type {
   Ending,
   Expired,
   JobChange,
-  JobPage,
-  JobRecord,
+  JobClaimer,
+  JobLeases,
+  JobReader,
   JobStore,
   JobTransaction,
+  JobWriter,
   KeyAccess,
   LeaseState,
   NewJob,
   QueueListener,
-  QueueStats,
-  QueueStatus,
 } from "../job-store.js";
-import { chunksOf, commit, entriesOf } from "../key-requests.js";
+import { chunksOf, commit, entriesOf, scannerOf } from "../key-requests.js";
 import { LostClaims } from "../lost-claims.js";
 import { Claimer } from "./claiming.js";
 import { Completion } from "./completion.js";
@@ -32,7 +31,7 @@ import { Heartbeats } from "./heartbeat.js";
 import { getJobs, listJobs } from "./inspection.js";
 import { allOf, idIn, type RunningRow, runningKey } from "./layout.js";
 import { LeaseMonitor } from "./lease-expiry.js";
-import { JobLookup, scannerOf } from "./lookup.js";
+import { JobLookup } from "./lookup.js";
 import { Notifications } from "./notifications.js";
 import { leasedJob } from "./rows.js";
 import { Sender } from "./sending.js";
@@ -48,7 +47,18 @@ const RETRIES_PER_COMMIT = 4;
 type QueueState = { claimer: Claimer; monitor: LeaseMonitor };
 
 /** The constructor starts nothing, so a server can make one store for each request. */
-export class KeyJobStore implements JobStore {
+export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
+  readonly writer: JobWriter = this;
+  readonly claimer: JobClaimer = this;
+  readonly leases: JobLeases = this;
+  readonly reader: JobReader = {
+    get: (queue, ids) => getJobs(this.#keys, queue, ids),
+    list: (queue, state, page) => listJobs(this.#keys, queue, state, page),
+    counts: (queue) => jobCounts(this.#keys, queue),
+    queues: () => queueStatuses(this.#keys),
+    stats: () => queueStats(this.#keys),
+  };
+  readonly usesTables = false;
   readonly #keys: KeyAccess;
   readonly #sender: Sender;
   readonly #completion: Completion;
@@ -134,26 +144,6 @@ export class KeyJobStore implements JobStore {
   subscribe(queue: string, listener: QueueListener): () => void {
     if (!this.#notifications.has(queue)) this.#stateOf(queue).monitor.pause();
     return this.#notifications.subscribe(queue, listener);
-  }
-
-  get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
-    return getJobs(this.#keys, queue, ids);
-  }
-
-  list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]> {
-    return listJobs(this.#keys, queue, state, page);
-  }
-
-  counts(queue: string): Promise<JobCounts> {
-    return jobCounts(this.#keys, queue);
-  }
-
-  queues(): Promise<QueueStatus[]> {
-    return queueStatuses(this.#keys);
-  }
-
-  stats(): Promise<QueueStats[]> {
-    return queueStats(this.#keys);
   }
 
   remove(queue: string, id: string): Promise<boolean> {

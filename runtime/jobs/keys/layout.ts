@@ -80,9 +80,6 @@ export type KeyRange = { start: string; end: string };
 /** The id of the placeholder that the unnamed schedule has among the waiting jobs. */
 export const SCHEDULE = "";
 
-/** Data and results of up to this many characters of JSON are stored in the row of their job. */
-export const INLINE_CHARACTERS = 1000;
-
 /** The parts after the queue's name that begin the ranges of waiting jobs. */
 export const WAITING_RANGES: readonly (readonly string[])[] = [
   ["now"],

@@ -5,7 +5,7 @@
 
 import { LIMITS } from "../../api/limits.js";
 import type { ReadResult, SnapshotScan } from "../../api/reads.js";
-import type { JobTransaction, KeyAccess } from "../job-store.js";
+import type { KeyAccess } from "../job-store.js";
 import { entriesOf, type KeyReader } from "../key-requests.js";
 import { placedIn } from "./groups.js";
 import type { Finished, FinishedRow } from "./history.js";
@@ -58,14 +58,6 @@ export function keysOfId(queue: string, id: string): string[] {
     finishedKey(queue, "done", id),
     finishedKey(queue, "cancelled", id),
   ];
-}
-
-/** A transaction function that holds a connection must not wait for another one. */
-export function scannerOf(
-  t: Pick<JobTransaction, "snapshot">,
-  keys: Pick<KeyAccess, "snapshot">,
-): Pick<KeyAccess, "snapshot"> {
-  return t.snapshot ? { snapshot: t.snapshot } : keys;
 }
 
 export class JobLookup {

@@ -2,10 +2,10 @@
 
 import { LIMITS } from "../../api/limits.js";
 import type { JobChange, KeyAccess, NewJob } from "../job-store.js";
-import { chunksOf } from "../key-requests.js";
+import { chunksOf, scannerOf } from "../key-requests.js";
 import type { KeyTransaction } from "./groups.js";
 import { failedKey, generatedAt, indexKey, runningKey, waitingKey } from "./layout.js";
-import { JobLookup, scannerOf } from "./lookup.js";
+import { JobLookup } from "./lookup.js";
 
 const KEYS_PER_JOB = 4;
 

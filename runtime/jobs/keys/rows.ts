@@ -6,13 +6,12 @@ import type { WritableValue } from "../../api/operations.js";
 import type { KeyOperation } from "../../api/store.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
 import { compact } from "../../support/defined-properties.js";
-import { NESTING_LIMIT } from "../../support/json-shape.js";
 import { type ClaimedJob, type Ending, type JobRecord, withError } from "../job-store.js";
+import { isSmall } from "../key-requests.js";
 import {
   type FailedRow,
   failedKey,
   generatedAt,
-  INLINE_CHARACTERS,
   indexKey,
   type JobRow,
   type Position,
@@ -47,12 +46,6 @@ export function isClaimedByEarlierRelease({ since, startedAt }: RunningRow): boo
 
 export function inlineData({ data }: JobRow): Encoded | undefined {
   return data === undefined ? undefined : encodeValue(data);
-}
-
-/** A row adds a level of nesting, so data that may be close to that limit does not count as small. */
-export function isSmall(data: Encoded): data is string {
-  if (typeof data !== "string" || data.length > INLINE_CHARACTERS) return false;
-  return data.length < NESTING_LIMIT || data.split(/[[{]/).length < NESTING_LIMIT;
 }
 
 /** Whether the data goes into the row. An id deduplicates by its data key, and the row of a group's job is stored twice. */

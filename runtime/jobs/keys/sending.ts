@@ -13,11 +13,10 @@ import {
   type NewJob,
   needsLease,
 } from "../job-store.js";
-import { BATCH_SIZE, isTooLarge } from "../key-requests.js";
+import { BATCH_SIZE, isSmall, isTooLarge } from "../key-requests.js";
 import type { KeyTransaction } from "./groups.js";
 import { dataKey, groupKey, runningKey, sentKey } from "./layout.js";
 import { repeatedSends } from "./repeated-ids.js";
-import { isSmall } from "./rows.js";
 import { SenderQueue } from "./sender-queue.js";
 import { Transitions } from "./transitions.js";
 

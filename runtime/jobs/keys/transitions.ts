@@ -5,7 +5,7 @@ import { DEDUPLICATION_MS } from "../../api/limits.js";
 import type { KeyOperation } from "../../api/store.js";
 import { decodeValue } from "../../encoding/values.js";
 import type { ClaimedJob, Ending, KeyAccess, NewJob } from "../job-store.js";
-import { readEncoded } from "../key-requests.js";
+import { readEncoded, scannerOf } from "../key-requests.js";
 import { enterGroup, type KeyTransaction, leaveGroup, updateInGroup } from "./groups.js";
 import { forgettingWrites, historyWrites, type Outcome } from "./history.js";
 import {
@@ -24,7 +24,7 @@ import {
   waitingKey,
   withSender,
 } from "./layout.js";
-import { type Found, JobLookup, type Queued, scannerOf } from "./lookup.js";
+import { type Found, JobLookup, type Queued } from "./lookup.js";
 import {
   indexed,
   indexWrites,

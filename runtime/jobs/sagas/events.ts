@@ -9,7 +9,7 @@ import { decodeValue } from "../../encoding/values.js";
 import { draftOf } from "../job-draft.js";
 import type { JobStore, KeyAccess } from "../job-store.js";
 import { commit } from "../key-requests.js";
-import { DAY_MS } from "../validation.js";
+import { DAY_MS } from "../policy.js";
 import { Inbox } from "./inbox.js";
 import { type Head, headKey, internalId, type JobEvent, type JobName } from "./layout.js";
 
@@ -20,7 +20,7 @@ const UNCLAIMED_MS = 30 * DAY_MS;
 export async function deliver(keys: KeyAccess, store: JobStore, queue: string, event: JobEvent): Promise<boolean> {
   const { id, name, value } = event;
   const job = { queue, id };
-  const [record] = await store.get(queue, [id]);
+  const [record] = await store.reader.get(queue, [id]);
   if (record?.state === "done" || record?.state === "cancelled") return false;
   const ttlMs = Math.min(LIMITS.ttlMs, UNCLAIMED_MS + Math.max(0, (record?.dueAt ?? 0) - Date.now()));
   return commit(keys, async (t) => {
@@ -40,6 +40,6 @@ export async function deliver(keys: KeyAccess, store: JobStore, queue: string, e
 
 /** The value of an event that has committed, but is not in the inbox yet. Call this before the inbox is read. */
 export async function undeliveredEvent(store: JobStore, job: JobName, name: string): Promise<Value | undefined> {
-  const [record] = await store.get(job.queue, [internalId("event", job.id, name)]);
+  const [record] = await store.reader.get(job.queue, [internalId("event", job.id, name)]);
   return record && (decodeValue(record.data) as JobEvent).value;
 }

@@ -63,7 +63,7 @@ async function undoOf(store: JobStore, head: Head, { order, undo }: StepRow): Pr
   const id = undoId({ run: head.run, order });
   if (state !== "sent") return { queue, id, state: head.state === "ended" ? "dropped" : state };
   // The job can have finished since its step was read.
-  return { queue, id, state: (await store.get(queue, [id]))[0]?.state ?? "done" };
+  return { queue, id, state: (await store.reader.get(queue, [id]))[0]?.state ?? "done" };
 }
 
 /** Resolves with undefined unless the id is that of a compensation. */

@@ -3,10 +3,9 @@
 import { eachOf } from "../../async/each-of.js";
 import { decodeValue } from "../../encoding/values.js";
 import { reportOf } from "../../support/thrown-values.js";
-import type { Claim, ClaimedJob, ClaimRequest, JobStore, KeyAccess } from "../job-store.js";
-import { failureOf } from "../policy.js";
+import type { Claim, ClaimedJob, JobStore, KeyAccess } from "../job-store.js";
+import { DEFAULT_POLICY, failureOf } from "../policy.js";
 import type { JobReports } from "../reports.js";
-import { DEFAULT_POLICY } from "../validation.js";
 import { deliver } from "./events.js";
 import { internalKindOf, type JobEvent } from "./layout.js";
 import { type Expiry, expireAll } from "./transitions.js";
@@ -30,15 +29,13 @@ export class InternalJobs {
   }
 
   /** Returns the other jobs without waiting, because their leases need heartbeats. The next claim of the queue waits instead. */
-  async claim(request: ClaimRequest): Promise<Claim> {
-    if (this.isBusy) await this.ended(request.queue);
-    const claim = await this.#store.claim(request);
+  startIn(claim: Claim, queue: string): Claim {
     const internal = claim.jobs.filter(({ id }) => internalKindOf(id));
     if (internal.length === 0) return claim;
     const running = eachOf(internal, CONCURRENCY, (job) => this.#run(job)).then(
       () => void this.#running.delete(running),
     );
-    this.#running.set(running, request.queue);
+    this.#running.set(running, queue);
     return { ...claim, jobs: claim.jobs.filter((job) => !internal.includes(job)), nextMs: 0 };
   }
 
@@ -51,10 +48,10 @@ export class InternalJobs {
       const data = decodeValue(job.data ?? "null");
       if (internalKindOf(job.id) === "event") await deliver(this.#keys, this.#store, job.queue, data as JobEvent);
       else await expireAll(this.#keys, data as Expiry);
-      await this.#store.finish([{ kind: "done", job, keepMs: 0, result: undefined }]);
+      await this.#store.writer.finish([{ kind: "done", job, keepMs: 0, result: undefined }]);
     } catch (error) {
       const failure = failureOf(job, reportOf(error), DEFAULT_POLICY);
-      const [isRecorded = false] = await this.#store.finish([failure]).catch(() => []);
+      const [isRecorded = false] = await this.#store.writer.finish([failure]).catch(() => []);
       this.#reports.failed(failure, isRecorded);
     }
   }

@@ -12,8 +12,7 @@ import type { SagaInfo, StepInfo } from "../../api/sagas.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
 import type { JobTransaction, KeyAccess, NewJob } from "../job-store.js";
-import { entriesOf, type KeyReader } from "../key-requests.js";
-import { isSmall } from "../keys/rows.js";
+import { entriesOf, isSmall, type KeyReader } from "../key-requests.js";
 
 export type JobName = { readonly queue: string; readonly id: string };
 

@@ -1,5 +1,5 @@
 /**
- * Wraps a job store, so that each call which ends a job also ends its saga, in the same commit. A job that has no history and has used no
+ * Writes the changes that can end a job, and ends the saga of that job in the same commit. A job that has no history and has used no
  * step costs no further request.
  */
 
@@ -8,22 +8,9 @@ import { LIMITS } from "../../api/limits.js";
 import { eachOf } from "../../async/each-of.js";
 import { isRefusal } from "../../diagnostics/outages.js";
 import { draftOf } from "../job-draft.js";
-import type {
-  Claim,
-  ClaimedJob,
-  ClaimRequest,
-  Ending,
-  JobChange,
-  JobRecord,
-  JobStore,
-  JobTransaction,
-  KeyAccess,
-} from "../job-store.js";
+import type { ClaimedJob, Ending, JobChange, JobRecord, JobStore, JobTransaction, KeyAccess } from "../job-store.js";
 import { commit, readAll } from "../key-requests.js";
-import { variantsOf } from "../keys/completion.js";
-import { KeyJobStore } from "../keys/key-job-store.js";
-import type { JobReports } from "../reports.js";
-import { InternalJobs } from "./internal-jobs.js";
+import { variantsOf } from "../policy.js";
 import { type Head, headKey, headsOf, internalKindOf, type JobName, type StepRow, stepUndoneBy } from "./layout.js";
 import { SagaTransitions } from "./transitions.js";
 
@@ -33,32 +20,17 @@ const CONCURRENCY = 8;
 /** The claims whose handlers have used a step. `stored` returns all steps of the job if the attempt is certain of them. */
 export const withSteps: WeakMap<ClaimedJob, { stored(): StepRow[] | undefined }> = new WeakMap();
 
-export class SagaStore implements JobStore {
+export class Sagas {
   readonly #store: JobStore;
   readonly #keys: KeyAccess;
-  readonly #internal: InternalJobs;
 
-  readonly send: JobStore["send"] = (job) => this.#store.send(job);
-  readonly sendIn: JobStore["sendIn"] = (transaction, job) => this.#store.sendIn(transaction, job);
-  readonly renew: JobStore["renew"] = (jobs) => this.#store.renew(jobs);
-  readonly expired: JobStore["expired"] = (queue, isHeld) => this.#store.expired(queue, isHeld);
-  readonly leased: JobStore["leased"] = (queue, id, lease) => this.#store.leased(queue, id, lease);
-  readonly subscribe: JobStore["subscribe"] = (queue, listener) => this.#store.subscribe(queue, listener);
-  readonly get: JobStore["get"] = (queue, ids) => this.#store.get(queue, ids);
-  readonly list: JobStore["list"] = (queue, state, page) => this.#store.list(queue, state, page);
-  readonly counts: JobStore["counts"] = (queue) => this.#store.counts(queue);
-  readonly queues: JobStore["queues"] = () => this.#store.queues();
-  readonly stats: JobStore["stats"] = () => this.#store.stats();
-  readonly prepare: JobStore["prepare"] = () => this.#store.prepare();
-
-  constructor(store: JobStore, keys: KeyAccess, reports: JobReports) {
+  constructor(store: JobStore, keys: KeyAccess) {
     this.#store = store;
     this.#keys = keys;
-    this.#internal = new InternalJobs(keys, store, reports);
   }
 
   write(t: JobTransaction, changes: readonly JobChange[]): Promise<void> | undefined {
-    return changes.some(mayConcernSaga) ? this.#writeWithSagas(t, changes) : this.#store.write(t, changes);
+    return changes.some(mayConcernSaga) ? this.#writeWithSagas(t, changes) : this.#store.writer.write(t, changes);
   }
 
   async #writeWithSagas(t: JobTransaction, changes: readonly JobChange[]): Promise<void> {
@@ -69,16 +41,12 @@ export class SagaStore implements JobStore {
     if (cancelled.length > 1) await t.read(cancelled.map(headKey));
     const written: JobChange[] = [];
     for (const change of changes) written.push(mayConcernSaga(change) ? await apply(sagas, change) : change);
-    await this.#store.write(t, [...written, ...sagas.sends]);
-  }
-
-  claim(request: ClaimRequest): Promise<Claim> {
-    return this.#internal.claim(request);
+    await this.#store.writer.write(t, [...written, ...sagas.sends]);
   }
 
   finish(given: readonly Ending[]): Promise<boolean[]> {
     const endings = given.map(sparingInternalJobs);
-    return endings.some(mayConcernSaga) ? this.#finishWithSagas(endings) : this.#store.finish(endings);
+    return endings.some(mayConcernSaga) ? this.#finishWithSagas(endings) : this.#store.writer.finish(endings);
   }
 
   async #finishWithSagas(endings: readonly Ending[]): Promise<boolean[]> {
@@ -93,7 +61,7 @@ export class SagaStore implements JobStore {
     const ofSagas = candidates.filter((ending) => !plain.has(ending));
     await eachOf(ofSagas, CONCURRENCY, async (ending) => (await this.#finishSaga(ending)) && results.set(ending, true));
     const others = endings.filter((ending) => !results.has(ending));
-    const held = others.length > 0 ? await this.#store.finish(others) : [];
+    const held = others.length > 0 ? await this.#store.writer.finish(others) : [];
     return endings.map((ending) => results.has(ending) || held.shift() === true);
   }
 
@@ -128,7 +96,7 @@ export class SagaStore implements JobStore {
 
   /** In a database, a commit would create the job tables even for a job that does not exist. */
   async #mayBeUnfinished(queue: string, id: string): Promise<boolean> {
-    return this.#store instanceof KeyJobStore || isUnfinished((await this.get(queue, [id]))[0]);
+    return !this.#store.usesTables || isUnfinished((await this.#store.reader.get(queue, [id]))[0]);
   }
 
   async #commitOne(change: JobChange & { kind: "cancel" | "wake" }): Promise<boolean> {
@@ -137,29 +105,29 @@ export class SagaStore implements JobStore {
       hasChanged = false;
       draftOf(t).add({ ...change, onChange: () => (hasChanged = true) });
     });
-    if (!hasChanged) await this.#store.requireChangeable?.(change.queue, change.id);
+    if (!hasChanged) await this.#store.writer.requireChangeable?.(change.queue, change.id);
     return hasChanged;
   }
 
   async remove(queue: string, id: string): Promise<boolean> {
-    const [job] = await this.get(queue, [id]);
+    const [job] = await this.#store.reader.get(queue, [id]);
     if (!job) return false;
     const wasUnfinished = isUnfinished(job) && (await this.#commitOne({ kind: "cancel", queue, id, keepMs: 0 }));
-    const wasKept = await this.#store.remove(queue, id);
+    const wasKept = await this.#store.writer.remove(queue, id);
     if (!wasUnfinished) await commit(this.#keys, (t) => new SagaTransitions(t, this.#keys).forget(job));
     return wasUnfinished || wasKept;
   }
 
   /** Leaves out the jobs whose compensation has begun. A job that slips through by a race fails at its first step. */
   async retry(queue: string, id?: string): Promise<number> {
-    const failed = id === undefined ? await this.#failedIfSagas(queue) : await this.get(queue, [id]);
-    if (!failed) return this.#store.retry(queue);
+    const failed = id === undefined ? await this.#failedIfSagas(queue) : await this.#store.reader.get(queue, [id]);
+    if (!failed) return this.#store.writer.retry(queue);
     const jobs = failed.filter((job) => job?.state === "failed") as JobRecord[];
     const heads = await this.#headsOf(jobs);
     let count = 0;
     for (const [index, job] of jobs.entries()) {
       const head = heads[index];
-      if (head?.sentAt !== job.sentAt || head.state === "open") count += await this.#store.retry(queue, job.id);
+      if (head?.sentAt !== job.sentAt || head.state === "open") count += await this.#store.writer.retry(queue, job.id);
     }
     return count;
   }
@@ -168,7 +136,9 @@ export class SagaStore implements JobStore {
   async #failedIfSagas(queue: string): Promise<JobRecord[] | undefined> {
     const failed: JobRecord[] = [];
     for (let offset = 0; failed.length === offset; offset += LIMITS.pageEntries) {
-      failed.push(...(await this.list(queue, "failed", { limit: LIMITS.pageEntries, offset, isSummary: true })));
+      failed.push(
+        ...(await this.#store.reader.list(queue, "failed", { limit: LIMITS.pageEntries, offset, isSummary: true })),
+      );
       if (offset === 0 && failed.length > 0 && !(await this.#hasSagas(queue))) return undefined;
     }
     return failed;
@@ -181,11 +151,6 @@ export class SagaStore implements JobStore {
 
   async #headsOf(jobs: readonly JobName[]): Promise<(Head | undefined)[]> {
     return (await readAll(this.#keys, jobs.map(headKey))).map(({ value }) => value as Head | undefined);
-  }
-
-  async close(): Promise<void> {
-    if (this.#internal.isBusy) await this.#internal.ended();
-    await this.#store.close();
   }
 }
 

@@ -2,8 +2,7 @@
 
 import { encodeValue } from "../../encoding/values.js";
 import type { ClaimedJob, JobChange, JobTransaction, KeyAccess } from "../job-store.js";
-import { chunksOf, commit } from "../key-requests.js";
-import { scannerOf } from "../keys/lookup.js";
+import { chunksOf, commit, scannerOf } from "../key-requests.js";
 import { deleteInbox, Inbox } from "./inbox.js";
 import {
   type Head,

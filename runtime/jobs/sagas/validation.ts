@@ -9,10 +9,10 @@ import { decodeValue, encodeValue } from "../../encoding/values.js";
 import { mustBe } from "../../validation/expectations.js";
 import { checkInteger } from "../../validation/numbers.js";
 import { checkId, requireObject } from "../../validation/transactions.js";
-import { checkJobId, DAY_MS, namedQueue, requireValidData } from "../validation.js";
+import { DAY_MS, DEFAULT_CALL_MS } from "../policy.js";
+import { checkJobId, namedQueue, requireValidData } from "../validation.js";
 import type { JobEvent } from "./layout.js";
 
-const DEFAULT_CALL_MS = 30_000;
 const STEP_FIELDS = ["undo", "deadlineMs", "maxAttempts", "protocol", "replica", "signal"];
 
 export type CheckedUndo = { queue: string; data: Encoded };

@@ -2,11 +2,10 @@
 
 import { randomInt } from "node:crypto";
 import { AyesError, asAyesError } from "../../api/errors.js";
-import type { JobCounts, JobState } from "../../api/jobs.js";
 import type { FunctionResult } from "../../api/transactions.js";
 import { isRefusal, type Outages } from "../../diagnostics/outages.js";
-import { runScript, type Script } from "../../participants/database/jobs/script.js";
-import { groupBy, type Sql } from "../../participants/database/jobs/sql.js";
+import { runScript } from "../../participants/database/jobs/script.js";
+import { groupBy } from "../../participants/database/jobs/sql.js";
 import type {
   Claim,
   ClaimedJob,
@@ -14,18 +13,14 @@ import type {
   Ending,
   Expired,
   JobChange,
-  JobPage,
-  JobRecord,
   JobStore,
   JobTransaction,
   KeyAccess,
   LeaseState,
   NewJob,
   QueueListener,
-  QueueStats,
-  QueueStatus,
 } from "../job-store.js";
-import { needsLease } from "../job-store.js";
+import { type JobClaimer, type JobLeases, type JobReader, type JobWriter, needsLease } from "../job-store.js";
 import { LostClaims } from "../lost-claims.js";
 import { type Claimed, type LeaseRequest, mayUnblock } from "./claims.js";
 import { Cleanup } from "./cleanup.js";
@@ -35,14 +30,18 @@ import { Exchange } from "./exchange.js";
 import type { JobDatabase } from "./job-database.js";
 import { TableLeases } from "./leases.js";
 import { removing, retryingBatch, retryingOne } from "./operations.js";
-import { counting, getting, listing, listingQueues, NO_JOBS } from "./reading/inspection.js";
-import { gatheringStats } from "./reading/stats.js";
+import { TableReader } from "./reading/table-reader.js";
 import { Reserve } from "./reserve.js";
 import { ApplicationSends } from "./sending/application-sends.js";
 import { SendBatches } from "./sending/send-batches.js";
 import { Subscriptions } from "./wake-ups/subscriptions.js";
 
-export class TableJobStore implements JobStore {
+export class TableJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
+  readonly writer: JobWriter = this;
+  readonly claimer: JobClaimer = this;
+  readonly leases: JobLeases = this;
+  readonly reader: JobReader;
+  readonly usesTables = true;
   /** Finds or creates the tables. */
   readonly database: JobDatabase;
   readonly #commits: JobCommits;
@@ -67,6 +66,7 @@ export class TableJobStore implements JobStore {
     const leases = new TableLeases(database, reserve);
     const cleanup = new Cleanup(database, outages.loop("finished jobs cannot be deleted"));
     this.database = database;
+    this.reader = new TableReader(database);
     this.#commits = commits;
     this.#batches = new SendBatches(keys);
     this.#applicationSends = new ApplicationSends(database);
@@ -167,26 +167,6 @@ export class TableJobStore implements JobStore {
     return this.#subscriptions.add(queue, listener);
   }
 
-  async get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
-    return (await this.#read((sql) => getting(sql, queue, ids))) ?? ids.map(() => undefined);
-  }
-
-  async list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]> {
-    return (await this.#read((sql) => listing(sql, queue, state, page))) ?? [];
-  }
-
-  async counts(queue: string): Promise<JobCounts> {
-    return (await this.#read((sql) => counting(sql, queue))) ?? { ...NO_JOBS };
-  }
-
-  async queues(): Promise<QueueStatus[]> {
-    return (await this.#read(listingQueues)) ?? [];
-  }
-
-  async stats(): Promise<QueueStats[]> {
-    return (await this.#read(gatheringStats)) ?? [];
-  }
-
   async remove(queue: string, id: string): Promise<boolean> {
     const hasChanged =
       (await this.#mayChange(queue, id)) && (await this.database.transaction((sql) => removing(sql, queue, id)));
@@ -225,18 +205,11 @@ export class TableJobStore implements JobStore {
     this.#reserve.close();
   }
 
-  /** Resolves with undefined if there are no tables: a read does not create them. */
-  async #read<Result>(script: (sql: Sql) => Script<Result>): Promise<Result | undefined> {
-    const home = await this.database.findReadable();
-    if (!home) return undefined;
-    const { adapter, sql } = home;
-    return this.database.use(async () => runScript(script(sql), (statements) => adapter.keys.ask(statements)), home);
-  }
-
   /** Resolves with false if there is nothing to change. A role that may only read must not be told that an existing job is missing. */
   async #mayChange(queue: string, id: string | undefined): Promise<boolean> {
     if (await this.database.findExisting()) return true;
-    const isThere = id === undefined ? (await this.counts(queue)).failed > 0 : (await this.get(queue, [id]))[0];
+    const isThere =
+      id === undefined ? (await this.reader.counts(queue)).failed > 0 : (await this.reader.get(queue, [id]))[0];
     if (!isThere) return false;
     throw new AyesError(
       "invalid",

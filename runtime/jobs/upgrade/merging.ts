@@ -1,21 +1,82 @@
 /** Combines what the key store and the table store say about their jobs. */
 
 import type { JobCounts, JobState } from "../../api/jobs.js";
-import type { JobRecord, QueueStats, QueueStatus } from "../job-store.js";
+import type { JobPage, JobReader, JobRecord, QueueStats, QueueStatus } from "../job-store.js";
+import type { KeyJobStore } from "../keys/key-job-store.js";
 import { sortedByQueue } from "../queue-status.js";
+import type { JobDatabase } from "../tables/job-database.js";
 
-export function sumOfCounts(inKeys: JobCounts, inTable: JobCounts): JobCounts {
+/** Jobs only ever move from keys to the table, so a call that reads the keys first cannot miss a job. */
+export class MergedReader implements JobReader {
+  readonly #database: JobDatabase;
+  readonly #keyStore: KeyJobStore;
+  readonly #keys: JobReader;
+  readonly #table: JobReader;
+
+  constructor(database: JobDatabase, keyStore: KeyJobStore, table: JobReader) {
+    this.#database = database;
+    this.#keyStore = keyStore;
+    this.#keys = keyStore.reader;
+    this.#table = table;
+  }
+
+  /** Most jobs are in the table, so it is read first, and again for a job that may have been adopted meanwhile. */
+  async get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]> {
+    const found = new Map<string, JobRecord | undefined>();
+    for (const store of [this.#table, this.#keys, this.#table]) {
+      const missing = ids.filter((id) => !found.get(id));
+      if (missing.length === 0 || (store === this.#keys && !this.#hasKeyTables)) break;
+      for (const [index, job] of (await store.get(queue, missing)).entries()) found.set(missing[index] ?? "", job);
+    }
+    return ids.map((id) => found.get(id));
+  }
+
+  async list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]> {
+    const all = { ...page, limit: page.offset + page.limit, offset: 0 };
+    const inKeys = (await this.hasKeysOf(queue)) ? await this.#keys.list(queue, state, all) : [];
+    if (inKeys.length === 0) return this.#table.list(queue, state, page);
+    return joinLists(state, inKeys, await this.#table.list(queue, state, all)).slice(page.offset, all.limit);
+  }
+
+  async counts(queue: string): Promise<JobCounts> {
+    const inKeys = (await this.hasKeysOf(queue)) && (await this.#keys.counts(queue));
+    const inTable = await this.#table.counts(queue);
+    return inKeys ? sumOfCounts(inKeys, inTable) : inTable;
+  }
+
+  async queues(): Promise<QueueStatus[]> {
+    await this.#database.findExisting();
+    return sumOfQueues(this.#hasKeyTables ? await this.#keys.queues() : [], await this.#table.queues());
+  }
+
+  async stats(): Promise<QueueStats[]> {
+    await this.#database.findExisting();
+    return sumOfStats(this.#hasKeyTables ? await this.#keys.stats() : [], await this.#table.stats());
+  }
+
+  /** Is current after `findExisting`. Reading a key would create the tables for keys. */
+  get #hasKeyTables(): boolean {
+    return this.#database.expected.hasKeyTables;
+  }
+
+  async hasKeysOf(queue: string): Promise<boolean> {
+    if (!this.#database.isRefused) await this.#database.findExisting();
+    return this.#hasKeyTables && this.#keyStore.mayHaveJobs(queue);
+  }
+}
+
+function sumOfCounts(inKeys: JobCounts, inTable: JobCounts): JobCounts {
   const sum = { ...inTable };
   for (const name of Object.keys(sum) as (keyof JobCounts)[]) sum[name] += inKeys[name];
   return sum;
 }
 
-export function sumOfQueues(inKeys: readonly QueueStatus[], inTable: readonly QueueStatus[]): QueueStatus[] {
+function sumOfQueues(inKeys: readonly QueueStatus[], inTable: readonly QueueStatus[]): QueueStatus[] {
   return merged(inKeys, inTable, sumOfStatus);
 }
 
 /** The medians are those of the table, if it has any. */
-export function sumOfStats(inKeys: readonly QueueStats[], inTable: readonly QueueStats[]): QueueStats[] {
+function sumOfStats(inKeys: readonly QueueStats[], inTable: readonly QueueStats[]): QueueStats[] {
   return merged(inKeys, inTable, (one, other) => ({
     ...sumOfStatus(one, other),
     ready: one.ready + other.ready,
@@ -49,7 +110,7 @@ function merged<Status extends QueueStatus>(
 }
 
 /** The jobs in keys are the older ones. A job that was adopted between the two reads appears once. */
-export function joinLists(state: JobState, inKeys: readonly JobRecord[], inTable: readonly JobRecord[]): JobRecord[] {
+function joinLists(state: JobState, inKeys: readonly JobRecord[], inTable: readonly JobRecord[]): JobRecord[] {
   const all = state === "done" || state === "cancelled" ? [...inTable, ...inKeys] : [...inKeys, ...inTable];
   return [...new Map(all.map((job) => [`${job.sentAt} ${job.finishedAt} ${job.id}`, job])).values()];
 }

@@ -74,7 +74,7 @@ export class Leases {
     if (jobs.length === 0) return;
     this.#pending += 1;
     try {
-      const states = await this.#store.renew(jobs.map(({ claimed }) => claimed));
+      const states = await this.#store.leases.renew(jobs.map(({ claimed }) => claimed));
       this.#health.reset();
       for (const [index, job] of jobs.entries()) {
         const state = states[index] ?? "held";

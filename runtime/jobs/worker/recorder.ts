@@ -5,7 +5,8 @@ import { asAyesError } from "../../api/errors.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
 import type { Semaphore } from "../../async/semaphore.js";
 import { isRefusal, type LoopHealth } from "../../diagnostics/outages.js";
-import type { Ending, JobStore } from "../job-store.js";
+import type { Ending } from "../job-store.js";
+import type { Sagas } from "../sagas/sagas.js";
 
 const BACKOFF: Backoff = { firstMs: 50, maxMs: 5000 };
 /** A worker that has to end gives up a write after this time, and leaves the job's lease to expire. */
@@ -20,15 +21,15 @@ type Entry = { ending: Ending; resolve(recorded: Recorded): void };
 export class Recorder {
   /** Is set for a drain and for a worker that is closing. Any other worker retries for as long as an outage lasts. */
   mayGiveUp = false;
-  readonly #store: JobStore;
+  readonly #sagas: Sagas;
   readonly #writes: Semaphore;
   readonly #health: LoopHealth;
   #waiting: Entry[] = [];
   /** The write that the waiting endings wait for. */
   #inFlight: readonly Entry[] | undefined;
 
-  constructor(store: JobStore, writes: Semaphore, health: LoopHealth) {
-    this.#store = store;
+  constructor(sagas: Sagas, writes: Semaphore, health: LoopHealth) {
+    this.#sagas = sagas;
     this.#writes = writes;
     this.#health = health;
   }
@@ -57,7 +58,7 @@ export class Recorder {
 
   async #write(batch: readonly Entry[], startedAt: number, failures: number): Promise<void> {
     try {
-      const held = await this.#writes.run(() => this.#store.finish(batch.map(({ ending }) => ending)));
+      const held = await this.#writes.run(() => this.#sagas.finish(batch.map(({ ending }) => ending)));
       this.#health.reset();
       const otherwise = failures === 0 ? "fenced" : "unknown";
       for (const [index, { resolve }] of batch.entries()) resolve(held[index] ? "recorded" : otherwise);

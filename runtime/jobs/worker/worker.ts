@@ -5,12 +5,15 @@ import type { Drained } from "../../api/queues.js";
 import { deferred } from "../../async/deferred.js";
 import type { Semaphore } from "../../async/semaphore.js";
 import { isRefusal, type LoopHealth } from "../../diagnostics/outages.js";
+import { claimJobs } from "../claim.js";
 import { type ClaimedJob, type Ending, handedBack, type JobStore, type KeyAccess } from "../job-store.js";
 import { outcomeOf, type QueueMeter } from "../observability/attempt-meter.js";
-import { crashOf } from "../policy.js";
+import { crashOf, type Policy } from "../policy.js";
 import type { JobReports } from "../reports.js";
+import type { InternalJobs } from "../sagas/internal-jobs.js";
+import type { Sagas } from "../sagas/sagas.js";
 import { ScheduleTimer } from "../schedule-timer.js";
-import type { Policy, Task } from "../validation.js";
+import type { Task } from "../validation.js";
 import type { Leases } from "./leases.js";
 import { PollLoop } from "./poll-loop.js";
 import { type Recorded, Recorder } from "./recorder.js";
@@ -21,6 +24,8 @@ import { Slots } from "./slots.js";
 export type Shared = {
   keys: KeyAccess;
   store: JobStore;
+  sagas: Sagas;
+  internal: InternalJobs;
   leases: Leases;
   reports: JobReports;
   polls: Semaphore;
@@ -84,7 +89,7 @@ export class Worker {
     this.#recording = reports.outages.loop(
       `the result of a job of queue ${queue} cannot be recorded, so the job may run again`,
     );
-    this.#recorder = new Recorder(shared.store, shared.writes, this.#recording);
+    this.#recorder = new Recorder(shared.sagas, shared.writes, this.#recording);
     this.#recorder.mayGiveUp = isDraining;
     this.#schedule = new ScheduleTimer(shared.keys, queue);
     this.#claiming = loop(`jobs of queue ${queue} cannot be claimed`, () =>
@@ -180,7 +185,7 @@ export class Worker {
     const claimedAt = performance.now();
     const cancellations = this.#cancellations;
     const request = { queue, limit, leaseMs, isRenewed: true, allowsSuspects, globalConcurrency, rateLimit };
-    const { jobs, nextMs, isWithheld, allowsAhead = false } = await this.#shared.store.claim(request);
+    const { jobs, nextMs, isWithheld, allowsAhead = false } = await claimJobs(this.#shared, request);
     this.#isWithheld = isWithheld;
     this.#hasBacklog = allowsAhead && jobs.length === limit && mayClaimAhead(policy);
     const admitted = jobs.some(({ isSuspect }) => isSuspect) ? await this.#admit(jobs) : jobs;
@@ -245,11 +250,11 @@ export class Worker {
 
   /** Counts the expired leases as failed attempts. Resolves with the time until the next check. */
   async #rescue(): Promise<number> {
-    const { store, leases, reports } = this.#shared;
-    const { jobs, nextMs } = await store.expired(this.task.queue, (job) => leases.holds(job));
+    const { store, sagas, leases, reports } = this.#shared;
+    const { jobs, nextMs } = await store.leases.expired(this.task.queue, (job) => leases.holds(job));
     if (jobs.length === 0) return nextMs;
     const failures = jobs.map((job) => crashOf(job, this.task.policy));
-    const recorded = await store.finish(failures);
+    const recorded = await sagas.finish(failures);
     for (const failure of failures.filter((_, index) => recorded[index])) {
       reports.failed(failure, true);
       this.#claiming.wake(failure.retryMs ?? NEVER);

@@ -7,7 +7,8 @@ import type { Drained } from "../../api/queues.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { handedOut, handled } from "../../async/handled-promises.js";
 import { Semaphore } from "../../async/semaphore.js";
-import { checkClose, DEFAULT_POLICY, type Task } from "../validation.js";
+import { DEFAULT_POLICY } from "../policy.js";
+import { checkClose, type Task } from "../validation.js";
 import { HandlerScope } from "./handler-scope.js";
 import { Leases } from "./leases.js";
 import { type Shared, Worker } from "./worker.js";
@@ -28,7 +29,7 @@ export class Workers {
   /** Whether the store has ever had a worker. */
   hasStarted = false;
 
-  constructor(parts: Pick<Shared, "keys" | "store" | "reports" | "onEnded">) {
+  constructor(parts: Omit<Shared, "leases" | "polls" | "writes">) {
     this.#shared = {
       ...parts,
       leases: new Leases(parts.store, parts.reports.outages),

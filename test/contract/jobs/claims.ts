@@ -2,7 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cli/terminal/polling.js";
-import type { ClaimedJob, JobStore } from "../../../runtime/jobs/job-store.js";
+import type { ClaimedJob } from "../../../runtime/jobs/job-store.js";
+import type { FlatStore } from "./flat-store.js";
 import { dataOf, HOUR_MS, numbers, PATIENCE_MS, type Rules } from "./scene.js";
 
 export const CLAIM_RULES: Rules = {
@@ -30,7 +31,7 @@ export const CLAIM_RULES: Rules = {
   "competing processes claim each job once": async (t, s) => {
     await Promise.all(numbers(150).map((number) => s.send(number)));
     const seen: unknown[] = [];
-    const work = async (store: JobStore): Promise<void> => {
+    const work = async (store: FlatStore): Promise<void> => {
       for (let isIdle = false; !isIdle; ) {
         const { jobs, isWithheld } = await s.request({}, store);
         seen.push(...dataOf(jobs));
@@ -179,7 +180,7 @@ export const CLAIM_RULES: Rules = {
     await s.write(numbers(12).map((number) => s.sending(number)));
     const limit = { globalConcurrency: 3, limit: 2 };
     const held: ClaimedJob[] = [];
-    const claim = async (store: JobStore) => held.push(...(await s.claim(limit, store)));
+    const claim = async (store: FlatStore) => held.push(...(await s.claim(limit, store)));
     await until(
       "the limit is used",
       async () => (await Promise.all([s.store, s.other, s.store, s.other].map(claim))) && held.length >= 3,
@@ -198,7 +199,7 @@ export const CLAIM_RULES: Rules = {
     await s.write(numbers(12).map((number) => s.sending(number)));
     const rateLimit = { max: 4, perMs: 400 };
     const claims: { before: number; after: number }[] = [];
-    const work = async (store: JobStore): Promise<void> => {
+    const work = async (store: FlatStore): Promise<void> => {
       while (claims.length < 12) {
         const before = performance.now();
         const { jobs, nextMs } = await s.request({ rateLimit, limit: 3 }, store);

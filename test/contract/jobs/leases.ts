@@ -3,12 +3,13 @@
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { poll } from "../../../cli/terminal/polling.js";
-import { type ClaimedJob, type Ending, type JobStore, LEASE_LOST } from "../../../runtime/jobs/job-store.js";
+import { type ClaimedJob, type Ending, LEASE_LOST } from "../../../runtime/jobs/job-store.js";
+import type { FlatStore } from "./flat-store.js";
 import { dataOf, HOUR_MS, KEEP_MS, numbers, PATIENCE_MS, type Rules, type Scene } from "./scene.js";
 
 const LEASE_MS = 400;
 
-function awaitExpired(s: Scene, store: JobStore): Promise<ClaimedJob[]> {
+function awaitExpired(s: Scene, store: FlatStore): Promise<ClaimedJob[]> {
   return poll(
     async () => (await store.expired(s.queue, () => false)).jobs,
     (jobs) => jobs.length > 0,

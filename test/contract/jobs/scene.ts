@@ -19,8 +19,10 @@ import type {
   NewJob,
 } from "../../../runtime/jobs/job-store.js";
 import { KeyJobStore } from "../../../runtime/jobs/keys/key-job-store.js";
-import type { SagaStore } from "../../../runtime/jobs/sagas/sagas.js";
+import type {} from "../../../runtime/jobs/sagas/sagas.js";
+import { Sagas } from "../../../runtime/jobs/sagas/sagas.js";
 import { EngineStore } from "../../../runtime/transactions/store.js";
+import { type FlatStore, flatStore } from "./flat-store.js";
 
 export const KEEP_MS = 60_000;
 export const HOUR_MS = 3_600_000;
@@ -28,7 +30,7 @@ export const HOUR_MS = 3_600_000;
 export const PATIENCE_MS = 15_000;
 
 export type Rules = Record<string, (t: Test, scene: Scene) => Promise<void>>;
-type Process = { keys: EngineStore; store: SagaStore; open(): JobStore };
+type Process = { keys: EngineStore; store: FlatStore; open(): FlatStore };
 
 export class Processes {
   readonly warnings: string[] = [];
@@ -42,12 +44,12 @@ export class Processes {
     this.all = engines.map((engine) => {
       if (usesKeys) delete engine.capabilities.jobStore;
       const keys = new EngineStore(engine, { log: ({ says }) => void this.warnings.push(says) });
-      const open = (): JobStore => {
+      const open = (): FlatStore => {
         const store = engine.capabilities.jobStore?.(keys, outages) ?? new KeyJobStore(keys, outages);
         this.#stores.push(store);
-        return store;
+        return flatStore({ store, sagas: new Sagas(store, keys), internal: keys.jobs.internal });
       };
-      return { keys, store: keys.jobs.store, open };
+      return { keys, store: flatStore(keys.jobs), open };
     });
   }
 
@@ -61,8 +63,8 @@ let queues = 0;
 
 export class Scene {
   readonly queue = `queue-${++queues}`;
-  readonly store: SagaStore;
-  readonly other: SagaStore;
+  readonly store: FlatStore;
+  readonly other: FlatStore;
   readonly keys: EngineStore;
   readonly #processes: readonly [Process, Process];
 
@@ -75,7 +77,7 @@ export class Scene {
   }
 
   /** The store of a process that has just started. */
-  fresh(): JobStore {
+  fresh(): FlatStore {
     return this.#processes[1].open();
   }
 
@@ -111,7 +113,7 @@ export class Scene {
     return { kind: "send", job: this.job(data, options) };
   }
 
-  request(options: Partial<ClaimRequest> = {}, store: JobStore = this.store): Promise<Claim> {
+  request(options: Partial<ClaimRequest> = {}, store: FlatStore = this.store): Promise<Claim> {
     return store.claim({
       queue: this.queue,
       limit: 10,
@@ -122,12 +124,12 @@ export class Scene {
     });
   }
 
-  async claim(options?: Partial<ClaimRequest>, store?: JobStore): Promise<ClaimedJob[]> {
+  async claim(options?: Partial<ClaimRequest>, store?: FlatStore): Promise<ClaimedJob[]> {
     return (await this.request(options, store)).jobs;
   }
 
   /** Waits until a job can be claimed. */
-  async claimOne(options?: Partial<ClaimRequest>, store?: JobStore): Promise<ClaimedJob> {
+  async claimOne(options?: Partial<ClaimRequest>, store?: FlatStore): Promise<ClaimedJob> {
     const [job] = await poll(
       () => this.claim({ limit: 1, ...options }, store),
       (jobs) => jobs.length > 0,

@@ -10,6 +10,7 @@ import { jobsIn } from "../../../runtime/jobs/jobs.js";
 import { BATCH_SIZE } from "../../../runtime/jobs/key-requests.js";
 import { dataKey, waitingKey } from "../../../runtime/jobs/keys/layout.js";
 import { HEARTBEAT_MS } from "../../../runtime/jobs/worker/leases.js";
+import { flatStore } from "../../contract/jobs/flat-store.js";
 import { everywhere } from "./shops.js";
 
 everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t, [other, shop]) => {
@@ -86,7 +87,7 @@ t.test(
     await using shop = await open({ temporary: true, replicas: 1 });
     const request = { queue: "mails", limit: 10, leaseMs: 60_000, isRenewed: false, allowsSuspects: true };
     const found = async () =>
-      (await jobsIn(shop).store.claim(request)).jobs.map(({ data }) => JSON.parse(String(data)));
+      (await flatStore(jobsIn(shop)).claim(request)).jobs.map(({ data }) => JSON.parse(String(data)));
     await shop.send("mails", "tomorrow", { delayMs: 86_400_000 });
     await shop.send("mails", "first");
     t.same(await found(), ["first"]);

@@ -7,6 +7,7 @@ import { until } from "../../../cli/terminal/polling.js";
 import { deferred } from "../../../runtime/async/deferred.js";
 import { join, postgres } from "../../../runtime/client.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
+import { flatStore } from "../../contract/jobs/flat-store.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { takeWarning } from "./warnings.js";
 
@@ -63,7 +64,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
 
   await t.test("a suspect starts only when the end of the previous suspect is recorded", async (t) => {
     const queue = app.queue("suspects");
-    const { store } = jobsIn(app);
+    const store = flatStore(jobsIn(app));
     for (const id of ["first", "second"]) await queue.send(null, { id });
     const request = { queue: queue.name, limit: 2, leaseMs: 8000, isRenewed: false, allowsSuspects: true };
     const crash = { kind: "failed", keepMs: 0, error: "crash", retryMs: 0, crash: { isSuspect: true } } as const;

@@ -8,6 +8,7 @@ import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { runningKey } from "../../../../runtime/jobs/keys/layout.js";
 import { queueStatsOf } from "../../../../runtime/jobs/observability/queue-stats.js";
 import { recentOf } from "../../../../runtime/jobs/queue-status.js";
+import { flatStore } from "../../../contract/jobs/flat-store.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { readExposition, sumOf } from "../../engines/cluster/exposed.js";
 import { DATABASES } from "../joined.js";
@@ -77,7 +78,7 @@ everywhere(t, "queue depth, attempts, commits and conflicts", jobsAndCommits, {
 t.test("lost and expired leases are counted", async (t) => {
   await using app = await open({ temporary: true, replicas: 1 });
   await app.send("mails", null, { id: "abandoned" });
-  const { store } = jobsIn(app);
+  const store = flatStore(jobsIn(app));
   await store.claim({ queue: "mails", limit: 1, leaseMs: 1, isRenewed: false, allowsSuspects: true });
   await using _ = app.work("mails", () => undefined, { backoffMs: 0 });
   await app.queue("mails").result("abandoned");

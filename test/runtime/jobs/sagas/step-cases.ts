@@ -57,7 +57,7 @@ export const STEP_CASES: Cases = {
     };
     await s.queue.send(null, { id: "a" });
     for (const names of [["one", "two"], ["new", "two", "three"], []]) {
-      await jobsIn(s.app).store.wake(s.name, "a");
+      await jobsIn(s.app).sagas.wake(s.name, "a");
       await s.remote.drain(release(names));
     }
     t.strictSame(ran, ["one", "two", "new", "three"]);
@@ -137,11 +137,12 @@ export const STEP_CASES: Cases = {
 
   async "a worker that has lost its lease commits no step"(t, s) {
     const [started, taken, refused] = [deferred(), deferred(), deferred<unknown>()];
-    const { store } = jobsIn(s.app);
-    const { claim } = store;
+    const { store, sagas } = jobsIn(s.app);
+    const { claimer } = store;
+    const { claim } = claimer;
     const claims: ClaimedJob[] = [];
-    store.claim = async (request) => {
-      const answer = await claim.call(store, request);
+    claimer.claim = async (request) => {
+      const answer = await claim.call(claimer, request);
       claims.push(...answer.jobs.filter(({ queue }) => queue === s.name));
       return answer;
     };
@@ -154,7 +155,7 @@ export const STEP_CASES: Cases = {
     });
     await started.promise;
     // The lease ends as if a rescue had found it expired.
-    await store.finish(claims.map((job) => ({ kind: "failed", job, error: "expired", retryMs: 3_600_000, keepMs: 0 })));
+    await sagas.finish(claims.map((job) => ({ kind: "failed", job, error: "expired", retryMs: 3_600_000, keepMs: 0 })));
     taken.resolve();
     t.match(await refused.promise, { code: "declined", message: /no longer holds the lease/ });
     t.strictSame([(await s.app.get(s.name)).value, (await s.get()).steps?.length], [undefined, 1]);

@@ -4,8 +4,9 @@ import { createConnection } from "mysql2/promise";
 import { Client } from "pg";
 import type { Test } from "tap";
 import { join } from "../../../../runtime/client.js";
-import type { ClaimedJob, ClaimRequest, JobStore } from "../../../../runtime/jobs/job-store.js";
+import type { ClaimedJob, ClaimRequest } from "../../../../runtime/jobs/job-store.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
+import { type FlatStore, flatStore } from "../../../contract/jobs/flat-store.js";
 import type { Database } from "../../../servers/sql-servers.js";
 
 export type App = Awaited<ReturnType<typeof appOn>>;
@@ -35,8 +36,8 @@ export async function begin(t: Test, { url }: Database, isolation = "read commit
   return client;
 }
 
-export function storeOf(app: object): JobStore {
-  return jobsIn(app as Parameters<typeof jobsIn>[0]).store;
+export function storeOf(app: object): FlatStore {
+  return flatStore(jobsIn(app as Parameters<typeof jobsIn>[0]));
 }
 
 export async function claim(app: App, queue: string, options: Partial<ClaimRequest> = {}): Promise<ClaimedJob[]> {

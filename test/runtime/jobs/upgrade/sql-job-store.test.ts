@@ -13,6 +13,7 @@ import { KeyJobStore } from "../../../../runtime/jobs/keys/key-job-store.js";
 import { Adoption } from "../../../../runtime/jobs/upgrade/adoption.js";
 import { checkNewJob } from "../../../../runtime/jobs/validation.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
+import { flatStore } from "../../../contract/jobs/flat-store.js";
 import { numbers, Processes, Scene } from "../../../contract/jobs/scene.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { startDatabases } from "../../participants/postgres/layout/databases.js";
@@ -122,7 +123,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
   await t.test("reads create no table, and many cancellations need no key", async (t) => {
     const database = await newDatabase(t);
     await using reader = new EngineStore(await openSqlEngine({ db: postgres(database.poolOf()) }, { isLazy: true }));
-    const { store } = reader.jobs;
+    const store = flatStore(reader.jobs);
     const page = { limit: 1, offset: 0 };
     t.strictSame(
       [await store.get("mails", ["a"]), await store.list("mails", "waiting", page), await store.queues()],

@@ -18,7 +18,7 @@ import {
 } from "../../../../jobs/inspection.js";
 import { WAITING_KINDS } from "../../../../jobs/job-store.js";
 import { overviewOf } from "../../../../jobs/overview.js";
-import { DEFAULT_RESULT_MS } from "../../../../jobs/results.js";
+import { DEFAULT_RESULT_MS } from "../../../../jobs/policy.js";
 import { MAX_WAIT_MS } from "../../../../jobs/tickets.js";
 import { JOB_STATES } from "../../../../jobs/validation.js";
 import { checkInteger } from "../../../../validation/numbers.js";

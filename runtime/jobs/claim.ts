@@ -1,0 +1,17 @@
+/** The steps of a claim, for workers in this process and over HTTP. */
+
+import type { Claim, ClaimRequest, JobStore } from "./job-store.js";
+import type { InternalJobs } from "./sagas/internal-jobs.js";
+
+export async function claimJobs(
+  { store, internal }: { store: JobStore; internal: InternalJobs },
+  request: ClaimRequest,
+): Promise<Claim> {
+  const { queue } = request;
+  // An event that is being delivered can make a job due.
+  if (internal.isBusy) await internal.ended(queue);
+  const adopted = await store.adopt?.(queue);
+  if (adopted === "too-few") return { jobs: [], nextMs: 0, isWithheld: true };
+  const claim = internal.startIn(await store.claimer.claim(request), queue);
+  return adopted === "some" ? { ...claim, nextMs: 0 } : claim;
+}
