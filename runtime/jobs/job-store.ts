@@ -133,9 +133,6 @@ export function needsLease(change: JobChange): change is Extract<JobChange, { jo
   return "job" in change && "lease" in change.job;
 }
 
-export const LEASE_LOST =
-  "this worker no longer holds the lease on the job: the job timed out, was cancelled or removed, or its worker missed its heartbeats";
-
 export type NewJob = {
   queue: string;
   id: string;

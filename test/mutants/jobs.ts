@@ -34,16 +34,16 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   ),
   planted("a job that is handed back uses an attempt", ["repeated-run", "unused-attempt"], {
     file: `${TABLES}/endings.js`,
-    find: '"attempt - 1"',
-    put: '"attempt"',
+    find: "? attempt - 1",
+    put: "? attempt",
   }),
   planted(
     "job.transaction commits without its lease in a table",
     ["exactly-once"],
     {
       file: `${TABLES}/changes.js`,
-      find: 'throw new AyesError("declined", LEASE_LOST);',
-      put: "return [];",
+      find: 'yield* underLease(sql, job, change.kind === "hold" ? undefined : change, isReplaced)',
+      put: '(yield* underLease(sql, job, change.kind === "hold" ? undefined : change, isReplaced)) ?? []',
     },
     ["freeze"],
   ),

@@ -1,6 +1,7 @@
 /** The keys of the SQL engine: reads, commits and changes in the database that holds them. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { HIDDEN_ROWS } from "../../../actors/data/key-order.js";
 import type { Key, KeyRange } from "../../../actors/transaction.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../api/operations.js";
@@ -8,6 +9,7 @@ import type { ChangesPage } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { Lazy } from "../../async/lazy.js";
+import { hiddenKey } from "../../encoding/hidden-keys.js";
 import type { JobChange } from "../../jobs/job-store.js";
 import type { JobCommits, RowsPart } from "../../jobs/tables/commits.js";
 import { jobEntries } from "../../jobs/upgrade/export.js";
@@ -15,6 +17,7 @@ import type { KeysInBranch } from "../../participants/branches.js";
 import { Branches } from "../../participants/branches.js";
 import type { Coordinator } from "../../participants/coordinator.js";
 import { type KeyBranch, keyBranchOf } from "../../participants/database/adapter.js";
+import type { Statement } from "../../participants/database/fragment.js";
 import { CHANGES_TABLE } from "../../participants/database/key-tables.js";
 import { namedError } from "../../participants/error-labels.js";
 import { isReadOnly, isStandby } from "../../participants/read-only.js";
@@ -36,6 +39,7 @@ import { type Moment, markOf, textOf } from "./positions.js";
 import { type Found, KeyReader, type Question } from "./reads.js";
 import { type KeyPart, KeyWriter, requireKeys } from "./writes.js";
 
+const WAITING_JOBS = hiddenKey(["waiting"]);
 const PAUSE_MS = 20;
 /** The backoff after a standby has answered. Each attempt opens a new connection. */
 const STANDBY_MS = 100;
@@ -80,7 +84,7 @@ export class SqlKeys {
       await this.#firstUse.keys.beforeRead(branches, !homes.expected.tables.isSingle);
     const branch = branches?.isOpen ? branches.keyBranchIn(homes.expected.member.name) : undefined;
     const read = async ({ reader, member }: Home) => {
-      const ask = branch && ((texts: readonly string[]) => branch.ask(texts));
+      const ask = branch && ((texts: readonly Statement[]) => branch.ask(texts));
       return { ...(await reader.read(question, ask)), scope: member.scope ?? "", store: member.name };
     };
     return branch ? this.#during(read) : this.#persist(read, withinMs);
@@ -170,7 +174,10 @@ export class SqlKeys {
       return { outcome: "aborted", txn, why: this.#whyNotReady(error) };
     }
     const part = hasKeys ? checkTransaction(operations, { checks }) : { operations: [], checks: [] };
-    const found = this.#keysOf({ txn, ...part }, hasJobs ? (branch) => jobs.rowsOf(branch, changes) : undefined);
+    const found = this.#keysOf(
+      { txn, ...part },
+      hasJobs ? (branch) => jobs.rowsOf(branch, changes, hasKeys) : undefined,
+    );
     const keys = "then" in found ? await found : found;
     const result = await commitDecidedByDatabase(branches, keys);
     if (hasJobs && result.outcome === "committed") jobs.committed(changes);
@@ -327,13 +334,18 @@ function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart,
       return rows && "then" in rows ? rows.then((found) => enter(branch, found)) : enter(branch, rows);
     },
     committed: () => {
-      if (part.operations.length > 0) changes.news.note();
+      if (part.operations.some(({ key }) => mayBeWatched(key))) changes.news.note();
       for (const operation of part.operations) if ("ttlMs" in operation) maintenance.wake(operation.ttlMs ?? 0);
       return numbered === undefined
         ? undefined
         : textOf(member.scope ?? "", { number: numbered, mark: markOf(part.txn), beyond: [] });
     },
   };
+}
+
+/** Of the hidden keys, only waiting jobs have a watch. The steps of sagas and the results of transactions need no notification. */
+function mayBeWatched(key: Key): boolean {
+  return !key.startsWith(HIDDEN_ROWS) || key.startsWith(WAITING_JOBS);
 }
 
 function withPosition(result: Result, keys: KeyCommit): Result {

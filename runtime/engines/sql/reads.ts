@@ -7,6 +7,7 @@ import type { Page } from "../../../actors/message.js";
 import type { Check, Entry, Key, KeyRange, Stored } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
 import type { Ask, Dialect, KeyTables, Row } from "../../participants/database/adapter.js";
+import type { Statement } from "../../participants/database/fragment.js";
 import { KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
 import type { CommitOrder } from "./commit-order.js";
 import type { Moment } from "./positions.js";
@@ -79,7 +80,7 @@ export class KeyReader {
   }
 
   /** Reads within a transaction, after statements that take its locks. */
-  async readLocked(question: Question, locks: readonly string[], ask: Ask): Promise<Found> {
+  async readLocked(question: Question, locks: readonly Statement[], ask: Ask): Promise<Found> {
     const { dialect, isSingle } = this.#tables;
     const place = await this.#tables.make();
     const asked = this.#parts(question, place, dialect.latest).join(" union all ");

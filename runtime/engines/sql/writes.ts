@@ -8,6 +8,7 @@ import { isOwnKey } from "../../../actors/data/key-order.js";
 import { addTo } from "../../../actors/data/value.js";
 import type { Check, ClientOperation, Key, Stored } from "../../../actors/transaction.js";
 import { AyesError } from "../../api/errors.js";
+import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { refusal, shownKey } from "../../encoding/user-keys.js";
 import type { RowsPart } from "../../jobs/tables/commits.js";
 import type {
@@ -18,6 +19,7 @@ import type {
   PacketLimit,
   WrittenKey,
 } from "../../participants/database/adapter.js";
+import type { Statement } from "../../participants/database/fragment.js";
 import { CHANGES_TABLE, KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
 import type { KeyReader } from "./reads.js";
 
@@ -25,6 +27,7 @@ import type { KeyReader } from "./reads.js";
 export const LOCKS_MOST = 100;
 /** Room for the decision, which goes with the rest. */
 const OTHER_BYTES = 10_000;
+const RECORDS = hiddenKey(["answer"]);
 const UNREADABLE = /\p{Cc}/u;
 const COLUMNS = ["encoded", "name", "value", "bytes", "version", "expires"] as const;
 
@@ -65,41 +68,53 @@ export class KeyWriter {
     const { write: stored } = this.#tables;
     const write = locks.isAlone ? undefined : stored;
     const added = write ? [] : operations.flatMap(({ op, key }) => (op === "add" ? [key] : []));
-    const append = (seen?: Seen) => {
-      const needed = seen ? undefined : locks;
-      if (operations.length === 0) return this.#appendRows(branch, rows, needed);
+    const append = (first: readonly Statement[], needed?: Locks, seen?: Seen): void => {
+      if (operations.length === 0) return this.#appendRows(branch, first, rows, needed);
       const written = operations.map(writtenBy);
       const closing = write?.(part.txn, written, needed);
-      const last: Closing | string[] = closing
-        ? (decision) => [...closing(decision), ...rows]
-        : this.#fitting([...this.#statements(part.txn, summed(written, seen), needed), ...rows]);
-      branch.append(last, ([first]) => numbered(Number(first?.[0])));
+      const last: Closing | Statement[] = closing
+        ? (decision) => [...first, ...closing(decision), ...rows]
+        : this.#fitting([...first, ...this.#statements(part.txn, summed(written, seen), needed), ...rows]);
+      branch.append(last, ([row]) => numbered(Number(row?.[0])));
     };
-    if (added.length + checks.length > 0 || once) return this.#read(branch, part, added, locks).then(append);
-    append();
+    const blind = added.length > 0 || once ? undefined : this.#blindChecks(checks, locks);
+    if (!blind) return this.#read(branch, part, added, locks).then((seen) => append([], undefined, seen));
+    append([...(part.rows?.guards ?? []), ...blind], blind.length === 0 ? locks : undefined);
     return undefined;
   }
 
-  #appendRows(branch: KeyBranch, statements: readonly string[], locks: Locks | undefined): void {
-    if (statements.length === 0) return;
-    const taken = locks?.written.length ? this.#tables.dialect.lock(locks, this.#place) : [];
-    branch.append(this.#fitting([...taken, ...statements]), () => undefined);
+  /**
+   * The statements that lock and check within the commit's message, or undefined if the checks need a read. A failure is an error in the
+   * log of the database, so this is only for a check that rarely fails: that an idempotency key is still unused.
+   */
+  #blindChecks([check, another]: readonly Check[], locks: Locks): Statement[] | undefined {
+    if (!check) return [];
+    const { lock, requireAbsent } = this.#tables.dialect;
+    const isRecord = check.is === "absent" && check.key.startsWith(RECORDS) && locks.written.includes(check.key);
+    if (another || !isRecord || !requireAbsent) return undefined;
+    return [...lock(locks, this.#place), requireAbsent(this.#place + KEYS_TABLE, check.key)];
   }
 
-  #fitting(statements: string[]): string[] {
+  #appendRows(branch: KeyBranch, first: readonly Statement[], rows: readonly Statement[], locks?: Locks): void {
+    if (first.length + rows.length === 0) return;
+    const taken = locks?.written.length ? this.#tables.dialect.lock(locks, this.#place) : [];
+    branch.append(this.#fitting([...first, ...taken, ...rows]), () => undefined);
+  }
+
+  #fitting(statements: Statement[]): Statement[] {
     const { packetLimit } = this.#tables;
-    if (packetLimit) requireRoom(statements, packetLimit);
+    if (packetLimit) requireRoom(statements.map(String), packetLimit);
     return statements;
   }
 
   /** Takes the locks and reads these keys. Throws what the checks and an earlier transaction under its id refuse. */
-  async #read(branch: KeyBranch, { checks, once }: KeyPart, added: readonly Key[], locks: Locks): Promise<Seen> {
+  async #read(branch: KeyBranch, { checks, once, rows }: KeyPart, added: readonly Key[], locks: Locks): Promise<Seen> {
     const keys = once ? [...added, once.key] : added;
     const { dialect } = this.#tables;
     const asked = new Set([...keys, ...checks.flatMap((check) => ("key" in check ? [check.key] : []))]);
     const both = locks.written.filter((key) => asked.has(key));
     const occupied = dialect.occupy && both.length > 0 ? [dialect.occupy(this.#place + KEYS_TABLE, both)] : [];
-    const taken = [...dialect.lock(locks, this.#place), ...occupied];
+    const taken = [...(rows?.guards ?? []), ...dialect.lock(locks, this.#place), ...occupied];
     const found = await this.#reader.readLocked({ keys, ranges: [], checks }, taken, (texts) => branch.ask(texts));
     const seen = new Map(keys.map((key, index) => [key, found.values[index]]));
     const earlier = once && seen.get(once.key)?.value;

@@ -4,15 +4,9 @@ import { setImmediate } from "node:timers/promises";
 import { AyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
 import type { FunctionResult } from "../../api/transactions.js";
+import { LEASE_LOST } from "../../participants/database/jobs/job-tables.js";
 import { grouped } from "../../support/text.js";
-import {
-  type JobChange,
-  type JobTransaction,
-  type KeyAccess,
-  LEASE_LOST,
-  type NewJob,
-  needsLease,
-} from "../job-store.js";
+import { type JobChange, type JobTransaction, type KeyAccess, type NewJob, needsLease } from "../job-store.js";
 import { BATCH_SIZE, isSmall, isTooLarge } from "../key-requests.js";
 import type { KeyTransaction } from "./groups.js";
 import { dataKey, groupKey, runningKey, sentKey } from "./layout.js";

@@ -2,13 +2,15 @@
 
 import { AyesError } from "../../api/errors.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
+import { type Fragment, q } from "../../participants/database/fragment.js";
+import { LEASE_LOST } from "../../participants/database/jobs/job-tables.js";
 import { OWNER, STAGE } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
-import { assign, columns, type Sql, withIds } from "../../participants/database/jobs/sql.js";
-import { keyIn } from "../../participants/database/key-tables.js";
-import { type ClaimedJob, type JobChange, LEASE_LOST, type NewJob, needsLease } from "../job-store.js";
-import { cancelStatement, IS_CANCELLABLE, underLease } from "./endings.js";
-import { amongKeys, keysHolding } from "./key-jobs.js";
+import { columns, flag, type Sql, updateId, withIds } from "../../participants/database/jobs/sql.js";
+import { type ClaimedJob, type JobChange, type NewJob, needsLease } from "../job-store.js";
+import type { JobHome } from "./added-columns.js";
+import { cancelStatement, completionOf, IS_CANCELLABLE, leaseOf, underLease } from "./endings.js";
+import { heldByKeys } from "./key-jobs.js";
 import { adoptStatements, insertStatements } from "./sending/inserts.js";
 
 /** The keys to lock before the inserts draw their numbers. Then the numbers within a group follow the order of the commits. */
@@ -20,56 +22,68 @@ export function groupLocksOf(changes: readonly JobChange[]): string[] {
   );
 }
 
+/** `guards` must precede the locks of the keys, and `statements` follow the writes of the keys. Neither selects anything. */
+export type JobStatements = { guards: Fragment[]; statements: Fragment[] };
+
+/** `locksKeys` says whether the commit takes the lock of any key. */
+type Setting = { home: JobHome; locksKeys: boolean; hasKeyIds(): boolean };
+
 /** Reads what the changes depend on, and returns the statements that write them. Most commits need no read. */
-export function* statementsFor(sql: Sql, changes: readonly JobChange[], hasKeyIds: () => boolean): Script<string[]> {
-  const named = changes.flatMap((change) =>
-    change.kind === "send" && change.job.isNamed && !change.job.replace ? [change.job] : [],
+export function* statementsFor(setting: Setting, changes: readonly JobChange[]): Script<JobStatements> {
+  const { home, hasKeyIds } = setting;
+  const { sql } = home;
+  const duplicates = yield* heldByKeys(
+    sql,
+    changes.flatMap((change) => (change.kind === "send" ? change.job : [])),
+    hasKeyIds,
   );
-  const duplicates = named.length > 0 && hasKeyIds() ? yield* heldByKeys(sql, named) : undefined;
   const adopted = changes.flatMap((change) => (change.kind === "adopt" ? [change.job] : []));
   const statements = yield* adoptStatements(sql, adopted);
+  const guards: Fragment[] = [];
   const sent: NewJob[] = [];
   for (const [index, change] of changes.entries()) {
-    if (change.kind === "send" && !duplicates?.has(change.job)) sent.push(change.job);
+    if (change.kind === "send" && !duplicates.has(change.job)) sent.push(change.job);
     if (change.kind === "send" || change.kind === "adopt") continue;
-    statements.push(...insertStatements(sql, sent.splice(0)));
-    if (needsLease(change)) statements.push(...(yield* fenced(sql, change, changes.slice(0, index))));
+    statements.push(...insertStatements(home, sent.splice(0)));
+    if (needsLease(change)) statements.push(...(yield* fenced(setting, change, changes.slice(0, index), guards)));
     else statements.push(yield* byId(sql, change));
   }
-  return [...statements, ...insertStatements(sql, sent)];
+  return { guards, statements: [...statements, ...insertStatements(home, sent)] };
 }
 
-function* heldByKeys(sql: Sql, jobs: readonly NewJob[]): Script<Set<NewJob>> {
-  const rows = yield [`select ${columns(sql.hex("encoded"))} ${amongKeys(sql, jobs.flatMap(keysHolding))}`];
-  const found = new Set(rows.map(([hex]) => keyIn(hex)));
-  return new Set(jobs.filter((job) => keysHolding(job).some((key) => found.has(key))));
-}
-
-/** The lock on the row keeps the lease until the commit. It is taken before the vote, so a refusal is never an unknown outcome. */
+/** The lock on the row keeps the lease until the commit. It is taken before the locks of the keys, by a read or by one of the `guards`. */
 function* fenced(
-  sql: Sql,
+  { home: { sql, adapter }, locksKeys }: Setting,
   change: Extract<JobChange, { job: ClaimedJob }>,
   earlier: readonly JobChange[],
-): Script<string[]> {
+  guards: Fragment[],
+): Script<Fragment[]> {
   const { job } = change;
-  const isCancelled = earlier.some((one) => one.kind === "cancel" && one.queue === job.queue && one.id === job.id);
-  const statements = yield* underLease(sql, job, change.kind === "hold" ? undefined : change);
-  if (!statements || isCancelled) throw new AyesError("declined", LEASE_LOST);
-  return statements;
+  const { blindEndings } = adapter.jobs;
+  const isSame = ({ queue, id }: { queue: string; id: string }): boolean => queue === job.queue && id === job.id;
+  if (earlier.some((one) => one.kind === "cancel" && isSame(one))) throw new AyesError("declined", LEASE_LOST);
+  if (blindEndings && (change.kind === "hold" || change.kind === "done")) {
+    if (change.kind === "hold" || locksKeys) guards.push(blindEndings.holdOrFail(sql, leaseOf(job)));
+    return change.kind === "done" ? [blindEndings.completeOrFail(sql, completionOf(change))] : [];
+  }
+  const isReplaced = earlier.some((one) => one.kind === "send" && one.job.replace && isSame(one.job));
+  const statements = yield* underLease(sql, job, change.kind === "hold" ? undefined : change, isReplaced);
+  if (statements) return statements;
+  throw new AyesError("declined", LEASE_LOST);
 }
 
 /** It locks the rows before the commit locks any key, as a step does. The opposite order could deadlock with that step. */
-function* byId(sql: Sql, change: JobChange & { kind: "cancel" | "wake" }): Script<string> {
+function* byId(sql: Sql, change: JobChange & { kind: "cancel" | "wake" }): Script<Fragment> {
   const { kind, queue, id, onChange } = change;
-  const isDelayed = `reserved = ${OWNER} and state = 'waiting' and due_at > ${sql.now}`;
+  const isDelayed = q`reserved = ${OWNER} and state = 'waiting' and due_at > ${sql.now}`;
   const found = yield [
-    `select ${columns(`case when ${isDelayed} then 1 else 0 end`)} ${withIds(sql, queue, [id])} and ${IS_CANCELLABLE} ${sql.forUpdate}`,
+    q`select ${columns(flag(isDelayed))} ${withIds(sql, queue, [id])} and ${IS_CANCELLABLE} ${sql.forUpdate}`,
   ];
   if (found.some(([delayed]) => kind === "cancel" || Number(delayed) === 1)) onChange?.();
   if (change.kind === "cancel") return cancelStatement(sql, queue, id, change.keepMs);
-  const due = assign({
-    sort_at: `case when stage = ${STAGE.pending} then ${sql.now} else sort_at end`,
+  const due = updateId(sql, queue, id, {
+    sort_at: q`case when stage = ${STAGE.pending} then ${sql.now} else sort_at end`,
     due_at: sql.now,
   });
-  return `update ${sql.jobs} ${sql.using("id")} set ${due} where id = ${sql.text(id)} and queue = '${queue}' and ${isDelayed}`;
+  return q`${due} and ${isDelayed}`;
 }

@@ -1,30 +1,21 @@
-/** Claims jobs within a transaction: settles the queue, applies the limits, and leases the first ready jobs. */
+/** Claims jobs from the table. A queue that has limits, or pending rows that are due, is locked and settled first. */
 
-import type { Row } from "../../participants/database/adapter.js";
-import type { JobShortcuts, Taken, TakenJob, Wanted } from "../../participants/database/jobs/job-tables.js";
-import { HAS_HISTORY, STAGE } from "../../participants/database/jobs/layout.js";
+import { randomInt } from "node:crypto";
+import { q } from "../../participants/database/fragment.js";
+import { isDue, nextPending } from "../../participants/database/jobs/claim.js";
+import type { JobTables, Taken, Wanted } from "../../participants/database/jobs/job-tables.js";
+import { STAGE } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
-import {
-  assignAdded,
-  columns,
-  encodedIn,
-  INDEX_ORDER,
-  inOrderOf,
-  inStage,
-  numberIn,
-  numbersWithin,
-  type Sql,
-  selectAdded,
-  selectEncoded,
-  sizeOf,
-  textIn,
-  update,
-  withNumbers,
-} from "../../participants/database/jobs/sql.js";
-import { type Claim, type ClaimedJob, type ClaimRequest, workerOf } from "../job-store.js";
+import { columns, inStage, type Sql, textIn } from "../../participants/database/jobs/sql.js";
+import { type Claim, type ClaimRequest, type JobClaimer, workerOf } from "../job-store.js";
 import { leaseText } from "./endings.js";
+import type { Finisher } from "./finisher.js";
+import type { JobDatabase, JobScript } from "./job-database.js";
+import type { TableLeases } from "./leases.js";
 import { ClaimLog } from "./rate-limit.js";
-import { settling } from "./settling.js";
+import type { Reserve } from "./reserve.js";
+import { type Settlement, settling } from "./settling.js";
+import type { Subscriptions } from "./wake-ups/subscriptions.js";
 
 const CLAIM_BYTES = 8 * 2 ** 20;
 /** The poll of the process reports new jobs, so an idle worker need not ask. */
@@ -35,33 +26,59 @@ const LOCKED_MS = 100;
 const FULL_MS = 250;
 
 /** `hasPromoted` says that other workers may find jobs, too. */
-export type Claimed = Claim & Backlog & { hasPromoted: boolean };
-
+type Claimed = Claim & Backlog & { hasPromoted?: boolean };
 /** Since when each claim of this process has left due rows unsettled, by the clock of the database. */
 type Backlog = { backlogSince?: number | undefined };
+type Request = ClaimRequest & Wanted & Backlog;
 
-/** Whether the end of a job may let the next job of a group run. `leased` and `expired` do not tell, so their jobs may. */
-export function mayUnblock(job: ClaimedJob): boolean {
-  return !("hasGroup" in job) || job.hasGroup === true;
+type Parts = {
+  database: JobDatabase;
+  finisher: Finisher;
+  leases: TableLeases;
+  reserve: Reserve;
+  subscriptions: Subscriptions;
+};
+
+export class TableClaimer implements JobClaimer {
+  /** The queues whose last claim here had a `globalConcurrency`. Other processes may be waiting for a lease to end. */
+  readonly limited: Set<string> = new Set();
+  readonly #parts: Parts;
+  readonly #backlogs = new Map<string, number>();
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  async claim(given: ClaimRequest): Promise<Claim> {
+    const { leases, reserve, subscriptions } = this.#parts;
+    const { queue, globalConcurrency, isRenewed, limit } = given;
+    if (globalConcurrency === undefined) this.limited.delete(queue);
+    else this.limited.add(queue);
+    const own = { lease: randomInt(1, 2 ** 48), worker: workerOf(given), bytes: CLAIM_BYTES };
+    const request = { ...given, ...own, backlogSince: this.#backlogs.get(queue) };
+    const { hasPromoted, backlogSince, ...claim } = await leases.during(request, () => this.#claim(request));
+    if (backlogSince === undefined) this.#backlogs.delete(queue);
+    else this.#backlogs.set(queue, backlogSince);
+    if (isRenewed) reserve.add(claim.jobs);
+    if (claim.jobs.length > 0) subscriptions.noteActivity();
+    if (hasPromoted && claim.jobs.length === limit) subscriptions.notifications.announce("ready", queue);
+    return { ...claim, allowsAhead: true };
+  }
+
+  async #claim(request: Request): Promise<Claimed> {
+    const { database, finisher } = this.#parts;
+    const { queue, globalConcurrency, rateLimit, backlogSince } = request;
+    if ((globalConcurrency ?? rateLimit ?? backlogSince) === undefined && !finisher.mayUnblock(queue)) {
+      const claiming: JobScript<Taken> = (sql, { adapter }) => adapter.jobs.claim(sql, request);
+      const taken = await (database.autocommit(claiming) ?? finisher.commitWith(queue, claiming));
+      if (taken.jobs.length > 0 || !isDue(taken.pendingMs)) return claimOf(request, taken);
+    }
+    return finisher.commitWith(queue, (sql, { adapter }) => claimingUnderLock(sql, adapter.jobs, request));
+  }
 }
 
-/** `lease` is the random number that the claim writes into its rows. */
-export type LeaseRequest = ClaimRequest & Backlog & { lease: number };
-
-export function wantedBy({ queue, limit, leaseMs, allowsSuspects, isRenewed, lease }: LeaseRequest): Wanted {
-  return { queue, limit, leaseMs, allowsSuspects, worker: workerOf({ isRenewed }), bytes: CLAIM_BYTES, lease };
-}
-
-export function isLimited({ globalConcurrency, rateLimit }: ClaimRequest): boolean {
-  return globalConcurrency !== undefined || rateLimit !== undefined;
-}
-
-export function isDue(pendingMs: number | undefined): boolean {
-  return pendingMs !== undefined && pendingMs <= 0;
-}
-
-export function claimOf({ queue, limit, lease, leaseMs }: Wanted, { jobs, pendingMs, isLeft }: Taken): Claim {
-  const isWithheld = isLeft || isDue(pendingMs);
+function claimOf({ queue, limit, lease, leaseMs }: Wanted, { jobs, pendingMs, isLeft }: Taken): Claim {
+  const isWithheld = (isLeft && jobs.length < limit) || isDue(pendingMs);
   const mayHaveMore = jobs.length === limit || (isLeft && jobs.length > 0);
   const pendingWaitMs = pendingMs === undefined || pendingMs <= 0 ? IDLE_MS : pendingMs;
   return {
@@ -71,124 +88,39 @@ export function claimOf({ queue, limit, lease, leaseMs }: Wanted, { jobs, pendin
   };
 }
 
-/** `isPending` says that the caller has seen a pending row that is due. */
-export function* claiming(
-  sql: Sql,
-  request: LeaseRequest,
-  isPending: boolean,
-  shortcuts: JobShortcuts | undefined,
-): Script<Claimed> {
-  if (!isPending && !isLimited(request)) {
-    const wanted = wantedBy(request);
-    const { now, pendingMs } = yield* probing(sql, wanted, false);
-    if (!isDue(pendingMs)) return { ...claimOf(wanted, yield* taking(sql, wanted, now)), hasPromoted: false };
-  }
-  return yield* claimingUnderLock(sql, request, shortcuts);
-}
-
-function* claimingUnderLock(sql: Sql, request: LeaseRequest, shortcuts: JobShortcuts | undefined): Script<Claimed> {
-  const wanted = wantedBy(request);
-  const { queue, globalConcurrency, rateLimit } = request;
-  const { now, claims, leases } = yield* lockingQueue(sql, request);
-  const { hasPromoted, hasMore, reachedAt } = yield* settling(sql, queue, now);
+function* claimingUnderLock(sql: Sql, tables: JobTables, request: Request): Script<Claimed> {
+  const { queue, globalConcurrency = Number.POSITIVE_INFINITY, rateLimit } = request;
+  const { now, claims, leases, hasPromoted, hasMore, reachedAt } = yield* lockingAndSettling(sql, request);
   const { backlogSince = now } = request;
-  const settled = hasMore ? { hasPromoted, backlogSince } : { hasPromoted };
+  const settled = hasMore ? { hasPromoted, backlogSince, nextMs: 0 } : { hasPromoted };
   // Pending rows are in the order of time, so the most urgent job may be among the rest. The next claim continues with them.
   // Rows that became due later do not count, or fast senders could keep every job from running.
-  if (hasMore && reachedAt <= backlogSince) return { jobs: [], nextMs: 0, isWithheld: true, ...settled };
+  if (hasMore && reachedAt <= backlogSince) return { jobs: [], isWithheld: true, ...settled, nextMs: 0 };
   const log = rateLimit && new ClaimLog(claims, rateLimit, now);
-  const free = (globalConcurrency ?? Number.POSITIVE_INFINITY) - leases;
-  const allowed = { ...wanted, limit: Math.max(0, Math.min(wanted.limit, free, log?.room ?? free)) };
-  const take = () => shortcuts?.take(allowed, now, hasPromoted) ?? taking(sql, allowed, now);
-  const taken = allowed.limit > 0 ? yield* take() : { jobs: [], pendingMs: undefined, isLeft: false };
-  const count = taken.jobs.length;
-  if (log && count > 0) yield [`update ${sql.queues} set claims = '${log.add(count)}' where queue = '${queue}'`];
-  if (count < allowed.limit || count === wanted.limit) {
-    return { ...claimOf(wanted, taken), ...(hasMore && { nextMs: 0 }), ...settled };
-  }
-  const waitMs = Math.max(1, log?.waitMs ?? 0, count >= free ? FULL_MS : 0);
-  return { ...(yield* cutShort(sql, wanted, taken, waitMs)), ...settled };
+  const free = globalConcurrency - leases;
+  const limit = Math.max(0, Math.min(request.limit, free, log?.room ?? free));
+  const claim = { ...claimOf(request, yield* tables.claim(sql, { ...request, limit, settledAt: now })), ...settled };
+  const count = claim.jobs.length;
+  if (log && count > 0)
+    yield [q`update ${sql.queues} set claims = ${sql.value(log.add(count))} where queue = ${sql.value(queue)}`];
+  if (count < limit || count === request.limit || !claim.isWithheld) return claim;
+  return { ...claim, nextMs: Math.max(1, log?.waitMs ?? 0, count >= free ? FULL_MS : 0) };
 }
 
-/** For a claim that has reached a limit, which has room again after `waitMs`. */
-function* cutShort(sql: Sql, wanted: Wanted, { jobs }: Taken, waitMs: number): Script<Claim> {
-  const claim = claimOf(wanted, { jobs, ...(yield* probing(sql, wanted, true)) });
-  return claim.isWithheld ? { ...claim, nextMs: waitMs } : claim;
-}
+type Locked = Settlement & { now: number; claims: string | undefined; leases: number };
 
 /** The time and the leases are read after the lock has been granted. */
-function* lockingQueue(
-  sql: Sql,
-  { queue, globalConcurrency }: ClaimRequest,
-): Script<{ now: number; claims: string | undefined; leases: number }> {
-  const leased = globalConcurrency === undefined ? 0 : `(select count(*) ${inStage(sql, STAGE.leased, `'${queue}'`)})`;
-  const [[now, claims, leases] = []] = yield [
-    sql.upsert(sql.queues, ["queue"], [`('${queue}')`], "queue", `queue = ${sql.proposed("queue")}`),
-    `select ${columns(sql.clock, sql.storedText("claims"), leased)} from ${sql.queues} where queue = '${queue}'`,
+function* lockingAndSettling(sql: Sql, { queue, globalConcurrency }: ClaimRequest): Script<Locked> {
+  const leased = globalConcurrency === undefined ? 0 : q`(select count(*) ${inStage(sql, STAGE.leased, queue)})`;
+  const name = sql.value(queue);
+  const [[clock, claims, leases, pendingAt] = []] = yield [
+    q`insert into ${sql.queues} (queue) values (${name}) ${sql.onConflict(q`queue`, q`queue = ${sql.proposed("queue")}`)}`,
+    q`select ${columns(sql.clock, sql.storedText("claims"), leased, nextPending(sql, queue))} from ${sql.queues} where queue = ${name}`,
   ];
-  return { now: Number(now), claims: claims === null ? undefined : String(claims), leases: Number(leases) };
-}
-
-function readyIn(sql: Sql, { queue, allowsSuspects }: Wanted): string {
-  return `${inStage(sql, STAGE.ready, `'${queue}'`)}${allowsSuspects ? "" : " and suspect is null"} ${INDEX_ORDER}`;
-}
-
-function* probing(sql: Sql, wanted: Wanted, looksForReady: boolean): Script<Omit<Taken, "jobs"> & { now: number }> {
-  const pending = `(select sort_at ${inStage(sql, STAGE.pending, `'${wanted.queue}'`)} ${INDEX_ORDER} limit 1)`;
-  const ready = looksForReady ? `(select 1 ${readyIn(sql, wanted)} limit 1)` : 0;
-  const [[now, pendingAt, isReady] = []] = yield [`select ${columns(sql.now, pending, ready)}`];
-  const pendingMs = pendingAt === null ? undefined : Number(pendingAt) - Number(now);
-  return { now: Number(now), pendingMs, isLeft: numberIn(isReady) === 1 };
-}
-
-function* taking(sql: Sql, wanted: Wanted, now: number): Script<Taken> {
-  const { limit, bytes, lease, leaseMs } = wanted;
-  const history = `case when ${HAS_HISTORY} then 1 else 0 end`;
-  const found = yield [
-    `select ${columns("number", sizeOf(sql, "data"), history)} ${readyIn(sql, wanted)} limit ${limit} ${sql.skipLocked}`,
-  ];
-  const numbers = numbersWithin(found, bytes);
-  const leasing = {
-    state: "'running'",
-    attempt: "attempt + 1",
-    started_at: now,
-    lease,
-    stage: STAGE.leased,
-    sort_rank: 0,
-    sort_at: now + leaseMs,
-    ...assignAdded(sql, { worker: wanted.worker }),
-  };
-  const times = ["sent_at", "due_at"];
-  const state = ["attempt", "crashes", "suspect", "turn"];
-  const selected = columns(
-    "number",
-    sql.storedText("id"),
-    ...state,
-    ...times,
-    ...selectEncoded(sql, "data"),
-    selectAdded(sql, "traceparent"),
-  );
-  const rows =
-    numbers.length > 0 ? yield [update(sql, numbers, leasing), `select ${selected} ${withNumbers(sql, numbers)}`] : [];
-  const jobs = inOrderOf(numbers, rows).map((row, index) => takenJob(sql, row, now, Number(found[index]?.[2]) === 1));
-  if (jobs.length === limit) return { jobs, pendingMs: undefined, isLeft: false };
-  return { jobs, ...(yield* probing(sql, wanted, true)) };
-}
-
-function takenJob(sql: Sql, row: Row, startedAt: number, hasHistory: boolean): TakenJob {
-  const [number, id, attempt, crashes, suspect, turn, sentAt, dueAt, text, hex, traceparent] = row;
-  return {
-    number: Number(number),
-    id: sql.idIn(id),
-    attempt: Number(attempt),
-    crashes: Number(crashes),
-    isSuspect: suspect !== null,
-    hasGroup: turn !== null,
-    hasHistory,
-    sentAt: Number(sentAt),
-    dueAt: Number(dueAt),
-    startedAt,
-    traceparent: textIn(traceparent),
-    data: encodedIn(text, hex) ?? "null",
-  };
+  const now = Number(clock);
+  const isSettled = pendingAt === null || Number(pendingAt) > now;
+  const settlement = isSettled
+    ? { hasPromoted: false, hasMore: false, reachedAt: now }
+    : yield* settling(sql, queue, now);
+  return { ...settlement, now, claims: textIn(claims), leases: Number(leases) };
 }

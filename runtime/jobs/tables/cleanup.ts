@@ -2,6 +2,7 @@
 
 import { Rounds } from "../../async/background-loop.js";
 import type { LoopHealth } from "../../diagnostics/outages.js";
+import { type Fragment, q } from "../../participants/database/fragment.js";
 import { OWNER, STAGE } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
 import { columns, inStage, type Sql, update } from "../../participants/database/jobs/sql.js";
@@ -16,8 +17,8 @@ const REST_FACTOR = 20;
 const SWEEP_MS = 60_000;
 
 /** The clauses that select the rows of a queue whose clean-up has become due after `since`. */
-export function cleanupIn(sql: Sql, queue: string, since: string | number): string {
-  return `${inStage(sql, STAGES, queue)} and sort_rank = 0 and sort_at between ${since} and ${sql.now} order by stage, queue, sort_rank, sort_at`;
+export function cleanupIn(sql: Sql, queue: string | Fragment, since: number): Fragment {
+  return q`${inStage(sql, STAGES, queue)} and sort_rank = 0 and sort_at between ${sql.value(since)} and ${sql.now} order by stage, queue, sort_rank, sort_at`;
 }
 
 export class Cleanup {
@@ -87,39 +88,37 @@ export class Cleanup {
 
 /** Returns the number of rows. A row whose id still deduplicates only loses its data. */
 function* cleaning(sql: Sql, queue: string): Script<number> {
-  const deduplicates = `case when reserved = ${OWNER} and deduplicates_until > ${sql.now} then 1 else 0 end`;
+  const deduplicates = q`case when reserved = ${OWNER} and deduplicates_until > ${sql.now} then 1 else 0 end`;
   const rows = yield [
-    `select ${columns("number", deduplicates)} ${cleanupIn(sql, `'${queue}'`, 0)} limit ${BATCH} ${sql.skipLocked}`,
+    q`select ${columns("number", deduplicates)} ${cleanupIn(sql, queue, 0)} limit ${BATCH} ${sql.skipLocked}`,
   ];
   const [deleted = [], forgotten = []] = [0, 1].map((kind) =>
     rows.filter((row) => Number(row[1]) === kind).map(([number]) => Number(number)),
   );
   const emptied = { data: null, data_bytes: null, result: null, result_bytes: null, error: null, errors: null };
-  if (deleted.length > 0) yield [sql.deleteFrom(sql.jobs, `number in (${deleted.join(", ")})`)];
+  if (deleted.length > 0) yield [sql.deleteFrom(sql.jobs, q`number ${sql.among(deleted)}`)];
   if (forgotten.length > 0)
-    yield [update(sql, forgotten, { ...emptied, stage: STAGE.forgotten, sort_at: "deduplicates_until" })];
+    yield [update(sql, forgotten, { ...emptied, stage: STAGE.forgotten, sort_at: q`deduplicates_until` })];
   return rows.length;
 }
 
 /** Deletes old heartbeats, and returns the queues whose clean-up is due. It reads one row of each queue. */
 function* sweeping(sql: Sql): Script<string[]> {
-  const isHeld = `exists (select 1 from ${sql.jobs} j where j.number = l.number and j.lease = l.lease)`;
+  const isHeld = q`exists (select 1 from ${sql.jobs} j where j.number = l.number and j.lease = l.lease)`;
   for (let count = BATCH; count === BATCH; ) {
     const ended = yield [
-      `select ${columns("number", "lease")} from ${sql.leases} l where expires_at < ${sql.now} and not ${isHeld} limit ${BATCH} ${sql.skipLocked}`,
+      q`select ${columns("number", "lease")} from ${sql.leases} l where expires_at < ${sql.now} and not ${isHeld} limit ${BATCH} ${sql.skipLocked}`,
     ];
     count = ended.length;
-    const among = (column: number) => [...new Set(ended.map((row) => Number(row[column])))].join(", ");
+    const among = (column: number) => sql.among([...new Set(ended.map((row) => Number(row[column])))]);
     if (count > 0)
-      yield [
-        `delete from ${sql.leases} where number in (${among(0)}) and lease in (${among(1)}) and expires_at < ${sql.now}`,
-      ];
+      yield [q`delete from ${sql.leases} where number ${among(0)} and lease ${among(1)} and expires_at < ${sql.now}`];
   }
   const due: string[] = [];
   for (const stage of STAGES) {
     for (let last: string | undefined = ""; last !== undefined; ) {
-      const next: string = `from ${sql.jobs} ${sql.using("stage")} where stage = ${stage} and queue > '${last}' order by queue, sort_rank, sort_at limit 1`;
-      const [row] = yield [`select ${columns("queue", `sort_at - ${sql.now}`)} ${next}`];
+      const next: Fragment = q`from ${sql.jobs} ${sql.using("stage")} where stage = ${stage} and queue > ${sql.value(last)} order by queue, sort_rank, sort_at limit 1`;
+      const [row] = yield [q`select ${columns("queue", q`sort_at - ${sql.now}`)} ${next}`];
       last = row && String(row[0]);
       if (last !== undefined && Number(row?.[1]) <= 0) due.push(last);
     }

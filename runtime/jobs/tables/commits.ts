@@ -1,14 +1,15 @@
 /** Adds job changes to the commits of transaction functions, and reports the changes that have committed. */
 
 import type { KeyBranch } from "../../participants/database/adapter.js";
+import type { Fragment } from "../../participants/database/fragment.js";
 import { runScript } from "../../participants/database/jobs/script.js";
 import type { JobChange } from "../job-store.js";
-import { groupLocksOf, statementsFor } from "./changes.js";
+import { groupLocksOf, type JobStatements, statementsFor } from "./changes.js";
 import type { JobDatabase, JobHome } from "./job-database.js";
 import type { Carried } from "./wake-ups/notifications.js";
 
-/** Statements that select nothing. They run after the writes of the keys, and under the locks of the keys in `locked`. */
-export type RowsPart = { locked: readonly string[]; statements: readonly string[] };
+/** The statements need the locks of the keys in `locked`. */
+export type RowsPart = JobStatements & { locked: readonly string[] };
 
 export type CommitListener = {
   /** Is asked before a commit that only sends jobs, and is not prepared. If it takes that commit, `committed` is not called. */
@@ -26,14 +27,18 @@ export class JobCommits {
   }
 
   /** Reads what the changes depend on, in the branch that is going to write them. The tables must be ready. Throws why they cannot commit. */
-  rowsOf(branch: KeyBranch, changes: readonly JobChange[]): Promise<RowsPart> | RowsPart {
-    const { sql } = this.database.home as JobHome;
+  rowsOf(branch: KeyBranch, changes: readonly JobChange[], hasKeys: boolean): Promise<RowsPart> | RowsPart {
+    const home = this.database.home as JobHome;
     branch.seal();
     const locked = groupLocksOf(changes);
-    const script = statementsFor(sql, changes, () => this.database.hasKeyIds);
-    const statements = runScript(script, (texts) => branch.ask(texts));
-    const partOf = (all: string[]): RowsPart => ({ locked, statements: [...all, ...this.#notifying(branch, changes)] });
-    return Array.isArray(statements) ? partOf(statements) : statements.then(partOf);
+    const setting = { home, locksKeys: hasKeys || locked.length > 0, hasKeyIds: () => this.database.hasKeyIds };
+    const found = runScript(statementsFor(setting, changes), (statements) => branch.ask(statements));
+    const partOf = ({ guards, statements }: JobStatements): RowsPart => ({
+      locked,
+      guards,
+      statements: [...statements, ...this.#notifying(branch, changes)],
+    });
+    return "then" in found ? found.then(partOf) : partOf(found);
   }
 
   committed(changes: readonly JobChange[]): void {
@@ -42,7 +47,7 @@ export class JobCommits {
     else for (const listener of this.listeners) listener.committed(changes);
   }
 
-  #notifying(branch: KeyBranch, changes: readonly JobChange[]): string[] {
+  #notifying(branch: KeyBranch, changes: readonly JobChange[]): Fragment[] {
     const [listener] = this.listeners;
     const queues = changes.flatMap((change) => (change.kind === "send" ? change.job.queue : []));
     if ("prepare" in branch || queues.length < changes.length || this.listeners.size > 1) return [];

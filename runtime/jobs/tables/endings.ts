@@ -3,34 +3,41 @@
  * read they could miss it. They leave the row pending instead, and the next claim settles it.
  */
 
-import type { Value as Encoded } from "../../../actors/transaction.js";
 import type { JobError } from "../../api/jobs.js";
 import type { Row } from "../../participants/database/adapter.js";
+import { type Fragment, q } from "../../participants/database/fragment.js";
+import type { Cell, RowChange } from "../../participants/database/jobs/dialect.js";
+import type { Completion, Lease } from "../../participants/database/jobs/job-tables.js";
 import { OWNER, REPLACED, STAGE } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
 import {
-  type Assignments,
-  assign,
+  cellsOf,
   columns,
-  literalsOf,
   numberIn,
   type Sql,
   selectAdded,
   textIn,
   update,
   updateEach,
+  updateId,
+  withLease,
   withNumbers,
 } from "../../participants/database/jobs/sql.js";
 import { compact } from "../../support/defined-properties.js";
+import { unicodeEscape } from "../../support/text.js";
 import { type ClaimedJob, type Ending, withError } from "../job-store.js";
+import type { JobHome } from "./added-columns.js";
 
-/** The row of a job, and the random number that its claim has written there. */
-export type Lease = { number: number; lease: number };
+/** A leased row under its lock. Undefined stands for null. */
+type Held = Record<(typeof NUMBERS)[number], number | undefined> & {
+  number: number;
+  now: number;
+  isRunning: boolean;
+  errors: unknown;
+  worker: string | undefined;
+};
 
-/** The rows of three statements, by their numbers. */
-type Updates = Record<"errors" | "closed" | "open", Map<number, Assignments>>;
-
-const UNBLOCKS = `turn is not null or reserved = ${REPLACED}`;
+const NUMBERS = ["reserved", "turn", "attempt", "priority", "crashes", "due_at", "started_at", "kept_until"] as const;
 
 export function leaseText({ number, lease }: Lease): string {
   return `${number}.${lease}`;
@@ -42,53 +49,80 @@ export function leaseOf({ lease: text }: Pick<ClaimedJob, "lease">): Lease {
   return { number: Number(number), lease: Number(lease) };
 }
 
-/** Resolves with the result of each ending, except those whose rows another transaction has locked. */
-export function* finishing(sql: Sql, endings: readonly Ending[]): Script<Map<Ending, boolean>> {
-  const results = new Map<Ending, boolean>();
+/** Whether the end of a job may let the next job of a group run. `leased` and `expired` do not tell, so their jobs may. */
+export function mayUnblock(job: ClaimedJob): boolean {
+  return !("hasGroup" in job) || job.hasGroup === true;
+}
+
+export function completionOf({ job, keepMs, result }: Ending & { kind: "done" }): Completion {
+  const { number, lease } = leaseOf(job);
+  return { number, lease, keepMs, result };
+}
+
+/** Completes what the database can complete in one statement. Returns true for those endings, and nothing for the others. */
+export function* completing({ sql, adapter }: JobHome, endings: readonly Ending[]): Script<Map<Ending, boolean>> {
+  const { blindEndings } = adapter.jobs;
+  const leases = new Set<string>();
+  const firsts = endings.filter(({ job }) => leases.size < leases.add(job.lease).size);
+  const done = firsts.filter((ending) => ending.kind === "done");
+  const rows = blindEndings && done.length > 0 ? yield [blindEndings.complete(sql, done.map(completionOf))] : [];
+  return new Map(rows.map(([position]) => [done[Number(position)] as Ending, true]));
+}
+
+/** Returns the result of each ending, except those whose rows another transaction has locked. */
+export function* finishing(home: JobHome, all: readonly Ending[]): Script<Map<Ending, boolean>> {
+  const { sql } = home;
+  const results = yield* completing(home, all);
+  const endings = all.filter((ending) => !results.has(ending));
   if (endings.length === 0) return results;
-  const numbers = endings.map(({ job }) => leaseOf(job).number);
-  const locked = byLease(yield [`select ${endingColumns(sql)} ${withNumbers(sql, numbers)} ${sql.skipLocked}`]);
+  const rows = withNumbers(
+    sql,
+    endings.map(({ job }) => leaseOf(job).number),
+  );
+  const locked = byLease(yield [q`select ${heldColumns(sql)} ${rows} ${sql.skipLocked}`]);
   const isMissed = endings.some(({ job }) => !locked.has(job.lease));
-  const held = isMissed ? byLease(yield [`select ${columns("number", "lease")} ${withNumbers(sql, numbers)}`]) : locked;
-  const updates: Updates = { errors: new Map(), closed: new Map(), open: new Map() };
+  const leased = isMissed ? byLease(yield [q`select ${columns("number", "lease")} ${rows}`]) : locked;
+  const changes: RowChange[] = [];
   for (const ending of endings) {
     const { lease } = ending.job;
     const row = locked.get(lease);
-    if (!row && held.has(lease)) continue;
-    results.set(ending, row !== undefined && addEnding(sql, updates, ending, row));
+    if (!row && leased.has(lease)) continue;
+    const held = row && heldIn(row);
+    results.set(ending, held?.isRunning === true);
+    if (held) changes.push(changeOf(ending, held));
     // A second ending of the same lease finds it ended.
     locked.delete(lease);
-    held.delete(lease);
+    leased.delete(lease);
   }
-  const statements = Object.values(updates).flatMap((rows) => updateEach(sql, rows));
-  if (statements.length > 0) yield statements;
+  if (changes.length > 0) yield updateEach(sql, changes);
   return results;
 }
 
-function endingColumns(sql: Sql): string {
-  return columns(
-    "number",
-    "lease",
-    "state",
-    "reserved",
-    "crashes",
-    sql.storedText("errors"),
-    sql.now,
-    "started_at",
-    selectAdded(sql, "worker"),
-  );
+function heldColumns(sql: Sql): Fragment {
+  return columns("number", "lease", "state", sql.storedText("errors"), selectAdded(sql, "worker"), sql.now, ...NUMBERS);
 }
 
-/** Locks the row of a job that is running under its lease, and returns the statements of the ending. Undefined if there is no such row. */
-export function* underLease(sql: Sql, job: ClaimedJob, ending?: Ending): Script<string[] | undefined> {
-  const { number, lease } = leaseOf(job);
-  const [row] = yield [
-    `select ${endingColumns(sql)} ${withNumbers(sql, [number])} and lease = ${lease} and state = 'running' ${sql.forUpdate}`,
-  ];
+function heldIn([number, , state, errors, worker, now, ...others]: Row): Held {
+  const isRunning = state === "running";
+  const numbers = Object.fromEntries(NUMBERS.map((column, index) => [column, numberIn(others[index])]));
+  return { ...numbers, number: Number(number), now: Number(now), isRunning, errors, worker: textIn(worker) } as Held;
+}
+
+/**
+ * Locks the row of a job that is running under its lease, and returns the statements of the ending. Undefined if there is no such row.
+ * `isReplaced` says that an earlier statement of the same commit is going to replace the job.
+ */
+export function* underLease(
+  sql: Sql,
+  job: ClaimedJob,
+  ending: Ending | undefined,
+  isReplaced: boolean,
+): Script<Fragment[] | undefined> {
+  const [row] = yield [q`select ${heldColumns(sql)} ${withLease(sql, leaseOf(job))}`];
   if (!row) return undefined;
-  const updates: Updates = { errors: new Map(), closed: new Map(), open: new Map() };
-  if (ending) addEnding(sql, updates, ending, row);
-  return Object.values(updates).flatMap((rows) => updateEach(sql, rows));
+  return ending
+    ? updateEach(sql, [changeOf(ending, { ...heldIn(row), ...(isReplaced && { reserved: REPLACED }) })])
+    : [];
 }
 
 /**
@@ -96,109 +130,79 @@ export function* underLease(sql: Sql, job: ClaimedJob, ending?: Ending): Script<
  * query leaves out locked rows, because waiting for one would hold up the heartbeats.
  */
 export function* handingBack(sql: Sql, endings: readonly (Ending & { kind: "released" })[]): Script<Set<Ending>> {
-  const isPlain = `state = 'running' and reserved = ${OWNER}`;
-  const numbers = endings.map(({ job }) => leaseOf(job).number);
-  const free = byLease(
-    yield [`select ${columns("number", "lease")} ${withNumbers(sql, numbers)} and ${isPlain} ${sql.skipLocked}`],
-  );
+  const isPlain = q`state = 'running' and reserved = ${OWNER}`;
+  const leased = q`select ${columns("number", "lease")} ${withNumbers(
+    sql,
+    endings.map(({ job }) => leaseOf(job).number),
+  )}`;
+  const free = byLease(yield [q`${leased} and ${isPlain} ${sql.skipLocked}`]);
   const ready = endings.filter(({ job }) => free.has(job.lease));
-  const [first] = ready;
-  if (!first) return new Set();
+  if (ready.length === 0) return new Set();
   const leases = ready.map(({ job }) => leaseOf(job));
-  const isHeld = `(number, lease) in (${leases.map(({ number, lease }) => `(${number}, ${lease})`).join(", ")})`;
-  const rows = leases.map(({ number }) => number);
-  const held = byLease(
-    yield [
-      `${update(sql, rows, reopening(sql, first))} and ${isHeld} and ${isPlain}`,
-      `select ${columns("number", "lease")} ${withNumbers(sql, rows)}`,
-    ],
-  );
+  const waiting = {
+    state: q`'waiting'`,
+    lease: null,
+    attempt: q`attempt - 1`,
+    stage: STAGE.pending,
+    sort_at: q`due_at`,
+  };
+  const numbers = leases.map(({ number }) => number);
+  const isHeld = q`lease ${sql.among(leases.map(({ lease }) => lease))}`;
+  const held = byLease(yield [q`${update(sql, numbers, waiting)} and ${isHeld} and ${isPlain}`, leased]);
   return new Set(ready.filter(({ job }) => !held.has(job.lease)));
-}
-
-/** Returns whether the job was still running. */
-function addEnding(sql: Sql, { errors, closed, open }: Updates, ending: Ending, row: Row): boolean {
-  const [number, , state, reserved] = row;
-  const isRunning = state === "running";
-  if (isRunning && ending.kind === "failed") errors.set(Number(number), failureOf(sql, ending, row));
-  if (isRunning && ending.kind !== "done" && numberIn(reserved) !== REPLACED)
-    open.set(Number(number), reopening(sql, ending));
-  else closed.set(Number(number), closing(sql, ending, isRunning));
-  return isRunning;
 }
 
 function byLease(rows: readonly Row[]): Map<string, Row> {
   return new Map(rows.map((row) => [leaseText({ number: Number(row[0]), lease: numberIn(row[1]) ?? -1 }), row]));
 }
 
-function completing(sql: Sql, result: Encoded | undefined, keepMs: number): Assignments {
-  return leaving(sql, "done", `${sql.now} + ${keepMs}`, sql.now, result);
+function changeOf(ending: Ending, held: Held): RowChange {
+  const { now } = held;
+  if (!held.isRunning) return closing(held, "cancelled", held.kept_until);
+  if (ending.kind === "done") {
+    const [result, result_bytes] = cellsOf(ending.result);
+    return { ...closing(held, "done", now + ending.keepMs), finished_at: now, result, result_bytes };
+  }
+  const failure = ending.kind === "failed" && failureOf(ending, held);
+  if (held.reserved !== REPLACED) return { ...failure, ...reopening(ending, held) };
+  return { ...failure, ...closing(held, "cancelled", now + ending.keepMs), finished_at: now };
 }
 
 /** For a job that is done, was cancelled, or has a replacement instead of a retry. */
-function closing(sql: Sql, ending: Ending, isRunning: boolean): Assignments {
-  if (!isRunning) return leaving(sql, "cancelled", "kept_until", "finished_at");
-  if (ending.kind === "done") return completing(sql, ending.result, ending.keepMs);
-  return leaving(sql, "cancelled", `${sql.now} + ${ending.keepMs}`, sql.now);
-}
-
-function leaving(
-  sql: Sql,
-  state: "done" | "cancelled",
-  keptUntil: string,
-  finishedAt: string,
-  value?: Encoded,
-): Assignments {
-  const [result, result_bytes] = literalsOf(sql, value);
+function closing({ number, turn, reserved }: Held, state: "done" | "cancelled", kept_until: Cell): RowChange {
+  const unblocks = turn !== undefined || reserved === REPLACED;
+  const place = unblocks ? { stage: STAGE.pending, sort_at: 0 } : { stage: STAGE[state], sort_at: kept_until };
   return {
-    stage: `case when ${UNBLOCKS} then ${STAGE.pending} else ${STAGE[state]} end`,
-    sort_at: `case when ${UNBLOCKS} then 0 else ${keptUntil} end`,
-    reserved: `nullif(reserved, ${REPLACED})`,
+    number,
+    state,
+    ...place,
+    reserved: reserved === REPLACED ? null : reserved,
     turn: null,
     lease: null,
-    state: `'${state}'`,
-    kept_until: keptUntil,
-    finished_at: finishedAt,
-    result,
-    result_bytes,
+    kept_until,
   };
 }
 
 /** For a job that waits again or is dead-lettered. It stays the head of its group. */
-function reopening({ now }: Sql, ending: Exclude<Ending, { kind: "done" }>): Assignments {
+function reopening(ending: Exclude<Ending, { kind: "done" }>, held: Held): RowChange {
+  const { number, now, attempt = 0, priority = 0 } = held;
   const delayMs = ending.kind === "released" ? ending.delayMs : ending.retryMs;
-  const common = { lease: null, attempt: ending.kind === "released" ? "attempt - 1" : "attempt" };
-  if (delayMs === undefined) {
-    return {
-      ...common,
-      state: "'failed'",
-      stage: STAGE.failed,
-      sort_rank: 0,
-      sort_at: now,
-      due_at: "due_at",
-      finished_at: now,
-    };
-  }
+  const common = { number, lease: null, attempt: ending.kind === "released" ? attempt - 1 : attempt };
+  if (delayMs === undefined) return { ...common, state: "failed", stage: STAGE.failed, sort_at: now, finished_at: now };
   const keepsPlace = ending.kind === "released" && ending.keepsPlace;
-  const dueAt = keepsPlace ? "due_at" : `${now} + ${Math.ceil(delayMs)}`;
+  const dueAt = keepsPlace ? held.due_at : now + Math.ceil(delayMs);
   // The old place lies behind the cursors of the claims. A claim that has settled a pending row scans from the front.
   const place =
-    delayMs > 0 || keepsPlace
-      ? { stage: STAGE.pending, sort_rank: 0 }
-      : { stage: STAGE.ready, sort_rank: NEGATED_PRIORITY };
-  return { ...common, state: "'waiting'", ...place, sort_at: dueAt, due_at: dueAt, finished_at: null };
+    delayMs > 0 || keepsPlace ? { stage: STAGE.pending, sort_rank: 0 } : { stage: STAGE.ready, sort_rank: -priority };
+  return { ...common, state: "waiting", ...place, sort_at: dueAt, due_at: dueAt, finished_at: null };
 }
 
-/** The factor is a bigint, because the lowest priority has no negative among the integers of 32 bits. */
-export const NEGATED_PRIORITY = "priority * (4294967296 - 4294967297)";
-
-function failureOf(sql: Sql, { job, error, crash }: Ending & { kind: "failed" }, row: Row): Assignments {
-  const [, , , , crashes, errors, now, startedAt, worker] = row;
-  const start = compact({ startedAt: numberIn(startedAt), worker: textIn(worker) });
+function failureOf({ job, error, crash }: Ending & { kind: "failed" }, held: Held): Partial<RowChange> {
+  const { errors, now, crashes = 0 } = held;
+  const start = compact({ startedAt: held.started_at, worker: held.worker });
   return {
-    ...errorColumns(sql, withError(errorsIn(errors), { attempt: job.attempt, at: Number(now), error, ...start })),
-    crashes: Number(crashes) + (crash ? 1 : 0),
-    suspect: crash === undefined ? "suspect" : crash.isSuspect ? 1 : null,
+    ...errorColumns(withError(errorsIn(errors), { attempt: job.attempt, at: now, error, ...start })),
+    ...(crash ? { crashes: crashes + 1, suspect: crash.isSuspect ? 1 : null } : { crashes }),
   };
 }
 
@@ -207,26 +211,25 @@ export function errorsIn(selected: unknown): JobError[] {
 }
 
 /** `error` is only for people, so it may lose what the database cannot store. The JSON in `errors` keeps every character. */
-export function errorColumns(sql: Sql, errors: readonly JobError[]): Assignments {
+export function errorColumns(errors: readonly JobError[]): Record<"error" | "errors", Cell> {
   const last = errors.at(-1);
-  if (!last) return { error: null, errors: null };
-  return { error: sql.text(last.error.replaceAll("\0", "\\u0000")), errors: sql.text(JSON.stringify(errors)) };
+  return { error: last?.error.replaceAll(/[\0\p{Cs}]/gu, unicodeEscape), errors: last && JSON.stringify(errors) };
 }
 
 /** The condition for the jobs that `cancelStatement` changes. */
-export const IS_CANCELLABLE = `reserved in (${OWNER}, ${REPLACED}) and state in ('waiting', 'running', 'failed')`;
+export const IS_CANCELLABLE: Fragment = q`reserved in (${OWNER}, ${REPLACED}) and state in ('waiting', 'running', 'failed')`;
 
 /** A running job keeps its lease, and with it its stage and its turn. */
-export function cancelStatement(sql: Sql, queue: string, id: string, keepMs: number): string {
-  const keptUntil = `${sql.now} + ${keepMs}`;
-  const assignments = assign({
-    stage: `case when lease is not null then stage when turn is not null then ${STAGE.pending} else ${STAGE.cancelled} end`,
-    sort_at: `case when lease is not null then sort_at when turn is not null then 0 else ${keptUntil} end`,
+export function cancelStatement(sql: Sql, queue: string, id: string, keepMs: number): Fragment {
+  const keptUntil = q`${sql.now} + ${sql.value(keepMs)}`;
+  const cancelling = updateId(sql, queue, id, {
+    stage: q`case when lease is not null then stage when turn is not null then ${STAGE.pending} else ${STAGE.cancelled} end`,
+    sort_at: q`case when lease is not null then sort_at when turn is not null then 0 else ${keptUntil} end`,
     sort_rank: 0,
-    turn: "case when lease is not null then turn end",
-    state: "'cancelled'",
+    turn: q`case when lease is not null then turn end`,
+    state: q`'cancelled'`,
     kept_until: keptUntil,
     finished_at: sql.now,
   });
-  return `update ${sql.jobs} ${sql.using("id")} set ${assignments} where id = ${sql.text(id)} and queue = '${queue}' and ${IS_CANCELLABLE}`;
+  return q`${cancelling} and ${IS_CANCELLABLE}`;
 }

@@ -8,6 +8,7 @@ import { warnOnce } from "../../diagnostics/warnings.js";
 import { isPoolClosed, poolClosed, refusalOf } from "../../participants/branch-errors.js";
 import type { Coordinator } from "../../participants/coordinator.js";
 import type { Ask, DecidingAdapter, KeyTables, Row } from "../../participants/database/adapter.js";
+import { type Fragment, q } from "../../participants/database/fragment.js";
 import type { Script } from "../../participants/database/jobs/script.js";
 import { type Sql, sqlOf } from "../../participants/database/jobs/sql.js";
 import { reasonIn } from "../../participants/error-causes.js";
@@ -25,6 +26,7 @@ const DENIED = "this role may not read the table ayes_jobs";
 const UNREADABLE = `${DENIED}, so any jobs in that table are left out. Grant it SELECT on ayes_jobs`;
 
 export type { JobHome };
+export type JobScript<Result> = (sql: Sql, home: JobHome) => Script<Result>;
 
 type KeyHome = { member: Member; tables: KeyTables };
 
@@ -128,7 +130,7 @@ export class JobDatabase {
   async #examineReadable(home: JobHome): Promise<void> {
     const { adapter, member, sql } = home;
     await this.#columns.find(home);
-    await adapter.keys.ask(sql.onPrimary(`select 1 as one from ${sql.leases} where 1 = 0`)).catch((error: unknown) => {
+    await adapter.keys.ask(sql.onPrimary(q`select 1 as one from ${sql.leases} where 1 = 0`)).catch((error: unknown) => {
       if (this.#coordinator.explain(member.name, error)?.code === "unavailable") throw error;
       sql.mayReadLeases = false;
     });
@@ -151,15 +153,21 @@ export class JobDatabase {
   }
 
   /** Runs one query on the primary. `ask` is another connection than one of the pool. */
-  read(query: (sql: Sql) => string, ask?: Ask): Promise<readonly Row[]> {
+  read(query: (sql: Sql) => Fragment, ask?: Ask): Promise<readonly Row[]> {
     return this.use(({ adapter, sql }) => {
       const statements = sql.onPrimary(query(sql));
       return ask ? ask(statements) : adapter.keys.ask(statements);
     });
   }
 
+  /** Commits a script of one statement in one round trip. Returns undefined where the database needs `transaction` for it. */
+  autocommit<Result>(script: JobScript<Result>): Promise<Result> | undefined {
+    const run = this.#home?.adapter.jobs.autocommit;
+    return run && this.use((home) => run(() => script(home.sql, home)));
+  }
+
   /** A connection that is lost during the commit leaves the outcome unknown, so the script is not repeated then. */
-  transaction<Result>(script: (sql: Sql, home: JobHome) => Script<Result>): Promise<Result> {
+  transaction<Result>(script: JobScript<Result>): Promise<Result> {
     return this.use(async (home) => {
       const { adapter, member, sql } = home;
       let isCommitting = false;

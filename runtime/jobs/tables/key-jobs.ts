@@ -4,78 +4,90 @@ import { prefixRange } from "../../../actors/data/key-order.js";
 import type { KeyPart } from "../../api/composite-keys.js";
 import { LIMITS } from "../../api/limits.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
+import { type Fragment, listOf, q, type Term } from "../../participants/database/fragment.js";
+import type { Cell } from "../../participants/database/jobs/dialect.js";
+import type { Script } from "../../participants/database/jobs/script.js";
 import type { Sql } from "../../participants/database/jobs/sql.js";
+import { columns } from "../../participants/database/jobs/sql.js";
+import { keyIn } from "../../participants/database/key-tables.js";
 import type { NewJob } from "../job-store.js";
 import { dataKey, sentKey } from "../keys/layout.js";
 
 const STATES = ["waiting", "running", "failed", "line"] as const;
 /** In hexadecimal digits: the end of a number, followed by the start of a text. */
-const NUMBER_THEN_TEXT = "2173";
+const NUMBER_THEN_TEXT = q`2173`;
 
 /** Selects a row if any key deduplicates an id. */
-export function hasKeyIds(sql: Sql): string {
-  const found = ["sent", "data"].map((kind) => `${firstKey(sql, boundsOf(sql, [kind]), isLive(sql))} is not null`);
-  return `select 1 as one from (select 1 as one) o where ${found.join(" or ")}`;
+export function hasKeyIds(sql: Sql): Fragment {
+  const found = ["sent", "data"].map(
+    (kind) => q`${firstKey(sql, boundsOf([kind]).map(sql.value), isLive(sql))} is not null`,
+  );
+  return q`select 1 as one from (select 1 as one) o where ${listOf(found, " or ")}`;
+}
+
+/** The jobs that are duplicates because of a key. `mayExist` is asked only if a job has an id that deduplicates. */
+export function* heldByKeys(sql: Sql, jobs: readonly NewJob[], mayExist: () => boolean): Script<Set<NewJob>> {
+  const named = jobs.filter(({ isNamed, replace }) => isNamed && !replace);
+  if (named.length === 0 || !mayExist()) return new Set();
+  const rows = yield [q`select ${columns(sql.hex("encoded"))} ${amongKeys(sql, named.flatMap(keysHolding))}`];
+  const found = new Set(rows.map(([hex]) => keyIn(hex)));
+  return new Set(named.filter((job) => keysHolding(job).some((key) => found.has(key))));
 }
 
 /** The keys whose existence makes a job a duplicate. */
-export function keysHolding({ queue, id }: NewJob): string[] {
+function keysHolding({ queue, id }: NewJob): string[] {
   return [sentKey(queue, id), dataKey(queue, id)];
 }
 
 /** The FROM and WHERE clauses for those of the keys that exist. */
-export function amongKeys(sql: Sql, keys: readonly string[]): string {
-  return `from ${sql.keys} where encoded in (${keys.map((key) => literalOf(sql, key)).join(", ")}) and ${isLive(sql)}`;
+export function amongKeys(sql: Sql, keys: readonly string[]): Fragment {
+  return q`from ${sql.keys} where encoded ${sql.among(keys.map((key) => Buffer.from(key)))} and ${isLive(sql)}`;
 }
 
-/** The literals that `keyProbes` needs for a queue. */
-export function keyLiteralsOf(sql: Sql, queue: string): string[] {
+/** The values that `keyProbes` needs for a queue. */
+export function keyBoundsOf(queue: string): Cell[] {
   const ranges = [["waiting", queue, "schedule"], ...STATES.map((state) => [state, queue])];
-  return [literalOf(sql, hiddenKey(["schedule", queue])), ...ranges.flatMap((parts) => boundsOf(sql, parts))];
+  return [Buffer.from(hiddenKey(["schedule", queue])), ...ranges.flatMap((parts) => boundsOf(parts))];
 }
 
 /** The first expression is not null if the queue has jobs as keys. The others change with its schedules. */
-export function keyProbes(sql: Sql, [plan, start = "", end = "", ...bounds]: readonly string[]): string[] {
+export function keyProbes(sql: Sql, [plan = null, start = null, end = null, ...bounds]: readonly Term[]): Fragment[] {
   const digits = sql.hex("encoded");
   // The placeholder of the schedule without a name waits among the delayed jobs, with an empty id after its time.
-  const hasId = `(${digits} not like '%${NUMBER_THEN_TEXT}00' or ${digits} like '%${NUMBER_THEN_TEXT}%${NUMBER_THEN_TEXT}00')`;
-  const isJob = `(encoded < ${start} or encoded >= ${end}) and ${hasId}`;
+  const hasId = q`(${digits} not like '%${NUMBER_THEN_TEXT}00' or ${digits} like '%${NUMBER_THEN_TEXT}%${NUMBER_THEN_TEXT}00')`;
+  const isJob = q`(encoded < ${start} or encoded >= ${end}) and ${hasId}`;
   const jobs = STATES.map((state, index) =>
     firstKey(sql, bounds.slice(2 * index), state === "waiting" ? isJob : undefined),
   );
-  const named = `select version from ${sql.keys} where encoded >= ${start} and encoded < ${end} order by encoded limit ${LIMITS.pageEntries}`;
+  const named = q`select version from ${sql.keys} where encoded >= ${start} and encoded < ${end} order by encoded limit ${LIMITS.pageEntries}`;
   return [
-    `coalesce(${jobs.join(", ")})`,
-    `(select ${sql.storedText("version")} from ${sql.keys} where encoded = ${plan})`,
-    ...["count(*)", "max(version)"].map((summary) => `(select ${summary} from (${named}) n)`),
+    q`coalesce(${listOf(jobs)})`,
+    q`(select ${sql.storedText("version")} from ${sql.keys} where encoded = ${plan})`,
+    ...[q`count(*)`, q`max(version)`].map((summary) => q`(select ${summary} from (${named}) n)`),
   ];
 }
 
-/** The literals that `hasKeysOfGroup` needs. */
-export function groupLiteralsOf(sql: Sql, queue: string, group: string): string[] {
-  return boundsOf(sql, ["line", queue, group]);
+/** The values that `hasKeysOfGroup` needs. */
+export function groupBoundsOf(queue: string, group: string): Cell[] {
+  return boundsOf(["line", queue, group]);
 }
 
 /** The expression is 1 if the group has unfinished jobs as keys, and 0 otherwise. */
-export function hasKeysOfGroup(sql: Sql, bounds: readonly string[]): string {
-  return `case when ${firstKey(sql, bounds)} is null then 0 else 1 end`;
+export function hasKeysOfGroup(sql: Sql, bounds: readonly Term[]): Fragment {
+  return q`case when ${firstKey(sql, bounds)} is null then 0 else 1 end`;
 }
 
 /** The order makes the database use the index, whatever its statistics say. */
-function firstKey(sql: Sql, [start, end]: readonly string[], condition?: string): string {
-  const where = `encoded >= ${start} and encoded < ${end}${condition ? ` and ${condition}` : ""}`;
-  return `(select ${sql.hex("encoded")} from ${sql.keys} where ${where} order by encoded limit 1)`;
+function firstKey(sql: Sql, [start = null, end = null]: readonly Term[], condition?: Fragment): Fragment {
+  const where = q`encoded >= ${start} and encoded < ${end}${condition ? q` and ${condition}` : q``}`;
+  return q`(select ${sql.hex("encoded")} from ${sql.keys} where ${where} order by encoded limit 1)`;
 }
 
-function isLive(sql: Sql): string {
-  return `(expires is null or expires > ${sql.now})`;
+function isLive(sql: Sql): Fragment {
+  return q`(expires is null or expires > ${sql.now})`;
 }
 
-function boundsOf(sql: Sql, parts: readonly KeyPart[]): string[] {
+function boundsOf(parts: readonly KeyPart[]): Cell[] {
   const { start = "", end = "" } = prefixRange(hiddenKey(parts));
-  return [literalOf(sql, start), literalOf(sql, end)];
-}
-
-function literalOf(sql: Sql, key: string): string {
-  return sql.bytes(Buffer.from(key));
+  return [Buffer.from(start), Buffer.from(end)];
 }

@@ -1,11 +1,16 @@
 /** Renews leases, and finds those that have expired. A lease has expired when both the job's row and its heartbeat say so. */
 
 import { asAyesError } from "../../api/errors.js";
+import type { Outages } from "../../diagnostics/outages.js";
+import { isRefusal } from "../../diagnostics/outages.js";
 import type { Row } from "../../participants/database/adapter.js";
+import { type Fragment, q } from "../../participants/database/fragment.js";
+import type { Wanted } from "../../participants/database/jobs/job-tables.js";
 import { STAGE } from "../../participants/database/jobs/layout.js";
 import { columns, INDEX_ORDER, inStage, type Sql, withNumbers } from "../../participants/database/jobs/sql.js";
-import type { ClaimedJob, Expired, LeaseState } from "../job-store.js";
-import type { LeaseRequest } from "./claims.js";
+import type { ClaimedJob, Expired, JobLeases, JobWriter, LeaseState } from "../job-store.js";
+import { LostClaims } from "../lost-claims.js";
+import type {} from "./claims.js";
 import { leaseOf, leaseText } from "./endings.js";
 import type { JobDatabase } from "./job-database.js";
 import type { Reserve } from "./reserve.js";
@@ -23,18 +28,21 @@ const UNANSWERED_MS = 500;
 const MAX_EXPIRED = 2500;
 
 /** The clauses that select the expired leases of a queue, among those that would have expired after `since` without heartbeats. */
-export function expiredIn(sql: Sql, queue: string, since: string | number): string {
-  const isRenewed = `exists (select 1 from ${sql.leases} l where l.number = j.number and l.lease = j.lease and expires_at > ${sql.now})`;
-  return `${inStage(sql, STAGE.leased, queue)} and sort_rank = 0 and sort_at between ${since} and ${sql.now} and not ${isRenewed} ${INDEX_ORDER}`;
+export function expiredIn(sql: Sql, queue: string | Fragment, since: number): Fragment {
+  const isRenewed = q`exists (select 1 from ${sql.leases} l where l.number = j.number and l.lease = j.lease and expires_at > ${sql.now})`;
+  return q`${inStage(sql, STAGE.leased, queue)} and sort_rank = 0 and sort_at between ${sql.value(since)} and ${sql.now} and not ${isRenewed} ${INDEX_ORDER}`;
 }
 
-export class TableLeases {
+export class TableLeases implements JobLeases {
+  readonly lost: LostClaims;
   readonly #database: JobDatabase;
   readonly #reserve: Reserve;
   #isDown = false;
   #recoveredAt = Number.NEGATIVE_INFINITY;
 
-  constructor(database: JobDatabase, reserve: Reserve) {
+  constructor(database: JobDatabase, reserve: Reserve, finish: JobWriter["finish"], outages: Outages) {
+    const tokenOf = (job: ClaimedJob): string => String(leaseOf(job).lease);
+    this.lost = new LostClaims({ tokenOf, finish, find: (queue, tokens) => this.#claimedWith(queue, tokens) }, outages);
     this.#database = database;
     this.#reserve = reserve;
   }
@@ -43,11 +51,11 @@ export class TableLeases {
     if (jobs.length === 0) return [];
     const leases = [...new Map(jobs.map((job) => [job.lease, { ...leaseOf(job), leaseMs: job.leaseMs }])).values()];
     const renewing = this.#database.use(({ adapter, sql }) => {
-      const rows = leases.map(({ number, lease, leaseMs }) => `(${number}, ${lease}, ${sql.now} + ${leaseMs})`);
+      const rows = leases.map(({ number, lease, leaseMs }) => [number, lease, leaseMs]);
       const numbers = leases.map(({ number }) => number);
       const statements = [
         heartbeatOf(sql, rows),
-        `select ${columns("number", "lease", "state")} ${withNumbers(sql, numbers)} and lease is not null`,
+        q`select ${columns("number", "lease", "state")} ${withNumbers(sql, numbers)} and lease is not null`,
       ];
       return this.#reserve.ask?.(statements) ?? adapter.keys.ask(statements);
     });
@@ -60,14 +68,18 @@ export class TableLeases {
   }
 
   async expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
+    return this.lost.withoutLost(queue, await this.#expired(queue, isHeld));
+  }
+
+  async #expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
     const { sql, adapter } = await this.#database.open();
-    const query = `select ${leaseColumns(sql)} ${expiredIn(sql, `'${queue}'`, 0)} limit ${MAX_EXPIRED}`;
+    const query = q`select ${leaseColumns(sql)} ${expiredIn(sql, queue, 0)} limit ${MAX_EXPIRED}`;
     const read = () => this.watch(this.#database.read(() => query));
     const jobsIn = (rows: readonly Row[]) =>
       rows.map((row) => claimedIn(sql, queue, row)).filter((job) => !isHeld(job));
     if (jobsIn(await read()).length === 0) return { jobs: [], nextMs: IDLE_MS };
     // While commits stall, reads work and miss the heartbeats of living workers. Only a write notices that outage.
-    await this.watch(this.#database.use(() => adapter.keys.ask([heartbeatOf(sql, [`(0, 0, ${sql.now})`])])));
+    await this.watch(this.#database.use(() => adapter.keys.ask([heartbeatOf(sql, [[0, 0, 0]])])));
     const rows = await read();
     const found = jobsIn(rows);
     const sinceMs = performance.now() - this.#recoveredAt;
@@ -77,27 +89,33 @@ export class TableLeases {
   }
 
   /** The jobs of the claims that have written these random numbers. */
-  async claimedWith(queue: string, leases: Iterable<string | number>): Promise<ClaimedJob[]> {
+  async #claimedWith(queue: string, leases: Iterable<string | number>): Promise<ClaimedJob[]> {
     const { sql } = await this.#database.open();
-    const query = `select ${leaseColumns(sql)} ${inStage(sql, STAGE.leased, `'${queue}'`)} and lease in (${[...leases].join(", ")})`;
+    const query = q`select ${leaseColumns(sql)} ${inStage(sql, STAGE.leased, queue)} and lease ${sql.among([...leases].map(Number))}`;
     return (await this.#database.read(() => query, this.#reserve.ask)).map((row) => claimedIn(sql, queue, row));
   }
 
-  /** A claim can commit long before its answer arrives or times out. This renews its leases until the returned function is called. */
-  renewDuring({ queue, lease, leaseMs }: LeaseRequest): () => void {
+  /** A claim can commit long before its answer arrives or times out. This renews its leases meanwhile, and hands them back after a failure. */
+  async during<Result>({ queue, lease, leaseMs }: Wanted, claim: () => Promise<Result>): Promise<Result> {
+    await this.lost.beforeClaim(queue);
     let isWaiting = true;
     const renew = async (): Promise<void> => {
       // The claim itself reports an outage.
-      await this.claimedWith(queue, [lease])
+      await this.#claimedWith(queue, [lease])
         .then((jobs) => this.renew(jobs))
         .catch(() => undefined);
       if (isWaiting) timer.refresh();
     };
     const timer = setTimeout(renew, Math.min(UNANSWERED_MS, leaseMs / 4)).unref();
-    return () => {
+    try {
+      return await claim();
+    } catch (error) {
+      if (!isRefusal(asAyesError(error))) this.lost.add(queue, String(lease));
+      throw error;
+    } finally {
       isWaiting = false;
       clearTimeout(timer);
-    };
+    }
   }
 
   async leased(queue: string, id: string, text: string): Promise<ClaimedJob | undefined> {
@@ -105,7 +123,8 @@ export class TableLeases {
     if (!home) return undefined;
     const { number, lease } = leaseOf({ lease: text });
     const [row] = await this.#database.read(
-      (sql) => `select ${leaseColumns(sql)} ${withNumbers(sql, [number])} and lease = ${lease} and queue = '${queue}'`,
+      (sql) =>
+        q`select ${leaseColumns(sql)} ${withNumbers(sql, [number])} and lease = ${sql.value(lease)} and queue = ${sql.value(queue)}`,
     );
     const job = row && claimedIn(home.sql, queue, row);
     return job?.id === id ? job : undefined;
@@ -128,14 +147,18 @@ export class TableLeases {
   }
 }
 
-/** Each row holds the number of a job, its lease, and the new time of expiry. */
-function heartbeatOf(sql: Sql, rows: readonly string[]): string {
-  const assignment = `expires_at = ${sql.proposed("expires_at")}`;
-  return sql.upsert(sql.leases, ["number", "lease", "expires_at"], rows, "number, lease", assignment);
+/** Each row holds the number of a job, its lease, and the length of the lease. */
+function heartbeatOf(sql: Sql, rows: readonly (readonly number[])[]): Fragment {
+  const beats = sql.forEach(rows, ([number = 0, lease = 0, leaseMs = 0]) =>
+    columns(number, lease, q`${sql.now} + ${leaseMs}`),
+  );
+  // Without the WHERE clause, SQLite would take ON CONFLICT for a part of a join.
+  return q`insert into ${sql.leases} (number, lease, expires_at) select * from (${beats}) beats where true
+    ${sql.onConflict(q`number, lease`, q`expires_at = ${sql.proposed("expires_at")}`)}`;
 }
 
-function leaseColumns(sql: Sql): string {
-  const counted = ["sort_at - started_at", "attempt", "crashes", "suspect"];
+function leaseColumns(sql: Sql): Fragment {
+  const counted = [q`sort_at - started_at`, "attempt", "crashes", "suspect"] as const;
   return columns("number", "lease", sql.storedText("id"), ...counted, "sent_at", "due_at", "started_at");
 }
 

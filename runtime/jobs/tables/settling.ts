@@ -6,10 +6,11 @@
  */
 
 import type { Row } from "../../participants/database/adapter.js";
+import { q, type Term } from "../../participants/database/fragment.js";
+import type { RowChange } from "../../participants/database/jobs/dialect.js";
 import { OWNER, REPLACED, STAGE, TURN } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
 import {
-  type Assignments,
   columns,
   INDEX_ORDER,
   inStage,
@@ -19,8 +20,7 @@ import {
   withIds,
   withNumbers,
 } from "../../participants/database/jobs/sql.js";
-import { NEGATED_PRIORITY } from "./endings.js";
-import { groupLiteralsOf, hasKeysOfGroup } from "./key-jobs.js";
+import { groupBoundsOf, hasKeysOfGroup } from "./key-jobs.js";
 
 /** The most pending rows that one claim settles. */
 const BATCH = 1000;
@@ -40,6 +40,9 @@ type Settled = {
   isNamed: boolean;
   dueAt: number;
   sortAt: number;
+  priority: number;
+  /** The end of the retention of a done or cancelled job, or the time at which a job has failed. */
+  endAt: number;
   /** The job is the first of its group in the table, but older jobs of the group are keys. Adoption leaves a running job there. */
   isBehindKeys?: boolean;
 };
@@ -62,34 +65,36 @@ export function* settling(sql: Sql, queue: string, now: number): Script<Settleme
     "deduplicates_until",
     "due_at",
     "sort_at",
+    "priority",
+    q`coalesce(kept_until, finished_at)`,
   );
-  const due = `${inStage(sql, STAGE.pending, `'${queue}'`)} and sort_rank = 0 and sort_at <= ${now}`;
-  const found = (yield [`select ${selected} ${due} ${INDEX_ORDER} limit ${BATCH} ${sql.skipLocked}`]).map((row) =>
+  const due = q`${inStage(sql, STAGE.pending, queue)} and sort_rank = 0 and sort_at <= ${sql.value(now)}`;
+  const found = (yield [q`select ${selected} ${due} ${INDEX_ORDER} limit ${BATCH} ${sql.skipLocked}`]).map((row) =>
     settledIn(sql, row),
   );
   const pending = withinGroupLimit(found);
   const rows = new Map(pending.map((row) => [row.number, row]));
   const dependents = [...(yield* nextInGroups(sql, queue, pending)), ...(yield* replacements(sql, queue, pending))];
   const others = dependents.map(({ number }) => number).filter((number) => !rows.has(number));
-  const locked = others.length > 0 ? yield [`select ${selected} ${withNumbers(sql, others)} ${sql.skipLocked}`] : [];
+  const locked = others.length > 0 ? yield [q`select ${selected} ${withNumbers(sql, others)} ${sql.skipLocked}`] : [];
   promote(
     rows,
     dependents,
     locked.map((row) => settledIn(sql, row)),
   );
   const replaced = yield* stillRunning(sql, queue, [...rows.values()]);
-  const places = new Map([...rows].map(([number, row]) => [number, placeOf(row, replaced.has(row.id), now)]));
-  if (places.size > 0) yield updateEach(sql, places);
+  const places = [...rows.values()].map((row) => placeOf(row, replaced.has(row.id), now));
+  if (places.length > 0) yield updateEach(sql, places);
   return {
-    hasPromoted: [...places.values()].some(({ stage }) => stage === STAGE.ready),
-    hasMore: places.size > 0 && (found.length === BATCH || pending.length < found.length),
+    hasPromoted: places.some(({ stage }) => stage === STAGE.ready),
+    hasMore: places.length > 0 && (found.length === BATCH || pending.length < found.length),
     reachedAt: pending.at(-1)?.sortAt ?? now,
   };
 }
 
 function settledIn(
   sql: Sql,
-  [number, id, group, state, stage, turn, reserved, deduplicatesUntil, dueAt, sortAt]: Row,
+  [number, id, group, state, stage, turn, reserved, deduplicatesUntil, dueAt, sortAt, priority, endAt]: Row,
 ): Settled {
   return {
     number: Number(number),
@@ -102,6 +107,8 @@ function settledIn(
     isNamed: deduplicatesUntil !== null,
     dueAt: Number(dueAt),
     sortAt: Number(sortAt),
+    priority: Number(priority),
+    endAt: Number(endAt),
   };
 }
 
@@ -117,16 +124,12 @@ function* nextInGroups(sql: Sql, queue: string, pending: readonly Settled[]): Sc
     pending.flatMap(({ group, turn, number }) => (group === undefined || turn === TURN.head ? [] : [[group, number]])),
   );
   if (causes.size === 0) return [];
-  const first = (group: unknown) =>
-    `(select case when turn > ${TURN.head} then number end from ${sql.jobs} ${sql.using("group")}
-      where group_name = ${group} and queue = '${queue}' and turn is not null order by turn, number limit 1)`;
-  const literals = [...causes].map(([group, cause]) => [
-    String(cause),
-    sql.text(group),
-    ...groupLiteralsOf(sql, queue, group),
-  ]);
+  const first = (group: Term) =>
+    q`(select case when turn > ${TURN.head} then number end from ${sql.jobs} ${sql.using("group")}
+      where group_name = ${group} and queue = ${sql.value(queue)} and turn is not null order by turn, number limit 1)`;
+  const values = [...causes].map(([group, cause]) => [cause, group, ...groupBoundsOf(queue, group)]);
   const rows = yield [
-    sql.forEach(literals, ([cause = "", group, ...bounds]) =>
+    sql.forEach(values, ([cause = null, group = null, ...bounds]) =>
       columns(cause, first(group), hasKeysOfGroup(sql, bounds)),
     ),
   ];
@@ -145,7 +148,7 @@ function* replacements(sql: Sql, queue: string, pending: readonly Settled[]): Sc
   const causes = new Map(pending.flatMap(({ id, isOwner, number }) => (isOwner ? [] : [[id, number]])));
   if (causes.size === 0) return [];
   const selected = columns("number", sql.storedText("id"), "stage");
-  const rows = yield [`select ${selected} ${withIds(sql, queue, [...causes.keys()])} and reserved = ${OWNER}`];
+  const rows = yield [q`select ${selected} ${withIds(sql, queue, [...causes.keys()])} and reserved = ${OWNER}`];
   return rows
     .filter(([, , stage]) => Number(stage) === STAGE.blocked)
     .map(([number, id]) => ({ number: Number(number), cause: causes.get(sql.idIn(id)) ?? 0, isNextInGroup: false }));
@@ -168,21 +171,22 @@ function* stillRunning(sql: Sql, queue: string, rows: readonly Settled[]): Scrip
   const ids = rows.filter(({ state, isNamed, turn }) => state === "waiting" && isNamed && !turn).map(({ id }) => id);
   if (ids.length === 0) return new Set();
   const found = yield [
-    `select ${columns(sql.storedText("id"))} ${withIds(sql, queue, ids)} and reserved = ${REPLACED}`,
+    q`select ${columns(sql.storedText("id"))} ${withIds(sql, queue, ids)} and reserved = ${REPLACED}`,
   ];
   return new Set(found.map(([id]) => sql.idIn(id)));
 }
 
-function placeOf({ state, turn, dueAt, isBehindKeys }: Settled, isReplacing: boolean, now: number): Assignments {
-  const at = (stage: number, sort_at: string, sort_rank: string | number = 0) => ({
+function placeOf(row: Settled, isReplacing: boolean, now: number): RowChange {
+  const { number, state, turn, dueAt } = row;
+  const at = (stage: number, sort_at: number, sort_rank = 0): RowChange => ({
+    number,
     stage,
     sort_rank,
     sort_at,
-    turn: turn ?? null,
+    turn,
   });
-  if (state === "done" || state === "cancelled") return at(STAGE[state], "kept_until");
-  if (state === "failed") return at(STAGE.failed, "finished_at");
-  if (isBehindKeys) return at(STAGE.pending, String(now + KEY_JOBS_MS));
-  if (isReplacing || (turn ?? TURN.head) !== TURN.head) return at(STAGE.blocked, "due_at");
-  return dueAt > now ? at(STAGE.pending, "due_at") : at(STAGE.ready, "due_at", NEGATED_PRIORITY);
+  if (state === "done" || state === "cancelled" || state === "failed") return at(STAGE[state], row.endAt);
+  if (row.isBehindKeys) return at(STAGE.pending, now + KEY_JOBS_MS);
+  if (isReplacing || (turn ?? TURN.head) !== TURN.head) return at(STAGE.blocked, dueAt);
+  return dueAt > now ? at(STAGE.pending, dueAt) : at(STAGE.ready, dueAt, -row.priority);
 }

@@ -1,32 +1,17 @@
 /** Implements `JobStore` on the tables of `participants/database/jobs/layout.ts`, in the database that holds the keys. */
 
-import { randomInt } from "node:crypto";
-import { AyesError, asAyesError } from "../../api/errors.js";
+import { AyesError } from "../../api/errors.js";
 import type { FunctionResult } from "../../api/transactions.js";
-import { isRefusal, type Outages } from "../../diagnostics/outages.js";
+import type { Outages } from "../../diagnostics/outages.js";
 import { runScript } from "../../participants/database/jobs/script.js";
 import { groupBy } from "../../participants/database/jobs/sql.js";
-import type {
-  Claim,
-  ClaimedJob,
-  ClaimRequest,
-  Ending,
-  Expired,
-  JobChange,
-  JobStore,
-  JobTransaction,
-  KeyAccess,
-  LeaseState,
-  NewJob,
-  QueueListener,
-} from "../job-store.js";
-import { type JobClaimer, type JobLeases, type JobReader, type JobWriter, needsLease } from "../job-store.js";
-import { LostClaims } from "../lost-claims.js";
-import { type Claimed, type LeaseRequest, mayUnblock } from "./claims.js";
+import type { Ending, JobChange, JobStore, JobTransaction, KeyAccess, NewJob, QueueListener } from "../job-store.js";
+import { type JobReader, type JobWriter, needsLease } from "../job-store.js";
+import { TableClaimer } from "./claims.js";
 import { Cleanup } from "./cleanup.js";
 import type { CommitListener, JobCommits } from "./commits.js";
-import { handingBack, leaseOf } from "./endings.js";
-import { Exchange } from "./exchange.js";
+import { handingBack, mayUnblock } from "./endings.js";
+import { Finisher } from "./finisher.js";
 import type { JobDatabase } from "./job-database.js";
 import { TableLeases } from "./leases.js";
 import { removing, retryingBatch, retryingOne } from "./operations.js";
@@ -36,10 +21,10 @@ import { ApplicationSends } from "./sending/application-sends.js";
 import { SendBatches } from "./sending/send-batches.js";
 import { Subscriptions } from "./wake-ups/subscriptions.js";
 
-export class TableJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
+export class TableJobStore implements JobStore, JobWriter {
   readonly writer: JobWriter = this;
-  readonly claimer: JobClaimer = this;
-  readonly leases: JobLeases = this;
+  readonly claimer: TableClaimer;
+  readonly leases: TableLeases;
   readonly reader: JobReader;
   readonly usesTables = true;
   /** Finds or creates the tables. */
@@ -47,14 +32,10 @@ export class TableJobStore implements JobStore, JobWriter, JobClaimer, JobLeases
   readonly #commits: JobCommits;
   readonly #batches: SendBatches;
   readonly #applicationSends: ApplicationSends;
-  readonly #exchange: Exchange;
+  readonly #finisher: Finisher;
   readonly #reserve: Reserve;
-  readonly #leases: TableLeases;
-  readonly #lost: LostClaims;
   readonly #cleanup: Cleanup;
   readonly #subscriptions: Subscriptions;
-  /** The queues whose last claim here had a `globalConcurrency`. Other processes may be waiting for a lease to end. */
-  readonly #limited = new Set<string>();
   readonly #listener: CommitListener = {
     carry: (queues) => this.#subscriptions.notifications.carry(queues),
     committed: (changes) => this.#onCommit(changes),
@@ -63,26 +44,25 @@ export class TableJobStore implements JobStore, JobWriter, JobClaimer, JobLeases
   constructor(commits: JobCommits, keys: KeyAccess, outages: Outages) {
     const { database } = commits;
     const reserve = new Reserve(database);
-    const leases = new TableLeases(database, reserve);
+    const leases = new TableLeases(database, reserve, (endings) => this.finish(endings), outages);
     const cleanup = new Cleanup(database, outages.loop("finished jobs cannot be deleted"));
     this.database = database;
     this.reader = new TableReader(database);
     this.#commits = commits;
     this.#batches = new SendBatches(keys);
     this.#applicationSends = new ApplicationSends(database);
-    this.#exchange = new Exchange(database);
+    this.#finisher = new Finisher(database);
     this.#reserve = reserve;
-    this.#leases = leases;
+    this.leases = leases;
     this.#cleanup = cleanup;
-    this.#lost = new LostClaims(
-      {
-        tokenOf: (job) => String(leaseOf(job).lease),
-        find: (queue, tokens) => leases.claimedWith(queue, tokens),
-        finish: (endings) => this.finish(endings),
-      },
-      outages,
-    );
-    this.#subscriptions = new Subscriptions({ database, reserve, leases, lost: this.#lost, cleanup, outages });
+    this.#subscriptions = new Subscriptions({ database, reserve, leases, cleanup, outages });
+    this.claimer = new TableClaimer({
+      database,
+      reserve,
+      leases,
+      finisher: this.#finisher,
+      subscriptions: this.#subscriptions,
+    });
     commits.listeners.add(this.#listener);
   }
 
@@ -106,32 +86,8 @@ export class TableJobStore implements JobStore, JobWriter, JobClaimer, JobLeases
     return sending ? sending.then(announce) : announce();
   }
 
-  async claim(request: ClaimRequest): Promise<Claim> {
-    const { queue, globalConcurrency, isRenewed, limit } = request;
-    if (globalConcurrency === undefined) this.#limited.delete(queue);
-    else this.#limited.add(queue);
-    const { hasPromoted, ...claim } = await this.#claim({ ...request, lease: randomInt(1, 2 ** 48) });
-    if (isRenewed) this.#reserve.add(claim.jobs);
-    if (claim.jobs.length > 0) this.#subscriptions.noteActivity();
-    if (hasPromoted && claim.jobs.length === limit) this.#subscriptions.notifications.announce("ready", queue);
-    return { ...claim, allowsAhead: true };
-  }
-
-  async #claim(request: LeaseRequest): Promise<Claimed> {
-    await this.#lost.beforeClaim(request.queue);
-    const stopRenewing = this.#leases.renewDuring(request);
-    try {
-      return await this.#exchange.claim(request);
-    } catch (error) {
-      if (!isRefusal(asAyesError(error))) this.#lost.add(request.queue, String(request.lease));
-      throw error;
-    } finally {
-      stopRenewing();
-    }
-  }
-
   async finish(endings: readonly Ending[]): Promise<boolean[]> {
-    const results = await (endings.some(isClosing) ? this.#finishClosing(endings) : this.#exchange.finish(endings));
+    const results = await (endings.some(isClosing) ? this.#finishClosing(endings) : this.#finisher.finish(endings));
     for (const { job } of endings) this.#reserve.delete(job);
     for (const [queue, some] of groupBy(endings, ({ job }) => job.queue)) {
       this.#noteEnded(
@@ -147,20 +103,8 @@ export class TableJobStore implements JobStore, JobWriter, JobClaimer, JobLeases
     const { ask } = this.#reserve;
     const closing = endings.filter(isClosing);
     const written = ask && (await this.database.use(async ({ sql }) => runScript(handingBack(sql, closing), ask)));
-    const others = await this.#exchange.finish(endings.filter((ending) => !written?.has(ending)));
+    const others = await this.#finisher.finish(endings.filter((ending) => !written?.has(ending)));
     return endings.map((ending) => written?.has(ending) || others.shift() === true);
-  }
-
-  renew(jobs: readonly ClaimedJob[]): Promise<LeaseState[]> {
-    return this.#leases.renew(jobs);
-  }
-
-  async expired(queue: string, isHeld: (job: ClaimedJob) => boolean): Promise<Expired> {
-    return this.#lost.withoutLost(queue, await this.#leases.expired(queue, isHeld));
-  }
-
-  leased(queue: string, id: string, lease: string): Promise<ClaimedJob | undefined> {
-    return this.#leases.leased(queue, id, lease);
   }
 
   subscribe(queue: string, listener: QueueListener): () => void {
@@ -201,7 +145,7 @@ export class TableJobStore implements JobStore, JobWriter, JobClaimer, JobLeases
 
   async close(): Promise<void> {
     this.#commits.listeners.delete(this.#listener);
-    await Promise.all([this.#subscriptions.close(), this.#cleanup.close(), this.#lost.close()]);
+    await Promise.all([this.#subscriptions.close(), this.#cleanup.close(), this.leases.lost.close()]);
     this.#reserve.close();
   }
 
@@ -241,7 +185,7 @@ export class TableJobStore implements JobStore, JobWriter, JobClaimer, JobLeases
 
   /** `mayBeReady` says that a job has become ready, or has a new due time. */
   #noteEnded(queue: string, mayBeReady: boolean): void {
-    if (mayBeReady || this.#limited.has(queue)) this.#subscriptions.notifications.announce("ready", queue);
+    if (mayBeReady || this.claimer.limited.has(queue)) this.#subscriptions.notifications.announce("ready", queue);
     this.#cleanup.request(queue);
   }
 }

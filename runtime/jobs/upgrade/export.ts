@@ -2,6 +2,7 @@
 
 import { newId } from "../../encoding/ids.js";
 import type { Ask } from "../../participants/database/adapter.js";
+import { q, type Term } from "../../participants/database/fragment.js";
 import { OWNER, REPLACED, TURN } from "../../participants/database/jobs/layout.js";
 import { runScript } from "../../participants/database/jobs/script.js";
 import { columns, type Sql } from "../../participants/database/jobs/sql.js";
@@ -13,7 +14,7 @@ import { amongKeys } from "../tables/key-jobs.js";
 import { type ScannedPage, scanning } from "../tables/reading/inspection.js";
 
 /** The jobs of a group are ordered by `turn`, and then by their number. */
-const PASSES = [`turn = ${TURN.head}`, `turn = ${TURN.adopted}`, `(turn is null or turn = ${TURN.sent})`];
+const PASSES = [q`turn = ${TURN.head}`, q`turn = ${TURN.adopted}`, q`(turn is null or turn = ${TURN.sent})`];
 
 /** `last` is the last sequence number. `first` is the row of the first job, unless the group begins among the keys. */
 type Group = { last: number; first: JobEntry | undefined };
@@ -21,7 +22,7 @@ type Group = { last: number; first: JobEntry | undefined };
 /** `ask` must see the snapshot from which the keys were exported. */
 export async function* jobEntries(sql: Sql, ask: Ask): AsyncGenerator<JobEntry> {
   const groups = new Map<string, Group>();
-  const [[now] = []] = await ask([`select ${columns(sql.now)}`]);
+  const [[now] = []] = await ask([q`select ${columns(sql.now)}`]);
   for (const condition of PASSES) {
     for (let after: number | undefined = 0; after !== undefined; ) {
       const page: ScannedPage = await runScript(scanning(sql, after, condition), ask);
@@ -40,9 +41,9 @@ type Context = { keys: ReadonlyMap<string, unknown>; groups: Map<string, Group>;
 async function storedKeys(sql: Sql, ask: Ask, jobs: ScannedPage["jobs"]): Promise<Map<string, unknown>> {
   const ids = jobs.flatMap(({ job: { queue, id } }) => [sentKey(queue, id), dataKey(queue, id)]);
   const groups = jobs.flatMap(({ job: { queue, group } }) => (group === undefined ? [] : groupKey(queue, group)));
-  const select = (keys: readonly string[], value: string) =>
-    keys.length === 0 ? [] : ask([`select ${columns(sql.hex("encoded"), value)} ${amongKeys(sql, keys)}`]);
-  const rows = [...(await select(ids, "1")), ...(await select(groups, sql.storedText("value")))];
+  const select = (keys: readonly string[], value: Term) =>
+    keys.length === 0 ? [] : ask([q`select ${columns(sql.hex("encoded"), value)} ${amongKeys(sql, keys)}`]);
+  const rows = [...(await select(ids, 1)), ...(await select(groups, sql.storedText("value")))];
   return new Map(rows.map(([hex, value]) => [keyIn(hex), value]));
 }
 

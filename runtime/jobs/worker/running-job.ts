@@ -7,6 +7,7 @@ import type { Undoing } from "../../api/sagas.js";
 import type { Store, StoreFunction, StoreFunctionOptions, StoreTransaction } from "../../api/store.js";
 import type { FunctionResult } from "../../api/transactions.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
+import { LEASE_LOST } from "../../participants/database/jobs/job-tables.js";
 import { messageOf, reportOf } from "../../support/thrown-values.js";
 import { parsedBy } from "../../validation/schemas.js";
 import { draftOf } from "../job-draft.js";
@@ -16,7 +17,6 @@ import {
   handedBack,
   type JobStore,
   type KeyAccess,
-  LEASE_LOST,
   type LeaseState,
 } from "../job-store.js";
 import { startAttempt } from "../observability/spans.js";

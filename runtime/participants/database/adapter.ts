@@ -15,6 +15,7 @@ import type {
   Ending,
 } from "../../api/participants.js";
 import type { Connections } from "./connections.js";
+import type { Statement } from "./fragment.js";
 import type { JobTables } from "./jobs/job-tables.js";
 import type { Layout } from "./layout.js";
 
@@ -92,7 +93,7 @@ export interface KeyBranch {
   /** Refuses further statements of the transaction function. */
   seal(): void;
   /** Runs `last` with the vote or the commit, and passes its rows to `take`. `last` is a `Closing` only if the tables have `write`. */
-  append(last: readonly string[] | Closing, take: (rows: readonly Row[]) => void): void;
+  append(last: readonly Statement[] | Closing, take: (rows: readonly Row[]) => void): void;
 }
 
 /** The SQL for keys that differs between databases. */
@@ -122,6 +123,8 @@ export type Dialect = {
   insertChange(table: string, txn: string, changes: string): readonly string[];
   /** Takes locks until the transaction ends, also on keys that have no row. */
   lock(locks: Locks, place: string): readonly string[];
+  /** Fails with `check-failed` if the key exists. It runs under the lock of a key that the commit goes on to write. */
+  requireAbsent?(table: string, key: Key): Statement;
   /** Present where a statement can see a snapshot that is older than the locks of its transaction. */
   snapshots?: Snapshots;
   /** Whether a transaction of the application can see rows that are not committed. */
@@ -150,7 +153,7 @@ export type Snapshots = {
 /** The values of a row, in the order of its columns. */
 export type Row = readonly unknown[];
 /** Runs statements in order, in one message where the driver can. Resolves with the rows of the last statement that has any. */
-export type Ask = (statements: readonly string[]) => Promise<readonly Row[]>;
+export type Ask = (statements: readonly Statement[]) => Promise<readonly Row[]>;
 /** Consecutive numbers, including both ends. */
 export type Run = { first: number; last: number };
 /** The size of the longest message that the server accepts, and the setting that raises it. */
@@ -176,6 +179,6 @@ export type WrittenKey = {
   expiresAt?: number | undefined;
 };
 /** Builds the last statements of a transaction, which also write its decision if there is one. They fail beyond an age of `oldestS`. */
-export type Closing = (decision?: { txn: string; said: string; oldestS: number }) => readonly string[];
+export type Closing = (decision?: { txn: string; said: string; oldestS: number }) => readonly Statement[];
 /** Takes the locks if there are any, writes the keys and their change, and selects the number of the change. */
 export type WriteKeys = (txn: string, written: readonly WrittenKey[], locks: Locks | undefined) => Closing;

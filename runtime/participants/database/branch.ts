@@ -2,13 +2,14 @@
 
 import { deprecatedVote, type Vote } from "../method-names.js";
 import type { Closing, KeyBranch, Row } from "./adapter.js";
+import type { Statement } from "./fragment.js";
 import type { Gate } from "./statement-gate.js";
 
 /** The statements that write keys. A branch receives a `Closing` only if its key tables have `write`. */
-export type KeyStatements = readonly string[] | Closing;
+export type KeyStatements = readonly Statement[] | Closing;
 type Appended<Last> = { last: Last; take(rows: readonly Row[]): void };
 
-export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonly string[]> implements KeyBranch {
+export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonly Statement[]> implements KeyBranch {
   readonly handle: Handle;
   readonly #gate: Gate;
   #appended: Appended<Last> | undefined;
@@ -18,7 +19,7 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
     this.#gate = gate;
   }
 
-  abstract ask(statements: readonly string[]): Promise<readonly Row[]>;
+  abstract ask(statements: readonly Statement[]): Promise<readonly Row[]>;
 
   get wasCalledLate(): boolean {
     return this.#gate.wasCalledLate;

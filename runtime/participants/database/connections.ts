@@ -1,6 +1,7 @@
 /** The connections that jobs need besides those of our own transactions: the application's, a reserved one, and one that listens. */
 
 import type { Ask, Listening, Row } from "./adapter.js";
+import type { Fragment, Statement } from "./fragment.js";
 
 export interface Connections {
   /**
@@ -14,19 +15,14 @@ export interface Connections {
   /** Sends a notification to all processes. `payload` has at most 7,000 characters, all of them letters, digits or `._-:, `. */
   notify?(payload: string): Promise<unknown>;
   /** The statement that sends the same notification with the commit of its transaction. It returns no row, and must not be prepared. */
-  notifying?(payload: string): string | undefined;
+  notifying?(payload: string): Fragment | undefined;
   /** Calls `hear` with each payload, and without one when the connection is lost. Resolves with undefined if it cannot listen. */
   listen?(hear: (payload?: string) => void): Promise<Listening | undefined>;
 }
 
-/** A connection that knows the id of its process on the server. The same object stands for it as long as it lives. */
-export type Backend = { readonly processID: number; readonly readyForQuery?: boolean };
-
 export type ApplicationTransaction = {
-  /** Present where the library shows it. */
-  readonly backend?: Backend | undefined;
   /** Like `Ask`. A synchronous driver returns the rows, or throws, without a promise. */
-  ask(statements: readonly string[]): Promise<readonly Row[]> | readonly Row[];
+  ask(statements: readonly Statement[]): Promise<readonly Row[]> | readonly Row[];
 };
 
 /** It takes its connection at once, and another one after a failure. Until it has one, `ask` uses the pool. */

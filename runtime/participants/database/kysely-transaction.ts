@@ -4,7 +4,7 @@ import { notATransaction, notOpen } from "./application-transaction.js";
 import { call, kyselyQuery, propertyAt } from "./library-objects.js";
 
 /** Hands a statement to the driver before it returns. */
-export type KyselyRun = (text: string) => Promise<readonly object[]>;
+export type KyselyRun = (text: string, parameters?: readonly string[]) => Promise<readonly object[]>;
 export type UseKysely = <Result>(work: (run: KyselyRun) => Promise<Result>) => Promise<Result>;
 
 const ENDED = /^Transaction is already (?:committed|committing|rolled back)/;
@@ -39,9 +39,10 @@ async function untilEnd<Result>(connection: object, work: (run: KyselyRun) => Pr
     return Reflect.apply(execute, this, given);
   });
   try {
-    return await work(async (text) => {
+    return await work(async (text, parameters) => {
       if (hasEnded) throw notOpen("Kysely");
-      return ((await call(connection, "executeQuery", kyselyQuery(text))) as { rows: readonly object[] }).rows;
+      return ((await call(connection, "executeQuery", kyselyQuery(text, parameters))) as { rows: readonly object[] })
+        .rows;
     });
   } finally {
     Reflect.set(connection, "executeQuery", execute);

@@ -19,12 +19,12 @@ export function objectAt(from: unknown, ...path: string[]): object {
 }
 
 /** A statement in the form that Kysely and its connections execute. */
-export function kyselyQuery(text: string): object {
+export function kyselyQuery(text: string, parameters: readonly string[] = []): object {
   const query = { kind: "RawNode", sqlFragments: [text], parameters: [] };
-  return { sql: text, parameters: [], query, queryId: { queryId: "ayes" } };
+  return { sql: text, parameters, query, queryId: { queryId: "ayes" } };
 }
 
 /** Runs a statement without Kysely's plugins, which would change our results, for example by parsing texts that look like JSON. */
-export function runKysely(db: object, text: string): unknown {
-  return call(call(db, "withoutPlugins") as object, "executeQuery", kyselyQuery(text));
+export function runKysely(db: object, text: string, parameters?: readonly string[]): unknown {
+  return call(call(db, "withoutPlugins") as object, "executeQuery", kyselyQuery(text, parameters));
 }

@@ -1,6 +1,7 @@
 /** Statements that several databases understand. */
 
 import type { Row } from "./adapter.js";
+import type { Statement } from "./fragment.js";
 
 /** Characters that no library takes for a placeholder, and no server for an escape. */
 const PLAIN = /^[\w .,:;"{}[\]()<>=+*/!%&@#|^~\n\t-]*$/;
@@ -27,12 +28,12 @@ export function insertOrReplace(table: string, columns: readonly string[], rows:
 
 /** Runs statements one after the other. Resolves with the rows of the last statement that has any. */
 export async function runEach(
-  statements: readonly string[],
-  run: (text: string) => Promise<readonly object[]>,
+  statements: readonly Statement[],
+  run: (statement: Statement) => Promise<readonly object[]>,
 ): Promise<readonly Row[]> {
   let last: readonly object[] = [];
-  for (const text of statements) {
-    const rows = await run(text);
+  for (const statement of statements) {
+    const rows = await run(statement);
     if (rows.length > 0) last = rows;
   }
   return last.map((row) => Object.values(row));

@@ -4,6 +4,7 @@ import type { DatabaseBranch, Ending } from "../../api/participants.js";
 import type { Row } from "../database/adapter.js";
 import { type KeyStatements, PreparingBranch } from "../database/branch.js";
 import type { NamedBranch } from "../database/branch-name.js";
+import type { Statement } from "../database/fragment.js";
 import type { Vote } from "../method-names.js";
 import type { Connection } from "./connection.js";
 import { end, prepare, rollBack } from "./prepared-transactions.js";
@@ -34,7 +35,7 @@ export class MysqlBranch extends PreparingBranch<object> implements DatabaseBran
     return this.#connection.guarded.writes === "something";
   }
 
-  ask(statements: readonly string[]): Promise<readonly Row[]> {
+  ask(statements: readonly Statement[]): Promise<readonly Row[]> {
     return this.#connection.send(statements);
   }
 

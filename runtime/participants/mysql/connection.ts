@@ -3,6 +3,7 @@
 import { AyesError } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
+import type { Statement } from "../database/fragment.js";
 import { lockMsOf } from "../database/lock-timeout.js";
 import { withinText } from "../error-labels.js";
 import { isReadOnly } from "../read-only.js";
@@ -12,7 +13,7 @@ import { explain, numberOf, SERVER_ERRORS } from "./errors.js";
 export type Connection = DriverConnection & {
   readonly isMariadb: boolean;
   /** Sends statements in one round trip where the server takes a block of them: MariaDB does, MySQL does not. */
-  send(texts: readonly string[]): Promise<readonly Row[]>;
+  send(statements: readonly Statement[]): Promise<readonly Row[]>;
 };
 
 type Asking = Pick<DriverConnection, "ask">;
@@ -122,7 +123,8 @@ export function senderOf(connection: Asking, isMariadb: boolean): Connection["se
     connection.ask(text).catch((error: unknown) => {
       throw Object.defineProperty(Object(error), "statement", { value: text, configurable: true });
     });
-  return async (asked) => {
+  return async (statements) => {
+    const asked = statements.map(String);
     // With `completion_type`, a plain COMMIT or ROLLBACK would begin another transaction or close the connection.
     const texts = asked.map((text) =>
       text === "commit" || text === "rollback" ? `${text} and no chain no release` : text,

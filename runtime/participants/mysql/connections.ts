@@ -3,6 +3,7 @@
 import type { Ask, Row } from "../database/adapter.js";
 import { notOpen } from "../database/application-transaction.js";
 import type { ApplicationTransaction, Connections, Reserved } from "../database/connections.js";
+import type { Statement } from "../database/fragment.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
 import { type Connection, type Server, senderOf } from "./connection.js";
 import { connectionOf, type Enqueue } from "./drivers/application-transactions.js";
@@ -17,7 +18,7 @@ const REQUIRE_SAVEPOINT = ["savepoint ayes_open", "release savepoint ayes_open"]
 const NO_SAVEPOINT = 1305;
 
 /** Runs statements outside of any transaction of the application. */
-type AskOver = (connection: Connection, statements: readonly string[]) => Promise<readonly Row[]>;
+type AskOver = (connection: Connection, statements: readonly Statement[]) => Promise<readonly Row[]>;
 
 export class MysqlConnections implements Connections {
   readonly #server: Server;
@@ -31,7 +32,7 @@ export class MysqlConnections implements Connections {
   /** The application can send statements at any time, including ROLLBACK. None of them may run between the check and our statements. */
   transactionOf(given: unknown): ApplicationTransaction {
     const { library, use } = connectionOf(given);
-    const send = async (ask: Enqueue, statements: readonly string[]): Promise<readonly Row[]> => {
+    const send = async (ask: Enqueue, statements: readonly Statement[]): Promise<readonly Row[]> => {
       try {
         if (await this.#server.isMariadb({ ask }))
           return await senderOf({ ask }, true)([REQUIRE_TRANSACTION, ...statements]);
@@ -58,9 +59,9 @@ export class MysqlConnections implements Connections {
  * MySQL has no blocks, so all statements enter the driver's queue at once. The driver continues after a failure, and therefore each
  * statement that writes must contain the dialect's `guardedZero`.
  */
-async function sendTogether(ask: Enqueue, statements: readonly string[]): Promise<readonly Row[]> {
+async function sendTogether(ask: Enqueue, statements: readonly Statement[]): Promise<readonly Row[]> {
   let rows: readonly Row[] = [];
-  for (const answer of await Promise.allSettled(statements.map((text) => ask(text)))) {
+  for (const answer of await Promise.allSettled(statements.map((text) => ask(String(text))))) {
     if (answer.status === "rejected") throw answer.reason;
     if (answer.value.length > 0) rows = answer.value;
   }

@@ -8,6 +8,7 @@ import type { BranchOptions, DecidingBranch, Ending } from "../../api/participan
 import type { Row } from "../database/adapter.js";
 import { AdapterBranch } from "../database/branch.js";
 import { committedText, OLDEST_S } from "../database/decision-rows.js";
+import type { Statement } from "../database/fragment.js";
 import { type Connection, limit, ON_PRIMARY, unlimit } from "./connection.js";
 import { explain, isRefusal, numberOf, SERVER_ERRORS } from "./errors.js";
 
@@ -51,7 +52,7 @@ export class MysqlDecidingBranch extends AdapterBranch<object> implements Decidi
     connection.guarded.examineAll(requireNoCommit);
   }
 
-  ask(statements: readonly string[]): Promise<readonly Row[]> {
+  ask(statements: readonly Statement[]): Promise<readonly Row[]> {
     return this.#parts.connection.send(statements);
   }
 

@@ -5,6 +5,7 @@ import { Lazy } from "../../async/lazy.js";
 import { SingleFlight } from "../../async/single-flight.js";
 import { propertyOf } from "../../support/thrown-values.js";
 import type { Dialect, KeyTables, PacketLimit, Row, Run } from "../database/adapter.js";
+import type { Statement } from "../database/fragment.js";
 import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
 import { reasonIn } from "../error-causes.js";
 import { type Connection, ON_PRIMARY, type Server } from "./connection.js";
@@ -34,13 +35,13 @@ export class MysqlKeys implements KeyTables {
   }
 
   /** Without `autocommit`, a connection goes on showing the moment of its first read until that is undone. */
-  ask(statements: readonly string[]): Promise<readonly Row[]> {
+  ask(statements: readonly Statement[]): Promise<readonly Row[]> {
     return this.#server.use((connection) => this.askOver(connection, statements));
   }
 
-  askOver(connection: Connection, statements: readonly string[]): Promise<readonly Row[]> {
+  askOver(connection: Connection, statements: readonly Statement[]): Promise<readonly Row[]> {
     if (this.#readsUncommitted) return connection.send(["rollback", ...READ_COMMITTED, ...statements, "commit"]);
-    const isReading = statements.every((text) => text === ON_PRIMARY || text.startsWith("select"));
+    const isReading = statements.map(String).every((text) => text === ON_PRIMARY || text.startsWith("select"));
     return connection.send(isReading ? ["rollback", ...statements] : ["rollback", ON_PRIMARY, ...statements, "commit"]);
   }
 

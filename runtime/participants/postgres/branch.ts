@@ -4,11 +4,12 @@ import type { BranchId, DatabaseBranch, Ending } from "../../api/participants.js
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
 import { PreparingBranch } from "../database/branch.js";
+import type { Statement } from "../database/fragment.js";
 import type { Vote } from "../method-names.js";
 import { examination, rowsOf, type Session } from "./connection.js";
 import { isRefusal, requireIntact, stateOf } from "./errors.js";
-import { refusedIn } from "./keys/write-function.js";
 import { finish, hold, letGo, ownerOf, prepare } from "./prepared-transactions.js";
+import { refusedIn, throwRefusal } from "./refusals.js";
 
 /** How long to wait for the server to confirm that a prepared transaction is left to recovery. */
 const LET_GO_MS = 1000;
@@ -42,9 +43,9 @@ export class PostgresBranch<Handle> extends PreparingBranch<Handle> implements D
     return this.#parts.session.hasWritten;
   }
 
-  async ask(statements: readonly string[]): Promise<readonly Row[]> {
+  async ask(statements: readonly Statement[]): Promise<readonly Row[]> {
     const { session } = this.#parts;
-    return rowsOf(await requireIntact(session.ask(statements), session));
+    return rowsOf(await requireIntact(session.ask(statements), session).catch(throwRefusal));
   }
 
   prepare(): Promise<Vote> {

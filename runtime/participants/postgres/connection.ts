@@ -8,6 +8,7 @@ import { AyesError } from "../../api/errors.js";
 import type { BranchOptions, Finding } from "../../api/participants.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
+import type { Statement } from "../database/fragment.js";
 import { lockMsOf } from "../database/lock-timeout.js";
 import type { Closable, SpareSource } from "../database/reserved-connection.js";
 import type { Gate } from "../database/statement-gate.js";
@@ -21,13 +22,13 @@ export type Answer = {
 };
 
 /** `isLazy`: it may begin together with its first statement, which saves a round trip. */
-export type BeginOptions = BranchOptions & { isLazy?: boolean };
+export type BeginOptions = BranchOptions & { isLazy?: boolean; settings?: Settings };
 
 export interface Database<Handle> {
   /** Begins a transaction with these settings. */
   begin(settings: Settings, options: BeginOptions): Promise<Begun<Handle>>;
   /** Runs a statement outside of any transaction. */
-  run(statement: string): Promise<Answer>;
+  run(statement: Statement): Promise<Answer>;
   /** Whether there is one connection for all, and nothing ends the wait for a lock: then no prepared transaction may be left in doubt. */
   readonly isSingle?: boolean;
   /** Is set if the application has passed an object of such a library. */
@@ -54,7 +55,7 @@ export type Spares = {
 };
 
 export type SpareConnection = Closable & {
-  run(text: string): Promise<readonly object[]>;
+  run(statement: Statement): Promise<readonly object[]>;
   /** By channel. Each listener is called without a payload when the connection closes. */
   readonly listeners?: Map<string, Set<(payload?: string) => void>>;
   /** The process id that the server, or a pooler, has sent in its greeting. */
@@ -74,16 +75,16 @@ export interface Session<Handle> {
   /** What all statements of the function pass. */
   readonly gate: Gate;
   /** Runs a statement in the transaction, or after it. */
-  run(statement: string): Promise<Answer>;
+  run(statement: Statement): Promise<Answer>;
   /** Lets `run` of the database use its connection: the transaction is prepared and no longer needs it. */
   share?(): void;
   /**
    * Commits, after last statements if there are any, and resolves with the rows of these. Rejects when it has not committed, or when
    * the answer was lost.
    */
-  commit(last?: readonly string[]): Promise<Answer>;
+  commit(last?: readonly Statement[]): Promise<Answer>;
   /** Runs statements, in one message where the library can. Resolves with the answer to the last one that has rows. */
-  ask(statements: readonly string[]): Promise<Answer>;
+  ask(statements: readonly Statement[]): Promise<Answer>;
   rollback(): Promise<void>;
   /** Gives the connection back when its transaction is over. */
   release(): Promise<void>;
@@ -110,7 +111,10 @@ export async function beginIn<Handle>(
   options: BeginOptions,
 ): Promise<Begun<Handle>> {
   const leftMs = Math.min(Math.max(1, Math.ceil(options.deadlineMs)), LONGEST_MS);
-  const beginning = database.begin(settingsOf(txn, leftMs), { ...options, deadlineMs: leftMs });
+  const beginning = database.begin(
+    { ...settingsOf(txn, leftMs), ...options.settings },
+    { ...options, deadlineMs: leftMs },
+  );
   const begun = await within(leftMs, beginning);
   if (begun !== TIMED_OUT) return begun;
   beginning.then(({ session }) => session.rollback()).catch(() => undefined);
@@ -169,7 +173,7 @@ const STOPPED_MS = 5000;
  * True on a primary, and an error on a standby. A standby can lag, and lists no prepared transactions until it is promoted. As a
  * subquery it is evaluated even when the statement finds no rows.
  */
-const IS_PRIMARY = "(select case when pg_is_in_recovery() then pg_current_xact_id() is not null else true end)";
+export const IS_PRIMARY = "(select case when pg_is_in_recovery() then pg_current_xact_id() is not null else true end)";
 
 /** The same query, which fails on a standby. */
 export function onPrimary(query: string): string {
@@ -193,13 +197,16 @@ function settingsOf(txn: string, leftMs: number): Settings {
 
 /** The first statement of a transaction: it sets all, and numbers the connection. */
 export function opening(settings: Settings): string {
-  const set = Object.entries(settings).map(([name, value]) => `set_config('${name}', '${value}', true)`);
-  return `select ${CONNECTION} as connection, concat(${set.join(", ")}) as settings where ${IS_PRIMARY}`;
+  return `select ${CONNECTION} as connection, ${setting(settings)} as settings where ${IS_PRIMARY}`;
 }
 
-/** The same in a third of the time, as several statements, for a connection whose number is known. */
-export function shortOpening(settings: Settings): string[] {
-  return Object.entries(settings).map(([name, value]) => `set local ${name} = '${value}'`);
+/** The same for a connection whose number is known. `SET` would add an entry to `pg_stat_statements` for each value. */
+export function shortOpening(settings: Settings): string {
+  return `select where ${setting(settings)} is null`;
+}
+
+function setting(settings: Settings): string {
+  return `concat(${Object.entries(settings).map(([name, value]) => `set_config('${name}', '${value}', true)`)})`;
 }
 
 /** True, and has the commit wait for its flush: a decision that a power cut takes back would leave the other participants committed. */

@@ -2,10 +2,11 @@
 
 import type { Ask, Listening } from "../database/adapter.js";
 import type { ApplicationTransaction, Connections, Reserved } from "../database/connections.js";
+import { type Fragment, parameter, q } from "../database/fragment.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
 import { runEach } from "../database/statements.js";
 import type { Database } from "./connection.js";
-import { askIn, backendOf } from "./drivers/application-transactions.js";
+import { askIn } from "./drivers/application-transactions.js";
 import { listen, notify } from "./notifications.js";
 
 /** All schemas of a database share the channel. */
@@ -19,7 +20,7 @@ export class PostgresConnections implements Connections {
   }
 
   transactionOf(given: unknown): ApplicationTransaction {
-    return { ask: askIn(given), backend: backendOf(given) };
+    return { ask: askIn(given) };
   }
 
   reserve(): Reserved | undefined {
@@ -40,9 +41,9 @@ export class PostgresConnections implements Connections {
   }
 
   /** A listener that is stuck can fill the server's queue of notifications, and that must not fail the application's commit. */
-  notifying(payload: string): string | undefined {
+  notifying(payload: string): Fragment | undefined {
     if (this.#database.isSingle) return undefined;
-    return `select 1 as one where case when pg_notification_queue_usage() < 0.5 then pg_notify('${CHANNEL}', '${payload}') is null end`;
+    return q`select 1 as one where case when pg_notification_queue_usage() < 0.5 then pg_notify(${parameter(CHANNEL)}, ${parameter(payload)}) is null end`;
   }
 
   listen(hear: (payload?: string) => void): Promise<Listening | undefined> {

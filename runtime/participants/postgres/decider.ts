@@ -35,7 +35,8 @@ const LOCKED = "55P03";
 
 export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
   readonly decides = true;
-  readonly explain = (error: unknown): Why | undefined => this.keys.explain(error) ?? explain(error);
+  readonly explain = (error: unknown): Why | undefined =>
+    this.keys.explain(error) ?? this.jobs.explain(error) ?? explain(error);
   readonly keys: PostgresKeys;
   readonly jobs: PostgresJobs;
   readonly connections: PostgresConnections;
@@ -52,7 +53,7 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
     this.layout = new PostgresLayout(database, schema);
     const place = async () => (await this.#log.get()).table.slice(0, -DECISIONS_TABLE.length);
     this.keys = new PostgresKeys(database, this.layout, place);
-    this.jobs = new PostgresJobs(database, this.keys.dialect, place);
+    this.jobs = new PostgresJobs(database, this.keys.facts, place);
   }
 
   async scope(): Promise<string> {

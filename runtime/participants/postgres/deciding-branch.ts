@@ -5,9 +5,10 @@ import type { DecidingBranch, Ending } from "../../api/participants.js";
 import type { Row } from "../database/adapter.js";
 import { AdapterBranch, type KeyStatements } from "../database/branch.js";
 import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
+import type { Statement } from "../database/fragment.js";
 import { type Answer, examination, FLUSHED, rowsOf, type Session } from "./connection.js";
 import { explain, isRefusal, messageOf, requireIntact, stateOf } from "./errors.js";
-import { refusedIn } from "./keys/write-function.js";
+import { refusedIn, throwRefusal } from "./refusals.js";
 
 /** Why the row of the decision was refused. */
 const REFUSALS: Readonly<Record<string, AyesError["why"]>> = {
@@ -69,8 +70,8 @@ export class PostgresDecidingBranch<Handle>
     this.#foreseen.catch(() => undefined);
   }
 
-  async ask(statements: readonly string[]): Promise<readonly Row[]> {
-    return rowsOf(await requireIntact(this.#session.ask(statements), this.#session));
+  async ask(statements: readonly Statement[]): Promise<readonly Row[]> {
+    return rowsOf(await requireIntact(this.#session.ask(statements), this.#session).catch(throwRefusal));
   }
 
   async commit(stores: readonly string[]): Promise<"committed" | "unknown"> {
@@ -88,7 +89,7 @@ export class PostgresDecidingBranch<Handle>
       this.appended?.take(rowsOf(answer));
       return "committed";
     } catch (error) {
-      if (isRefusal(error)) {
+      if (isRefusal(error) || refusedIn(error)) {
         this.#state = "open";
         throw explained(error);
       }
@@ -109,7 +110,7 @@ export class PostgresDecidingBranch<Handle>
   }
 
   /** The last statements, with the decision for these participants unless that is written. The rows of the keys come last. */
-  #closing(stores: readonly string[] | undefined): readonly string[] {
+  #closing(stores: readonly string[] | undefined): readonly Statement[] {
     const { txn, oldestS } = this.#parts;
     const last = this.appended?.last ?? [];
     if (typeof last !== "function") return stores ? [this.#decision(stores), ...last] : last;

@@ -2,10 +2,12 @@
 
 import type { Key } from "../../../actors/transaction.js";
 import type { Dialect, Snapshots } from "../database/adapter.js";
+import { parameter, parametersOf, q, render, type Statement, trusted } from "../database/fragment.js";
 import { hexOf, insertOrReplace, plainText } from "../database/statements.js";
 import { onPrimary } from "./connection.js";
 import { lockAll } from "./keys/advisory-locks.js";
 import { highestOf, numberAbove } from "./keys/change-numbers.js";
+import { failUnless } from "./refusals.js";
 
 /** A block comment, which may hold others. */
 const NESTED = [1, 2, 3].reduce((inner) => `/\\*(?:${inner}(?!/\\*|\\*/)[\\s\\S])*\\*/|`, "").slice(0, -1);
@@ -38,6 +40,17 @@ export function escapeForeign(text: string, { foreign }: Facts): string {
 
 export function literalOf(text: string): string {
   return plainText(text) ?? `convert_from(${bytesOf(Buffer.from(text))}, 'UTF8')`;
+}
+
+/** The arguments of a driver's `query`. The cast keeps the driver from converting a parameter to the type that the server expects. */
+export function argumentsOf(statement: Statement): [text: string, parameters?: string[]] {
+  const [text, parameters] = [render(statement, (_, position) => `$${position}::text`), parametersOf(statement)];
+  return parameters.length === 0 ? [text] : [text, parameters];
+}
+
+/** For a driver that can send several statements together only without parameters. */
+export function asOneText(statements: readonly Statement[]): string {
+  return statements.map((statement) => render(statement, (value) => `${literalOf(value)}::text`)).join("; ");
 }
 
 /** Inserts an expired row for a key that seems absent. That fails with a serialization error if the snapshot hides a row. */
@@ -88,6 +101,13 @@ export function dialectOf(facts: Facts): Dialect {
           select ${numberAbove(numbering, "highest")}, ${row}
           from (select ${highestOf(numbering)} as highest offset 0) h returning number::text as number`,
       ];
+    },
+    // If a snapshot hides the key, the write that follows fails with a serialization error.
+    requireAbsent: (table, key) => {
+      const digits = parameter(hexOf(key));
+      const isLive = trusted(`(expires is null or expires > ${NOW})`);
+      const isAbsent = q`not exists (select from ${trusted(table)} where encoded = decode(${digits}, 'hex') and ${isLive})`;
+      return failUnless(isAbsent, q`'key-exists ' || ${digits}`);
     },
     lock: (locks) => [lockAll(locks)],
   };

@@ -3,6 +3,7 @@
 import type { AyesError, Why } from "../../api/errors.js";
 import { Lazy } from "../../async/lazy.js";
 import type { Dialect, KeyTables, Listening, Row, WriteKeys } from "../database/adapter.js";
+import type { Statement } from "../database/fragment.js";
 import { JOBS_TABLE } from "../database/jobs/layout.js";
 import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
 import { isPglite } from "./check.js";
@@ -25,8 +26,8 @@ const [NOT_ALLOWED, NO_FUNCTION, DUPLICATE] = ["42501", "42883", "23505"];
 
 /** `place` tells the schema, and makes the database ready to decide. */
 export class PostgresKeys implements KeyTables {
-  readonly #facts: Facts = { sequence: undefined, foreign: undefined };
-  readonly dialect: Dialect = dialectOf(this.#facts);
+  readonly facts: Facts = { sequence: undefined, foreign: undefined };
+  readonly dialect: Dialect = dialectOf(this.facts);
   isSingle: boolean;
   readonly #database: Database<unknown>;
   readonly #layout: PostgresLayout;
@@ -49,7 +50,7 @@ export class PostgresKeys implements KeyTables {
     this.isSingle = database.isSingle ?? false;
   }
 
-  readonly ask = async (statements: readonly string[]): Promise<readonly Row[]> => {
+  readonly ask = async (statements: readonly Statement[]): Promise<readonly Row[]> => {
     let rows: readonly Row[] = [];
     for (const statement of statements) rows = rowsOf(await this.#database.run(statement));
     return rows;
@@ -153,7 +154,7 @@ export class PostgresKeys implements KeyTables {
     requireSupported(String(version));
     // A library such as Drizzle does not show that PGlite is behind it.
     this.isSingle ||= isPglite(String(version));
-    this.#facts.foreign = foreignIn(String(encoding));
+    this.facts.foreign = foreignIn(String(encoding));
     const found = await this.find();
     const place = found ?? (await this.#place());
     this.#foundPlace = place;
@@ -166,7 +167,7 @@ export class PostgresKeys implements KeyTables {
     const [row] = await this.ask([onPrimary(usable)]);
     if (!row) return place;
     const sequence = `${literalOf(String(row[0]))}::regclass`;
-    this.#facts.sequence = sequence;
+    this.facts.sequence = sequence;
     this.#numbering = { table, sequence };
     // A read-only database cannot move the sequence. A commit reports that failure, and so does the next refresh.
     await this.#database.run(catchUp(this.#numbering)).catch(() => undefined);
@@ -176,7 +177,7 @@ export class PostgresKeys implements KeyTables {
   }
 
   async #findFunction(): Promise<void> {
-    const write = this.#function && (await findWriteFunction(this.#database, this.#function.name, this.#facts));
+    const write = this.#function && (await findWriteFunction(this.#database, this.#function.name, this.facts));
     if (write) this.#write = write;
   }
 }

@@ -3,6 +3,7 @@
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import { deferred } from "../../async/deferred.js";
 import type { Listening } from "../database/adapter.js";
+import { parameter, q } from "../database/fragment.js";
 import { call, propertyAt } from "../database/library-objects.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
 import { answered, type Database, type SpareConnection } from "./connection.js";
@@ -16,9 +17,9 @@ const HEARD_MS = 1000;
 /** Nothing waits for `listen`, so it can be patient with a slow connection. */
 const OPEN_MS = 10_000;
 
-/** `payload` needs no escapes. */
+/** `NOTIFY` would add an entry to `pg_stat_statements` for each payload. */
 export function notify(database: Database<unknown>, channel: string, payload: string): Promise<unknown> {
-  const statement = `notify ${channel}, '${payload}'`;
+  const statement = q`select 1 as one where pg_notify(${parameter(channel)}, ${parameter(payload)}) is null`;
   const withPool = () => database.run(statement);
   const { source } = database.spares();
   return source ? ReservedConnection.of(source).use<unknown>((spare) => spare.run(statement), withPool) : withPool();

@@ -8,6 +8,7 @@ import { AyesError } from "../../api/errors.js";
 import { deferred } from "../../async/deferred.js";
 import { Lazy } from "../../async/lazy.js";
 import type { Row } from "../database/adapter.js";
+import { parametersOf, render, type Statement } from "../database/fragment.js";
 import { withinText } from "../error-labels.js";
 import { markLibrary, markOf } from "./drivers/library-mark.js";
 import type { Opener, SqliteDatabase } from "./drivers/opener.js";
@@ -215,13 +216,14 @@ async function patiently<Answer>(until: number, withinMs: number, work: () => An
 }
 
 /** Runs statements, and gives the rows of the last one that has any. */
-export function rowsOf(db: SqliteDatabase, statements: readonly string[]): readonly Row[] {
+export function rowsOf(db: SqliteDatabase, statements: readonly Statement[]): readonly Row[] {
   let last: readonly Row[] = [];
-  for (const text of statements) {
+  for (const given of statements) {
+    const text = render(given, () => "?");
     const statement = db.prepare(text);
-    if (!/^select|returning number$/.test(text)) statement.run();
+    if (!/^select|returning number$/.test(text)) statement.run(...parametersOf(given));
     else {
-      const rows = statement.all();
+      const rows = statement.all(...parametersOf(given));
       if (rows.length > 0) last = rows.map((row) => Object.values(row as object));
     }
   }

@@ -2,6 +2,7 @@
 
 import { libraryNameOf, notATransaction, notOpen, recognize } from "../database/application-transaction.js";
 import type { ApplicationTransaction, Connections } from "../database/connections.js";
+import { parametersOf, render } from "../database/fragment.js";
 import { type KyselyRun, kyselyTransaction } from "../database/kysely-transaction.js";
 import { objectAt, propertyAt } from "../database/library-objects.js";
 import { runEach } from "../database/statements.js";
@@ -41,9 +42,14 @@ function inKysely(trx: object, file: SqliteFile): ApplicationTransaction {
     ask: (statements) =>
       use(async (run) => {
         await requireOpenIn(run);
-        const answers = await Promise.all(MARK_QUERIES.map(run));
+        const answers = await Promise.all(MARK_QUERIES.map((text) => run(text)));
         if (file.isOtherLibrary(markIn(answers))) throw otherLibrary();
-        return runEach(statements, run);
+        return runEach(statements, (one) =>
+          run(
+            render(one, () => "?"),
+            parametersOf(one),
+          ),
+        );
       }),
   };
 }
@@ -55,7 +61,7 @@ function isInTransaction(db: SqliteDatabase): boolean {
 
 /** Kysely hides the connection. SQLite refuses to set `synchronous` inside a transaction, even to the value that it has. */
 async function requireOpenIn(run: KyselyRun): Promise<void> {
-  const [[level] = []] = await runEach(["pragma synchronous"], run);
+  const [[level] = []] = await runEach(["pragma synchronous"], (text) => run(String(text)));
   try {
     await run(`pragma synchronous = ${level}`);
   } catch (error) {

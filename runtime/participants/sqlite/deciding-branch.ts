@@ -5,6 +5,7 @@ import type { DecidingBranch, Ending } from "../../api/participants.js";
 import type { Row } from "../database/adapter.js";
 import { AdapterBranch } from "../database/branch.js";
 import { committedText } from "../database/decision-rows.js";
+import type { Statement } from "../database/fragment.js";
 import { type Held, rollBack, rowsOf } from "./connection.js";
 import { GuardedConnection } from "./drivers/guarded-connection.js";
 import { DECISIONS } from "./schema.js";
@@ -40,7 +41,7 @@ export class SqliteDecidingBranch<Handle> extends AdapterBranch<Handle> implemen
     this.#guarded.close();
   }
 
-  async ask(statements: readonly string[]): Promise<readonly Row[]> {
+  async ask(statements: readonly Statement[]): Promise<readonly Row[]> {
     return rowsOf(this.#parts.held.db, statements);
   }
 

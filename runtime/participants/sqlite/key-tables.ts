@@ -1,6 +1,8 @@
 /** The key tables of SQLite. */
 
 import type { Dialect, KeyTables, Row } from "../database/adapter.js";
+import type { Statement } from "../database/fragment.js";
+import { render } from "../database/fragment.js";
 import { KEYS_TABLE } from "../database/key-tables.js";
 import { rowsOf, type SqliteFile } from "./connection.js";
 import { DIALECT } from "./dialect.js";
@@ -19,9 +21,11 @@ export class SqliteKeys implements KeyTables {
     this.#file = file;
   }
 
-  async ask(statements: readonly string[]): Promise<readonly Row[]> {
+  async ask(statements: readonly Statement[]): Promise<readonly Row[]> {
     const run = (db: SqliteDatabase) => rowsOf(db, statements);
-    return statements.every((text) => text.startsWith("select")) ? this.#file.read(run) : this.#file.write(run);
+    return statements.every((text) => render(text, () => "?").startsWith("select"))
+      ? this.#file.read(run)
+      : this.#file.write(run);
   }
 
   /** Commits take their numbers under the lock of the file, so none is in flight below a visible number. */

@@ -3,6 +3,7 @@
 import { AyesError } from "../../../api/errors.js";
 import type { JobCounts, JobState } from "../../../api/jobs.js";
 import type { Row } from "../../../participants/database/adapter.js";
+import { type Fragment, listOf, q, trusted } from "../../../participants/database/fragment.js";
 import { ADDED_COLUMNS, JOBS_TABLE, OWNER, STAGE } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
 import {
@@ -50,19 +51,19 @@ export const NO_JOBS: JobCounts = {
   retrying: 0,
 };
 
-function isKept(sql: Sql): string {
-  return `(kept_until is null or kept_until > ${sql.now})`;
+function isKept(sql: Sql): Fragment {
+  return q`(kept_until is null or kept_until > ${sql.now})`;
 }
 
 /** The field of `JobCounts` that a row counts for. */
-function kindOf(sql: Sql): string {
-  return `case when state <> 'waiting' then state when due_at <= ${sql.now} then 'ready' when attempt = 0 then 'delayed' else 'retrying' end`;
+function kindOf(sql: Sql): Fragment {
+  return q`case when state <> 'waiting' then state when due_at <= ${sql.now} then 'ready' when attempt = 0 then 'delayed' else 'retrying' end`;
 }
 
 export function* getting(sql: Sql, queue: string, ids: readonly string[]): Script<(JobRecord | undefined)[]> {
   if (ids.length === 0) return [];
   const rows = yield sql.onPrimary(
-    `select ${recordColumns(sql)} ${withIds(sql, queue, ids)} and reserved = ${OWNER} and ${isKept(sql)}`,
+    q`select ${recordColumns(sql)} ${withIds(sql, queue, ids)} and reserved = ${OWNER} and ${isKept(sql)}`,
   );
   const found = new Map(rows.map((row) => forListing(recordIn(sql, row))).map((record) => [record.id, record]));
   return ids.map((id) => found.get(id));
@@ -70,14 +71,16 @@ export function* getting(sql: Sql, queue: string, ids: readonly string[]): Scrip
 
 export function* listing(sql: Sql, queue: string, state: JobState, page: JobPage): Script<JobRecord[]> {
   const { limit, offset, isSummary, only } = page;
-  const direction = state === "done" || state === "cancelled" ? " desc" : "";
-  const order = ["stage", "queue", "sort_rank", "sort_at", "number"].map((column) => column + direction).join(", ");
+  const direction = state === "done" || state === "cancelled" ? q`desc` : q``;
+  const order = listOf(
+    [q`stage`, q`queue`, q`sort_rank`, q`sort_at`, q`number`].map((column) => q`${column} ${direction}`),
+  );
   // Jobs that are not due are never in the stage `ready`, so a backlog does not slow their listing down.
   const stages = STAGES[state].filter((stage) => stage !== STAGE.ready || (only ?? "ready") === "ready");
-  const selected = only === undefined ? "" : ` and (stage = ${STAGE.ready} or ${kindOf(sql)} = '${only}')`;
-  const where = `${inStage(sql, stages, `'${queue}'`)} and state = '${state}' and ${isKept(sql)}${selected}`;
+  const selected = only === undefined ? q`` : q` and (stage = ${STAGE.ready} or ${kindOf(sql)} = ${sql.value(only)})`;
+  const where = q`${inStage(sql, stages, queue)} and state = ${sql.value(state)} and ${isKept(sql)}${selected}`;
   const sized = yield sql.onPrimary(
-    `select ${sizeColumns(sql, isSummary)} ${where} order by ${order} limit ${limit} offset ${offset}`,
+    q`select ${sizeColumns(sql, isSummary)} ${where} order by ${order} limit ${sql.value(limit)} offset ${sql.value(offset)}`,
   );
   if (sized.reduce((sum, [, size]) => sum + Number(size), 0) > PAGE_BYTES) {
     throw new AyesError(
@@ -86,39 +89,41 @@ export function* listing(sql: Sql, queue: string, state: JobState, page: JobPage
       { next: "use a lower limit" },
     );
   }
-  return (yield* fetching(sql, sized, `state = '${state}' and ${isKept(sql)}`, isSummary)).records.map(forListing);
+  return (yield* fetching(sql, sized, q`state = ${sql.value(state)} and ${isKept(sql)}`, isSummary)).records.map(
+    forListing,
+  );
 }
 
 /**
  * Reads the next jobs of all queues after a number, from a snapshot. It includes the rows that only deduplicate an id: their
  * `keptUntil` has passed. `last` is undefined after the last job.
  */
-export function* scanning(sql: Sql, after: number, condition: string): Script<ScannedPage> {
+export function* scanning(sql: Sql, after: number, condition: Fragment): Script<ScannedPage> {
   const sized = yield [
-    `select ${sizeColumns(sql)}, reserved from ${sql.jobs} where number > ${after} and ${condition} order by number limit ${SNAPSHOT_ROWS}`,
+    q`select ${sizeColumns(sql)}, reserved from ${sql.jobs} where number > ${sql.value(after)} and ${condition} order by number limit ${SNAPSHOT_ROWS}`,
   ];
   const page = sized.slice(0, numbersWithin(sized, FETCH_BYTES).length);
-  const { records, last } = yield* fetching(sql, page, "1 = 1");
+  const { records, last } = yield* fetching(sql, page, q`1 = 1`);
   return { jobs: records.map((job, index) => ({ job: forExport(job), reserved: numberIn(page[index]?.[2]) })), last };
 }
 
 export type ScannedPage = { jobs: { job: JobRecord; reserved: number | undefined }[]; last: number | undefined };
 
-function sizeColumns(sql: Sql, isSummary = false): string {
-  return columns("number", `${isSummary ? 0 : sizeOf(sql, "data", "result")} + coalesce(${sql.size("errors")}, 0)`);
+function sizeColumns(sql: Sql, isSummary = false): Fragment {
+  return columns("number", q`${isSummary ? 0 : sizeOf(sql, "data", "result")} + coalesce(${sql.size("errors")}, 0)`);
 }
 
 function* fetching(
   sql: Sql,
   sized: readonly Row[],
-  condition: string,
+  condition: Fragment,
   isSummary = false,
 ): Script<{ records: JobRecord[]; last: number | undefined }> {
   const records: JobRecord[] = [];
   for (let rest = sized; rest.length > 0; ) {
     const numbers = numbersWithin(rest, FETCH_BYTES);
     const rows = yield sql.onPrimary(
-      `select ${recordColumns(sql, isSummary)} ${withNumbers(sql, numbers)} and ${condition}`,
+      q`select ${recordColumns(sql, isSummary)} ${withNumbers(sql, numbers)} and ${condition}`,
     );
     for (const row of inOrderOf(numbers, rows)) records.push(recordIn(sql, row));
     rest = rest.slice(numbers.length);
@@ -126,13 +131,13 @@ function* fetching(
   return { records, last: numberIn(sized.at(-1)?.[0]) };
 }
 
-function recordColumns(sql: Sql, isSummary = false): string {
+function recordColumns(sql: Sql, isSummary = false): Fragment {
   const texts = [
-    ...["id", "group_name", "errors"].map(sql.storedText),
+    ...(["id", "group_name", "errors"] as const).map(sql.storedText),
     ...ADDED_COLUMNS.map((column) => selectAdded(sql, column)),
   ];
   const values = [...selectEncoded(sql, "data"), ...selectEncoded(sql, "result")].map((value) =>
-    isSummary ? "null" : value,
+    isSummary ? null : value,
   );
   const times = [
     "sent_at",
@@ -140,16 +145,16 @@ function recordColumns(sql: Sql, isSummary = false): string {
     "started_at",
     "finished_at",
     "kept_until",
-    `case when reserved = ${OWNER} then deduplicates_until end`,
+    q`case when reserved = ${OWNER} then deduplicates_until end`,
     ...leaseColumns(sql),
-  ];
+  ] as const;
   return columns("number", "queue", "state", "attempt", "priority", ...texts, ...values, ...times);
 }
 
 /** Until when the claim and the last heartbeat have leased a running job. */
-function leaseColumns({ leases, mayReadLeases }: Sql): string[] {
-  const renewed = `(select expires_at from ${leases} l where l.number = ${JOBS_TABLE}.number and l.lease = ${JOBS_TABLE}.lease)`;
-  return mayReadLeases ? ["sort_at", renewed].map((time) => `case when state = 'running' then ${time} end`) : [];
+function leaseColumns({ leases, mayReadLeases }: Sql): Fragment[] {
+  const renewed = q`(select expires_at from ${leases} l where l.number = ${trusted(JOBS_TABLE)}.number and l.lease = ${trusted(JOBS_TABLE)}.lease)`;
+  return mayReadLeases ? [q`sort_at`, renewed].map((time) => q`case when state = 'running' then ${time} end`) : [];
 }
 
 function recordIn(sql: Sql, row: Row): JobRecord {
@@ -180,29 +185,31 @@ function recordIn(sql: Sql, row: Row): JobRecord {
 
 /** The stages that can be large are counted in the index alone. */
 export function* counting(sql: Sql, queue: string): Script<JobCounts> {
-  const whole = (name: keyof JobCounts & keyof typeof STAGE, condition = "") =>
-    `select ${columns(`'${name}'`, "count(*)")} ${inStage(sql, STAGE[name], `'${queue}'`)}${condition}`;
-  const kept = ` and sort_rank = 0 and sort_at > ${sql.now}`;
-  const mixed = `select ${columns(kindOf(sql))} ${inStage(sql, [STAGE.pending, STAGE.blocked, STAGE.leased], `'${queue}'`)} and ${isKept(sql)}`;
+  const whole = (name: keyof JobCounts & keyof typeof STAGE, condition = q``) =>
+    q`select ${columns(sql.value(name), q`count(*)`)} ${inStage(sql, STAGE[name], queue)}${condition}`;
+  const kept = q` and sort_rank = 0 and sort_at > ${sql.now}`;
+  const mixed = q`select ${columns(kindOf(sql))} ${inStage(sql, [STAGE.pending, STAGE.blocked, STAGE.leased], queue)} and ${isKept(sql)}`;
   const parts = [
-    `select c0, count(*) as c1 from (${mixed}) m group by c0`,
+    q`select c0, count(*) as c1 from (${mixed}) m group by c0`,
     whole("ready"),
     whole("failed"),
     whole("done", kept),
     whole("cancelled", kept),
   ];
   const counts = { ...NO_JOBS };
-  for (const [name, count] of yield sql.onPrimary(parts.join(" union all ")))
+  for (const [name, count] of yield sql.onPrimary(listOf(parts, " union all ")))
     counts[String(name) as keyof JobCounts] += Number(count);
   return { ...counts, waiting: counts.ready + counts.delayed + counts.retrying };
 }
 
 export function* listingQueues(sql: Sql): Script<QueueStatus[]> {
-  const counts = ["waiting", "running", "failed"].map((state) => `sum(case when state = '${state}' then 1 else 0 end)`);
-  const isReady = `stage = ${STAGE.ready} or (stage = ${STAGE.pending} and state = 'waiting' and due_at <= ${sql.now})`;
-  const oldest = `${sql.now} - min(case when ${isReady} then case when due_at > sent_at then due_at else sent_at end end)`;
-  const unfinished = `from ${sql.jobs} ${sql.using("stage")} where stage <= ${STAGE.failed} and kept_until is null`;
-  const rows = yield sql.onPrimary(`select ${columns("queue", ...counts, oldest)} ${unfinished} group by queue`);
+  const counts = ["waiting", "running", "failed"].map(
+    (state) => q`sum(case when state = ${sql.value(state)} then 1 else 0 end)`,
+  );
+  const isReady = q`stage = ${STAGE.ready} or (stage = ${STAGE.pending} and state = 'waiting' and due_at <= ${sql.now})`;
+  const oldest = q`${sql.now} - min(case when ${isReady} then case when due_at > sent_at then due_at else sent_at end end)`;
+  const unfinished = q`from ${sql.jobs} ${sql.using("stage")} where stage <= ${STAGE.failed} and kept_until is null`;
+  const rows = yield sql.onPrimary(q`select ${columns("queue", ...counts, oldest)} ${unfinished} group by queue`);
   const queues = rows.map(([queue, waiting, running, failed, oldestMs]) => {
     return {
       queue: String(queue),

@@ -2,22 +2,23 @@
 
 import { AyesError } from "../../../api/errors.js";
 import { TIMED_OUT, within } from "../../../async/deadline.js";
-import type { ApplicationTransaction, Backend } from "../../../participants/database/connections.js";
+import type { ApplicationTransaction } from "../../../participants/database/connections.js";
 import { DECISIONS_TABLE } from "../../../participants/database/decision-rows.js";
+import { q, trusted } from "../../../participants/database/fragment.js";
 import type { Creation } from "../../../participants/database/jobs/job-tables.js";
 import { missingColumns } from "../../../participants/database/jobs/layout.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
-import { columns, sqlOf } from "../../../participants/database/jobs/sql.js";
+import { columns, flag, sqlOf } from "../../../participants/database/jobs/sql.js";
 import type { NewJob } from "../../job-store.js";
 import type { JobDatabase, JobHome } from "../job-database.js";
-import { amongKeys, keysHolding } from "../key-jobs.js";
-import { insertStatements } from "./inserts.js";
+import { heldByKeys } from "../key-jobs.js";
+import { batchesOf, insertStatements } from "./inserts.js";
 
 /** How long a send waits for another connection, which the application's transaction may keep from it. */
 const OTHER_CONNECTION_MS = 5000;
 
 /** `creation` is present while the tables may be missing. */
-type Setting = { home: JobHome; scope: string; hasKeyIds: boolean; backend: Backend | undefined; creation?: Creation };
+type Setting = { home: JobHome; scope: string; hasKeyIds(): boolean; creation?: Creation };
 
 export class ApplicationSends {
   readonly #database: JobDatabase;
@@ -30,8 +31,6 @@ export class ApplicationSends {
 
   send(given: unknown, job: NewJob): Promise<void> | undefined {
     const { home } = this.#database;
-    const direct = home && isUnnamedText(job) ? home.adapter.jobs.shortcuts?.insertDirectly(job, given) : undefined;
-    if (home && direct) return direct.catch((error: unknown) => refuse(home, error));
     const transaction = (home ?? this.#database.expected).adapter.connections.transactionOf(given);
     return home ? this.#insert(transaction, job, home) : this.#sendFirst(transaction, job);
   }
@@ -65,13 +64,11 @@ export class ApplicationSends {
   ): Promise<void> | undefined {
     const { member } = home;
     const scope = (this.#newScope?.replaces === member.scope ? this.#newScope?.scope : undefined) ?? member.scope ?? "";
-    const hasKeyIds =
-      job.isNamed && !job.replace && (creation ? this.#database.expected.hasKeyTables : this.#database.hasKeyIds);
+    const hasKeyIds = (): boolean => (creation ? this.#database.expected.hasKeyTables : this.#database.hasKeyIds);
     let sent: Promise<boolean> | boolean = false;
     try {
-      sent = runScript(
-        inserting(job, { home, scope, hasKeyIds, backend: transaction.backend, ...(creation && { creation }) }),
-        (texts) => transaction.ask(texts),
+      sent = runScript(inserting([job], { home, scope, hasKeyIds, ...(creation && { creation }) }), (texts) =>
+        transaction.ask(texts),
       );
     } catch (error) {
       refuse(home, error);
@@ -97,39 +94,28 @@ export class ApplicationSends {
 }
 
 /** Returns false, and writes nothing, if the transaction belongs to another database. */
-function* inserting(job: NewJob, setting: Setting): Script<boolean> {
-  const { home, scope, hasKeyIds, creation } = setting;
+function* inserting(all: readonly NewJob[], { home, scope, hasKeyIds, creation }: Setting): Script<boolean> {
   const { sql, place, adapter } = home;
-  const shortcut = creation ? undefined : shortcutFor(job, setting);
-  if (shortcut) return yield* shortcut;
-  const flag = (condition: string) => `case when ${condition} then 1 else 0 end`;
-  const isDuplicate = hasKeyIds ? flag(`exists (select 1 ${amongKeys(sql, keysHolding(job))})`) : 0;
-  const check = `select ${columns(flag(adapter.jobs.isElsewhere(place, scope)), isDuplicate)}`;
-  // The decision log exists before the tables for jobs do.
-  const lock = sql.beginWriting?.(creation ? place + DECISIONS_TABLE : sql.jobs);
-  const [[isElsewhere, isHeld] = []] = yield lock ? [lock, check] : [check];
-  if (Number(isElsewhere) !== 0) return false;
-  if (Number(isHeld) !== 0) return true;
+  const insert = creation || all.some(({ replace }) => replace) ? undefined : adapter.jobs.insert;
+  if (!insert && (yield* isElsewhere(home, scope, creation))) return false;
+  const duplicates = yield* heldByKeys(sql, all, hasKeyIds);
+  const jobs = all.filter((job) => !duplicates.has(job));
   // The statements leave a table of an earlier release as it is.
   if (creation)
-    sql.hasAddedColumns = missingColumns(yield [...creation.statements, sql.listColumns(place)]).length === 0;
-  yield insertStatements(sql, [job], sql.guardedZero);
+    sql.hasAddedColumns =
+      missingColumns(yield [...creation.statements.map(trusted), sql.listColumns(place)]).length === 0;
+  const [first = []] = insert ? batchesOf(jobs) : [];
+  if (insert && !(yield* insert.inScope(first, scope))) return false;
+  if (first.length < jobs.length) yield insertStatements(home, jobs.slice(first.length), sql.guardedZero);
   return true;
 }
 
-function shortcutFor(job: NewJob, { home, scope, hasKeyIds, backend }: Setting): Script<boolean> | undefined {
-  const { shortcuts } = home.adapter.jobs;
-  const { data, isNamed, replace } = job;
-  if (!shortcuts?.canInsert || replace || typeof data !== "string") return undefined;
-  return shortcuts.insert(
-    { ...job, data, heldKeys: isNamed ? (hasKeyIds ? keysHolding(job) : []) : undefined },
-    scope,
-    backend,
-  );
-}
-
-function isUnnamedText(job: NewJob): job is NewJob & { data: string } {
-  return !job.isNamed && typeof job.data === "string";
+function* isElsewhere({ sql, place, adapter }: JobHome, scope: string, creation?: Creation): Script<boolean> {
+  const check = q`select ${columns(flag(adapter.jobs.isElsewhere(place, scope)))}`;
+  // The decision log exists before the tables for jobs do.
+  const lock = sql.beginWriting?.(creation ? trusted(place + DECISIONS_TABLE) : sql.jobs);
+  const [[answer] = []] = yield lock ? [lock, check] : [check];
+  return Number(answer) !== 0;
 }
 
 function refuse({ member, adapter }: JobHome, error: unknown): never {

@@ -1,38 +1,71 @@
 /** The statements that add jobs. None of them fails for a duplicate id, because that would abort the application's transaction. */
 
 import { DEDUPLICATION_MS } from "../../../api/limits.js";
-import { INDEXED, JOBS_TABLE, OWNER, REPLACED, STAGE, TURN } from "../../../participants/database/jobs/layout.js";
+import { type Fragment, listOf, q, type Term, trusted } from "../../../participants/database/fragment.js";
+import {
+  INDEXED,
+  JOBS_TABLE,
+  type JobColumn,
+  OWNER,
+  REPLACED,
+  STAGE,
+  TURN,
+} from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
 import {
   type Assignments,
   assign,
   assignAdded,
+  assignValues,
+  cellsOf,
   columns,
   groupBy,
   IS_FINISHED,
-  literalsOf,
   type Sql,
   update,
   withIds,
 } from "../../../participants/database/jobs/sql.js";
-import { insert } from "../../../participants/database/statements.js";
 import type { JobRecord, NewJob } from "../../job-store.js";
+import type { JobHome } from "../added-columns.js";
 import { errorColumns } from "../endings.js";
 
-/** The most rows of one statement. */
+/** The most rows of one statement, and the most data unless a single job has more. */
 const MAX_ROWS = 500;
+const MAX_BYTES = 8 * 2 ** 20;
 
 /** In a transaction of the application, `zero` is the dialect's `guardedZero`. */
-export function insertStatements(sql: Sql, jobs: readonly NewJob[], zero = "0"): string[] {
-  return runsOf(jobs).flatMap((run) => {
-    const { names, rows } = tableOf(run.map((job) => rowOf(sql, job, zero)));
-    const [first] = run;
-    if (!first?.isNamed) return [insert(sql.jobs, names, rows)];
-    // The first statement inserts a new id. If it retires the row that has the id instead, the second one inserts.
-    const assignments = assign(first.replace ? replacing(sql) : retiring(sql));
-    if (rows.length === 1 && sql.upsertTwice) return sql.upsertTwice(sql.jobs, names, String(rows[0]), assignments);
-    return [assignments, undefined].map((some) => sql.upsert(sql.jobs, names, rows, INDEXED.id, some));
-  });
+export function insertStatements({ sql, adapter }: JobHome, jobs: readonly NewJob[], zero: Term = 0): Fragment[] {
+  const { insert } = adapter.jobs;
+  return batchesOf(jobs).flatMap((batch) =>
+    insert && !batch[0]?.replace ? [insert.inCommit(batch)] : runsOf(batch).flatMap((run) => upserts(sql, run, zero)),
+  );
+}
+
+/** Either all jobs of a batch replace others, or none does. */
+export function batchesOf(jobs: readonly NewJob[]): NewJob[][] {
+  const batches: NewJob[][] = [];
+  let bytes = 0;
+  for (const job of jobs) {
+    const last = batches.at(-1);
+    const fits = last?.[0]?.replace === job.replace && last.length < MAX_ROWS && bytes < MAX_BYTES;
+    if (fits) last.push(job);
+    else batches.push([job]);
+    bytes = (fits ? bytes : 0) + job.data.length;
+  }
+  return batches;
+}
+
+function upserts(sql: Sql, run: readonly NewJob[], zero: Term): Fragment[] {
+  const { names, rows, insert } = tableOf(
+    sql,
+    run.map((job) => rowOf(sql, job, zero)),
+  );
+  const [first] = run;
+  if (!first?.isNamed) return [insert];
+  // The first statement inserts a new id. If it retires the row that has the id instead, the second one inserts.
+  const assignments = assign(first.replace ? replacing(sql) : retiring(sql));
+  if (rows.length === 1 && sql.upsertTwice) return sql.upsertTwice(sql.jobs, names, listOf(rows), assignments);
+  return [assignments, undefined].map((some) => q`${insert} ${sql.onConflict(trusted(INDEXED.id), some)}`);
 }
 
 /**
@@ -46,8 +79,7 @@ function runsOf(jobs: readonly NewJob[]): NewJob[][] {
     const run = runs.at(-1);
     const group = job.group === undefined ? [] : [`group ${job.queue} ${job.group}`];
     const marks = job.isNamed ? [`id ${job.queue} ${job.id}`, ...group] : [];
-    const isAlike = run?.[0]?.isNamed === job.isNamed && run[0].replace === job.replace;
-    if (isAlike && run.length < MAX_ROWS && !marks.some((mark) => seen.has(mark))) run.push(job);
+    if (run?.[0]?.isNamed === job.isNamed && !marks.some((mark) => seen.has(mark))) run.push(job);
     else {
       runs.push([job]);
       seen.clear();
@@ -57,12 +89,13 @@ function runsOf(jobs: readonly NewJob[]): NewJob[][] {
   return runs;
 }
 
-function rowOf(sql: Sql, job: NewJob, zero: string): Assignments {
+function rowOf(sql: Sql, job: NewJob, zero: Term): Assignments {
   const { now } = sql;
-  const dueAt = job.at ?? (job.delayMs === undefined ? undefined : `${now} + ${job.delayMs}`);
+  const delayed = job.delayMs === undefined ? undefined : q`${now} + ${sql.value(job.delayMs)}`;
+  const dueAt = job.at === undefined ? delayed : sql.value(job.at);
   return {
     ...sharedColumns(sql, job),
-    state: "'waiting'",
+    state: q`'waiting'`,
     ...assignAdded(sql, { traceparent: job.traceparent }),
     attempt: zero,
     crashes: job.replace ? 0 : null,
@@ -71,41 +104,46 @@ function rowOf(sql: Sql, job: NewJob, zero: string): Assignments {
     ...placeOf(job.priority, now, dueAt ?? (job.group !== undefined || job.replace ? now : undefined)),
     reserved: OWNER,
     turn: job.group === undefined ? null : TURN.sent,
-    deduplicates_until: job.isNamed ? `${now} + ${DEDUPLICATION_MS}` : null,
+    deduplicates_until: job.isNamed ? q`${now} + ${DEDUPLICATION_MS}` : null,
   };
 }
 
 function sharedColumns(sql: Sql, { queue, id, priority, group, data }: NewJob | JobRecord): Assignments {
-  const [text, bytes] = literalsOf(sql, data);
-  const group_name = group === undefined ? null : sql.text(group);
-  return { queue: `'${queue}'`, id: sql.text(id), priority, group_name, data: text, data_bytes: bytes };
+  const [text, bytes] = cellsOf(data);
+  return assignValues(sql, { queue, id, priority, group_name: group, data: text, data_bytes: bytes });
 }
 
 /** The place of a waiting job in the index. It is ready unless a claim must settle it at `pendingAt`. */
-function placeOf(priority: number, sentAt: string | number, pendingAt: string | number | undefined): Assignments {
+function placeOf(priority: number, sentAt: Term, pendingAt: Term | undefined): Assignments {
   if (pendingAt === undefined) return { stage: STAGE.ready, sort_rank: -priority, sort_at: sentAt };
   return { stage: STAGE.pending, sort_rank: 0, sort_at: pendingAt };
 }
 
-function tableOf(rows: readonly Assignments[]): { names: string[]; rows: string[] } {
-  const names = Object.keys(rows[0] ?? {});
-  return { names, rows: rows.map((row) => `(${names.map((name) => row[name] ?? "null").join(", ")})`) };
+function tableOf(sql: Sql, given: readonly Assignments[]): { names: Fragment; rows: Fragment[]; insert: Fragment } {
+  const all = Object.keys(given[0] ?? {}) as JobColumn[];
+  const names = listOf(all.map(trusted));
+  const rows = given.map((row) => listOf(all.map((column) => row[column] ?? null)));
+  return {
+    names,
+    rows,
+    insert: q`insert into ${sql.jobs} (${names}) values ${listOf(rows.map((row) => q`(${row})`))}`,
+  };
 }
 
-function stored(column: string): string {
-  return `${JOBS_TABLE}.${column}`;
+function stored(column: JobColumn): Fragment {
+  return trusted(`${JOBS_TABLE}.${column}`);
 }
 
 /** Frees an id whose day has passed, because the clean-up may not have run. */
 function retiring(sql: Sql): Assignments {
-  const isOver = `${stored(IS_FINISHED)} and ${stored("lease")} is null and coalesce(${stored("deduplicates_until")}, 0) <= ${sql.now}`;
-  return { reserved: `case when ${isOver} then null else ${OWNER} end` };
+  const isOver = q`${trusted(JOBS_TABLE)}.${IS_FINISHED} and ${stored("lease")} is null and coalesce(${stored("deduplicates_until")}, 0) <= ${sql.now}`;
+  return { reserved: q`case when ${isOver} then null else ${OWNER} end` };
 }
 
 /** Updates a waiting or failed job in place, and retires any other. */
 function replacing(sql: Sql): Assignments {
-  const isInPlace = `${stored("state")} in ('waiting', 'failed')`;
-  const copied = [
+  const isInPlace = q`${stored("state")} in ('waiting', 'failed')`;
+  const copied: JobColumn[] = [
     "data",
     "data_bytes",
     "priority",
@@ -117,39 +155,39 @@ function replacing(sql: Sql): Assignments {
     "sort_rank",
     "sort_at",
     "deduplicates_until",
-    ...(sql.hasAddedColumns ? ["traceparent"] : []),
+    ...(sql.hasAddedColumns ? ["traceparent" as const] : []),
   ];
-  const cleared = [
+  const cleared: JobColumn[] = [
     "suspect",
     "error",
     "errors",
     "started_at",
     "finished_at",
-    ...(sql.hasAddedColumns ? ["worker"] : []),
+    ...(sql.hasAddedColumns ? ["worker" as const] : []),
   ];
-  const inPlace = (column: string, value: string) => [
+  const inPlace = (column: JobColumn, value: Term) => [
     column,
-    `case when ${isInPlace} then ${value} else ${stored(column)} end`,
+    q`case when ${isInPlace} then ${value} else ${stored(column)} end`,
   ];
   return Object.fromEntries([
     ...copied.map((column) => inPlace(column, sql.proposed(column))),
-    ...cleared.map((column) => inPlace(column, "null")),
-    ["reserved", `case when ${isInPlace} then ${OWNER} when ${stored("lease")} is not null then ${REPLACED} end`],
-    inPlace("state", "'waiting'"),
+    ...cleared.map((column) => inPlace(column, null)),
+    ["reserved", q`case when ${isInPlace} then ${OWNER} when ${stored("lease")} is not null then ${REPLACED} end`],
+    inPlace("state", q`'waiting'`),
   ]);
 }
 
 /** Returns the statements for jobs that move from keys. A job whose id is taken is kept all the same, without owning the id. */
-export function* adoptStatements(sql: Sql, jobs: readonly JobRecord[]): Script<string[]> {
-  const statements: string[] = [];
+export function* adoptStatements(sql: Sql, jobs: readonly JobRecord[]): Script<Fragment[]> {
+  const statements: Fragment[] = [];
   for (const [queue, some] of groupBy(jobs, (job) => job.queue)) {
     // Of several jobs with one id, the unfinished one or else the last one owns it.
     const owners = new Map(
       [...some.filter(isFinished), ...some.filter((job) => !isFinished(job))].map((job) => [job.id, job]),
     );
-    const isOver = `case when ${IS_FINISHED} and lease is null then 1 else 0 end`;
+    const isOver = q`case when ${IS_FINISHED} and lease is null then 1 else 0 end`;
     const taken = yield [
-      `select ${columns("number", sql.storedText("id"), isOver)} ${withIds(sql, queue, [...owners.keys()])} and reserved = ${OWNER}`,
+      q`select ${columns("number", sql.storedText("id"), isOver)} ${withIds(sql, queue, [...owners.keys()])} and reserved = ${OWNER}`,
     ];
     for (const [number, selected, mayRetire] of taken) {
       const id = sql.idIn(selected);
@@ -158,8 +196,11 @@ export function* adoptStatements(sql: Sql, jobs: readonly JobRecord[]): Script<s
         statements.push(update(sql, [Number(number)], { reserved: null }));
       else owners.delete(id);
     }
-    const { names, rows } = tableOf(some.map((job) => adoptedRow(sql, job, owners.get(job.id) === job)));
-    statements.push(insert(sql.jobs, names, rows));
+    const { insert } = tableOf(
+      sql,
+      some.map((job) => adoptedRow(sql, job, owners.get(job.id) === job)),
+    );
+    statements.push(insert);
   }
   return statements;
 }
@@ -169,15 +210,13 @@ function isFinished({ state }: JobRecord): boolean {
 }
 
 function adoptedRow(sql: Sql, job: JobRecord, isOwner: boolean): Assignments {
-  const [result, result_bytes] = literalsOf(sql, job.result);
+  const [result, result_bytes] = cellsOf(job.result);
   return {
     ...sharedColumns(sql, job),
-    ...errorColumns(sql, job.errors),
+    ...assignValues(sql, { ...errorColumns(job.errors), result, result_bytes }),
     ...adoptedState(job),
     ...assignAdded(sql, { worker: job.worker, traceparent: job.traceparent }),
     attempt: job.attempt,
-    result,
-    result_bytes,
     sent_at: job.sentAt,
     due_at: job.dueAt ?? job.sentAt,
     started_at: job.startedAt ?? null,
@@ -198,17 +237,17 @@ function adoptedState({
 }: JobRecord): Assignments {
   if (state === "done" || state === "cancelled") {
     const place = { stage: STAGE[state], sort_rank: 0, sort_at: keptUntil };
-    return { ...place, state: `'${state}'`, turn: null, finished_at: finishedAt, kept_until: keptUntil };
+    return { ...place, state: trusted(`'${state}'`), turn: null, finished_at: finishedAt, kept_until: keptUntil };
   }
   const turn = group === undefined ? null : TURN.adopted;
   const waiting = {
     ...placeOf(priority, sentAt, turn ? 0 : dueAt),
-    state: "'waiting'",
+    state: q`'waiting'`,
     turn,
     finished_at: null,
     kept_until: null,
   };
   if (state !== "failed") return waiting;
   const place = turn ? {} : { stage: STAGE.failed, sort_rank: 0, sort_at: finishedAt };
-  return { ...waiting, ...place, state: "'failed'", finished_at: finishedAt };
+  return { ...waiting, ...place, state: q`'failed'`, finished_at: finishedAt };
 }

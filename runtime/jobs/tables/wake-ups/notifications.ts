@@ -6,6 +6,7 @@ import { Rounds } from "../../../async/background-loop.js";
 import type { LoopHealth } from "../../../diagnostics/outages.js";
 import { isPoolClosed } from "../../../participants/branch-errors.js";
 import type { Listening } from "../../../participants/database/adapter.js";
+import type { Fragment } from "../../../participants/database/fragment.js";
 import type { JobDatabase } from "../job-database.js";
 
 /** The first event is sent at once. Later ones wait this long, and share a notification. */
@@ -26,7 +27,7 @@ export type QueueEvent = "ready" | "cancelled";
 type Hear = (event: QueueEvent, queue?: string) => void;
 
 /** A notification that a commit carries. `committed` must be called after that commit. */
-export type Carried = { statement: string; committed(): void };
+export type Carried = { statement: Fragment; committed(): void };
 
 export class Notifications {
   readonly #database: JobDatabase;

@@ -1,10 +1,11 @@
 /** The one statement by which a process checks all queues that it has subscribed to. */
 
 import type { Row } from "../../../participants/database/adapter.js";
+import { type Fragment, q } from "../../../participants/database/fragment.js";
 import { STAGE } from "../../../participants/database/jobs/layout.js";
 import { columns, INDEX_ORDER, inStage, type Sql } from "../../../participants/database/jobs/sql.js";
 import { cleanupIn } from "../cleanup.js";
-import { keyLiteralsOf, keyProbes } from "../key-jobs.js";
+import { keyBoundsOf, keyProbes } from "../key-jobs.js";
 import { expiredIn } from "../leases.js";
 
 /** What a partial poll covers besides the time since the poll before it. */
@@ -38,11 +39,11 @@ export class Poll {
   async run(
     sql: Sql,
     queues: readonly string[],
-    read: (query: string) => Promise<readonly Row[]>,
+    read: (query: Fragment) => Promise<readonly Row[]>,
   ): Promise<QueueState[]> {
     const since = performance.now() >= this.#fullPollAt ? 0 : this.#polledAt - OVERLAP_MS;
-    const literals = queues.map((queue, index) => [String(index), `'${queue}'`, ...keyLiteralsOf(sql, queue)]);
-    const rows = await read(sql.forEach(literals, (values) => probesOf(sql, values, since)));
+    const given = queues.map((queue, index) => [index, queue, ...keyBoundsOf(queue)]);
+    const rows = await read(sql.forEach(given, (values) => probesOf(sql, values, since)));
     this.#polledAt = Number(rows[0]?.[1]);
     if (since === 0) this.#noteFullPoll(Number(rows.at(-1)?.at(-1)) - this.#polledAt);
     return rows.map(([index, now, ready, pendingAt, expired, cleanup, keyJob, ...schedules]) => ({
@@ -63,20 +64,20 @@ export class Poll {
   }
 }
 
-function probesOf(sql: Sql, [index = "", queue = "", ...keys]: readonly string[], since: number): string {
-  const lately = since === 0 ? "" : ` and sort_rank = 0 and sort_at >= ${since}`;
-  const first = (stage: number) => `(select sort_at ${inStage(sql, stage, queue)}${lately} ${INDEX_ORDER} limit 1)`;
-  const expired = `(select 1 ${expiredIn(sql, queue, since)} limit 1)`;
+function probesOf(sql: Sql, [index = q``, queue = q``, ...keys]: readonly Fragment[], since: number): Fragment {
+  const lately = since === 0 ? q`` : q` and sort_rank = 0 and sort_at >= ${sql.value(since)}`;
+  const first = (stage: number) => q`(select sort_at ${inStage(sql, stage, queue)}${lately} ${INDEX_ORDER} limit 1)`;
+  const expired = q`(select 1 ${expiredIn(sql, queue, since)} limit 1)`;
   // A lease with heartbeats expires long after the time in its row.
-  const hasQueue = `(select queue from ${sql.jobs} j where j.number = l.number and j.lease = l.lease) = ${queue}`;
-  const unrenewed = `(select 1 from ${sql.leases} l where expires_at between ${since} and ${sql.now} and ${hasQueue} limit 1)`;
+  const hasQueue = q`(select queue from ${sql.jobs} j where j.number = l.number and j.lease = l.lease) = ${queue}`;
+  const unrenewed = q`(select 1 from ${sql.leases} l where expires_at between ${sql.value(since)} and ${sql.now} and ${hasQueue} limit 1)`;
   return columns(
     index,
     sql.now,
     first(STAGE.ready),
     first(STAGE.pending),
-    since === 0 ? expired : `coalesce(${expired}, ${unrenewed})`,
-    `(select 1 ${cleanupIn(sql, queue, since)} limit 1)`,
+    since === 0 ? expired : q`coalesce(${expired}, ${unrenewed})`,
+    q`(select 1 ${cleanupIn(sql, queue, since)} limit 1)`,
     ...keyProbes(sql, keys),
     sql.clock,
   );

@@ -2,8 +2,8 @@
 
 import { Rounds } from "../../../async/background-loop.js";
 import type { LoopHealth, Outages } from "../../../diagnostics/outages.js";
+import type { Fragment } from "../../../participants/database/fragment.js";
 import type { QueueListener } from "../../job-store.js";
-import type { LostClaims } from "../../lost-claims.js";
 import type { Cleanup } from "../cleanup.js";
 import type { JobDatabase } from "../job-database.js";
 import type { TableLeases } from "../leases.js";
@@ -19,7 +19,6 @@ const ACTIVE_MS = 2000;
 const RESCUE_DELAY_MS = 1000;
 
 type Parts = {
-  lost: LostClaims;
   database: JobDatabase;
   reserve: Reserve;
   leases: TableLeases;
@@ -99,7 +98,7 @@ export class Subscriptions {
       if (this.#queues.size === 0) return undefined;
       const { sql, adapter } = await database.open();
       if (this.#queues.size === 0) return undefined;
-      const read = (query: string) => leases.watch(database.read(() => query, reserve.ask));
+      const read = (query: Fragment) => leases.watch(database.read(() => query, reserve.ask));
       const states = await this.#poll.run(sql, [...this.#queues.keys()], read);
       if (this.#queues.size === 0) return undefined;
       this.#health.reset();
@@ -123,7 +122,7 @@ export class Subscriptions {
     // The claim tells the worker when a job becomes due before the next poll.
     if (hasReady || pendingMs <= 2 * nextMs) this.report("ready", queue);
     if (hasExpired) {
-      this.#parts.lost.noteExpiry(queue);
+      this.#parts.leases.lost.noteExpiry(queue);
       setTimeout(() => this.report("leases", queue), RESCUE_DELAY_MS).unref();
     }
     if (needsCleanup) this.#parts.cleanup.request(queue);

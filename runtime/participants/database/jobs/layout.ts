@@ -14,6 +14,8 @@
  * would then never commit. `ayes_job_queues` has the row that locks a queue, with its log of claims for `rateLimit`.
  */
 
+import { type Fragment, q } from "../fragment.js";
+
 export const JOBS_TABLE = "ayes_jobs";
 export const LEASES_TABLE = "ayes_job_leases";
 export const QUEUES_TABLE = "ayes_job_queues";
@@ -29,6 +31,14 @@ export const JOBS_LAYOUT = 2;
  * the version stays the same. `worker` is the process of the latest claim, and `traceparent` the context of the span that sent the job.
  */
 export const ADDED_COLUMNS = ["worker", "traceparent"] as const;
+
+export type JobColumn =
+  | ("number" | "queue" | "id" | "state" | "attempt" | "priority" | "group_name" | "error" | "errors")
+  | `${"data" | "result"}${"" | "_bytes"}`
+  | `${"sent" | "due" | "started" | "finished" | "sort"}_at`
+  | ("stage" | "sort_rank" | "reserved" | "turn" | "lease" | "crashes" | "suspect")
+  | `${"kept" | "deduplicates"}_until`
+  | (typeof ADDED_COLUMNS)[number];
 
 /** `listed` has the name of a column in the first field of each row. */
 export function missingColumns(listed: readonly (readonly unknown[])[]): string[] {
@@ -54,7 +64,7 @@ export const STAGE = {
 } as const;
 
 /** Whether a waiting job was claimed before, or may have replaced another. */
-export const HAS_HISTORY = "(started_at is not null or crashes is not null)";
+export const HAS_HISTORY: Fragment = q`(started_at is not null or crashes is not null)`;
 
 export const OWNER = 1;
 export const REPLACED = 2;

@@ -4,16 +4,17 @@
  */
 
 import type { Row } from "../adapter.js";
+import type { Fragment } from "../fragment.js";
 
 /** Yields statements, and receives the rows of the one query among them. */
-export type Script<Result> = Generator<readonly string[], Result, readonly Row[]>;
+export type Script<Result> = Generator<readonly Fragment[], Result, readonly Row[]>;
 
 type Rows = readonly Row[];
 
 /** Returns a promise only if `ask` has returned one. */
 export function runScript<Result>(
   script: Script<Result>,
-  ask: (statements: readonly string[]) => Promise<Rows> | Rows,
+  ask: (statements: readonly Fragment[]) => Promise<Rows> | Rows,
 ): Promise<Result> | Result {
   const resume = (answer: Rows): Promise<Result> | Result => {
     for (let step = script.next(answer); ; ) {

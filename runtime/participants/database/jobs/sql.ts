@@ -2,14 +2,17 @@
 
 import type { Value as Encoded } from "../../../../actors/transaction.js";
 import type { Dialect, Row } from "../adapter.js";
+import { type Fragment, listOf, q, type Term, trusted } from "../fragment.js";
 import { KEYS_TABLE } from "../key-tables.js";
-import type { JobDialect } from "./job-tables.js";
-import { type ADDED_COLUMNS, JOBS_TABLE, LEASES_TABLE, QUEUES_TABLE } from "./layout.js";
+import type { Cell, JobDialect, RowChange } from "./dialect.js";
+import type { Lease } from "./job-tables.js";
+import { type ADDED_COLUMNS, JOBS_TABLE, type JobColumn, LEASES_TABLE, QUEUES_TABLE } from "./layout.js";
 
 /** Both dialects, and the qualified names of the tables. `clock` moves on within a message, unlike `now`. */
-export type Sql = Omit<Dialect, "now"> &
-  JobDialect &
-  Record<"clock" | "jobs" | "leases" | "queues" | "keys", string> & {
+export type Sql = JobDialect &
+  Pick<Dialect, "idIn"> &
+  Record<"storedText" | "hex" | "size", (column: ColumnName) => Fragment> &
+  Record<"clock" | "jobs" | "leases" | "queues" | "keys", Fragment> & {
     /** Whether the job table is known to have the `ADDED_COLUMNS`. It can become true at any time. */
     hasAddedColumns: boolean;
     /** False for a role that may read only the job table. */
@@ -20,31 +23,44 @@ export type Sql = Omit<Dialect, "now"> &
  * Expressions by column. MySQL evaluates assignments from left to right, with the new values. So a column must come after all
  * assignments that read it.
  */
-export type Assignments = Readonly<Record<string, string | number | null>>;
+export type Assignments = Readonly<Partial<Record<JobColumn, Term>>>;
 
-export const INDEX_ORDER = "order by sort_rank, sort_at, number";
-export const IS_FINISHED = "state in ('done', 'cancelled')";
+/** The other names belong to the tables of queues and keys. */
+type ColumnName = JobColumn | "claims" | "encoded" | "value" | "version";
+
+export const INDEX_ORDER: Fragment = q`order by sort_rank, sort_at, number`;
+export const IS_FINISHED: Fragment = q`state in ('done', 'cancelled')`;
 
 export function sqlOf(keys: Dialect, jobs: JobDialect, place: string): Sql {
-  const tables = {
-    jobs: place + JOBS_TABLE,
-    leases: place + LEASES_TABLE,
-    queues: place + QUEUES_TABLE,
-    keys: place + KEYS_TABLE,
+  return {
+    ...jobs,
+    idIn: keys.idIn,
+    storedText: (column) => trusted(keys.storedText(column)),
+    hex: (column) => trusted(keys.hex(column)),
+    size: (column) => trusted(keys.size(column)),
+    clock: trusted(keys.now),
+    jobs: trusted(place + JOBS_TABLE),
+    leases: trusted(place + LEASES_TABLE),
+    queues: trusted(place + QUEUES_TABLE),
+    keys: trusted(place + KEYS_TABLE),
+    hasAddedColumns: false,
+    mayReadLeases: true,
   };
-  return { ...keys, ...jobs, ...tables, clock: keys.now, hasAddedColumns: false, mayReadLeases: true };
 }
 
 type AddedColumn = (typeof ADDED_COLUMNS)[number];
 
-export function selectAdded(sql: Sql, column: AddedColumn): string {
-  return sql.hasAddedColumns ? sql.storedText(column) : "null";
+export function selectAdded(sql: Sql, column: AddedColumn): Term {
+  return sql.hasAddedColumns ? sql.storedText(column) : null;
 }
 
 /** The values are dropped if the table lacks the columns. */
-export function assignAdded(sql: Sql, values: Partial<Record<AddedColumn, string | undefined>>): Assignments {
-  if (!sql.hasAddedColumns) return {};
-  return Object.fromEntries(Object.entries(values).map(([column, value]) => [column, value ? sql.text(value) : null]));
+export function assignAdded(sql: Sql, values: Partial<Record<AddedColumn, Cell>>): Assignments {
+  return sql.hasAddedColumns ? assignValues(sql, values) : {};
+}
+
+export function assignValues(sql: Sql, values: Partial<Record<JobColumn, Cell>>): Assignments {
+  return Object.fromEntries(Object.entries(values).map(([column, value]) => [column, sql.value(value)]));
 }
 
 export function textIn(selected: unknown): string | undefined {
@@ -52,46 +68,68 @@ export function textIn(selected: unknown): string | undefined {
 }
 
 /** Names the columns of a query, because most drivers return a row as an object. */
-export function columns(...expressions: readonly (string | number)[]): string {
-  return expressions.map((expression, index) => `${expression} as c${index}`).join(", ");
+export function columns(...terms: readonly (Term | JobColumn)[]): Fragment {
+  return listOf(terms.map((term, index) => q`${typeof term === "string" ? trusted(term) : term} as c${index}`));
 }
 
-/** `queue` is an expression. Queue names need no escapes, so callers put them between quotes. */
-export function inStage(sql: Sql, stage: number | readonly number[], queue: string): string {
-  const stages = typeof stage === "number" ? `= ${stage}` : `in (${stage.join(", ")})`;
-  return `from ${sql.jobs} j ${sql.using("stage")} where stage ${stages} and queue = ${queue}`;
+/** Selects a condition as 1 or 0. */
+export function flag(condition: Fragment): Fragment {
+  return q`case when ${condition} then 1 else 0 end`;
 }
 
-export function withIds(sql: Sql, queue: string, ids: readonly string[]): string {
-  return `from ${sql.jobs} ${sql.using("id")} where id in (${ids.map(sql.text).join(", ")}) and queue = '${queue}'`;
+/** `queue` is a name, or an expression for a name. */
+export function inStage(sql: Sql, stage: number | readonly number[], queue: string | Fragment): Fragment {
+  const stages = typeof stage === "number" ? q`= ${stage}` : q`in (${listOf(stage)})`;
+  return q`from ${sql.jobs} j ${sql.using("stage")} where stage ${stages} and queue = ${typeof queue === "string" ? sql.value(queue) : queue}`;
 }
 
-export function withNumbers(sql: Sql, numbers: Iterable<number>): string {
-  return `from ${sql.jobs} ${sql.using("primary")} where number in (${[...numbers].join(", ")})`;
+export function withIds(sql: Sql, queue: string, ids: readonly string[]): Fragment {
+  return q`from ${sql.jobs} ${sql.using("id")} where id ${sql.among(ids)} and queue = ${sql.value(queue)}`;
 }
 
-export function assign(assignments: Assignments): string {
-  return Object.entries(assignments)
-    .map(([column, value]) => `${column} = ${value}`)
-    .join(", ");
+export function withNumbers(sql: Sql, numbers: readonly number[]): Fragment {
+  return q`from ${sql.jobs} ${sql.using("primary")} where number ${sql.among(numbers)}`;
 }
 
-export function update(sql: Sql, numbers: readonly number[], assignments: Assignments): string {
-  return `update ${sql.jobs} ${sql.using("primary")} set ${assign(assignments)} where number in (${numbers.join(", ")})`;
+/** Selects and locks the row of a job that is running under this lease. */
+export function withLease(sql: Sql, { number, lease }: Lease): Fragment {
+  return q`from ${sql.jobs} where number = ${sql.value(number)} and lease = ${sql.value(lease)} and state = 'running' ${sql.forUpdate}`;
 }
 
-/** One statement that updates each row in its own way, or none without rows. All rows must assign the same columns. */
-export function updateEach(sql: Sql, rows: ReadonlyMap<number, Assignments>): string[] {
-  const [first] = rows.values();
-  if (!first) return [];
-  const merged = Object.keys(first).map((column) => {
-    const cases = [...groupBy(rows, ([, assignments]) => assignments[column])];
-    const branches = cases.map(
-      ([value, some]) => `when number in (${some.map(([number]) => number).join(", ")}) then ${value}`,
+export function assign(assignments: Assignments): Fragment {
+  return listOf(Object.entries(assignments).map(([column, term]) => q`${trusted(column)} = ${term}`));
+}
+
+export function update(sql: Sql, numbers: readonly number[], assignments: Assignments): Fragment {
+  return q`update ${sql.jobs} ${sql.using("primary")} set ${assign(assignments)} where number ${sql.among(numbers)}`;
+}
+
+export function updateId(sql: Sql, queue: string, id: string, assignments: Assignments): Fragment {
+  return q`update ${sql.jobs} ${sql.using("id")} set ${assign(assignments)} where id = ${sql.value(id)} and queue = ${sql.value(queue)}`;
+}
+
+/** Writes other values into each row. Rows that change the same columns share a statement. */
+export function updateEach(sql: Sql, changes: readonly RowChange[]): Fragment[] {
+  return [...groupBy(changes, (row) => Object.keys(row).join())].map(([names, rows]) => {
+    const changed = names.split(",").filter((name) => name !== "number") as JobColumn[];
+    if (sql.updateRows && rows.length > 1) return sql.updateRows(sql.jobs, changed, rows);
+    return update(
+      sql,
+      numbersOf(rows),
+      Object.fromEntries(changed.map((column) => [column, casesOf(sql, rows, column)])),
     );
-    return [column, cases.length === 1 ? first[column] : `case ${branches.join(" ")} else ${column} end`];
   });
-  return [update(sql, [...rows.keys()], Object.fromEntries(merged))];
+}
+
+function casesOf(sql: Sql, rows: readonly RowChange[], column: JobColumn): Fragment {
+  const cases = [...groupBy(rows, (row) => row[column])];
+  if (cases.length === 1) return sql.value(cases[0]?.[0]);
+  const branches = cases.map(([value, some]) => q`when number ${sql.among(numbersOf(some))} then ${sql.value(value)}`);
+  return q`case ${listOf(branches, " ")} else ${trusted(column)} end`;
+}
+
+function numbersOf(rows: readonly RowChange[]): number[] {
+  return rows.map(({ number }) => number);
 }
 
 export function groupBy<Item, Key>(items: Iterable<Item>, keyOf: (item: Item) => Key): Map<Key, Item[]> {
@@ -103,20 +141,23 @@ export function groupBy<Item, Key>(items: Iterable<Item>, keyOf: (item: Item) =>
   return groups;
 }
 
-/** The literals for a pair of columns such as `data` and `data_bytes`. */
-export function literalsOf(sql: Sql, value: Encoded | undefined): [text: string, bytes: string] {
-  if (value === undefined) return ["null", "null"];
-  return typeof value === "string" ? [sql.text(value), "null"] : ["null", sql.bytes(value)];
+/** The values for a pair of columns such as `data` and `data_bytes`. */
+export function cellsOf(value: Encoded | undefined): [text: Cell, bytes: Cell] {
+  return typeof value === "string" ? [value, undefined] : [undefined, value];
 }
 
-export function selectEncoded(sql: Sql, column: "data" | "result"): [text: string, hex: string] {
+export function selectEncoded(sql: Sql, column: "data" | "result"): [text: Fragment, hex: Fragment] {
+  const bytes = `${column}_bytes` as const;
   // SQLite makes an empty text of null.
-  return [sql.storedText(column), `case when ${column}_bytes is not null then ${sql.hex(`${column}_bytes`)} end`];
+  return [sql.storedText(column), q`case when ${trusted(bytes)} is not null then ${sql.hex(bytes)} end`];
 }
 
 /** The bytes in these pairs of columns. */
-export function sizeOf(sql: Sql, ...pairs: readonly ("data" | "result")[]): string {
-  return pairs.map((column) => `coalesce(${sql.size(column)}, ${sql.size(`${column}_bytes`)}, 0)`).join(" + ");
+export function sizeOf(sql: Sql, ...pairs: readonly ("data" | "result")[]): Fragment {
+  return listOf(
+    pairs.map((column) => q`coalesce(${sql.size(column)}, ${sql.size(`${column}_bytes`)}, 0)`),
+    " + ",
+  );
 }
 
 export function encodedIn(text: unknown, hex: unknown): Encoded | undefined {

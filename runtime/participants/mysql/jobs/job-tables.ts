@@ -2,10 +2,12 @@
 
 import { AyesError } from "../../../api/errors.js";
 import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
-import { type JobDialect, type JobTables, type ReadAccess, TRANSACTION_MS } from "../../database/jobs/job-tables.js";
+import { type Fragment, listOf, q, trusted } from "../../database/fragment.js";
+import { selectThenLease } from "../../database/jobs/claim.js";
+import { type JobDialect, valuesWith } from "../../database/jobs/dialect.js";
+import { type JobTables, type ReadAccess, TRANSACTION_MS } from "../../database/jobs/job-tables.js";
 import { JOB_TABLES, JOBS_TABLE } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
-import { insert } from "../../database/statements.js";
 import { reasonIn } from "../../error-causes.js";
 import { type Connection, limit, ON_PRIMARY, type Server, unlimit } from "../connection.js";
 import { DIALECT, NOW } from "../dialect.js";
@@ -25,33 +27,41 @@ const FORMER_UPDATES = "sql_safe_updates = @ayes_safe_updates";
 /** After a failure `row_count()` is -1, and the sum overflows, which even INSERT IGNORE reports. MariaDB skips this kind of comment. */
 export const GUARDED_ZERO = "0 /*!80000 + (~0 + (row_count() < 0) - ~0) */";
 
+/** Values are escaped literals. Parameters need prepared statements, which cannot share a round trip, and which ORMs do not pass on. */
+const VALUES = valuesWith((text) => trusted(DIALECT.text(text)));
+
 const JOB_DIALECT: JobDialect = {
-  now: NOW,
-  guardedZero: GUARDED_ZERO,
-  listColumns: listColumnsIn,
-  forUpdate: "for update",
-  skipLocked: "for update skip locked",
-  using: (index) => `force index (${index === "primary" ? index : `${JOBS_TABLE}_${index}`})`,
+  ...VALUES,
+  now: trusted(NOW),
+  guardedZero: trusted(GUARDED_ZERO),
+  onPrimary: (query) => [trusted(ON_PRIMARY), query],
+  listColumns: (place) => trusted(listColumnsIn(place)),
+  forUpdate: q`for update`,
+  skipLocked: q`for update skip locked`,
+  using: (index) => trusted(`force index (${index === "primary" ? index : `${JOBS_TABLE}_${index}`})`),
   // Only the form for several tables takes a hint.
-  deleteFrom: (table, where) => `delete ${table} from ${table} force index (primary) where ${where}`,
+  deleteFrom: (table, where) => q`delete ${table} from ${table} force index (primary) where ${where}`,
   // INSERT IGNORE would also ignore other errors.
-  upsert: (table, columns, rows, _key, assignments = `${columns[0]} = ${columns[0]}`) =>
-    `${insert(table, columns, rows)} on duplicate key update ${assignments}`,
+  onConflict: (_key, assignments = q`queue = queue`) => q`on duplicate key update ${assignments}`,
   // A duplicate in the index of ids locks the gaps around it, even if the transaction has just inserted that row. So unless the first
   // statement has changed a stored row, the second one meets its duplicate in the primary key. A conditional INSERT ... SELECT would
   // take MariaDB's AUTO-INC lock on the whole table. IGNORE hides no other error, because the first statement had the same values.
-  upsertTwice: (table, columns, row, assignments) => [
-    `${insert(table, columns, [row])} on duplicate key update number = last_insert_id(number), ${assignments}`,
-    `insert ignore into ${table} (number, ${columns.join(", ")})
-      values (if(row_count() = 2, null, last_insert_id()), ${row.slice(1)}`,
+  upsertTwice: (table, columns, values, assignments) => [
+    q`insert into ${table} (${columns}) values (${values}) on duplicate key update number = last_insert_id(number), ${assignments}`,
+    q`insert ignore into ${table} (number, ${columns}) values (if(row_count() = 2, null, last_insert_id()), ${values})`,
   ],
-  proposed: (column) => `values(${column})`,
+  proposed: (column) => trusted(`values(${column})`),
   // A subquery cannot use a range of an index if the bounds come from the outer query.
-  forEach: (rows, columns) => rows.map((row) => `select ${columns(row)}`).join(" union all "),
+  forEach: (rows, columns) =>
+    listOf(
+      rows.map((row) => q`select ${columns(row.map(VALUES.value))}`),
+      " union all ",
+    ),
 };
 
 export class MysqlJobs implements JobTables {
   readonly dialect: JobDialect = JOB_DIALECT;
+  readonly claim: JobTables["claim"] = selectThenLease;
   readonly #server: Server;
 
   constructor(server: Server) {
@@ -106,9 +116,9 @@ export class MysqlJobs implements JobTables {
   }
 
   /** A plain read would start the snapshot of the application's transaction earlier than the application expects. */
-  isElsewhere(place: string, scope: string): string {
+  isElsewhere(place: string, scope: string): Fragment {
     const row = `txn = '${SCOPE_ROW}' and said <> ${DIALECT.text(scope)}`;
-    return `exists (select 1 from ${place}${DECISIONS_TABLE} where ${row} lock in share mode)`;
+    return trusted(`exists (select 1 from ${place}${DECISIONS_TABLE} where ${row} lock in share mode)`);
   }
 
   /** A user without privileges is denied a missing table. MySQL rejects the blocks that were meant for the tables in MariaDB. */

@@ -1,6 +1,6 @@
 /** Runs our statements in a transaction that the application has begun. Errors keep the form that the library gives them. */
 
-import type { Ask } from "../../database/adapter.js";
+import type { Ask, Row } from "../../database/adapter.js";
 import {
   type LibraryName,
   libraryNameOf,
@@ -8,13 +8,17 @@ import {
   notOpen,
   recognize,
 } from "../../database/application-transaction.js";
-import type { Backend } from "../../database/connections.js";
+import type {} from "../../database/connections.js";
+import type { Statement } from "../../database/fragment.js";
 import { kyselyTransaction } from "../../database/kysely-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
 import { runEach } from "../../database/statements.js";
+import { argumentsOf, asOneText } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
+import { runDrizzle } from "./drizzle.js";
+import { loggedText, sendAll } from "./pg-pipeline.js";
 
-type Run = (text: string) => unknown;
+type Run = (text: string, parameters?: string[]) => unknown;
 
 /** Fails outside of a transaction block, and then the rest of its message does not run. It assigns no transaction id. */
 const REQUIRE_TRANSACTION = ["savepoint ayes_open", "release savepoint ayes_open"];
@@ -34,7 +38,7 @@ const LIBRARIES = {
   Drizzle: inDrizzle,
   Kysely: (trx) => {
     const use = kyselyTransaction(trx);
-    return (statements) => use((run) => runEach([PROBE_TRANSACTION, ...statements], run));
+    return (statements) => use((run) => oneByOne(run)([PROBE_TRANSACTION, ...statements]));
   },
   Knex: inKnex,
   TypeORM: inTypeorm,
@@ -53,23 +57,23 @@ export function askIn(given: unknown): Ask {
   };
 }
 
-/** The client of `pg` that is the transaction, or that is behind a transaction of Drizzle. */
-export function backendOf(given: unknown): Backend | undefined {
-  const client = typeof propertyAt(given, "processID") === "number" ? given : propertyAt(given, "session", "client");
-  return typeof propertyAt(client, "processID") === "number" ? (client as Backend) : undefined;
-}
-
 /** False if the client of `pg` cannot tell: its status is out of date while a query is running, and older versions do not have it. */
-export function isInTransaction(client: { readyForQuery?: boolean; getTransactionStatus?(): unknown }): boolean {
+function isInTransaction(client: { readyForQuery?: boolean; getTransactionStatus?(): unknown }): boolean {
   return client.readyForQuery === true && client.getTransactionStatus?.() === "T";
 }
 
-/** The status of the client proves nothing for `runLater`, because the application's ROLLBACK can overtake it. */
-function inPgClient(client: object, name: LibraryName, runLater?: Run): Ask {
+function inPgClient(client: object, name: LibraryName): Ask {
   if ("totalCount" in client) throw notATransaction(name);
-  const run: Run = runLater ?? ((text) => call(client, "query", text));
-  return (statements) =>
-    inOneMessage(!runLater && isInTransaction(client) ? statements : [...REQUIRE_TRANSACTION, ...statements], run);
+  return async (statements) =>
+    valuesIn(await sendAll(client, isInTransaction(client) ? statements : [...REQUIRE_TRANSACTION, ...statements]));
+}
+
+/**
+ * A client to put below an ORM, which still logs the statements and wraps their errors. An ORM sends a statement later than it is
+ * asked to, so the application's ROLLBACK can overtake it, and only the server can tell whether the transaction is open.
+ */
+function sending(client: object, statements: readonly Statement[]): object {
+  return { query: async () => ({ rows: rowsIn(await sendAll(client, [...REQUIRE_TRANSACTION, ...statements])) }) };
 }
 
 function inPostgresJs(sql: object, name: LibraryName, run: Run = (text) => call(sql, "unsafe", text)): Ask {
@@ -86,13 +90,21 @@ function inPglite(tx: object, name: LibraryName): Ask {
 /** A transaction of Drizzle does not know whether it has ended, so the driver below it decides. */
 function inDrizzle(tx: object): Ask {
   const driver = objectAt(tx, "session", "client");
-  const run: Run = (text) => call(tx, "execute", text);
+  const run: Run = (...given) => runDrizzle(tx, ...given);
   const name = libraryNameOf(driver);
-  if (name === "pg") return inPgClient(driver, "Drizzle", run);
+  if (name === "pg") return inDrizzleOverPg(tx, driver);
   if (name === "postgres.js") return inPostgresJs(driver, "Drizzle", run);
   if (name === "PGlite") return inPglite(driver, "Drizzle");
   if (!hasAll(tx, ["rollback"])) throw notATransaction("Drizzle");
   return oneByOne(run);
+}
+
+function inDrizzleOverPg(tx: object, client: object): Ask {
+  if ("totalCount" in client) throw notATransaction("Drizzle");
+  return async (statements) => {
+    const session: object = Object.create(objectAt(tx, "session"), { client: { value: sending(client, statements) } });
+    return valuesIn(await runDrizzle(Object.create(tx, { session: { value: session } }), loggedText(statements)));
+  };
 }
 
 /** Uses the client of `pg`, because `raw` takes each question mark for a placeholder. */
@@ -108,24 +120,20 @@ function inKnex(trx: object): Ask {
 function inTypeorm(given: object): Ask {
   const runner = hasAll(given, ["startTransaction"]) ? given : objectAt(given, "queryRunner");
   if (!hasAll(runner, ["query"])) throw notATransaction("TypeORM");
-  // TypeORM calls a transaction active until its ROLLBACK is answered, so the server must check it, in the same message.
-  // TypeORM expects one result for a message.
-  const connect = async (): Promise<object> => {
-    const client = (await call(runner, "connect")) as object;
-    return { query: async (text: string) => ({ rows: rowsIn(await call(client, "query", text)) }) };
-  };
-  const merging: object = Object.create(runner, { connect: { value: connect } });
   return async (statements) => {
     if (!propertyAt(runner, "isTransactionActive") || propertyAt(runner, "isReleased")) throw notOpen("TypeORM");
-    return inOneMessage([...REQUIRE_TRANSACTION, ...statements], (text) => call(merging, "query", text));
+    const connect = async (): Promise<object> => sending((await call(runner, "connect")) as object, statements);
+    return valuesIn(
+      await call(Object.create(runner, { connect: { value: connect } }), "query", loggedText(statements)),
+    );
   };
 }
 
 function inPrisma(tx: object): Ask {
   if (hasAll(tx, ["$connect"])) throw notATransaction("Prisma");
-  return oneByOne(async (text) => {
+  return oneByOne(async (text, parameters = []) => {
     try {
-      return await call(tx, "$queryRawUnsafe", text);
+      return await call(tx, "$queryRawUnsafe", text, ...parameters);
     } catch (error) {
       // Applications retry on P2034, but Prisma reports every failure of a raw query as P2010.
       const state = stateOf(error) ?? propertyAt(error, "meta", "code");
@@ -137,11 +145,16 @@ function inPrisma(tx: object): Ask {
 }
 
 function oneByOne(run: Run): Ask {
-  return (statements) => runEach(statements, async (text) => rowsIn(await run(text)));
+  return (statements) => runEach(statements, async (statement) => rowsIn(await run(...argumentsOf(statement))));
 }
 
-function inOneMessage(statements: readonly string[], run: Run): ReturnType<Ask> {
-  return oneByOne(run)([statements.join("; ")]);
+/** The check for an open transaction must share its message, so postgres.js and PGlite get literals here. */
+function inOneMessage(statements: readonly Statement[], run: Run): ReturnType<Ask> {
+  return oneByOne(run)([asOneText(statements)]);
+}
+
+function valuesIn(result: unknown): readonly Row[] {
+  return rowsIn(result).map((row) => Object.values(row));
 }
 
 /** A result is a list of rows or has one. Several statements yield a list of results, of which the last one with rows counts. */

@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 import type { BranchOptions } from "../../../api/participants.js";
 import { within } from "../../../async/deadline.js";
+import type { Statement } from "../../database/fragment.js";
 import { Gate } from "../../database/statement-gate.js";
 import { STANDBY } from "../../read-only.js";
 import {
@@ -18,13 +19,13 @@ import {
   type Settings,
   type Spares,
 } from "../connection.js";
-import { TOKENS } from "../dialect.js";
+import { argumentsOf, TOKENS } from "../dialect.js";
 import { explain, Unproved } from "../errors.js";
 
 /** How a library begins a transaction, and how it runs a text in one, or outside of any. */
 export type Library<Tx extends object> = {
   transaction(work: (tx: Tx) => Promise<void>, options: BranchOptions, gate: Gate): Promise<unknown>;
-  run(tx: Tx | undefined, text: string): Promise<Answer>;
+  run(tx: Tx | undefined, text: string, parameters?: string[]): Promise<Answer>;
   /** Gives what the function gets of a transaction: all that it sends passes the gate. */
   guard(tx: Tx, gate: Gate): Tx;
   /** See `Participant`. */
@@ -86,8 +87,11 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
     return this.#library.isExhausted?.() ?? false;
   }
 
-  run(statement: string): Promise<Answer> {
-    return answered(this.#sharing?.run(statement) ?? this.#library.run(undefined, statement), this).catch(this.#fail);
+  run(statement: Statement): Promise<Answer> {
+    return answered(
+      this.#sharing?.run(statement) ?? this.#library.run(undefined, ...argumentsOf(statement)),
+      this,
+    ).catch(this.#fail);
   }
 
   /** The pool chooses the connection that is dropped. Each failure drops one, so none to a standby stays in use. */
@@ -105,7 +109,7 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
   readonly gate: Gate;
   /** The libraries do not tell. */
   readonly hasWritten = false;
-  readonly #run: (statement: string) => Promise<Answer>;
+  readonly #run: (text: string, parameters?: string[]) => Promise<Answer>;
   readonly #alert: () => void;
   readonly #leave: (error?: Error) => void;
   readonly #share: (session: Session<Tx> | undefined) => void;
@@ -123,7 +127,7 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
   ) {
     this.gate = gate;
     this.handle = library.guard(tx, gate);
-    this.#run = (statement) => library.run(tx, statement);
+    this.#run = (...given) => library.run(tx, ...given);
     this.#alert = () => library.spares?.().watchdog?.alert();
     this.#ended = ended;
     this.#leave = leave;
@@ -167,19 +171,20 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
   }
 
   /** An operation of the function may consist of several statements: none of them may come later. */
-  async run(statement: string): Promise<Answer> {
+  async run(statement: Statement): Promise<Answer> {
     await this.gate.idle();
     if (this.gate.loss) throw this.gate.loss;
     // After a late answer, the next statement would follow the rollback and commit by itself.
     if (this.#isAborted) throw ROLLED_BACK;
-    return this.gate.admit(statement, () => this.#run(statement));
+    const given = argumentsOf(statement);
+    return this.gate.admit(given[0], () => this.#run(...given));
   }
 
   share(): void {
     this.#share(this);
   }
 
-  async ask(statements: readonly string[]): Promise<Answer> {
+  async ask(statements: readonly Statement[]): Promise<Answer> {
     let last: Answer = { rows: [] };
     for (const statement of statements) {
       const answer = await this.run(statement);
@@ -188,7 +193,7 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
     return last;
   }
 
-  async commit(last: readonly string[] = []): Promise<Answer> {
+  async commit(last: readonly Statement[] = []): Promise<Answer> {
     const answer = await this.ask(last);
     if (this.gate.loss) throw this.gate.loss;
     this.#leave();

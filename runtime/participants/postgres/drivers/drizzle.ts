@@ -35,6 +35,11 @@ export async function beginDrizzle(
   }
 }
 
+/** Drizzle takes parameters only in its own objects, so this passes an object that compiles to the statement. */
+export function runDrizzle(at: object, sql: string, params?: string[]): unknown {
+  return call(at, "execute", params ? { getSQL: () => ({ toQuery: () => ({ sql, params }) }) } : sql);
+}
+
 function releaseOnce(release: Client["release"] | undefined): void {
   try {
     release?.(true);

@@ -25,10 +25,14 @@ export function beginKnex(db: object, work: Work, config: object | undefined): u
 }
 
 /** Runs a text in the transaction, over its connection, or outside of any. */
-export async function runKnex(at: object, text: string): Promise<unknown> {
+export async function runKnex(at: object, text: string, parameters: string[] = []): Promise<unknown> {
   const client: object = Reflect.get(at, "client");
-  if (!Reflect.get(client, "transacting")) return call(at, "raw", text);
-  return call((await call(client, "acquireConnection")) as object, "query", text);
+  // Knex has placeholders of its own. Each of ours occurs once, and in order.
+  if (!Reflect.get(client, "transacting"))
+    return parameters.length > 0
+      ? call(at, "raw", text.replaceAll(/\$\d+(?=::text)/g, "?"), parameters)
+      : call(at, "raw", text);
+  return call((await call(client, "acquireConnection")) as object, "query", text, parameters);
 }
 
 export const guardKnex: Guard = (tx, gate) => {

@@ -8,7 +8,7 @@ import { SHARED } from "../check.js";
 import type { Answer, SchemaTool } from "../connection.js";
 import { plainly } from "../errors.js";
 import type { Library } from "./callback-transaction.js";
-import { beginDrizzle } from "./drizzle.js";
+import { beginDrizzle, runDrizzle } from "./drizzle.js";
 import { beginKnex, guardKnex, runKnex } from "./knex.js";
 import { type Guard, guardDrizzle, guardKysely, guardPostgresJs, guardTypeorm } from "./library-guards.js";
 import { isWaitedFor } from "./pg-pool.js";
@@ -23,7 +23,7 @@ type Way = {
   schemaTool?: SchemaTool;
   begin(db: object, work: Work, options: BranchOptions, gate: Gate): unknown;
   /** Runs a text in a transaction, or outside of any. */
-  run(at: object, text: string): unknown;
+  run(at: object, text: string, parameters?: string[]): unknown;
   guard: Guard;
   /** Whether the object is visibly a single connection or an open transaction. `check` finds the other cases. */
   isShared?(db: object): boolean;
@@ -36,7 +36,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     shape: ["$transaction", "$queryRawUnsafe"],
     schemaTool: "Prisma",
     begin: beginPrisma,
-    run: (at, text) => call(at, "$queryRawUnsafe", text),
+    run: (at, text, parameters = []) => call(at, "$queryRawUnsafe", text, ...parameters),
     guard: guardPrisma,
     isShared: (db) => !hasAll(db, ["$extends"]),
   },
@@ -44,7 +44,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     shape: ["createQueryRunner", "transaction", "query"],
     begin: (db, work, { isolation }) =>
       isolation ? call(db, "transaction", isolation.toUpperCase(), work) : call(db, "transaction", work),
-    run: (at, text) => call(at, "query", text),
+    run: (at, ...given) => call(at, "query", ...given),
     guard: guardTypeorm,
     poolOf: (db) => Reflect.get(Reflect.get(db, "driver"), "master"),
   },
@@ -53,7 +53,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     shape: ["transaction", "execute", "refreshMaterializedView"],
     schemaTool: "Drizzle",
     begin: (db, work, { isolation }) => beginDrizzle(db, work, isolation && { isolationLevel: isolation }),
-    run: (at, text) => call(at, "execute", text),
+    run: runDrizzle,
     guard: guardDrizzle,
     isShared: (db) => hasAll(db, ["rollback"]) || isOneConnection(Object(Reflect.get(db, "$client"))),
     poolOf: (db) => Reflect.get(db, "$client"),
@@ -83,7 +83,7 @@ const WAYS: Readonly<Record<string, Way>> = {
   postgresJs: {
     shape: ["begin", "unsafe", "reserve"],
     begin: (db, work, { isolation }) => call(db, "begin", isolation ? `isolation level ${isolation}` : "", work),
-    run: (at, text) => call(at, "unsafe", text),
+    run: (at, ...given) => call(at, "unsafe", ...given),
     guard: guardPostgresJs,
   },
 };
@@ -106,7 +106,7 @@ export function libraryOf<Tx extends object>(db: object, pool?: object): Library
   return (
     way && {
       transaction: (work, options, gate) => plainly(async () => way.begin(db, (tx) => work(tx as Tx), options, gate)),
-      run: (tx, text) => plainly(async () => answerIn(await way.run(tx ?? db, text))),
+      run: (tx, ...given) => plainly(async () => answerIn(await way.run(tx ?? db, ...given))),
       guard: (tx, gate) => way.guard(tx, gate) as Tx,
       spares: () => sparesOf(pool ?? db),
       schemaTool: way.schemaTool,

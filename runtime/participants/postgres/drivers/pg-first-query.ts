@@ -1,29 +1,14 @@
 /** Sends the first query of a function in one message with what begins its transaction: neither is run without the other. */
 
 import { call } from "../../database/library-objects.js";
+import { enqueue, type PgConnection, type PgQuery, queryClassOf } from "./pg-pipeline.js";
 
 type Take = (error: unknown, result?: unknown) => void;
-/** What is used of a connection and of a query of `pg`. Cursors and streams are made of the same. */
-type Connection = {
-  stream: { cork?(): void; uncork?(): void };
-  parse(statement: { text: string }): void;
-  bind(portal: object): void;
-  execute(portal: object): void;
-};
-type Query = {
-  text: string;
-  callback?: Take;
-  requiresPreparation(): boolean;
-  submit(connection: Connection): unknown;
-  handleCommandComplete(...about: unknown[]): void;
-  handleError(...about: unknown[]): void;
-};
-type Made = new (...given: unknown[]) => Query;
 
 /** `fail` is called before anything else is sent when the transaction has not begun. */
 export function sendFirst(client: object, begin: readonly string[], given: readonly unknown[], fail: Take): unknown {
-  const Query = Reflect.get(client.constructor, "Query") as Made | undefined;
-  if (!Query || !Reflect.has(client, "connection") || !isPlain(given)) {
+  const Query = queryClassOf(client);
+  if (!Query || !isPlain(given)) {
     // The client sends one query after the other.
     call(client, "query", begin.join("; "), (error: unknown) => error && fail(error));
     return call(client, "query", ...given);
@@ -47,13 +32,13 @@ function isPlain([asked, more]: readonly unknown[]): boolean {
   return typeof text === "string" && isGiven && name === undefined && submit === undefined && rows === undefined;
 }
 
-function beginning(query: Query, begin: readonly string[], fail: Take): Query {
-  const { submit, handleCommandComplete, handleError } = query;
+function beginning(query: PgQuery, begin: readonly string[], fail: Take): PgQuery {
+  const { submit, handleRowDescription, handleCommandComplete, handleError } = query;
   let left = begin.length;
   let before = "";
   let isSent = false;
   return Object.assign(query, {
-    submit(connection: Connection) {
+    submit(connection: PgConnection) {
       if (!query.requiresPreparation()) {
         before = `${begin.join("; ")}; `;
         query.text = before + query.text;
@@ -62,16 +47,15 @@ function beginning(query: Query, begin: readonly string[], fail: Take): Query {
       }
       connection.stream.cork?.();
       try {
-        for (const text of begin) {
-          connection.parse({ text });
-          connection.bind({});
-          connection.execute({});
-        }
+        for (const text of begin) enqueue(connection, text);
         return submit.call(query, connection);
       } finally {
         connection.stream.uncork?.();
         isSent = true;
       }
+    },
+    handleRowDescription(...about: unknown[]) {
+      if (left <= 0) handleRowDescription.apply(query, about);
     },
     handleCommandComplete(...about: unknown[]) {
       left -= 1;

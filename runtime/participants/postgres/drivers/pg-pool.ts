@@ -1,6 +1,7 @@
 /** Pools of `pg`, and of all that have their shape: each transaction has a client of its own. */
 
 import { TIMED_OUT, within } from "../../../async/deadline.js";
+import type { Statement } from "../../database/fragment.js";
 import { Gate } from "../../database/statement-gate.js";
 import type { Watchdog } from "../../database/watchdog.js";
 import {
@@ -21,6 +22,7 @@ import {
 import { TOKENS } from "../dialect.js";
 import { READ_ONLY, stateOf } from "../errors.js";
 import { GuardedClient } from "./pg-guarded-client.js";
+import { sendAll } from "./pg-pipeline.js";
 import { closeWhenIdle, watchdogOfPool } from "./pg-watchdog.js";
 import { sparesOf } from "./spare-connections.js";
 
@@ -57,8 +59,7 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
     const known = this.#numbers.get(client);
     const level = isolation === undefined ? "" : ` isolation level ${isolation}`;
     try {
-      const set = known === undefined ? [opening(settings)] : shortOpening(settings);
-      const begin = [`begin${level}`, ...set];
+      const begin = [`begin${level}`, known === undefined ? opening(settings) : shortOpening(settings)];
       if (isLazy && known !== undefined) {
         session.beginWith(begin);
         return { session, connection: known };
@@ -74,7 +75,7 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
   }
 
   /** A client whose statement fails is closed, because it may be dead or lead to a standby. */
-  async run(statement: string): Promise<Answer> {
+  async run(statement: Statement): Promise<Answer> {
     const connecting = connected(this.#pool) as Promise<Client>;
     const client = await within(ANSWER_MS, connecting);
     if (client === TIMED_OUT) {
@@ -82,7 +83,7 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
       throw noConnection(this, ANSWER_MS);
     }
     try {
-      const result = await answered(client.query(statement), this);
+      const result = await answered(sendAll(client, [statement]), this);
       giveBack(client);
       return answerIn(result);
     } catch (error) {
@@ -153,13 +154,13 @@ class ClientSession<Handle extends object> implements Session<Handle> {
     this.#begin = statements;
   }
 
-  run(statement: string): Promise<Answer> {
+  run(statement: Statement): Promise<Answer> {
     return this.ask([statement]);
   }
 
-  async ask(statements: readonly string[]): Promise<Answer> {
+  async ask(statements: readonly Statement[]): Promise<Answer> {
     try {
-      return answerIn(await this.#client.query([...(this.#takeBegin() ?? []), ...statements].join("; ")));
+      return answerIn(await sendAll(this.#client, [...(this.#takeBegin() ?? []), ...statements]));
     } catch (error) {
       this.#isReadOnly ||= stateOf(error) === READ_ONLY;
       throw error;
@@ -172,7 +173,7 @@ class ClientSession<Handle extends object> implements Session<Handle> {
     return begin;
   }
 
-  async commit(last: readonly string[] = []): Promise<Answer> {
+  async commit(last: readonly Statement[] = []): Promise<Answer> {
     const answer = await this.ask([...last, "commit"]);
     this.#giveBack();
     return answer;

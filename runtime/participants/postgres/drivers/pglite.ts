@@ -2,6 +2,7 @@
 
 import type { DatabaseParticipant, Decider, SchemaOption } from "../../../api/participants.js";
 import { warnOfOptions } from "../../../validation/options.js";
+import { call } from "../../database/library-objects.js";
 import type { Answer } from "../connection.js";
 import { checkSchema, POSTGRES_RULES } from "../options.js";
 import { PostgresParticipant } from "../participant.js";
@@ -36,7 +37,8 @@ export function pglite<Tx extends Runs>(
   warnOfOptions("pglite", options, POSTGRES_RULES);
   const database = new CallbackDatabase<Tx>({
     transaction: (work) => db.transaction(work),
-    run: async (tx, text) => (await (tx ?? db).exec(text)).at(-1) as Answer,
+    run: async (tx, text, parameters) =>
+      (parameters ? await call(tx ?? db, "query", text, parameters) : (await (tx ?? db).exec(text)).at(-1)) as Answer,
     guard: (tx, gate) => guardPglite(tx, gate) as Tx,
     isSingle: true,
   });

@@ -6,11 +6,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { deferred } from "../../../async/deferred.js";
 import { libraryNameOf } from "../../database/application-transaction.js";
+import type { Statement } from "../../database/fragment.js";
 import { call, hasAll, kyselyQuery, objectAt, propertyAt } from "../../database/library-objects.js";
 import { SPARE_FROM, sparing } from "../../database/reserved-connection.js";
 import type { Watchdog } from "../../database/watchdog.js";
 import { answered, LEAVE_STANDBY, type SpareConnection, type Spares } from "../connection.js";
+import { argumentsOf } from "../dialect.js";
 import { rowsIn } from "./application-transactions.js";
+import { sendAll } from "./pg-pipeline.js";
 import { closeWhenIdle, endClient, watchdogOfKnex, watchdogOfPool } from "./pg-watchdog.js";
 import { poolOfPrisma } from "./prisma.js";
 
@@ -135,9 +138,9 @@ function spareClient(
   return {
     listeners,
     processId: propertyAt(client, "processID"),
-    async run(text) {
+    async run(statement) {
       if (isEnded()) throw new Error("Cannot use a pool after calling end on the pool");
-      return rowsIn(await call(client, "query", text));
+      return rowsIn(await sendAll(client, [statement]));
     },
     close() {
       const abandoned = closeWhenIdle(client, watchdog, () => endClient(client));
@@ -160,7 +163,8 @@ function fromPostgresJs(sql: object): Source | undefined {
     // error. Only this hook, which its transactions use too, reports that the connection has closed.
     const hook = { onexecute: (connection: object) => Object.assign(connection, { onclose }) };
     const spare = lent(
-      (text) => (isClosed ? Promise.reject(new Error("connection ended")) : call(reserved, "unsafe", text, [], hook)),
+      (text, parameters = []) =>
+        isClosed ? Promise.reject(new Error("connection ended")) : call(reserved, "unsafe", text, parameters, hook),
       () => isClosed || call(reserved, "release"),
     );
     await spare.run("select 1").catch((error: unknown) => {
@@ -177,7 +181,7 @@ function fromKysely(db: object): Source {
     new Promise<SpareConnection>((resolve, reject) => {
       const released = deferred();
       const keep = (connection: object) => {
-        resolve(lent((text) => call(connection, "executeQuery", kyselyQuery(text)), released.resolve));
+        resolve(lent((...given) => call(connection, "executeQuery", kyselyQuery(...given)), released.resolve));
         return released.promise;
       };
       (call(call(db, "getExecutor") as object, "provideConnection", keep) as Promise<void>).catch(reject);
@@ -187,8 +191,8 @@ function fromKysely(db: object): Source {
 }
 
 /** These libraries cannot close one connection, so a connection to a standby ends itself before it returns to the pool. */
-function lent(send: (text: string) => unknown, release: () => void): SpareConnection {
-  const run = async (text: string) => rowsIn(await send(text));
+function lent(send: (text: string, parameters?: string[]) => unknown, release: () => void): SpareConnection {
+  const run = async (statement: Statement) => rowsIn(await send(...argumentsOf(statement)));
   return {
     run,
     close(isBroken) {

@@ -1,29 +1,36 @@
 /** The job tables of PostgreSQL and PGlite. */
 
-import type { Dialect, Row } from "../../database/adapter.js";
+import type { Why } from "../../../api/errors.js";
 import type { ApplicationTransaction } from "../../database/connections.js";
+import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
+import { type Fragment, parameter, q, trusted } from "../../database/fragment.js";
+import type { JobDialect } from "../../database/jobs/dialect.js";
 import {
+  type BlindEndings,
   type Creation,
-  type JobDialect,
-  type JobShortcuts,
   type JobTables,
   type ReadAccess,
-  STANDARD_SQL,
+  type StoredInsert,
+  type Taken,
   TRANSACTION_MS,
+  type Wanted,
 } from "../../database/jobs/job-tables.js";
 import { JOB_TABLES, JOBS_TABLE, LEASES_TABLE, QUEUES_TABLE } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
+import type { Sql } from "../../database/jobs/sql.js";
 import { isPglite } from "../check.js";
 import { answered, beginIn, type Database, inTransaction, onPrimary, rowsOf } from "../connection.js";
-import { literalOf } from "../dialect.js";
+import { type Facts, literalOf } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
 import { locking, ORDER_LOCKS } from "../keys/advisory-locks.js";
-import { claimFunctionIn } from "./claim-function.js";
+import { PostgresClaims } from "./claim.js";
+import { blindEndingsOf } from "./complete.js";
+import { jobDialectOf } from "./dialect.js";
+import { insertFunctionIn, PostgresInserts } from "./insert.js";
 import { catchUpJobsIn } from "./job-numbers.js";
-import { addColumnsIn, hasColumnsIn, jobFunctionsIn, jobTablesIn, listColumnsIn } from "./schema.js";
-import { hasOtherScope, insertFunctionIn } from "./send-functions.js";
-import { PostgresShortcuts } from "./shortcuts.js";
+import { addColumnsIn, hasColumnsIn, JOB_FUNCTIONS, jobFunctionsIn, jobTablesIn, STORED_QUERIES } from "./schema.js";
 import type { StoredFunction } from "./stored-function.js";
+import { functionFor, INDEX_PLANS, type Invoke, invocationOf } from "./stored-query.js";
 
 const CREATE_MS = 10_000;
 /** While ALTER TABLE waits for its lock, all other users of the table wait behind it. */
@@ -34,43 +41,72 @@ const SEARCH_MS = 10_000;
 const CREATION_LOCK = locking([`pg_advisory_xact_lock(${ORDER_LOCKS}, 1)`]);
 /** No such table, function or schema. */
 const MISSING: readonly unknown[] = ["42P01", "42883", "3F000"];
+/** No such function, and no privilege. */
+const UNCALLABLE: readonly unknown[] = ["42883", "42501"];
+
+/** The stored functions, and whether a statement outside of a transaction runs in read committed. */
+type Functions = { queries: Map<object, Fragment>; insert: StoredInsert | undefined; isReadCommitted: boolean };
 
 export class PostgresJobs implements JobTables {
-  readonly dialect: JobDialect = {
-    ...STANDARD_SQL,
-    listColumns: listColumnsIn,
-    now: "floor(date_part('epoch', statement_timestamp()) * 1000)::bigint",
-    forUpdate: "for update",
-    skipLocked: "for update skip locked",
-  };
+  readonly dialect: JobDialect;
+  readonly blindEndings: BlindEndings;
+  readonly #invoke: Invoke = (sql, query, values) =>
+    invocationOf(sql, query, values, this.#functions?.queries.get(query));
+  readonly #claims = new PostgresClaims(this.#invoke);
   readonly #database: Database<unknown>;
-  readonly #keyDialect: Dialect;
+  readonly #facts: Facts;
   readonly #findDecisions: () => Promise<string>;
   /** The place of the decision log, which is almost always that of the jobs. */
   #decisions: string | undefined;
   #place: string | undefined;
-  #shortcuts: PostgresShortcuts | undefined;
+  #found: Functions | undefined;
   /** When to look for the functions again, after one of them was missing. */
   #searchAt = Number.POSITIVE_INFINITY;
 
-  constructor(database: Database<unknown>, keyDialect: Dialect, findDecisions: () => Promise<string>) {
+  constructor(database: Database<unknown>, facts: Facts, findDecisions: () => Promise<string>) {
     this.#database = database;
-    this.#keyDialect = keyDialect;
+    this.#facts = facts;
+    this.dialect = jobDialectOf(facts);
+    this.blindEndings = blindEndingsOf(this.#invoke, facts);
     this.#findDecisions = findDecisions;
   }
 
-  get shortcuts(): JobShortcuts | undefined {
+  claim(sql: Sql, wanted: Wanted): Script<Taken> {
+    return this.#claims.claim(sql, wanted);
+  }
+
+  get insert(): StoredInsert | undefined {
+    return this.#functions?.insert;
+  }
+
+  /** Without the functions, the settings for the planner need a transaction. */
+  get autocommit(): JobTables["autocommit"] {
+    if (!this.#functions?.isReadCommitted) return undefined;
+    return async (script) => runScript(script(), async ([only = ""]) => rowsOf(await this.#database.run(only)));
+  }
+
+  /** Explains the error of a function that is missing. The retry sends plain statements. */
+  explain(error: unknown): Why | undefined {
+    if (!UNCALLABLE.includes(stateOf(error)) || !new RegExp(JOB_FUNCTIONS).test(messageOf(error))) return undefined;
+    this.noteMissing();
+    return {
+      code: "conflict",
+      detail: "an SQL function for jobs was dropped, or the privilege to execute it was revoked",
+    };
+  }
+
+  get #functions(): Functions | undefined {
     const place = this.#place;
     if (place !== undefined && performance.now() >= this.#searchAt) {
       this.#searchAt = performance.now() + SEARCH_MS;
       // The statements that run meanwhile report a failure of the database.
       this.find(place).catch(() => undefined);
     }
-    return this.#shortcuts;
+    return this.#found;
   }
 
   noteMissing(): void {
-    this.#shortcuts = undefined;
+    this.#found = undefined;
     this.#searchAt = Math.min(this.#searchAt, performance.now() + SEARCH_MS);
   }
 
@@ -85,7 +121,7 @@ export class PostgresJobs implements JobTables {
     await this.#database.run(catchUpJobsIn(place));
     // The functions need the columns, which a migration can add at any time.
     const hasColumns = await this.#holds([hasColumnsIn(place)]);
-    if (hasColumns) await this.#findShortcuts(place);
+    if (hasColumns) await this.#findFunctions(place);
     this.#searchAt = hasColumns ? Number.POSITIVE_INFINITY : performance.now() + SEARCH_MS;
     return true;
   }
@@ -122,8 +158,10 @@ export class PostgresJobs implements JobTables {
     return { place, statements: jobTablesIn(place) };
   }
 
-  isElsewhere(place: string, scope: string): string {
-    return hasOtherScope(this.#decisions ?? place, literalOf(scope));
+  /** A missing row proves nothing: the table may have been emptied, or the row may be newer than the snapshot. */
+  isElsewhere(place: string, scope: string): Fragment {
+    const decisions = trusted((this.#decisions ?? place) + DECISIONS_TABLE);
+    return q`exists (select from ${decisions} where txn = ${parameter(SCOPE_ROW)} and said <> ${parameter(scope)})`;
   }
 
   isMissing(error: unknown): boolean {
@@ -131,7 +169,12 @@ export class PostgresJobs implements JobTables {
   }
 
   async transaction<Result>(script: () => Script<Result>): Promise<Result> {
-    const options = { deadlineMs: TRANSACTION_MS, isolation: "read committed", isLazy: true } as const;
+    const options = {
+      deadlineMs: TRANSACTION_MS,
+      isolation: "read committed",
+      isLazy: true,
+      settings: INDEX_PLANS,
+    } as const;
     const { session } = await beginIn(this.#database, "jobs", options);
     try {
       const result = await runScript(script(), async (statements) =>
@@ -148,32 +191,21 @@ export class PostgresJobs implements JobTables {
   }
 
   /** Tables that a migration tool or another release has created can lack the functions. Without them, jobs are only slower. */
-  async #findShortcuts(place: string): Promise<void> {
-    const [claim, insert] = [claimFunctionIn(place), insertFunctionIn(place)];
-    const mayCall = (...functions: StoredFunction[]): Promise<boolean> =>
-      this.#holds(
-        functions.map(({ signature }) => `has_function_privilege(to_regprocedure(${literalOf(signature)}), 'execute')`),
-      );
-    let mayInsert = await mayCall(claim, insert);
-    if (!mayInsert) {
+  async #findFunctions(place: string): Promise<void> {
+    const queries = STORED_QUERIES.map((query) => ({ query, ...functionFor(place, query) }));
+    const insert = insertFunctionIn(place);
+    const mayCall = [...queries, insert].map(
+      ({ signature }) => `has_function_privilege(to_regprocedure(${literalOf(signature)}), 'execute')`,
+    );
+    if (!(await this.#holds(mayCall))) {
       await this.#createMissing(jobFunctionsIn(place)).catch(() => undefined);
-      if (!(await mayCall(claim))) return;
-      mayInsert = await mayCall(insert);
+      if (!(await this.#holds(mayCall))) return;
     }
-    const isReadCommitted = await this.#holds(["current_setting('transaction_isolation') = 'read committed'"]);
-    this.#shortcuts = new PostgresShortcuts({
-      dialect: this.#keyDialect,
-      place,
-      claim: claim.name,
-      onMissing: () => this.noteMissing(),
-      insert: mayInsert && this.#decisions === place ? insert.name : undefined,
-      run: async (query) => {
-        if (isReadCommitted) return rowsOf(await this.#database.run(query));
-        return this.transaction(function* (): Script<readonly Row[]> {
-          return yield [query];
-        });
-      },
-    });
+    this.#found = {
+      queries: new Map(queries.map(({ query, name }) => [query, trusted(name)])),
+      insert: this.#decisions === place ? new PostgresInserts(trusted(insert.name), this.#facts) : undefined,
+      isReadCommitted: await this.#holds(["current_setting('transaction_isolation') = 'read committed'"]),
+    };
   }
 
   /** An existing function can belong to another role, or to a newer release. */

@@ -12,8 +12,6 @@ const MAX_PAUSE_MS = 15_000;
 /** The cursor stays this far behind the clock, because a job becomes visible a little later than it is due. */
 const COMMIT_MS = 250;
 const MAX_PRIORITIES = 16;
-/** The statement for a single job does not time its scan, so at most this many claims in a row use it. */
-const MAX_UNTIMED = 10;
 
 /** The position of a ready job in the index. */
 export type Position = { rank: number; dueAt: number; number: number };
@@ -23,7 +21,6 @@ export class ScanCursor {
   readonly #starts = new Map<number, Position>();
   #frontScansMs: number[] = [];
   #frontScanAt = 0;
-  #untimedLeft = 0;
 
   /** Sorted by rank. Undefined if the next claim scans from the front. */
   get starts(): Position[] | undefined {
@@ -31,14 +28,7 @@ export class ScanCursor {
     return [...this.#starts.values()].sort((one, other) => one.rank - other.rank);
   }
 
-  /** Whether the queue is quiet, so that this claim should try the statement for a single job first. Each call counts as a claim. */
-  takeUntimed(): boolean {
-    this.#untimedLeft -= 1;
-    return this.#untimedLeft >= 0;
-  }
-
-  noteFrontScan(tookMs: number, jobs: number): void {
-    this.#untimedLeft = tookMs <= SLOW_MS && jobs <= 1 ? MAX_UNTIMED : 0;
+  noteFrontScan(tookMs: number): void {
     this.#frontScansMs = [...this.#frontScansMs.slice(1 - SAMPLES), tookMs];
     const costMs = this.#frontScansMs.length < SAMPLES ? 0 : Math.min(...this.#frontScansMs);
     this.#frontScanAt = costMs > SLOW_MS ? performance.now() + Math.min(MAX_PAUSE_MS, costMs * PAUSE_FACTOR) : 0;

@@ -11,9 +11,12 @@ import {
   QUEUES_TABLE,
 } from "../../database/jobs/layout.js";
 import { literalOf } from "../dialect.js";
-import { claimFunctionIn } from "./claim-function.js";
-import { insertFunctionIn, sendFunctionsIn } from "./send-functions.js";
+import { CLAIM } from "./claim.js";
+import { COMPLETE, COMPLETE_OR_FAIL } from "./complete.js";
+import { INSERT_FUNCTION, insertFunctionIn } from "./insert.js";
+import { sendFunctionsIn } from "./send-functions.js";
 import type { StoredFunction } from "./stored-function.js";
+import { functionFor, type StoredQuery } from "./stored-query.js";
 
 const NAME = 'text collate "C"';
 /** Each claim and each completion adds an entry next to that of the send. Without room for them, every page would be split. */
@@ -63,7 +66,15 @@ export function hasColumnsIn(place: string): string {
   return `array['${ADDED_COLUMNS.join("', '")}'] <@ array(${listColumnsIn(place)})`;
 }
 
+export const STORED_QUERIES: readonly StoredQuery<string>[] = [CLAIM, COMPLETE, COMPLETE_OR_FAIL];
+/** Matches the names of the internal functions for jobs, in all releases. */
+export const JOB_FUNCTIONS: string = [CLAIM.prefix, COMPLETE.prefix, INSERT_FUNCTION].join("|");
+
 /** Functions cannot move to another schema with their tables. They are dropped and created again. */
 export function jobFunctionsIn(place: string): StoredFunction[] {
-  return [claimFunctionIn(place), insertFunctionIn(place), ...sendFunctionsIn(place)];
+  return [
+    ...STORED_QUERIES.map((query) => functionFor(place, query)),
+    insertFunctionIn(place),
+    ...sendFunctionsIn(place),
+  ];
 }

@@ -1,25 +1,21 @@
-/** Declares a function or procedure in PL/pgSQL. PostgreSQL keeps their plans, also behind a pooler and with every library. */
+/** Declares a function in PL/pgSQL. PostgreSQL keeps its plans, also behind a pooler and with every library. */
 
 import { Hash } from "../../../../actors/data/hash.js";
 
 /** `name` is qualified. `signature` adds the types of the parameters, as `to_regprocedure` takes them. */
 export type StoredFunction = { name: string; signature: string; body: string; create: string };
 
-/** A parameter is its name, its type and optionally its default. Without `returns` it defines a procedure. */
+/** A parameter is its name, its type and optionally its default. */
 export type Definition = {
   parameters: readonly string[];
-  returns?: string;
+  returns: string;
   settings?: readonly string[];
   body: string;
 };
 
 export function storedFunction(name: string, { parameters, returns, settings = [], body }: Definition): StoredFunction {
-  const declared = `${name}(${parameters.join(", ")})`;
-  const head = [
-    `${returns ? `function ${declared} returns ${returns}` : `procedure ${declared}`} language plpgsql`,
-    ...settings,
-  ];
-  const types = parameters.map((parameter) => parameter.replace(/^inout /, "").split(" ")[1]);
+  const head = [`function ${name}(${parameters.join(", ")}) returns ${returns} language plpgsql`, ...settings];
+  const types = parameters.map((parameter) => parameter.split(" ")[1]);
   return {
     name,
     signature: `${name}(${types.join(", ")})`,

@@ -8,9 +8,8 @@ import { JOB_TABLES, MIGRATIONS_TABLE } from "../../database/jobs/layout.js";
 import { CHANGES_TABLE, KEYS_TABLE } from "../../database/key-tables.js";
 import { LAYOUT_VERSION, type MigrationOptions } from "../../database/layout.js";
 import { literalOf } from "../dialect.js";
-import { CLAIM_FUNCTION } from "../jobs/claim-function.js";
-import { addColumnsIn, hasColumnsIn, jobFunctionsIn, jobTablesIn } from "../jobs/schema.js";
-import { INSERT_FUNCTION, SEND_FUNCTION } from "../jobs/send-functions.js";
+import { addColumnsIn, hasColumnsIn, JOB_FUNCTIONS, jobFunctionsIn, jobTablesIn } from "../jobs/schema.js";
+import { SEND_FUNCTION } from "../jobs/send-functions.js";
 import { dollarQuoted } from "../jobs/stored-function.js";
 import { ORDER_LOCKS } from "../keys/advisory-locks.js";
 import {
@@ -41,7 +40,7 @@ export type Plan = MigrationOptions & {
 export const LOCK: string = `pg_advisory_xact_lock(${ORDER_LOCKS}, 1)`;
 
 /** A condition on `pg_proc` that also holds for the functions of other releases. */
-const IS_OUR_FUNCTION = `(proname ~ '^(${FUNCTION_NAME}|${CLAIM_FUNCTION}|${INSERT_FUNCTION})' or proname = '${SEND_FUNCTION}'
+const IS_OUR_FUNCTION = `(proname ~ '^(${FUNCTION_NAME}|${JOB_FUNCTIONS})' or proname = '${SEND_FUNCTION}'
         or proname = '${SEND_ALIAS}' and strpos(prosrc, '${SEND_FUNCTION}') > 0)`;
 
 const GRANTEE = "case grantee when 0 then 'public' else grantee::regrole::text end";

@@ -1,31 +1,42 @@
 /** The job tables of SQLite. A writer holds the lock of the file, so it needs no locks on rows. */
 
 import { messageOf } from "../../../support/thrown-values.js";
-import { type Creation, type JobDialect, type JobTables, STANDARD_SQL } from "../../database/jobs/job-tables.js";
+import { type Fragment, listOf, parameter, q, trusted } from "../../database/fragment.js";
+import { selectThenLease } from "../../database/jobs/claim.js";
+import { type JobDialect, STANDARD_SQL, valuesWith } from "../../database/jobs/dialect.js";
+import type { Creation, JobTables } from "../../database/jobs/job-tables.js";
 import { JOB_TABLES, JOBS_TABLE, missingColumns } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
 import { MAIN_FILE, rowsOf, type SqliteFile } from "../connection.js";
-import { DIALECT, NOW } from "../dialect.js";
+import { NOW } from "../dialect.js";
 import type { SqliteDatabase } from "../drivers/opener.js";
 import { PLACE } from "../schema.js";
 import { jobTablesIn } from "./schema.js";
 
 const LIST_COLUMNS = `select name from pragma_table_info('${JOBS_TABLE}', 'main')`;
+const VALUES = valuesWith(parameter);
 const FIND = `select 1 from ${PLACE}sqlite_master where type = 'table' and name in ('${JOB_TABLES.join("', '")}')`;
 
 export class SqliteJobs implements JobTables {
   readonly isLocal = true;
   readonly dialect: JobDialect = {
     ...STANDARD_SQL,
-    now: NOW,
-    listColumns: () => LIST_COLUMNS,
-    forUpdate: "",
-    skipLocked: "",
+    ...VALUES,
+    now: trusted(NOW),
+    onPrimary: (query) => [query],
+    listColumns: () => trusted(LIST_COLUMNS),
+    forUpdate: q``,
+    skipLocked: q``,
+    forEach: (rows, columns) => {
+      const names = (rows[0] ?? []).map((_, index) => q`v.column${index + 1}`);
+      return q`select ${columns(names)} from (values ${listOf(rows.map((row) => q`(${listOf(row.map(VALUES.value))})`))}) v`;
+    },
     // The statistics of an ANALYZE on an almost empty table would favor a full scan.
-    using: (index) => (index === "stage" || index === "id" ? `indexed by ${JOBS_TABLE}_${index}` : ""),
+    using: (index) => trusted(index === "stage" || index === "id" ? `indexed by ${JOBS_TABLE}_${index}` : ""),
     // A deferred transaction that has read cannot wait for the write lock: it fails at once.
-    beginWriting: (table) => `delete from ${table} where 0`,
+    beginWriting: (table) => q`delete from ${table} where 0`,
   };
+  readonly claim: JobTables["claim"] = selectThenLease;
   readonly #file: SqliteFile;
 
   constructor(file: SqliteFile) {
@@ -49,8 +60,8 @@ export class SqliteJobs implements JobTables {
   }
 
   /** A copy of the file has the same scope, and the path is known without waiting. */
-  isElsewhere(): string {
-    return `(${MAIN_FILE}) <> ${DIALECT.text(this.#file.path)}`;
+  isElsewhere(): Fragment {
+    return q`(${trusted(MAIN_FILE)}) <> ${parameter(this.#file.path)}`;
   }
 
   isMissing(error: unknown): boolean {

@@ -4,7 +4,6 @@ import { type Client, Pool } from "pg";
 import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, postgres } from "../../../../runtime/client.js";
-import { claimFunctionIn, FIELD, RECORD } from "../../../../runtime/participants/postgres/jobs/claim-function.js";
 import { NO_PGBOUNCER, PgBouncerServer } from "../../../servers/pgbouncer-server.js";
 import { NO_POSTGRES, type PostgresServer } from "../../../servers/postgres-server.js";
 import { startSqlServer } from "../../../servers/sql-servers.js";
@@ -73,49 +72,18 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     t.strictSame(heard, ["ready:carried", "ready:prepared"]);
   });
 
-  await t.test("a busy connection sends by a prepared statement, unless it is reset", async (t) => {
-    const database = await server.database();
-    const queue = (await appOn(t, database)).queue("q");
-    await queue.send(-1, { priority: 1 });
-    const sendMany = async (between: string) => {
-      const transaction = (await begin(t, database)) as Client;
-      for (const round of numbers(30)) {
-        await Promise.all([0, 1, 2].map((index) => queue.send(`it's ${index}`, { transaction, priority: -index })));
-        for (const text of [round % 3 === 0 ? "rollback" : "commit", between, "begin"]) await transaction.query(text);
-      }
-      const { rows } = await transaction.query(
-        "select sum(generic_plans + custom_plans) as uses from pg_prepared_statements",
-      );
-      return Number(rows[0].uses);
-    };
-    t.ok((await sendMany("select")) > 10);
-    t.equal(await sendMany("discard all"), 0);
-    t.strictSame(await drained(queue), [-1, ...[0, 1, 2].flatMap((index) => Array(40).fill(`it's ${index}`))]);
-  });
-
-  await t.test("a connection with the prepared statement still needs an open transaction and the tables", async (t) => {
+  await t.test("a connection may be reset between sends, but needs an open transaction and the tables", async (t) => {
     const database = await server.database();
     const queue = (await appOn(t, database)).queue("q");
     await queue.send(-1);
-    const [transaction, ended] = [await begin(t, database), await begin(t, database)] as [Client, Client];
-    for (const client of [transaction, ended]) {
-      for (const number of numbers(50)) {
-        await queue.send(number, { transaction: client });
-        await client.query("commit; begin");
-      }
-      const { rows } = await client.query("select generic_plans + custom_plans as uses from pg_prepared_statements");
-      t.equal(Number(rows[0].uses), 10);
+    const transaction = await begin(t, database);
+    for (const number of numbers(20)) {
+      await queue.send(number, { transaction });
+      for (const text of ["commit", "discard all", "begin"]) await transaction.query(text);
     }
-    await ended.query("commit");
-    await t.rejects(queue.send("late", { transaction: ended }), {
-      code: "invalid",
-      message: /not an open transaction/,
-    });
-    await queue.send("named", { transaction, id: "once" });
-    await queue.send("duplicate", { transaction, id: "once" });
-    await queue.send("delayed", { transaction, delayMs: 3_600_000 });
     await transaction.query("commit");
-    t.strictSame(await drained(queue), [-1, ...numbers(50), ...numbers(50), "named"]);
+    await t.rejects(queue.send("late", { transaction }), { code: "invalid", message: /not an open transaction/ });
+    t.strictSame(await drained(queue), [-1, ...numbers(20)]);
     await transaction.query("begin; drop table ayes_jobs");
     await t.rejects(queue.send("dropped", { transaction }), {
       code: "invalid",
@@ -124,44 +92,13 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     await transaction.query("rollback");
   });
 
-  await t.test("the statement for a single job claims what the scan would claim", async (t) => {
-    const database = await server.database();
-    const app = await appOn(t, database);
-    for (const queue of ["one", "two", "due", "later", "retried"]) await app.send(queue, "tea 🍵", { priority: -3 });
-    await app.send("bytes", new Uint8Array([0, 255]));
-    await app.send("two", "urgent");
-    await app.send("due", "urgent", { delayMs: 1 });
-    await app.send("later", "later", { delayMs: 3_600_000 });
-    await app.queue("retried").drain((job) => job.retryAfter(3_600_000));
-    await database.query("update ayes_jobs set stage = 1 where queue = 'retried'");
-    const client = (await begin(t, database)) as Client;
-    const claimed = async (queue: string, expectsOne: boolean) => {
-      const values = `null, null, null, null, '${queue}', 5, 1000, 7, 8000, true, null, null, 'me', ${expectsOne}`;
-      const [{ answer }] = (await client.query(`select ${claimFunctionIn("public.").name}(${values}) as answer`)).rows;
-      const { rows } = await client.query(
-        "select state, attempt, lease, worker, stage, sort_rank, sort_at - started_at as lease_ms from ayes_jobs where lease = 7",
-      );
-      await client.query("rollback; begin");
-      const [head, ...jobs] = answer.split(RECORD);
-      const [, , pendingAt, isLeft = "", took] = head.split(FIELD);
-      return { hasScanned: took !== undefined, claim: { pendingAt, isLeft, jobs, rows } };
-    };
-    const counts = { one: 1, bytes: 1, later: 1, two: 2, due: 0, retried: 1, empty: 0 };
-    for (const [queue, count] of Object.entries(counts)) {
-      const [single, scan] = [await claimed(queue, true), await claimed(queue, false)];
-      t.strictSame(single.claim, scan.claim, queue);
-      t.equal(single.claim.jobs.length, count);
-      t.equal(single.hasScanned, !["one", "bytes", "later"].includes(queue));
-    }
-  });
-
   await t.test("jobs run without the stored functions", async (t) => {
     const database = await server.database();
     const [queue, sender] = [(await appOn(t, database)).queue("q"), (await appOn(t, database)).queue("q")];
     await queue.send(1);
     await sender.send("later", { delayMs: 3_600_000 });
     for (const { name } of await database.query(
-      "select oid::regproc::text as name from pg_proc where proname ~ '^ayes_(claim|insert)'",
+      "select oid::regproc::text as name from pg_proc where proname ~ '^ayes_(claim|insert|complete)'",
     )) {
       await database.query(`drop routine ${name}`);
     }

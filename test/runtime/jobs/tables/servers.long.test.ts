@@ -8,6 +8,7 @@ import type { Participant } from "../../../../runtime/client.js";
 import { join } from "../../../../runtime/client.js";
 import { Poll } from "../../../../runtime/jobs/tables/wake-ups/poll.js";
 import type { DecidingAdapter } from "../../../../runtime/participants/database/adapter.js";
+import { q } from "../../../../runtime/participants/database/fragment.js";
 import { JOB_TABLES } from "../../../../runtime/participants/database/jobs/layout.js";
 import { sqlOf } from "../../../../runtime/participants/database/jobs/sql.js";
 import { type Handle, KINDS, type Kind, SKIP, type SqlServer, startSqlServer } from "../../../servers/sql-servers.js";
@@ -316,7 +317,7 @@ const CASES: Record<string, (t: Test, server: SqlServer, kind: Kind) => Promise<
       Pick<DecidingAdapter<Handle>, "keys" | "jobs">;
     const sql = sqlOf(keys.dialect, jobs.dialect, await keys.make());
     const run = async (poll = new Poll(), tookMs = 0) => {
-      const slow = { ...sql, clock: `${sql.now} + ${tookMs}` };
+      const slow = { ...sql, clock: q`${sql.now} + ${tookMs}` };
       const states = await poll.run(slow, ["old", "q"], (query) => keys.ask([query]));
       return { old: states[0], q: states[1] };
     };

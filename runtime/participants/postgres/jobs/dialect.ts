@@ -1,0 +1,47 @@
+/** The dialect for jobs in PostgreSQL. A list or a set of rows is one parameter, so its length does not change the text of a statement. */
+
+import { type Fragment, listOf, parameter, q, trusted } from "../../database/fragment.js";
+import { type Cell, type JobDialect, STANDARD_SQL } from "../../database/jobs/dialect.js";
+import { IS_PRIMARY } from "../connection.js";
+import type { Facts } from "../dialect.js";
+import { inputOf, recordsOf } from "./records.js";
+import { listColumnsIn } from "./schema.js";
+
+export function jobDialectOf(facts: Facts): JobDialect {
+  const among: JobDialect["among"] = (values) => {
+    // No id contains a control character.
+    const list = parameter(values.map((value) => inputOf(value, facts)).join("\x1f"));
+    return q`= any(string_to_array(${list}, chr(31))::${typeOf(values[0])}[])`;
+  };
+  return {
+    ...STANDARD_SQL,
+    among,
+    value: (value = null) =>
+      value === null ? q`null` : q`${parameter(String(inputOf(value, facts)))}::${typeOf(value)}`,
+    now: q`floor(date_part('epoch', statement_timestamp()) * 1000)::bigint`,
+    onPrimary: (query) => [q`select * from (${query}) primary_only where ${trusted(IS_PRIMARY)}`],
+    listColumns: (place) => trusted(listColumnsIn(place)),
+    forUpdate: q`for update`,
+    skipLocked: q`for update skip locked`,
+    using: () => q``,
+    forEach: (rows, columns) => {
+      const [first = []] = rows;
+      const records = recordsOf(
+        rows.map((row) => Object.fromEntries(row.entries())),
+        facts,
+      );
+      // PostgreSQL expects one row to pass the condition. Otherwise it would add up the subqueries of all rows, and compile them with JIT.
+      return q`select ${columns(first.map((_, index) => q`v."${index}"`))}
+        from jsonb_to_recordset(${records}) v (${listOf(first.map((value, index) => q`"${index}" ${typeOf(value)}`))})
+        where v."0" = v."0" + 0`;
+    },
+    updateRows: (table, columns, rows) =>
+      q`update ${table} j set ${listOf(columns.map((column) => trusted(`${column} = changed.${column}`)))}
+        from jsonb_populate_recordset(null::${table}, ${recordsOf(rows, facts)}) changed where j.number = changed.number`,
+  };
+}
+
+function typeOf(value: Cell): Fragment {
+  if (typeof value === "number") return q`bigint`;
+  return value instanceof Uint8Array ? q`bytea` : q`text`;
+}

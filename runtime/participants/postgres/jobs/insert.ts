@@ -1,0 +1,147 @@
+/** The insert of PostgreSQL, for our own commits, for `{ transaction }` and for `ayes_send`. */
+
+import { DEDUPLICATION_MS } from "../../../api/limits.js";
+import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
+import { type Fragment, parameter, q } from "../../database/fragment.js";
+import type { Insertion, StoredInsert } from "../../database/jobs/job-tables.js";
+import { JOBS_TABLE, OWNER, STAGE, TURN } from "../../database/jobs/layout.js";
+import type { Script } from "../../database/jobs/script.js";
+import { cellsOf } from "../../database/jobs/sql.js";
+import { type Facts, NOW } from "../dialect.js";
+import { repairOf } from "../keys/change-numbers.js";
+import { catchingUpIn, jobNumberingIn, NUMBER_TAKEN } from "./job-numbers.js";
+import { recordsOf } from "./records.js";
+import { dollarQuoted, internalFunction, type StoredFunction } from "./stored-function.js";
+import { CACHED_PLANS } from "./stored-query.js";
+
+/** How the name of the function begins. */
+export const INSERT_FUNCTION = "ayes_insert_";
+
+const ATTEMPTS = 4;
+
+/**
+ * With `own_scope`, it returns null and inserts nothing if the database has another scope. Otherwise it returns the `server` to pass
+ * next time: the name of a running server and a database that are known to have this scope, which saves reading the scope.
+ */
+export function insertFunctionIn(place: string): StoredFunction {
+  const server = "concat(date_part('epoch', pg_postmaster_start_time()), ' ', current_database())";
+  const source = `jsonb_to_recordset(jobs) job (ordinal integer, queue text, id text, data text, data_bytes bytea, priority integer,
+        group_name text, delay_ms bigint, at_ms bigint, deduplicate_ms bigint, traceparent text)`;
+  return internalFunction(place + INSERT_FUNCTION, {
+    parameters: ["jobs jsonb", "has_ids boolean", "own_scope text", "server text"],
+    returns: "text",
+    settings: CACHED_PLANS,
+    body: `
+declare
+  sent bigint := ${NOW}; missing integer := jsonb_array_length(jobs); scope text;
+begin
+  if own_scope is not null and server <> ${server} then
+    select said into scope from ${place}${DECISIONS_TABLE} where txn = '${SCOPE_ROW}';
+    if scope <> own_scope then
+      return null;
+    end if;
+    server := case when scope is null then '' else ${server} end;
+  end if;
+${insertionIn(place, source, "data, data_bytes, traceparent")}
+  return server;
+end`,
+  });
+}
+
+export class PostgresInserts implements StoredInsert {
+  readonly #name: Fragment;
+  readonly #facts: Facts;
+  /** Where the last insert has found our scope. */
+  #server = "";
+
+  constructor(name: Fragment, facts: Facts) {
+    this.#name = name;
+    this.#facts = facts;
+  }
+
+  inCommit(jobs: readonly Insertion[]): Fragment {
+    return q`select 1 as one where ${this.#call(jobs, q`null, ''`)} is null`;
+  }
+
+  *inScope(jobs: readonly Insertion[], scope: string): Script<boolean> {
+    const [[server] = []] = yield [
+      q`select ${this.#call(jobs, q`${parameter(scope)}, ${parameter(this.#server)}`)} as server`,
+    ];
+    if (server === null) return false;
+    this.#server = String(server);
+    return true;
+  }
+
+  #call(jobs: readonly Insertion[], scope: Fragment): Fragment {
+    const records = jobs.map((job, index) => {
+      const [data, data_bytes] = cellsOf(job.data);
+      return {
+        ordinal: index + 1,
+        queue: job.queue,
+        id: job.id,
+        data,
+        data_bytes,
+        priority: job.priority,
+        group_name: job.group,
+        delay_ms: job.delayMs,
+        at_ms: job.at,
+        deduplicate_ms: job.isNamed ? DEDUPLICATION_MS : undefined,
+        traceparent: job.traceparent,
+      };
+    });
+    const hasIds = jobs.some(({ isNamed }) => isNamed) ? q`true` : q`false`;
+    return q`${this.#name}(${recordsOf(records, this.#facts)}, ${hasIds}, ${scope})`;
+  }
+}
+
+/**
+ * A block that inserts the rows of `source`, including the columns in `copied`. It needs the variables `sent`, `has_ids` and `missing`,
+ * which starts as the number of rows. A duplicate neither fails nor locks the earlier job.
+ *
+ * Reading the ids first avoids a conflict with a worker that updates an earlier job. A serializable transaction inserts first, because
+ * its read would conflict with all sends of neighboring ids. It reads first only where a second pass could change the order of a group.
+ * If an insert adds nothing although no job has the id, its number was taken.
+ */
+export function insertionIn(place: string, source: string, copied: string): string {
+  const jobs = place + JOBS_TABLE;
+  const isReady = "num_nonnulls(at_ms, delay_ms, group_name) = 0";
+  const dueAt = "coalesce(at_ms, sent + delay_ms, sent)";
+  const isOver = "state in ('done', 'cancelled') and lease is null and coalesce(deduplicates_until, 0) <= sent";
+  const hint = dollarQuoted(`Run this SQL as the owner of the table: ${repairOf(jobNumberingIn(place))}`, "hint");
+  return `  declare
+    reads_first boolean := has_ids; are_free boolean[]; expired bigint[]; retired bigint; inserted integer;
+  begin
+  if has_ids and current_setting('transaction_isolation') = 'serializable' then
+    select count(group_name) > count(distinct group_name) into reads_first from ${source};
+  end if;
+  for pass in 1 .. ${ATTEMPTS + 1} loop
+    if reads_first or pass > 1 then
+      select array_agg(is_over is not false order by ordinal), count(*) filter (where is_over is not false), array_agg(number) filter (where is_over)
+        into are_free, missing, expired from ${source}
+        left join lateral (select number, ${isOver} as is_over
+          from ${jobs} j where j.id = job.id and j.queue = job.queue and reserved = ${OWNER} limit 1) earlier on true;
+      exit when missing = 0;
+      if pass > ${ATTEMPTS} then
+        raise unique_violation using message = '${NUMBER_TAKEN}. The job was not sent', hint = ${hint};
+      elsif expired is not null then
+        foreach retired in array expired loop
+          update ${jobs} set reserved = null where number = retired;
+        end loop;
+      elsif pass > 1 then
+        ${catchingUpIn(place)}
+      end if;
+    end if;
+    insert into ${jobs} (queue, id, priority, group_name, ${copied},
+        state, attempt, reserved, sent_at, due_at, sort_at, deduplicates_until, stage, sort_rank, turn)
+      select queue, id, priority, group_name, ${copied},
+        'waiting', 0, ${OWNER}, sent, ${dueAt}, ${dueAt}, sent + deduplicate_ms,
+        case when ${isReady} then ${STAGE.ready} else ${STAGE.pending} end,
+        case when ${isReady} then -priority::bigint else 0 end,
+        case when group_name is not null then ${TURN.sent} end
+      from ${source}
+      where are_free[ordinal] is not false on conflict do nothing;
+    get diagnostics inserted = row_count;
+    exit when inserted = missing;
+  end loop;
+  end;`;
+}

@@ -1,0 +1,21 @@
+/** Passes values to PostgreSQL in the text form that its types accept. */
+
+import { type Fragment, parameter, q } from "../../database/fragment.js";
+import type { Cell } from "../../database/jobs/dialect.js";
+import { hexOf } from "../../database/statements.js";
+import { escapeForeign, type Facts } from "../dialect.js";
+
+/** One parameter with all records, for `jsonb_to_recordset`. */
+export function recordsOf(records: readonly Readonly<Record<string, Cell>>[], facts: Facts): Fragment {
+  const inputs = records.map((record) => {
+    const input = { ...record };
+    for (const name in record) input[name] = inputOf(record[name], facts);
+    return input;
+  });
+  return q`${parameter(JSON.stringify(inputs))}::jsonb`;
+}
+
+export function inputOf(value: Cell, facts: Facts): Exclude<Cell, Uint8Array> {
+  if (typeof value === "string") return escapeForeign(value, facts);
+  return value instanceof Uint8Array ? `\\x${hexOf(value)}` : value;
+}
