@@ -3,21 +3,28 @@
  * most of the time. So the worker may then claim ahead, and those jobs wait here for a moment.
  */
 
-/** Handlers count as quick below this average. The average starts at its cap, and needs about 80 quick jobs to fall that far. */
-const QUICK_MS = 10;
+/** Handlers count as quick below this average, once so many have run. After jobs were handed back, the average starts at its cap. */
+const QUICK_MS = 15;
+const MIN_SAMPLES = 16;
 const CAP_MS = 50;
 const SMOOTHING = 0.02;
-/** A claim ahead takes this many times the concurrency, within bounds. A worker holds at most two such claims. */
-const BATCH_FACTOR = 6;
+/**
+ * A claim ahead takes the jobs for `BATCH_MS`, within these bounds, and at most `GROWTH` times as many as the worker has run so far.
+ * A worker holds at most two such claims.
+ */
+const BATCH_MS = 60;
+const BATCH_BYTES = 2 * 2 ** 20;
 const MAX_BATCH = 250;
+const GROWTH = 4;
 /** When jobs have been waiting for this long since the last claim ahead, they go back to the queue, where other workers can run them. */
 const MAX_WAIT_MS = 250;
 
 export class Slots {
   readonly #concurrency: number;
-  readonly #batch: number;
   #busy = 0;
-  #averageMs = CAP_MS;
+  #samples = 0;
+  #averageMs = 0;
+  #averageBytes = 0;
   readonly #waiting: ((hasSlot: boolean) => void)[] = [];
   #timer: NodeJS.Timeout | undefined;
   #isPaused = false;
@@ -25,7 +32,6 @@ export class Slots {
 
   constructor(concurrency: number) {
     this.#concurrency = concurrency;
-    this.#batch = Math.max(concurrency, Math.min(MAX_BATCH, BATCH_FACTOR * concurrency));
   }
 
   /** The jobs that run or wait for a slot. */
@@ -34,13 +40,20 @@ export class Slots {
   }
 
   get isQuick(): boolean {
-    return this.#averageMs < QUICK_MS;
+    return this.#samples >= MIN_SAMPLES && this.#averageMs < QUICK_MS;
   }
 
   /** How many jobs to claim. A claim ahead is made only when there is room for a whole batch. */
   room(isAhead: boolean): number {
-    if (isAhead) return this.size <= this.#batch ? this.#batch : 0;
-    return Math.max(0, this.#concurrency - this.size);
+    const concurrency = this.#concurrency;
+    if (!isAhead) return Math.max(0, concurrency - this.size);
+    const bounds = [
+      (concurrency * BATCH_MS) / this.#averageMs,
+      BATCH_BYTES / this.#averageBytes,
+      GROWTH * this.#samples,
+    ];
+    const batch = Math.max(concurrency, Math.floor(Math.min(MAX_BATCH, ...bounds)));
+    return this.size <= batch ? batch : 0;
   }
 
   /** Holds new jobs back until the worker has sent its next claim, so that the database works while the handlers run. */
@@ -65,8 +78,10 @@ export class Slots {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  free(tookMs: number): void {
-    this.#averageMs += SMOOTHING * (Math.min(tookMs, CAP_MS) - this.#averageMs);
+  free(tookMs: number, bytes = 0): void {
+    const weight = Math.max(SMOOTHING, 1 / ++this.#samples);
+    this.#averageBytes += weight * (bytes - this.#averageBytes);
+    this.#averageMs += weight * (Math.min(tookMs, CAP_MS) - this.#averageMs);
     this.#busy -= 1;
     if (!this.#isPaused) this.#fill();
   }

@@ -222,7 +222,7 @@ export class Worker {
     const ending = await (runs ? job.run() : job.skip());
     const tookMs = performance.now() - startedAt;
     const recording = ending && this.#recorder.record(ending);
-    if (hasSlot) this.#slots.free(tookMs);
+    if (hasSlot) this.#slots.free(tookMs, claimed.data?.length);
     if (this.#needsSlot) this.#claiming.wake();
     const recorded = recording ? await recording : "recorded";
     this.#noteRecorded(job, ending, recorded);
