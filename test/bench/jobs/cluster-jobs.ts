@@ -7,6 +7,7 @@ import { type Row, ratio } from "../applications.js";
 import { median } from "../median.js";
 import { Fleet } from "./fleet.js";
 import { PROJECTS, requirePeer } from "./libraries.js";
+import { EMPTY } from "./workloads.js";
 
 /** The clients that send, and the concurrency of the worker. */
 const CLIENTS = 64;
@@ -26,11 +27,11 @@ async function connectRow(rounds: number): Promise<Row> {
   const cluster = await open({ temporary: true });
   const serving = await serve(cluster, { port: 0, chaos: false });
   const fleet = await Fleet.start("cluster", { host: serving.url }, 8);
-  await fleet.turn(8, COUNT);
+  await fleet.turn(8, { ...EMPTY, backlog: COUNT });
   const [one, eight]: [number[], number[]] = [[], []];
   for (let round = 0; round < rounds; round += 1) {
-    one.push(await fleet.turn(1, COUNT));
-    eight.push(await fleet.turn(8, COUNT));
+    one.push(await fleet.turn(1, { ...EMPTY, backlog: COUNT }));
+    eight.push(await fleet.turn(8, { ...EMPTY, backlog: COUNT }));
   }
   await fleet.close();
   await serving.close();

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { PoolConfig } from "pg";
 import { LIBRARIES, type Library, type LibraryName } from "./libraries.js";
 import type { Command, Report } from "./worker-process.js";
+import type { Workload } from "./workloads.js";
 
 const WORKER = new URL("./worker-process.js", import.meta.url);
 /** A turn is timed from this share of its jobs to the same share before its end, which leaves out the start and the last polls. */
@@ -53,13 +54,13 @@ export class Fleet {
     return fleet;
   }
 
-  /** Adds `count` jobs, lets some workers run as many, and resolves with the jobs per second. `beforeStart` runs in between. */
-  async turn(workers: number, count: number, beforeStart?: () => Promise<unknown>): Promise<number> {
-    await this.library.fill(count);
+  /** Adds a backlog, lets some workers run as many jobs, and resolves with the jobs per second. `beforeStart` runs in between. */
+  async turn(workers: number, workload: Workload, beforeStart?: () => Promise<unknown>): Promise<number> {
+    await this.library.fill(workload);
     await beforeStart?.();
     this.#handled = 0;
-    const marks = Promise.all([MARGIN, 1 - MARGIN, 1].map((share) => this.#reached(share * count)));
-    const [[first, last]] = await Promise.all([marks, this.command({ is: "start" }, workers)]);
+    const marks = Promise.all([MARGIN, 1 - MARGIN, 1].map((share) => this.#reached(share * workload.backlog)));
+    const [[first, last]] = await Promise.all([marks, this.command({ is: "start", workload }, workers)]);
     this.heapBytes = Math.max(...(await this.command({ is: "stop" }, workers)));
     return (1000 * (Number(last?.handled) - Number(first?.handled))) / (Number(last?.at) - Number(first?.at));
   }

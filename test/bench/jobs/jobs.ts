@@ -8,11 +8,10 @@ import { atMost, type Row, ratio } from "../applications.js";
 import { median } from "../median.js";
 import { Fleet } from "./fleet.js";
 import { inTransaction, PROJECTS, requirePeer } from "./libraries.js";
+import { COMPARISONS, comparisonRow, latencyRow } from "./peer-queues.js";
+import { roundTripRows } from "./round-trips.js";
+import { EMPTY, WORKLOADS } from "./workloads.js";
 
-const NAMES = ["Ayes", "pg-boss", "Graphile Worker"] as const;
-const WORKERS = [1, 4, 8];
-const BACKLOG = 20_000;
-const LATENCY_SAMPLES = 200;
 const ORDER_CLIENTS = 8;
 const SLICE_MS = 300;
 const WARM_UP_SLICES = 10;
@@ -44,47 +43,18 @@ function hasPeers(): boolean {
 
 export async function jobRows(rounds: number): Promise<Row[]> {
   if (NO_POSTGRES) return [];
-  const server = await startServer();
-  const rows = [...(hasPeers() ? await peerRows(server, rounds) : []), await outboxRow(server, rounds)];
-  await server.stop();
-  return rows;
+  const rows = await onNewServer(({ options }) => roundTripRows(options));
+  if (hasPeers()) {
+    for (const one of COMPARISONS) rows.push(await onNewServer(({ options }) => comparisonRow(options, rounds, one)));
+    rows.push(await onNewServer(({ options }) => latencyRow(options)));
+  }
+  return [...rows, await onNewServer((server) => outboxRow(server, rounds))];
 }
 
-async function peerRows({ options }: PostgresServer, rounds: number): Promise<Row[]> {
-  const fleets: Fleet[] = [];
-  for (const name of NAMES) fleets.push(await Fleet.start(name, options, Math.max(...WORKERS)));
-  const inTurn = async (times: number, measure: (fleet: Fleet) => Promise<number>) => {
-    const samples = fleets.map((): number[] => []);
-    for (let time = 0; time < times; time += 1) {
-      for (const [index, fleet] of fleets.entries()) samples[index]?.push(await measure(fleet));
-    }
-    const [ours = 0, ...theirs] = samples.map(median);
-    const of = (digits: number) =>
-      NAMES.map((name, at) => `${name} ${[ours, ...theirs][at]?.toFixed(digits)}`).join(", ");
-    return { ours, theirs, of };
-  };
-  const rows: Row[] = [];
-  const pool = new Pool(options);
-  // Otherwise the plans and the dead rows of each library would depend on when autovacuum has last run.
-  const vacuum = () => pool.query("vacuum analyze");
-  await inTurn(1, (fleet) => fleet.turn(Math.max(...WORKERS), 2 * BACKLOG, vacuum));
-  for (const workers of WORKERS) {
-    const { ours, theirs, of } = await inTurn(rounds, (fleet) => fleet.turn(workers, BACKLOG, vacuum));
-    rows.push({
-      ...ratio(`a backlog, workers: ${workers} / the faster peer`, ours, Math.max(...theirs), 1),
-      of: `${of(0)} jobs/s`,
-    });
-  }
-  await vacuum().then(() => pool.end());
-  for (const fleet of fleets) await fleet.command({ is: "start" }, 1);
-  await sleep(2000);
-  const { ours, theirs, of } = await inTurn(LATENCY_SAMPLES, (fleet) => fleet.latency());
-  rows.push({
-    ...atMost("commit to handler, p50 / the faster peer", ours, Math.min(...theirs), 1.1),
-    of: `${of(2)} ms`,
-  });
-  for (const fleet of fleets) await fleet.close();
-  return rows;
+/** The rows that one workload leaves behind must not slow down the next. */
+async function onNewServer<Result>(measure: (server: PostgresServer) => Promise<Result>): Promise<Result> {
+  const server = await startServer();
+  return measure(server).finally(() => server.stop());
 }
 
 /** Short alternating slices, because the rate of a disk that flushes drifts within seconds. That drift cancels in the totals. */
@@ -133,7 +103,7 @@ type Pair = { usual: Fleet; stressed: Fleet; server: PostgresServer };
 async function compared(measure: (pair: Pair) => Promise<Row[]>): Promise<Row[]> {
   const [other, server] = [await startServer(), await startServer()];
   const [usual, stressed] = [await Fleet.start("Ayes", other.options, 1), await Fleet.start("Ayes", server.options, 1)];
-  for (const fleet of [usual, stressed]) await fleet.turn(1, BACKLOG);
+  for (const fleet of [usual, stressed]) await fleet.turn(1, EMPTY);
   const rows = await measure({ usual, stressed, server });
   await Promise.all([usual.close(), stressed.close()]);
   await Promise.all([other.stop(), server.stop()]);
@@ -141,11 +111,11 @@ async function compared(measure: (pair: Pair) => Promise<Row[]>): Promise<Row[]>
 }
 
 async function millionRows({ usual, stressed }: Pair, rounds: number): Promise<Row[]> {
-  await stressed.library.fill(MILLION);
+  await stressed.library.fill({ ...EMPTY, backlog: MILLION });
   const [few, many]: [number[], number[]] = [[], []];
   for (let round = 0; round < rounds; round += 1) {
-    few.push(await usual.turn(1, BACKLOG));
-    many.push(await stressed.turn(1, BACKLOG));
+    few.push(await usual.turn(1, EMPTY));
+    many.push(await stressed.turn(1, EMPTY));
   }
   const [heap = 0, usualHeap = 0] = [stressed, usual].map(({ heapBytes }) => heapBytes / 2 ** 20);
   return [
@@ -163,8 +133,8 @@ async function heldRows({ usual, stressed, server }: Pair): Promise<Row[]> {
   const [free, held]: [number[], number[]] = [[], []];
   await inTransaction(pool, async () => {
     for (const until = performance.now() + HELD_MS; performance.now() < until; ) {
-      free.push(await usual.turn(1, BACKLOG));
-      held.push(await stressed.turn(1, BACKLOG));
+      free.push(await usual.turn(1, EMPTY));
+      held.push(await stressed.turn(1, EMPTY));
     }
   });
   await pool.end();
@@ -177,7 +147,7 @@ async function idleRow(): Promise<Row> {
   const server = await startServer();
   const fleet = await Fleet.start("Ayes", server.options, 4);
   await fleet.library.close();
-  await fleet.command({ is: "start", queues: Array.from({ length: 30 }, (_, index) => `queue-${index}`) }, 4);
+  await fleet.command({ is: "start", workload: WORKLOADS.queues }, 4);
   const pool = new Pool({ ...server.options, database: "template1" });
   const count = async () => {
     const query = "select xact_commit + xact_rollback as count from pg_stat_database where datname = $1";

@@ -4,25 +4,27 @@
  */
 
 import { createRequire } from "node:module";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Pool, type PoolClient, type PoolConfig } from "pg";
 import { connect, join, postgres, type ThrowingStore } from "../../../runtime/client.js";
+import { compact } from "../../../runtime/support/defined-properties.js";
+import { EMPTY, inBulks, queuesOf, type Workload } from "./workloads.js";
 
 export const PROJECTS = fileURLToPath(new URL("../../../../test/examples/projects/", import.meta.url));
 export const requirePeer = createRequire(`${PROJECTS}package.json`);
-export const CONCURRENCY = 32;
 export const INSERT_ORDER = "insert into orders (number) values ($1)";
-const QUEUE = "mails";
-/** The number of jobs that one call inserts while a backlog is built. */
-const BULK = 2000;
+const [QUEUE = ""] = queuesOf(EMPTY);
+/** About as many jobs as a worker of Ayes claims ahead. */
+const LOCAL_QUEUE = 500;
 
 export type Library = {
   /** Adds a backlog. */
-  fill(count: number): Promise<void>;
+  fill(workload: Workload): Promise<void>;
   /** Commits an order together with its job. */
   order(): Promise<unknown>;
   /** Starts a worker, and resolves with the function that stops it. */
-  work(handler: () => void, queue?: string): Promise<() => Promise<unknown>>;
+  work(handler: () => void, workload: Workload): Promise<() => Promise<unknown>>;
   close(): Promise<unknown>;
 };
 
@@ -38,17 +40,19 @@ export async function inTransaction(pool: Pool, work: (client: PoolClient) => Pr
   client.release();
 }
 
-async function inBulks(count: number, insert: (orders: { order: number }[]) => Promise<unknown>): Promise<void> {
-  for (let done = 0; done < count; done += BULK) {
-    await insert(Array.from({ length: Math.min(BULK, count - done) }, (_, index) => ({ order: done + index })));
-  }
-}
-
 function ofAyes(app: ThrowingStore): Library {
   return {
-    fill: (count) => inBulks(count, (orders) => app.transaction((t) => orders.map((data) => t.send(QUEUE, data)))),
+    fill: (workload) =>
+      inBulks(workload, (jobs) =>
+        app.transaction((t) => jobs.map(({ queue, data, ...options }) => t.send(queue, data, options))),
+      ),
     order: () => app.send(QUEUE, { order: 7 }),
-    work: async (handler, queue = QUEUE) => app.work(queue, handler, { concurrency: CONCURRENCY }).close,
+    async work(handler, workload) {
+      const { concurrency, globalConcurrency, keepMs } = workload;
+      const options = compact({ concurrency, globalConcurrency, keepMs });
+      const workers = queuesOf(workload).map((queue) => app.work(queue, handler, options));
+      return () => Promise.all(workers.map((worker) => worker.close()));
+    },
     close: () => app.close(),
   };
 }
@@ -62,6 +66,14 @@ async function ayes(options: PoolConfig): Promise<Library> {
   const app = await join({ db: postgres(pool, { schema: "ayes" }) }, { aborts: "throw" });
   return {
     ...ofAyes(app),
+    async work(handler, workload) {
+      if (!workload.writesRow) return ofAyes(app).work(handler, workload);
+      return app.work(
+        String(queuesOf(workload)),
+        (job) => job.transaction(async (t) => void (await (await t.join("db")).query(INSERT_ORDER, [7]))).then(handler),
+        { concurrency: workload.concurrency },
+      ).close;
+    },
     order: () =>
       app.transaction(async (t) => {
         await (await t.join("db")).query(INSERT_ORDER, [7]);
@@ -81,28 +93,56 @@ async function pgBoss(options: PoolConfig): Promise<Library> {
   });
   boss.on("error", console.error);
   await boss.start();
-  await boss.createQueue(QUEUE, { notify: true });
   return {
-    fill: (count) =>
-      inBulks(count, (orders) =>
+    async fill(workload) {
+      // An id deduplicates only under a policy.
+      const policy = workload.groups ? "key_strict_fifo" : workload.hasIds ? "exclusive" : "standard";
+      const shared = workload.globalConcurrency && { group: { id: "all" } };
+      for (const queue of queuesOf(workload)) await boss.createQueue(queue, { notify: true, policy });
+      await inBulks(workload, (jobs, queue) =>
         boss.insert(
-          QUEUE,
-          orders.map((data) => ({ data })),
+          queue,
+          jobs.map(({ data, id, group }) => ({ data, singletonKey: id ?? group, ...shared })),
         ),
-      ),
-    order: () =>
-      inTransaction(pool, (client) => {
-        const db = { executeSql: (text: string, values: unknown[]) => client.query(text, values) };
-        return boss.send(QUEUE, { order: 7 }, { db });
-      }),
-    async work(handler) {
-      const tuning = { batchSize: CONCURRENCY, burstWhenBatchFull: true, pollingIntervalSeconds: 0.5 };
-      await boss.work(QUEUE, tuning, async (jobs: unknown[]) => {
-        for (const _ of jobs) handler();
-      });
-      return () => boss.offWork(QUEUE, { wait: true });
+      );
+    },
+    order: () => inTransaction(pool, (client) => boss.send(QUEUE, { order: 7 }, within(client))),
+    async work(handler, workload) {
+      if (workload.writesRow || workload.groups || workload.globalConcurrency)
+        return fetchInLoop(boss, pool, handler, workload);
+      const tuning = { batchSize: workload.concurrency, burstWhenBatchFull: true, pollingIntervalSeconds: 0.5 };
+      for (const queue of queuesOf(workload))
+        await boss.work(queue, tuning, async (jobs: unknown[]) => void jobs.map(handler));
+      return () => Promise.all(queuesOf(workload).map((queue) => boss.offWork(queue, { wait: true })));
     },
     close: () => boss.stop({ graceful: false }).then(() => pool.end()),
+  };
+}
+
+function within(client: PoolClient): object {
+  return { db: { executeSql: (text: string, values: unknown[]) => client.query(text, values) } };
+}
+
+type Boss = Record<"fetch" | "complete", (...given: unknown[]) => Promise<{ id: string }[]>>;
+
+/** The worker of pg-boss would wait for its next poll after a batch that is not full. */
+function fetchInLoop(boss: Boss, pool: Pool, handler: () => void, workload: Workload): () => Promise<void> {
+  const [queue] = queuesOf(workload);
+  const options = compact({ batchSize: workload.concurrency, groupConcurrency: workload.globalConcurrency });
+  const withRow = (id: string) =>
+    inTransaction(pool, (client) => boss.complete(queue, id, null, within(client))).then(handler);
+  let isStopped = false;
+  const looping = (async () => {
+    while (!isStopped) {
+      const ids = (await boss.fetch(queue, options)).map(({ id }) => id);
+      if (ids.length === 0) await sleep(1);
+      else if (workload.writesRow) await Promise.all(ids.map(withRow));
+      else await boss.complete(queue, ids).then(() => ids.map(handler));
+    }
+  })();
+  return () => {
+    isStopped = true;
+    return looping;
   };
 }
 
@@ -115,18 +155,20 @@ async function graphileWorker(options: PoolConfig): Promise<Library> {
   const utils = await makeWorkerUtils(shared);
   await utils.migrate();
   return {
-    fill: (count) =>
-      inBulks(count, (orders) => utils.addJobs(orders.map((payload) => ({ identifier: QUEUE, payload })))),
+    fill: (workload) =>
+      inBulks(workload, (jobs) =>
+        utils.addJobs(jobs.map(({ queue, data, id }) => ({ identifier: queue, payload: data, jobKey: id }))),
+      ),
     order: () =>
       inTransaction(pgPool, (client) =>
         client.query("select graphile_worker.add_job($1, $2)", [QUEUE, '{"order": 7}']),
       ),
-    async work(handler) {
-      const worker = { localQueue: { size: CONCURRENCY + 1 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
-      const taskList = { [QUEUE]: async () => handler() };
+    async work(handler, workload) {
+      const worker = { localQueue: { size: LOCAL_QUEUE }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
+      const taskList = Object.fromEntries(queuesOf(workload).map((queue) => [queue, async () => handler()]));
       const runner = await run({
         ...shared,
-        concurrency: CONCURRENCY,
+        concurrency: workload.concurrency * (workload.queues ?? 1),
         noHandleSignals: true,
         preset: { worker },
         taskList,

@@ -90,7 +90,7 @@ export async function sagaRows(rounds: number): Promise<Row[]> {
   const server = await startServer();
   const [ours = 0, theirs = 0] = await ratesOf([await ayes(server.options), await dbos(server.options)], rounds);
   await server.stop();
-  return [ratio("a saga of three steps / the same in DBOS", ours, theirs, 1)];
+  return [ratio("a saga of three steps / the same in DBOS", ours, theirs, 1.3)];
 }
 
 /** Putting the jobs to sleep takes some minutes. */

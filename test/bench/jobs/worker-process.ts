@@ -1,8 +1,9 @@
 /** A worker process of the benchmarks. It runs empty handlers, and reports how many have run and when. */
 
 import { LIBRARIES, type LibraryName } from "./libraries.js";
+import type { Workload } from "./workloads.js";
 
-export type Command = { is: "start"; queues?: readonly string[] } | { is: "stop" };
+export type Command = { is: "start"; workload: Workload } | { is: "stop" };
 /** `at` is when the latest handler ran, in milliseconds on the clock that all processes of the machine share. */
 export type Report = { is: "ready"; heapBytes: number } | { is: "handled"; count: number; at: number };
 
@@ -10,7 +11,7 @@ const REPORT_MS = 10;
 
 const [name = "", options = ""] = process.argv.slice(2);
 const library = await LIBRARIES[name as LibraryName](JSON.parse(options));
-let stops: (() => Promise<unknown>)[] = [];
+let stop: (() => Promise<unknown>) | undefined;
 let [count, at] = [0, 0];
 
 function report(message: Report): void {
@@ -30,13 +31,13 @@ function handler(): void {
 
 process.on("message", async (command: Command) => {
   if (command.is === "start") {
-    stops = await Promise.all((command.queues ?? [undefined]).map((queue) => library.work(handler, queue)));
+    stop = await library.work(handler, command.workload);
     return report({ is: "ready", heapBytes: 0 });
   }
   // The heap is measured while the workers still exist.
   globalThis.gc?.();
   const heapBytes = process.memoryUsage().heapUsed;
-  await Promise.all(stops.map((stop) => stop()));
+  await stop?.();
   flush();
   report({ is: "ready", heapBytes });
 });
