@@ -22,6 +22,7 @@ export const STEP_KINDS: Readonly<Record<StepInfo["kind"], string>> = {
   call: "call",
   sleep: "sleep",
   wait: "wait for",
+  child: "child",
 };
 
 export function statusOf(job: Described, now: number, timeText: TimeText): Status {
@@ -45,6 +46,11 @@ function waitingStatusOf({ attempt, dueAt = 0, waitingFor = [] }: Described, now
   if (events.length > 0) {
     const waits = events.map(({ name, until }) => `"${name}"${until === undefined ? "" : ` until ${timeText(until)}`}`);
     return { label: "waiting", detail: `for the event ${waits.join(" and ")}`, tone: "accent" };
+  }
+  const children = waitingFor.filter(({ kind }) => kind === "child");
+  if (children.length > 0) {
+    const detail = children.length === 1 ? `for the child "${children[0]?.name}"` : `for ${children.length} children`;
+    return { label: "waiting", detail, tone: "accent" };
   }
   if (waitingFor.length > 0) return { label: "sleeping", detail: `until ${timeText(dueAt)}`, tone: "faint" };
   if (attempt === 0) return { label: "delayed", detail: `until ${timeText(dueAt)}`, tone: "faint" };

@@ -1,7 +1,16 @@
 /** Jobs: their options, what a handler receives, and what is stored about them. `queues.ts` has the calls. */
 
-import type { Value } from "./operations.js";
-import type { CallContext, CallOptions, SagaInfo, StepOptions, Undoing, WaitOptions } from "./sagas.js";
+import type { Stored, Value } from "./operations.js";
+import type {
+  CallContext,
+  CallOptions,
+  ChildOptions,
+  ChildQueue,
+  SagaInfo,
+  StepOptions,
+  Undoing,
+  WaitOptions,
+} from "./sagas.js";
 import type { Signal } from "./signal.js";
 import type { StoreFunction, StoreFunctionOptions } from "./store.js";
 
@@ -121,6 +130,8 @@ export type Job<T = Value, Run = JobTransactionCall> = {
   retryAfter(delayMs: number): never;
   /** Ends the handler, and dead-letters the job without a retry. It throws like `retryAfter`. `reason` is a text or an error. */
   fail(reason: unknown): never;
+  /** Ends the handler like `fail`, and runs the compensations. The job is `cancelled`, so it raises no alert and blocks no group. */
+  cancel(reason: unknown): never;
   /**
    * Runs a transaction function exactly once for this job, and resolves with its value. When the handler runs again, the step returns
    * the stored value. It rejects if the transaction does not commit. A name has 1 to 128 characters, and is unique within the job.
@@ -129,17 +140,31 @@ export type Job<T = Value, Run = JobTransactionCall> = {
     name: string,
     work: (t: TransactionOf<Run>) => Result | Promise<Result>,
     options?: StepOptions,
-  ): Promise<Result>;
+  ): Promise<Stored<Result>>;
   /** Calls another service at least once, always with the same idempotency key, and stores the value like a step. */
   call<Result>(
     name: string,
     work: (context: CallContext) => Result | Promise<Result>,
     options?: CallOptions,
-  ): Promise<Result>;
+  ): Promise<Stored<Result>>;
   /** Suspends the job for this many milliseconds. It then holds no slot and no lease, and its handler later starts again on any worker. */
   sleep(name: string, ms: number): Promise<void>;
   /** Suspends the job until `notify()` has sent it the event of this name. Resolves with its value, or with undefined after the timeout. */
-  waitFor<Event = Value>(name: string, options?: WaitOptions): Promise<Event | undefined>;
+  waitFor<Event = Value>(name: string, options?: WaitOptions): Promise<Stored<Event> | undefined>;
+  /** Sends a job exactly once, and suspends this job until the child has a result. Rejects with `job-failed` or `job-cancelled`. */
+  child<Input, Result>(
+    name: string,
+    queue: ChildQueue<Input, Result>,
+    data: Input,
+    options?: ChildOptions,
+  ): Promise<Result>;
+  /** Sends a job exactly once, and suspends this job until the child has a result. Rejects with `job-failed` or `job-cancelled`. */
+  child<Result = Value | undefined>(
+    name: string,
+    queue: string,
+    data: unknown,
+    options?: ChildOptions,
+  ): Promise<Stored<Result>>;
   /** In a compensation: the step that it undoes. Undefined in any other job. */
   readonly undoing: Undoing | undefined;
 };
@@ -148,7 +173,9 @@ export type Job<T = Value, Run = JobTransactionCall> = {
  * Processes one job. The job is completed when the handler returns, and the returned value is its result, if that can be stored. If
  * the handler throws, the job is retried after a backoff.
  */
-export type JobHandler<T = Value, Run = JobTransactionCall> = (job: Job<T, Run>) => unknown;
+export type JobHandler<T = Value, Run = JobTransactionCall, Result = unknown> = (
+  job: Job<T, Run>,
+) => Result | PromiseLike<Result>;
 
 /** Options of `close()` of a worker or a store. */
 export type CloseOptions = {
@@ -185,7 +212,7 @@ export type JobError = {
 };
 
 /** What is stored about a job. Times are in milliseconds since 1970. */
-export type JobInfo<T = Value> = SagaInfo & {
+export type JobInfo<T = Value, Result = Value> = SagaInfo & {
   id: string;
   queue: string;
   state: JobState;
@@ -193,7 +220,9 @@ export type JobInfo<T = Value> = SagaInfo & {
   attempt: number;
   data: T;
   /** What the handler of a done job has returned, if that could be stored. */
-  result?: Value;
+  result?: Result;
+  /** Why the value that the handler has returned could not be stored. */
+  resultError?: string;
   /** The error of the latest failed attempt. */
   error?: string;
   /** The latest 25 failed attempts, oldest first. */
@@ -221,9 +250,9 @@ export type JobInfo<T = Value> = SagaInfo & {
 export type JobCounts = Record<JobState, number> & {
   /** Waiting jobs that are due, including those that wait for earlier jobs of their group. */
   ready: number;
-  /** Waiting jobs that are not due yet, and have used no attempt. */
+  /** Waiting jobs that are not due yet, and wait for no backoff. They include suspended sagas. */
   delayed: number;
-  /** Waiting jobs that are not due yet, and have used an attempt. */
+  /** Waiting jobs that are in the backoff after a failed attempt. */
   retrying: number;
 };
 

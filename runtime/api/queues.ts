@@ -13,8 +13,9 @@ import type {
   UnscheduleOptions,
   WorkOptions,
 } from "./jobs.js";
-import type { Storable, Value } from "./operations.js";
+import type { QueueInput, Sendable, Stored, Value } from "./operations.js";
 import type { NotifyOptions } from "./sagas.js";
+import type { FunctionResult } from "./transactions.js";
 
 /** Selects jobs for `queue.list()`. */
 export type JobQuery = {
@@ -32,6 +33,19 @@ export type ResultOptions = {
   deadlineMs?: number | undefined;
 };
 
+/** Options of `queue.drain()`. */
+export type DrainOptions = WorkOptions & {
+  /** For tests: when no job is due, time skips to the next end of a delay, a backoff, a sleep or the timeout of a wait. Default: false. */
+  skipDelays?: boolean | undefined;
+};
+
+/** The stored result of a queue whose handlers return `Returned`. */
+export type ResultOf<Returned> = unknown extends Returned ? Value : Stored<Returned>;
+
+/** A handler returns its result, or leaves that to `job.transaction()`. */
+// biome-ignore lint/suspicious/noConfusingVoidType: a handler may have no return statement
+type Returning<Returned> = Returned | Stored<Returned> | FunctionResult<Returned | Stored<Returned>> | void;
+
 /** What `queue.drain()` has done. */
 export type Drained = {
   /** The number of jobs that were completed. */
@@ -44,8 +58,8 @@ export type Drained = {
 export type AnyQueue<Input = never> = { readonly name: string; readonly send: (data: Input) => unknown };
 
 /**
- * A typed job queue. Handlers receive `T`, and `send()` takes `Input`. The other type arguments depend on the store, and their
- * defaults fit every store.
+ * A typed job queue. Handlers receive `T`, and `send()` takes `Input`. Handlers return `Returned`. The other type arguments
+ * depend on the store, and their defaults fit every store.
  */
 export interface Queue<
   T = Value,
@@ -54,6 +68,7 @@ export interface Queue<
   Sent = unknown,
   Planned = unknown,
   Ended = unknown,
+  Returned = unknown,
 > {
   readonly name: string;
   /** Enqueues a job in its own transaction, or in yours with the option `transaction`. The value of the result is the job's id. */
@@ -62,20 +77,23 @@ export interface Queue<
    * Starts a worker that claims jobs and runs `handler` for each. Any number of workers in any number of processes can share a queue.
    * Delivery is at least once: a job is retried if the handler throws, times out or crashes.
    */
-  work(handler: JobHandler<T, Run>, options?: WorkOptions): JobWorker;
+  work(handler: JobHandler<T, Run, Returning<Returned>>, options?: WorkOptions): JobWorker;
   /** Runs the jobs that are due, including those that become due meanwhile, and resolves when none is left. */
-  drain(handler: JobHandler<T, Run>, options?: WorkOptions): Promise<Drained>;
+  drain(handler: JobHandler<T, Run, Returning<Returned>>, options?: DrainOptions): Promise<Drained>;
   /** Looks up a job. Resolves with undefined if the id is unknown, or if the job has finished and its `keepMs` has passed. */
-  get(id: string): Promise<JobInfo<T> | undefined>;
+  get(id: string): Promise<JobInfo<T, ResultOf<Returned>> | undefined>;
   /** Lists jobs. Waiting jobs come roughly in the order in which they will run, and finished jobs roughly newest first. */
-  list(query?: JobQuery): Promise<JobInfo<T>[]>;
+  list(query?: JobQuery): Promise<JobInfo<T, ResultOf<Returned>>[]>;
   /** Counts the jobs in each state. */
   counts(): Promise<JobCounts>;
   /**
    * Waits until a job is done, in whatever process, and resolves with its handler's value. After `job.transaction()`, that is the
    * value of the transaction function. Rejects with `job-failed`, `job-cancelled`, `not-found` or `timeout`.
    */
-  result<Result = Value | undefined>(id: string, options?: ResultOptions): Promise<Result>;
+  result<Result extends Stored<Returned> = Stored<Returned> & (unknown extends Returned ? Value | undefined : unknown)>(
+    id: string,
+    options?: ResultOptions,
+  ): Promise<Result>;
   /**
    * Cancels a waiting, running or failed job, and resolves with whether there was one. The `signal` of a running job is aborted, and
    * its `job.transaction()` is refused.
@@ -85,9 +103,9 @@ export interface Queue<
   retry(id: string): Promise<boolean>;
   /**
    * Sends a job the event that `job.waitFor(name)` waits for, now or later. The default value is null. Resolves with false if the job has
-   * ended, or has an event of this name waiting already.
+   * ended, if its wait of this name has ended, or if an event of this name is waiting already.
    */
-  notify<Event>(id: string, name: string, value?: Storable<Event>, options?: NotifyOptions): Promise<boolean>;
+  notify<Event>(id: string, name: string, value?: Sendable<Event>, options?: NotifyOptions): Promise<boolean>;
   /** Enqueues a job at each time that matches a cron pattern. The value of the result is the next time. See the store's `schedule()`. */
   schedule(pattern: string, options?: ScheduleOptions<Input>): Promise<Planned>;
   /** Removes a schedule. The value of the result says whether there was one. Enqueued jobs are kept. */
@@ -97,14 +115,19 @@ export interface Queue<
 /** The methods of a store for job queues. */
 export interface Working<Run, Sent, Planned, Ended> {
   /** Returns a typed queue. The type is not checked at run time. A queue name has 1 to 64 letters, digits, `.`, `_` or `-`. */
-  queue<T = Value>(name: string): Queue<T, Storable<T>, Run, Sent, Planned, Ended>;
+  queue<T = Value, Returned = unknown>(
+    name: string,
+  ): Queue<Stored<T>, QueueInput<T>, Run, Sent, Planned, Ended, Returned>;
   /** Returns a typed queue. The schema validates the data of each job when it is sent, and parses it for the handler. */
-  queue<T, Input>(name: string, schema: Schema<Input, T>): Queue<T, Input, Run, Sent, Planned, Ended>;
+  queue<T, Input, Returned = unknown>(
+    name: string,
+    schema: Schema<Input, T>,
+  ): Queue<T, Input, Run, Sent, Planned, Ended, Returned>;
   /**
    * Enqueues a job in its own transaction. The value of the result is the job's id. To enqueue a job atomically with other writes,
    * use the option `transaction`, or `t.send()`.
    */
-  send<T>(queue: string, data: Storable<T>, options?: SendOptions): Promise<Sent>;
+  send<T>(queue: string, data: Sendable<T>, options?: SendOptions): Promise<Sent>;
   /**
    * Starts a worker that claims jobs from a queue and runs `handler` for each. Any number of workers in any number of
    * processes can share a queue. Delivery is at least once: a job is retried if the handler throws, times out or
@@ -116,7 +139,7 @@ export interface Working<Run, Sent, Planned, Ended> {
    * next time. The call replaces the queue's schedule of the same `name`, so every instance can call it at startup. Times that were
    * missed while no worker was running produce one job in total.
    */
-  schedule<T>(queue: string, pattern: string, options?: ScheduleOptions<Storable<T>>): Promise<Planned>;
+  schedule<T>(queue: string, pattern: string, options?: ScheduleOptions<Sendable<T>>): Promise<Planned>;
   /** Removes a schedule of a queue. The value of the result says whether there was one. Enqueued jobs are kept. */
   unschedule(queue: string, options?: UnscheduleOptions): Promise<Ended>;
 }

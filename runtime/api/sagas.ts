@@ -1,6 +1,6 @@
 /** Sagas: the steps of a job, their compensations, and what is stored about them. */
 
-import type { JobState } from "./jobs.js";
+import type { JobOptions, JobState, WorkOptions } from "./jobs.js";
 import type { Value } from "./operations.js";
 import type { Signal } from "./signal.js";
 import type { StoreFunctionOptions } from "./store.js";
@@ -13,10 +13,35 @@ export type Undo = {
   data?: unknown;
 };
 
+/** The attempts of one step or call. They do not use the attempts of the job, and the last failure is thrown in every replay. */
+export type StepRetry = {
+  /** 1 to 1,000,000, including the first attempt. Default: 20. */
+  maxAttempts?: number | undefined;
+  /** The delay before the next attempt, as for a worker. Default: 1 second, doubled after each attempt up to 1 hour. */
+  backoffMs?: WorkOptions["backoffMs"];
+};
+
+/** Options of `job.child()`: those of `t.send()`, except the options about ids. */
+export type ChildOptions = Omit<JobOptions, "id" | "replace" | "deduplicateMs"> & {
+  /** The compensation. It is stored when the child is sent, so it also runs if the child has not succeeded. Default: none. */
+  undo?: Undo | undefined;
+};
+
+/** Any queue that accepts `Input`, and whose jobs have a `Result`. */
+export type ChildQueue<Input, Result> = {
+  readonly name: string;
+  readonly send: (data: Input) => unknown;
+  readonly list: () => Promise<{ result?: Result }[]>;
+};
+
 /** Options of `job.step()`: those of a transaction function, except `id`. */
 export type StepOptions = Omit<StoreFunctionOptions, "id"> & {
   /** The compensation. It commits with the step. Default: none. */
   undo?: Undo | undefined;
+  /** The point of no return: the commit of this step drops the compensations of the earlier steps. Default: false. */
+  pivot?: boolean | undefined;
+  /** Retries the step by itself. `t.abort()` is then final at once. Default: a failed step runs again with the handler. */
+  retry?: StepRetry | undefined;
 };
 
 /** Options of `job.call()`. */
@@ -25,6 +50,8 @@ export type CallOptions = {
   undo?: Undo | undefined;
   /** The timeout for one attempt of the call, in milliseconds: 1 to 86,400,000. Default: 30,000. */
   deadlineMs?: number | undefined;
+  /** Retries the call by itself. Default: a failed call runs again with the handler. */
+  retry?: StepRetry | undefined;
 };
 
 /** What the function of `job.call()` receives. */
@@ -64,9 +91,9 @@ export type Undoing = {
 /** A step of a job. Times are in milliseconds since 1970. */
 export type StepInfo = {
   name: string;
-  /** The method that made it: `step`, `call`, `sleep` or `waitFor`. */
-  kind: "step" | "call" | "sleep" | "wait";
-  /** A call is `started` while it runs, and also if its worker has crashed. A sleep or a wait is `waiting` until it ends. */
+  /** The method that made it: `step`, `call`, `sleep`, `waitFor` or `child`. */
+  kind: "step" | "call" | "sleep" | "wait" | "child";
+  /** A call is `started` while it runs, and also if its worker has crashed. A sleep, a wait or a child is `waiting` until it ends. */
   state: "started" | "waiting" | "done" | "failed" | "timed-out";
   startedAt: number;
   finishedAt?: number;
@@ -76,9 +103,17 @@ export type StepInfo = {
   key?: string;
   /** The value, if it is JSON of at most 1,000 characters. */
   result?: Value;
-  /** Why the latest attempt of a call has failed. */
+  /** Why the latest attempt of a step or a call has failed, or why a child has no result. */
   error?: string;
-  /** The compensation. It is `held` until it is sent, and `dropped` if the saga has succeeded. `id` is that of its job. */
+  /** With the option `retry`: the number of failed attempts. */
+  failures?: number;
+  /** With the option `retry`: when the next attempt is due. */
+  retryAt?: number;
+  /** Set for a step that has dropped the earlier compensations. */
+  pivot?: true;
+  /** The job that `job.child()` has sent. */
+  child?: { queue: string; id: string };
+  /** The compensation. It is `held` until it is sent, and `dropped` if the saga has succeeded or passed a pivot. `id` is that of its job. */
   undo?: { queue: string; id: string; state: "held" | "dropped" | JobState };
 };
 
@@ -86,10 +121,12 @@ export type StepInfo = {
 export type SagaInfo = {
   /** In the order of their starts. Only `queue.get()` returns them. */
   steps?: StepInfo[];
-  /** The sleeps and events that a waiting job is suspended for. */
-  waitingFor?: { kind: "sleep" | "wait"; name: string; until?: number }[];
+  /** The sleeps, events and children that a waiting job is suspended for. The backoff of a step counts as a sleep. */
+  waitingFor?: { kind: "sleep" | "wait" | "child"; name: string; until?: number }[];
   /** Set once compensation has begun. The job can then not be retried. `blocked` means that a compensation is dead-lettered. */
   compensation?: "running" | "blocked" | "done";
   /** For a compensation: the step that it undoes. Only `queue.get()` returns it, and leaves out a large result. */
   undoing?: Undoing;
+  /** For a child: the job that has sent it, and the name of that step. Only `queue.get()` returns it. */
+  parent?: { queue: string; id: string; step: string };
 };

@@ -6,7 +6,7 @@ import type { Why } from "./errors.js";
 import type { TransactionFiles } from "./files.js";
 import type { TransactionFolder } from "./folders.js";
 import type { JobOptions } from "./jobs.js";
-import type { Check, Key, Storable, Value } from "./operations.js";
+import type { Check, Key, Sendable, Storable, Value } from "./operations.js";
 import type { HandleOf, JoinOptions, NoStores } from "./participants.js";
 import type { AnyQueue } from "./queues.js";
 import type { ClearQuery, Entry, KeyPage, ReadResult, ScanPage, ScanQuery } from "./reads.js";
@@ -63,11 +63,11 @@ export interface Transaction<Joined = NoStores> {
   /** Enqueues a job as part of this transaction, and returns the job's id. Workers see it only after the commit. */
   send<Input>(queue: AnyQueue<Input>, data: Input, options?: JobOptions): string;
   /** Enqueues a job as part of this transaction, and returns the job's id. Workers see it only after the commit. */
-  send<T>(queue: string, data: Storable<T>, options?: JobOptions): string;
+  send<T>(queue: string, data: Sendable<T>, options?: JobOptions): string;
   /** Cancels a waiting, running or failed job when the transaction commits. It has no effect if there is no such job. */
   cancel(queue: AnyQueue | string, id: string): void;
   /** Sends a job the event that `job.waitFor(name)` waits for, when the transaction commits. The default value is null. */
-  notify<Event>(queue: AnyQueue | string, id: string, name: string, value?: Storable<Event>): void;
+  notify<Event>(queue: AnyQueue | string, id: string, name: string, value?: Sendable<Event>): void;
   /**
    * Adds a precondition for the commit. If it fails, the transaction is aborted with `check-failed` and is not retried.
    */

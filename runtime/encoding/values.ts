@@ -71,7 +71,7 @@ function signOf(bytes: Uint8Array): { [BYTES]: string } {
   return { [BYTES]: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("base64") };
 }
 
-function refusal({ path, says, tooLarge: isTooLarge }: Flaw, name: string): AyesError {
+export function refusal({ path, says, tooLarge: isTooLarge }: Flaw, name: string): AyesError {
   if (isTooLarge) return tooLarge(name, "too many bytes");
   if (path === "" || path.length > 100) return new AyesError("invalid", `${name} ${says}`);
   // A name is either words or a path itself, such as `operations[0].value`.

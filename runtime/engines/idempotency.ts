@@ -10,9 +10,9 @@
 import { createHash } from "node:crypto";
 import { fingerprint } from "../../actors/data/hash.js";
 import { AyesError, asAyesError } from "../api/errors.js";
-import type { Json, OutcomeAnswer, Value } from "../api/operations.js";
+import type { OutcomeAnswer, Value } from "../api/operations.js";
 import { hiddenKey } from "../encoding/hidden-keys.js";
-import { encodeValue } from "../encoding/values.js";
+import { withoutTags, withTags } from "../encoding/payloads.js";
 import type { CheckedTransaction } from "../validation/transactions.js";
 import type { Engine } from "./engine.js";
 
@@ -26,11 +26,12 @@ export const functionRecord = {
   /** Bytes are stored as they are, and JSON is wrapped, so that `undefined` can be stored too. */
   encode(returned: unknown): Value {
     if (returned === undefined) return {};
-    encodeValue(returned, "the return value of a transaction function with an id");
-    return returned instanceof Uint8Array ? returned : { value: returned as Json };
+    const value = withTags(returned, "the return value of a transaction function with an id");
+    return value instanceof Uint8Array ? value : { value };
   },
 
-  decode: (stored: unknown): unknown => (stored instanceof Uint8Array ? stored : (stored as { value?: unknown }).value),
+  decode: (stored: unknown): unknown =>
+    stored instanceof Uint8Array ? stored : withoutTags((stored as { value?: unknown }).value),
 };
 
 /** The record of `transact` in an SQL database. */

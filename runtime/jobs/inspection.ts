@@ -20,6 +20,7 @@ import {
 } from "./job-store.js";
 import { type Jobs, jobsIn } from "./jobs.js";
 import { traceIdIn } from "./observability/spans.js";
+import { resultIn } from "./outcomes.js";
 import { NO_STATUS, withSchedules } from "./queue-status.js";
 import { sagasOf } from "./sagas/inspection.js";
 import { readSchedules, type StoredSchedule } from "./schedule-keys.js";
@@ -55,8 +56,8 @@ export async function infosOf(jobs: Jobs, records: readonly JobRecord[], withSte
 function infoOf(job: JobRecord): JobInfo {
   const { id, queue, state, attempt, priority, sentAt, group, dueAt, startedAt, finishedAt } = job;
   const errors = job.errors.map((error) => ({ ...error }));
-  const result = job.result === undefined ? undefined : decodeValue(job.result);
-  const optional = compact({ result, error: errors.at(-1)?.error, group, dueAt, startedAt, finishedAt });
+  const result = resultIn(job.result);
+  const optional = compact({ ...result, error: errors.at(-1)?.error, group, dueAt, startedAt, finishedAt });
   const { worker, leaseExpiresAt, txn } = job;
   const origin = compact({ worker, leaseExpiresAt, txn, traceId: traceIdIn(job.traceparent) });
   return { id, queue, state, attempt, data: decodeValue(job.data), errors, priority, sentAt, ...optional, ...origin };
@@ -250,25 +251,14 @@ export async function retry(inspected: Inspected, queue: unknown, id?: unknown):
   );
 }
 
-/** Makes a waiting job due, and resolves with whether it was delayed. A suspended saga is refused, because it would only be suspended again. */
+/** Makes a waiting job due, and resolves with whether it was delayed. A suspended saga replays, and skips no wait that its handler still has. */
 export async function runNow(inspected: Inspected, queue: unknown, id: unknown): Promise<boolean> {
   const [name, wanted] = [checkQueue(queue), checkJobId(id)];
   const { store } = jobsIn(inspected);
-  const [before] = await store.reader.get(name, [wanted]);
-  if (before && (before.dueAt ?? 0) > Date.now()) await requireNotSuspended(jobsIn(inspected), before);
   if (await jobsIn(inspected).sagas.wake(name, wanted)) return true;
   const [job] = await store.reader.get(name, [wanted]);
   if (job?.state !== "waiting") throw missing(name, wanted, ["waiting"], job);
   return false;
-}
-
-async function requireNotSuspended(jobs: Jobs, job: JobRecord): Promise<void> {
-  const waits = (await sagasOf(jobs, [job], false))[0]?.waitingFor;
-  if (!waits) return;
-  const names = waits.map(({ kind, name }) => `the ${kind === "wait" ? "event" : "sleep"} "${name}"`).join(" and ");
-  const detail = `job ${job.id} of queue ${job.queue} cannot be run now, because it is suspended for ${names}. Nothing was written`;
-  const remedy = waits.some(({ kind }) => kind === "wait") ? "send the event" : "wait until the sleep ends";
-  throw new AyesError("invalid", detail, { next: `${remedy}, or cancel the job` });
 }
 
 /** Unlike `queue.notify()`, it refuses an event for a job that does not exist, because an id from a person may be mistyped. */
@@ -286,8 +276,12 @@ export async function notify(
   if (await inspected.queue(name).notify(wanted, event as string, value)) return;
   const [job] = await store.reader.get(name, [wanted]);
   if (!job || !UNFINISHED.includes(job.state)) throw missing(name, wanted, UNFINISHED, job);
-  const [saga] = await sagasOf(jobsIn(inspected), [job], false);
-  const reason = saga?.compensation ? "has begun its compensation" : `has an event ${event} waiting already`;
+  const [saga] = await sagasOf(jobsIn(inspected), [job], true);
+  const isClosed = saga?.steps?.some(
+    (step) => step.name === event && (step.kind !== "wait" || step.state !== "waiting"),
+  );
+  const refusal = isClosed ? `can no longer wait for the event ${event}` : `has an event ${event} waiting already`;
+  const reason = saga?.compensation ? "has begun its compensation" : refusal;
   throw new AyesError("invalid", `job ${wanted} of queue ${name} ${reason}. Nothing was written`, {
     next: "check the job's steps before you repeat the request",
   });

@@ -4,7 +4,7 @@ import { AyesError } from "../api/errors.js";
 import type { SendOptions } from "../api/jobs.js";
 import type { StoreTransaction } from "../api/store.js";
 import type { FunctionEnd } from "../api/transactions.js";
-import type { JobChange, JobTransaction, JobWriter } from "./job-store.js";
+import type { JobChange, JobTransaction, JobWriter, NewJob } from "./job-store.js";
 import { startSend } from "./observability/spans.js";
 import { eventJob } from "./sagas/layout.js";
 import { checkEvent } from "./sagas/validation.js";
@@ -21,8 +21,8 @@ const UNDONE = "the job was not sent, because its savepoint was rolled back";
 
 type AttemptEnd = FunctionEnd<unknown> | { thrown: unknown };
 
-/** The `keepMs` of `t.cancel()` is known only when the changes are written. */
-type Change = JobChange | { kind: "cancel"; queue: string; id: string; keepMs?: undefined };
+/** The `keepMs` of `t.cancel()` is known only when the changes are written. `recipient` is the id of the job that an event is for. */
+type Change = (JobChange & { recipient?: string }) | { kind: "cancel"; queue: string; id: string; keepMs?: undefined };
 /** See `Branches.onRollback`. */
 type OnRollback = (undo: (isAlone: boolean) => void) => void;
 
@@ -69,7 +69,8 @@ export class JobDraft {
   }
 
   notify(queue: unknown, id: unknown, name: unknown, value: unknown): void {
-    this.#addUndoable({ kind: "send", job: eventJob(namedQueue(queue).name, checkEvent(id, name, value)) });
+    const event = checkEvent(id, name, value);
+    this.#addUndoable({ kind: "send", job: eventJob(namedQueue(queue).name, event), recipient: event.id });
   }
 
   /** With several databases, the change may belong to rows that stay, so neither keeping it nor dropping it is safe. */
@@ -108,13 +109,20 @@ export class JobDraft {
   /** Returns undefined if there is nothing to wait for. */
   write(sink: JobSink, t: JobTransaction): Promise<void> | undefined {
     if (this.#isAmbiguous) throw ambiguousRollback();
-    const kept = this.#changes.filter((change) => !this.#undone.has(change));
+    const kept = this.#changes.filter((change) => !this.#undone.has(change)).filter(keepsRecipient);
     const changes = kept.map((change) =>
       change.kind === "cancel" ? { ...change, keepMs: change.keepMs ?? sink.keepMsOf(change.queue) } : change,
     );
     if (this.#validations.length === 0) return sink.sagas.write(t, changes);
     return Promise.all(this.#validations).then(() => sink.sagas.write(t, changes));
   }
+}
+
+/** An event and a later replacement of its job can get the same time in one commit, so the delivery could not tell their order. */
+function keepsRecipient(change: Change, index: number, changes: readonly Change[]): boolean {
+  if (change.kind !== "send" || change.recipient === undefined) return true;
+  const replaces = ({ queue, id, replace }: NewJob) => replace && queue === change.job.queue && id === change.recipient;
+  return !changes.slice(index).some((later) => later.kind === "send" && replaces(later.job));
 }
 
 function ambiguousRollback(): AyesError {

@@ -205,8 +205,11 @@ export type ClaimedJob = {
 
 export type Ending = { job: ClaimedJob; keepMs: number } & (
   | { kind: "done"; result: Encoded | undefined }
-  /** Without `retryMs` the job is dead-lettered. `crash` is set when the lease has expired, and increments `crashes`. */
-  | { kind: "failed"; error: string; retryMs: number | undefined; crash?: { isSuspect: boolean } }
+  /**
+   * Without `retryMs` the job is dead-lettered. `crash` is set when the lease has expired, and increments `crashes`. With `cancels`, the
+   * error is recorded and the job is cancelled instead of being retried. A replacement of the job stays.
+   */
+  | { kind: "failed"; error: string; retryMs: number | undefined; crash?: { isSuspect: boolean }; cancels?: true }
   /**
    * The job waits again, and its claim does not count as an attempt. With `keepsPlace`, its due time stays. With `isClosing`, the
    * write avoids the pool where it can.
@@ -249,6 +252,14 @@ export type JobPage = { limit: number; offset: number; isSummary?: boolean; only
 export const WAITING_KINDS = ["ready", "delayed", "retrying"] as const;
 export type WaitingKind = (typeof WAITING_KINDS)[number];
 
+/** The kind of a waiting job that is not due. A job that has run again since its last failure waits for no backoff. */
+export function delayKindOf(
+  job: Pick<JobRecord, "attempt" | "startedAt"> & { errors?: readonly JobError[] | undefined },
+): Exclude<WaitingKind, "ready"> {
+  const failedRun = job.errors?.at(-1)?.startedAt ?? job.startedAt;
+  return job.attempt > 0 && failedRun === job.startedAt ? "retrying" : "delayed";
+}
+
 /** A job as it is stored, in a form that all stores share. */
 export type JobRecord = {
   queue: string;
@@ -270,6 +281,8 @@ export type JobRecord = {
   leaseExpiresAt?: number | undefined;
   traceparent?: string | undefined;
   txn?: string | undefined;
+  /** Set if the job was sent with `replace`. A table also sets it for any job that has had a failed attempt. */
+  mayBeReplacement?: true | undefined;
   /** For export and adoption: until when a done or cancelled job is kept, and until when the id deduplicates. */
   keptUntil?: number | undefined;
   deduplicatesUntil?: number | undefined;

@@ -10,6 +10,7 @@ import { AttemptMeter } from "./observability/attempt-meter.js";
 import { StatsReader } from "./observability/stats-reader.js";
 import { JobReports } from "./reports.js";
 import { Results } from "./results.js";
+import { Events } from "./sagas/events.js";
 import { InternalJobs } from "./sagas/internal-jobs.js";
 import { Sagas } from "./sagas/sagas.js";
 import { Workers } from "./worker/workers.js";
@@ -20,6 +21,7 @@ export class Jobs implements JobSink {
   readonly keys: KeyAccess;
   readonly store: JobStore;
   readonly sagas: Sagas;
+  readonly events: Events;
   readonly internal: InternalJobs;
   readonly workers: Workers;
   readonly results: Results;
@@ -36,14 +38,15 @@ export class Jobs implements JobSink {
     const reports = new JobReports(log, meter);
     const store = open?.(keys, reports.outages) ?? new KeyJobStore(keys, reports.outages);
     const sagas = new Sagas(store, keys);
-    const internal = new InternalJobs(keys, store, reports);
+    this.events = new Events(keys, store);
+    const internal = new InternalJobs({ keys, store, sagas, events: this.events, reports });
     this.sagas = sagas;
     this.internal = internal;
     this.keys = keys;
     this.store = store;
     this.meter = meter;
     this.stats = new StatsReader(() => store.reader.stats(), keys);
-    this.results = new Results(store);
+    this.results = new Results(store, reports);
     this.workers = new Workers({
       keys,
       store,

@@ -3,8 +3,11 @@
 import type { Log } from "../api/log.js";
 import { Outages } from "../diagnostics/outages.js";
 import { printable, warn } from "../diagnostics/warnings.js";
+import { compact } from "../support/defined-properties.js";
 import type { ClaimedJob, Ending } from "./job-store.js";
 import type { AttemptMeter } from "./observability/attempt-meter.js";
+
+type Reported = { queue: string; id: string; attempt?: number };
 
 export class JobReports {
   readonly outages: Outages = new Outages((says) => this.#report("background-failed", says));
@@ -37,8 +40,13 @@ export class JobReports {
   }
 
   wentOn(job: ClaimedJob, what: string): void {
-    const says = `${nameOf(job)} was suspended while its handler awaited something that is not a step. The handler then ${what}, which has no effect until the job resumes. Next to a sleep or a wait, put such work into job.call()`;
+    const says = `${nameOf(job)} was suspended while its handler awaited something that is not a step. The handler then ${what}, which has had no effect. The job is resumed, and will wait longer for that work. To avoid this, put the work into job.call()`;
     this.#report("job-suspended-early", says, job);
+  }
+
+  notResumed(job: ClaimedJob, error: string): void {
+    const says = `${nameOf(job)} was suspended too early, and could not be resumed: ${error}. Resume it with "ayes jobs run"`;
+    this.#report("background-failed", says, job);
   }
 
   notHandedBack(queue: string, count: number, waitedMs: number): void {
@@ -52,10 +60,26 @@ export class JobReports {
     this.#log?.({ level: "debug", event: "job-result-dropped", says, queue: job.queue, job: job.id });
   }
 
+  missingResult(job: Reported, reason: string): void {
+    const says = `the result of ${nameOf(job)} reads as undefined, because the value of its handler could not be stored: ${reason}`;
+    this.#report("job-result-dropped", says, job);
+  }
+
+  unawaitedFailure(job: ClaimedJob, error: string): void {
+    const says = `${nameOf(job)} is suspended, and its handler has not yet awaited a step that has failed: ${error}`;
+    this.#report("job-step-failed", says, job);
+  }
+
+  /** A repeated or late event is no fault of the application, so it causes no process warning. */
+  droppedEvent(queue: string, id: string, name: string): void {
+    const says = `the event "${name}" was not delivered, because ${nameOf({ queue, id })} has ended, was replaced, no longer waits for the event or has received it already`;
+    this.#log?.({ level: "warn", event: "job-event-dropped", says: printable(says), queue, job: id });
+  }
+
   /** The process warning is emitted with a `log` too, because released applications listen for it. */
-  #report(event: string, says: string, job?: ClaimedJob): void {
+  #report(event: string, says: string, job?: Reported): void {
     warn("AYES_JOB", says);
-    const about = job && { queue: job.queue, job: job.id, attempt: job.attempt };
+    const about = job && { queue: job.queue, job: job.id, ...compact({ attempt: job.attempt }) };
     this.#log?.({ level: "warn", event, says: printable(says), ...about });
   }
 }

@@ -7,9 +7,9 @@ import { TIMED_OUT, within } from "../async/deadline.js";
 import { type Deferred, deferred } from "../async/deferred.js";
 import { Bell } from "../async/wake-up.js";
 import { isRefusal } from "../diagnostics/outages.js";
-import { decodeValue } from "../encoding/values.js";
 import type { JobRecord, JobStore } from "./job-store.js";
-import { nameOf } from "./reports.js";
+import { errorOfJob, resultIn } from "./outcomes.js";
+import { type JobReports, nameOf } from "./reports.js";
 
 const POLL_BACKOFF: Backoff = { firstMs: 5, maxMs: 250 };
 const IDS_PER_POLL = 100;
@@ -20,9 +20,11 @@ type Watched = { waiters: Set<Waiter>; bell: Bell; polls: number; failure?: Ayes
 
 export class Results {
   readonly #store: JobStore;
+  readonly #reports: JobReports;
   readonly #queues = new Map<string, Watched>();
 
-  constructor(store: JobStore) {
+  constructor(store: JobStore, reports: JobReports) {
+    this.#reports = reports;
     this.#store = store;
   }
 
@@ -43,7 +45,7 @@ export class Results {
       if (watched.waiters.size === 0) watched.bell.ring();
     });
     const name = nameOf({ queue, id });
-    if (job !== TIMED_OUT) return resultOf(name, job);
+    if (job !== TIMED_OUT) return resultOf(name, job, this.#reports);
     const next = "the job is not cancelled. Wait again, or check that a worker runs for this queue";
     throw watched.failure ?? new AyesError("timeout", `${name} did not finish within ${deadlineMs} ms`, { next });
   }
@@ -89,13 +91,13 @@ export class Results {
   }
 }
 
-function resultOf(name: string, job: JobRecord | undefined): Value | undefined {
+function resultOf(name: string, job: JobRecord | undefined, reports: JobReports): Value | undefined {
   if (!job) {
     const next = "check the id, and that the transaction which sent the job has committed";
     throw new AyesError("not-found", `there is no ${name}, or it has finished and its keepMs has passed`, { next });
   }
-  if (job.state === "cancelled") throw new AyesError("job-cancelled", `${name} was cancelled`);
-  if (job.state === "done") return job.result === undefined ? undefined : decodeValue(job.result);
-  const [reason] = (job.errors.at(-1)?.error ?? "").split("\n", 1);
-  throw new AyesError("job-failed", `${name} has failed on attempt ${job.attempt} and will not be retried: ${reason}`);
+  if (job.state !== "done") throw errorOfJob(job, job.errors.at(-1)?.error);
+  const { result, resultError } = resultIn(job.result);
+  if (resultError !== undefined) reports.missingResult(job, resultError);
+  return result;
 }

@@ -8,7 +8,7 @@ import type { Value } from "../api/operations.js";
 import type { Store } from "../api/store.js";
 import { handled } from "../async/handled-promises.js";
 import { newId } from "../encoding/ids.js";
-import { decodeValue, encodeValue } from "../encoding/values.js";
+import { decodePayload, encodePayload, withTags } from "../encoding/payloads.js";
 import { describe } from "../support/json-shape.js";
 import { checkChoice, mustBe } from "../validation/expectations.js";
 import { checkName } from "../validation/names.js";
@@ -42,7 +42,13 @@ export const JOB_STATES: readonly JobState[] = ["failed", "running", "waiting", 
 export type Handler = JobHandler<unknown, Store["transaction"]>;
 /** A queue as its calls know it. */
 export type NamedQueue = { readonly name: string; readonly schema?: Schema | undefined };
-export type Task = { queue: string; schema: Schema | undefined; handler: Handler; policy: Policy };
+export type Task = {
+  queue: string;
+  schema: Schema | undefined;
+  handler: Handler;
+  policy: Policy;
+  skipDelays?: boolean;
+};
 
 export function checkQueue(queue: unknown): string {
   return checkName(queue, "queue");
@@ -66,8 +72,8 @@ export function checkJobId(id: unknown): string {
 export function requireValidData({ name, schema }: NamedQueue, data: unknown): Promise<unknown> | undefined {
   if (!schema) return undefined;
   const subject = (): string => `the data of the job for queue ${name}`;
-  // A job without data stores null, and that is what the worker will parse.
-  const answer = schema["~standard"].validate(data ?? null);
+  // The worker will parse the stored form of the data, which is null for a job without data.
+  const answer = schema["~standard"].validate(decodePayload(encodePayload(data ?? null, "the job's data")));
   if (answer instanceof Promise) return handled(answer.then((settled) => parsedBy(settled, subject)));
   parsedBy(answer, subject);
   return undefined;
@@ -87,7 +93,7 @@ export function checkNewJob(queue: string, data: unknown = null, options: unknow
     id: id === undefined ? newId() : checkId(id, "the id of a job"),
     isNamed: id !== undefined,
     replace,
-    data: encodeValue(data, "the job's data"),
+    data: encodePayload(data, "the job's data"),
     priority: checkInteger(priority, "priority", -(2 ** 31), 2 ** 31 - 1),
     group: group === undefined ? undefined : checkId(group, "the group of a job"),
     delayMs: delayMs === undefined ? undefined : checkInteger(delayMs, "delayMs", 0, LIMITS.ttlMs),
@@ -122,7 +128,7 @@ export function checkSchedule(queue: string, pattern: unknown, options: unknown 
   // An unset environment variable often arrives as "" or null.
   const timeZone = record.timeZone || "UTC";
   if (typeof timeZone !== "string") throw mustBe("timeZone", 'a name such as "Europe/Berlin"', timeZone);
-  const data = decodeValue(encodeValue(record.data ?? null, "the schedule's data"));
+  const data = withTags(record.data ?? null, "the schedule's data");
   return { ...checkScheduleName(queue, { name: record.name }), pattern, timeZone, data };
 }
 
@@ -140,6 +146,12 @@ export function checkWork({ name, schema }: NamedQueue, handler: unknown, option
     throw new AyesError("invalid", `the handler must be a function, not ${describe(handler)}. ${usage}`);
   }
   return { queue: name, schema, handler: handler as Handler, policy: checkPolicy(options) };
+}
+
+export function checkDrain(queue: NamedQueue, handler: unknown, options: unknown = {}): Task {
+  const { skipDelays = false, ...others } = requireObject(options, "the options");
+  if (typeof skipDelays !== "boolean") throw mustBe("skipDelays", "true or false", skipDelays);
+  return { ...checkWork(queue, handler, others), skipDelays };
 }
 
 export function checkPolicy(options: unknown): Policy {

@@ -94,14 +94,14 @@ function isBytes(value: object): value is Uint8Array {
 }
 
 /** Also true for objects of another realm, such as a REPL's, whose Object.prototype is not ours. */
-function isPlain(value: object): boolean {
+export function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
 const PLAIN_NAME = /^[A-Za-z_$][\w$]*$/;
 
-function pathTo(name: string): string {
+export function pathTo(name: string): string {
   return PLAIN_NAME.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
 }
 

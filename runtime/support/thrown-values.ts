@@ -53,6 +53,18 @@ export function reportOf(thrown: unknown): string {
   return summaryOf(thrown, true, new Set()) + (frames?.[0] ?? "");
 }
 
+/** The fields of a thrown value that are short texts, numbers or booleans, without those that may hold credentials. */
+export function simpleFieldsOf(thrown: unknown): Record<string, string | number | boolean> {
+  const names = typeof thrown === "object" ? tryOr([], () => Object.keys(thrown ?? {})) : [];
+  const fields = [...new Set(["code", ...names])].flatMap((name) => {
+    const value = propertyOf(thrown, name);
+    if (STANDARD.has(name) || CONFIDENTIAL.test(name)) return [];
+    if (typeof value === "string") return [[name, truncate(redactUrls(value), MAX_FIELD_CHARACTERS)]];
+    return typeof value === "boolean" || Number.isFinite(value) ? [[name, value]] : [];
+  });
+  return Object.fromEntries(fields.slice(0, 2 * MAX_ITEMS));
+}
+
 /** Returns the result of `work`, or `fallback` if `work` throws. */
 export function tryOr<T, Fallback>(fallback: Fallback, work: () => T): T | Fallback {
   try {

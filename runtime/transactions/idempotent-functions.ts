@@ -57,9 +57,10 @@ async function once<T>(run: Run, work: TransactionFunction<T>, { id, keepMs, ...
     const earlier = await t.get(key);
     if (earlier.value !== undefined) return { earlier };
     if (Date.now() - (madeAt(id) ?? Date.now()) > keepMs) return { isExpired: true };
-    const value = await work(t);
-    t.put(key, functionRecord.encode(value), { ttlMs: keepMs + MARGIN_MS });
-    return { value };
+    const record = functionRecord.encode(await work(t));
+    t.put(key, record, { ttlMs: keepMs + MARGIN_MS });
+    // The first call gets what a repeated call will get.
+    return { value: functionRecord.decode(record) as T };
   }, options);
   return resultOf(id, ended);
 }

@@ -13,10 +13,10 @@ import type { Result } from "../api/operations.js";
 import type { Store } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 import { facadeOf, handedOut, handled, type Method, type Methods } from "../async/handled-promises.js";
+import { isInside } from "../async/nesting.js";
 import { describe } from "../support/json-shape.js";
 import { messageOf } from "../support/thrown-values.js";
 import { ClusterStore } from "./cluster-store.js";
-import { isInside } from "./nesting.js";
 import { Overlooked } from "./overlooked-aborts.js";
 import type { EngineStore } from "./store.js";
 
@@ -103,18 +103,20 @@ function publicHandler(given: unknown, commits: Commits): JobHandler<unknown, un
 }
 
 function publicJob(job: Job<unknown, unknown>, commits: Commits): Job<unknown, unknown> {
-  const { id, data, attempt, undoing, retryAfter, fail } = job;
+  const { id, data, attempt, undoing, retryAfter, fail, cancel } = job;
   return {
     id,
     data,
     attempt,
     retryAfter,
     fail,
+    cancel,
     undoing,
     step: outside(job.step),
     call: outside(job.call),
     sleep: outside(job.sleep),
     waitFor: outside(job.waitFor),
+    child: outside(job.child),
     transaction: (...args: unknown[]) => {
       const { transaction } = commits.of(job, { transaction: true }, "job.") as { transaction: Method };
       return handled(transaction(...args) as Promise<unknown>);
@@ -128,7 +130,7 @@ function publicJob(job: Job<unknown, unknown>, commits: Commits): Job<unknown, u
 /** A step within a transaction function could neither commit nor suspend its job. */
 function outside<Step extends (...args: never[]) => Promise<unknown>>(step: Step): Step {
   const refusal =
-    "job.step(), job.call(), job.sleep() and job.waitFor() cannot be nested in a transaction function or a step";
+    "job.step(), job.call(), job.sleep(), job.waitFor() and job.child() cannot be nested in a transaction function or a step";
   return ((...args) =>
     handedOut(isInside() ? Promise.reject(new AyesError("invalid", refusal)) : step(...args))) as Step;
 }

@@ -3,19 +3,21 @@
 import type { Schema } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
 import type { JobCounts, JobInfo, JobWorker, SendOptions } from "../api/jobs.js";
-import type { Drained, Queue } from "../api/queues.js";
+import type { Drained, Queue, ResultOf } from "../api/queues.js";
 import type { NotifyOptions } from "../api/sagas.js";
 import type { Store } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
+import { requireOutside } from "../async/nesting.js";
+import { withoutTags } from "../encoding/payloads.js";
 import { infosOf, listJobs } from "../jobs/inspection.js";
 import type { JobStore, NewJob } from "../jobs/job-store.js";
 import type { Jobs } from "../jobs/jobs.js";
 import { startSend } from "../jobs/observability/spans.js";
 import { DAY_MS, DEFAULT_RESULT_MS } from "../jobs/policy.js";
-import { deliver } from "../jobs/sagas/events.js";
 import { eventJob } from "../jobs/sagas/layout.js";
 import { checkEvent } from "../jobs/sagas/validation.js";
 import {
+  checkDrain,
   checkJobId,
   checkNewJob,
   checkQueue,
@@ -30,18 +32,18 @@ import { isSynchronous } from "../participants/database/application-transaction.
 import { checkInteger } from "../validation/numbers.js";
 import { checkSchema } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
-import { requireOutside } from "./nesting.js";
 
-export type StoreQueue<T, Input, Run = Store["transaction"]> = Queue<
+export type StoreQueue<T, Input, Run = Store["transaction"], Returned = unknown> = Queue<
   T,
   Input,
   Run,
   FunctionResult<string>,
   FunctionResult<Date>,
-  FunctionResult<boolean>
+  FunctionResult<boolean>,
+  Returned
 >;
 
-export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
+export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, Run, Returned> {
   readonly name: string;
   readonly schema: Schema<unknown, T> | undefined;
   readonly #jobs: Jobs;
@@ -62,24 +64,25 @@ export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
 
   async drain(handler: unknown, options?: unknown): Promise<Drained> {
     requireOutside();
-    return this.#jobs.workers.drain(checkWork(this, handler, options));
+    return this.#jobs.workers.drain(checkDrain(this, handler, options));
   }
 
-  async get(id: string): Promise<JobInfo<T> | undefined> {
+  async get(id: string): Promise<JobInfo<T, ResultOf<Returned>> | undefined> {
     const [job] = await this.#jobs.store.reader.get(this.name, [checkJobId(id)]);
     const [info] = job ? await infosOf(this.#jobs, [job], true) : [];
     return info && this.#parsed(info);
   }
 
-  async list(query?: unknown): Promise<JobInfo<T>[]> {
+  async list(query?: unknown): Promise<JobInfo<T, ResultOf<Returned>>[]> {
     const jobs = await listJobs(this.#jobs.store, this.name, query);
     return Promise.all((await infosOf(this.#jobs, jobs, false)).map((info) => this.#parsed(info)));
   }
 
   /** Data that the schema refuses is shown as it is stored, because such jobs are the ones that people need to look at. */
-  async #parsed(info: JobInfo): Promise<JobInfo<T>> {
+  async #parsed(stored: JobInfo): Promise<JobInfo<T, ResultOf<Returned>>> {
+    const info = withoutTags(stored) as JobInfo<T, ResultOf<Returned>>;
     const answer = await this.schema?.["~standard"].validate(info.data);
-    return { ...info, data: answer && answer.issues === undefined ? answer.value : (info.data as T) };
+    return { ...info, data: answer && answer.issues === undefined ? answer.value : info.data };
   }
 
   counts(): Promise<JobCounts> {
@@ -89,7 +92,7 @@ export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
   async result<Result>(id: string, options: unknown = {}): Promise<Result> {
     const { deadlineMs = DEFAULT_RESULT_MS } = requireObject(options, "the options", ["deadlineMs"]);
     const waitMs = checkInteger(deadlineMs, "deadlineMs", 1, DAY_MS);
-    return (await this.#jobs.results.wait(this.name, checkJobId(id), waitMs)) as Result;
+    return withoutTags(await this.#jobs.results.wait(this.name, checkJobId(id), waitMs)) as Result;
   }
 
   async cancel(id: string, options?: unknown): Promise<boolean> {
@@ -106,7 +109,7 @@ export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
 
   /** Like `send`, it inserts or throws before it returns if the application's transaction is synchronous. */
   notify(id: string, name: string, value?: unknown, options: NotifyOptions = {}): Promise<boolean> {
-    const { keys, store } = this.#jobs;
+    const { events, store } = this.#jobs;
     const transaction = options?.transaction;
     try {
       requireObject(options, "the options", ["transaction"]);
@@ -114,7 +117,7 @@ export class JobQueue<T, Input, Run> implements StoreQueue<T, Input, Run> {
       if (transaction !== undefined)
         return Promise.resolve(store.writer.sendIn(transaction, eventJob(this.name, event))).then(() => true);
       requireOutside();
-      return deliver(keys, store, this.name, event);
+      return events.deliver(this.name, event);
     } catch (error) {
       if (isSynchronous(transaction)) throw error;
       return Promise.reject(error);

@@ -9,6 +9,7 @@ import type { Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { FunctionEnd, FunctionOptions, FunctionResult, TransactionFunction } from "../api/transactions.js";
 import { CANCELLED, checkSignal, unlessAborted } from "../async/abort-signals.js";
 import { TIMED_OUT } from "../async/deadline.js";
+import { requireOutside, Scope } from "../async/nesting.js";
 import type { Tally } from "../diagnostics/transaction-counts.js";
 import { shownKey } from "../encoding/user-keys.js";
 import type { Engine } from "../engines/engine.js";
@@ -31,7 +32,6 @@ import { Enlisted } from "./enlisted.js";
 import { FolderDrafts } from "./files/folder-drafts.js";
 import { Stagings } from "./files/transaction-files.js";
 import { writeJobs } from "./job-transaction.js";
-import { requireOutside, Scope } from "./nesting.js";
 import { NOTHING, type Wanted } from "./read-set.js";
 
 type Settings = Omit<FunctionOptions, "maxAttempts" | "deadlineMs"> & { maxAttempts: number; deadlineMs: number };
@@ -102,6 +102,7 @@ class Run {
   readonly #shared: Shared;
   readonly #attempt: Attempt;
   readonly #enlisted: Enlisted;
+  readonly #scope = new Scope();
   /** Whether all that it has read is what another function has left. Only its replicas know whether that is still true. */
   #isUnproven = false;
 
@@ -141,6 +142,7 @@ class Run {
     const isFinal = "thrown" in ended || (ended.outcome === "aborted" && !this.mayPass(ended));
     const why = isFinal ? await this.#changed() : undefined;
     if (why) ended = { outcome: "aborted", why };
+    else if (isFinal || ("outcome" in ended && ended.outcome !== "aborted")) this.#scope.onFinal?.();
     if ("thrown" in ended) throw ended.thrown;
     const hasOnlyRead = ended.outcome === "committed" && this.#attempt.onlyReads && !this.#enlisted.isUsed;
     if (!hasOnlyRead) this.#shared.tally?.add(ended, performance.now() - startedAt);
@@ -175,7 +177,7 @@ class Run {
   async #call<T>(work: TransactionFunction<T>): Promise<{ value: T } | { why: Why }> {
     if (this.#shared.settings.signal?.aborted) return { why: CANCELLED };
     const attempt = this.#attempt;
-    const scope = new Scope();
+    const scope = this.#scope;
     const end = () => {
       attempt.end();
       scope.end();

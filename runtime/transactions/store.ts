@@ -23,6 +23,7 @@ import type {
   OutcomeAnswer,
   PutOptions,
   Result,
+  Sendable,
   Storable,
   TransactOptions,
   Value,
@@ -211,20 +212,23 @@ export class EngineStore extends ReadMethods implements Store {
     return this.#answers.run((once, how) => runFunction(this.#parts, once, how, key), work, options);
   }
 
-  queue<T, Input = T>(name: string, schema?: Schema<Input, T>): StoreQueue<T, Input, Cluster["transaction"]> {
-    const queue = new JobQueue<T, Input, Cluster["transaction"]>(this.jobs, name, schema);
+  queue<T, Input = T, Returned = unknown>(
+    name: string,
+    schema?: Schema<Input, T>,
+  ): StoreQueue<T, Input, Cluster["transaction"], Returned> {
+    const queue = new JobQueue<T, Input, Cluster["transaction"], Returned>(this.jobs, name, schema);
     this.jobs.store.prepare();
     return queue;
   }
 
-  send<T>(queue: string, data: Storable<T>, options?: SendOptions): Promise<FunctionResult<string>> {
+  send<T>(queue: string, data: Sendable<T>, options?: SendOptions): Promise<FunctionResult<string>> {
     return send(this.jobs, queue, data, options);
   }
 
   async schedule<T>(
     queue: string,
     pattern: string,
-    options?: ScheduleOptions<Storable<T>>,
+    options?: ScheduleOptions<Sendable<T>>,
   ): Promise<FunctionResult<Date>> {
     return new JobQueue(this.jobs, queue).schedule(pattern, options);
   }

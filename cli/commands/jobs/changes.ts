@@ -74,7 +74,8 @@ const retry: Subcommand = {
 
 const run: Subcommand = {
   summary: "run a delayed or retrying job now",
-  about: "It skips the rest of the job's delay or backoff. It refuses a saga that sleeps or waits for an event.",
+  about:
+    "It skips the rest of the job's delay or backoff. A suspended saga replays, and skips no wait that its handler still has.",
   words: ["QUEUE", "ID"],
   examples: ["ayes jobs run mails order-7"],
   async run(store, [queue, id]) {

@@ -59,12 +59,15 @@ function statusText({ state, pattern, timeZone, ...job }: JobStatus): string | u
   return text === state ? undefined : text;
 }
 
-function stepText({ kind, name, state, startedAt, finishedAt, until, key, result, error, undo }: StepInfo): string {
+function stepText(step: StepInfo): string {
+  const { kind, name, state, startedAt, finishedAt, until, key, result, error, undo, child, retryAt } = step;
   const deadline = until === undefined ? "" : ` until ${timeText(until)}`;
   const end = finishedAt === undefined ? deadline : ` after ${spanText(Math.max(0, finishedAt - startedAt))}`;
   const details = {
     key,
     result: result === undefined ? undefined : readable(result),
+    job: child && `${child.id} in queue ${child.queue}`,
+    retry: retryAt === undefined ? undefined : timeText(retryAt),
     undo: undo && `${undo.state}, job ${undo.id} in queue ${undo.queue}`,
     error,
   };
@@ -115,8 +118,9 @@ export function jobText(view: View, job: JobInfo): string {
     ["txn", job.txn],
     ["trace", job.traceId],
     ["undoes", job.undoing && undoingText(job.undoing)],
+    ["parent", job.parent && `job ${job.parent.id} of queue ${job.parent.queue}`],
     ["data", readable(job.data)],
-    ["result", job.result === undefined ? undefined : readable(job.result)],
+    ["result", job.result === undefined ? job.resultError && `not stored: ${job.resultError}` : readable(job.result)],
     ...(job.steps ?? []).map((step) => ["step", stepText(step)] as const),
     ...job.errors.map((error) => ["error", errorText(error)] as const),
   ];

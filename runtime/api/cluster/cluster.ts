@@ -13,8 +13,10 @@ import type {
   Operation,
   OutcomeAnswer,
   PutOptions,
+  QueueInput,
   Result,
   Storable,
+  Stored,
   TransactOptions,
   ValidatorFunction,
   Value,
@@ -48,13 +50,14 @@ import type { Stepping } from "./stepping.js";
 import type { Tracing } from "./tracing.js";
 import type { Turns } from "./turns.js";
 
-type ClusterQueue<T, Input, Joined> = Queue<
+type ClusterQueue<T, Input, Joined, Returned> = Queue<
   T,
   Input,
   Run<Joined>,
   FunctionResult<string>,
   FunctionResult<Date>,
-  FunctionResult<boolean>
+  FunctionResult<boolean>,
+  Returned
 >;
 /** The `transaction` of a cluster. */
 type Run<Joined> = <T>(work: TransactionFunction<T, Joined>, options?: FunctionOptions) => Promise<FunctionResult<T>>;
@@ -107,6 +110,11 @@ export interface Cluster<Joined = NoStores>
   count(prefix?: Key, options?: ReadOptions): Promise<number>;
   /** Reads keys and ranges from one consistent snapshot. Rejects with `check-failed` if a check in `held` fails. */
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot>;
+  /** Runs a transaction function at most once for the idempotency key `id`. Every call gets the stored form of its value. */
+  transaction<T>(
+    work: TransactionFunction<T, Joined>,
+    options: FunctionOptions & { id: string },
+  ): Promise<FunctionResult<Stored<T>>>;
   /**
    * Runs a transaction function, and commits all of its writes or none. Transactions on keys are strictly serializable,
    * including scans.
@@ -132,9 +140,9 @@ export interface Cluster<Joined = NoStores>
    */
   collection<T, Input>(name: CollectionName, schema: Schema<Input, T>): Collection<T, Input>;
   /** Returns a typed queue. The type is not checked at run time. A queue name has 1 to 64 letters, digits, `.`, `_` or `-`. */
-  queue<T = Value>(name: string): ClusterQueue<T, Storable<T>, Joined>;
+  queue<T = Value, Returned = unknown>(name: string): ClusterQueue<Stored<T>, QueueInput<T>, Joined, Returned>;
   /** Returns a typed queue. The schema validates the data of each job when it is sent, and parses it for the handler. */
-  queue<T, Input>(name: string, schema: Schema<Input, T>): ClusterQueue<T, Input, Joined>;
+  queue<T, Input, Returned = unknown>(name: string, schema: Schema<Input, T>): ClusterQueue<T, Input, Joined, Returned>;
   /**
    * Starts a worker that claims jobs from a queue and runs `handler` for each. Any number of workers in any number of
    * processes can share a queue. Delivery is at least once: a job is retried if the handler throws, times out or

@@ -5,6 +5,7 @@ import type { ScanPage, Snapshot } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
 import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
 import type { KeyAccess, QueueStatus } from "../job-store.js";
+import { delayKindOf } from "../job-store.js";
 import { countOf, entriesOf } from "../key-requests.js";
 import { blockedJobs } from "./inspection.js";
 import { allOf, idIn, type JobRow, type ReplacementRow, rangeOf, SCHEDULE, WAITING_RANGES } from "./layout.js";
@@ -90,8 +91,8 @@ export async function jobCounts(keys: KeyAccess, queue: string): Promise<JobCoun
   ]);
   const now = Date.now();
   const later = { delayed: 0, retrying: 0 };
-  const count = ({ dueAt = now, attempt }: JobRow): void => {
-    if (dueAt > now) later[attempt === 0 ? "delayed" : "retrying"] += 1;
+  const count = (row: JobRow): void => {
+    if ((row.dueAt ?? now) > now) later[delayKindOf(row)] += 1;
   };
   for (const parts of [["then"], ["priority", "then"]]) {
     const range = { ...rangeOf(allOf("waiting", queue, ...parts)), start: allOf("waiting", queue, ...parts, now) };

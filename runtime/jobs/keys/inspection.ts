@@ -7,6 +7,7 @@ import type { Check } from "../../api/operations.js";
 import type { ReadResult } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
 import type { JobPage, JobRecord, KeyAccess, WaitingKind } from "../job-store.js";
+import { delayKindOf } from "../job-store.js";
 import { chunksOf, entriesOf, type KeyReader, readAll, readEncoded } from "../key-requests.js";
 import { type FinishedRow, finishedRecord } from "./history.js";
 import {
@@ -182,8 +183,8 @@ async function listFinished(
 /** Due jobs come first, then delayed jobs, and then the jobs that wait for other jobs. */
 async function firstWaiting(keys: KeyAccess, queue: string, count: number, only?: WaitingKind): Promise<ListedJob[]> {
   const now = Date.now();
-  const isSelected = ({ row: { dueAt = now, attempt } }: ListedJob): boolean =>
-    only === undefined || only === (dueAt <= now ? "ready" : attempt === 0 ? "delayed" : "retrying");
+  const isSelected = ({ row }: ListedJob): boolean =>
+    only === undefined || only === ((row.dueAt ?? now) <= now ? "ready" : delayKindOf(row));
   const found = await Promise.all(
     rangesOf(queue, only, now).map((range) =>
       take(rowsUnder(keys, range, only === "retrying" ? undefined : count), count, isSelected),

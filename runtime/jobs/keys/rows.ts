@@ -82,7 +82,12 @@ export function recordOf({ queue, id, row }: StoredJob, state: JobState, data: E
     traceparent,
     txn,
   } = plainRow(row);
-  const origin = compact({ worker, traceparent, txn: txn === true ? undefined : txn });
+  const origin = compact({
+    worker,
+    traceparent,
+    mayBeReplacement: row.isReplacing || undefined,
+    txn: txn === true ? undefined : txn,
+  });
   const finishedAt = state === "failed" ? (row as FailedRow).failedAt : undefined;
   return { queue, id, state, attempt, priority, group, data, errors, sentAt, dueAt, startedAt, finishedAt, ...origin };
 }

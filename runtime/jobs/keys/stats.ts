@@ -4,6 +4,7 @@ import { LIMITS } from "../../api/limits.js";
 import type { SnapshotScan } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
 import type { QueueStats } from "../job-store.js";
+import { delayKindOf } from "../job-store.js";
 import { countOf, entriesOf } from "../key-requests.js";
 import { type DoneSample, recentOf, SAMPLE_SIZE, sortedByQueue } from "../queue-status.js";
 import { CONCURRENCY, type Counting, queuesUnder, statusOf } from "./counts.js";
@@ -41,8 +42,8 @@ function sampleOf({ row: { sentAt, dueAt = 0, startedAt = sentAt }, finishedAt, 
 async function laterJobs(keys: Counting, queue: string): Promise<{ delayed: number; retrying: number }> {
   const now = Date.now();
   const later = { delayed: 0, retrying: 0 };
-  const count = ({ dueAt = now, attempt }: JobRow): void => {
-    if (dueAt > now) later[attempt === 0 ? "delayed" : "retrying"] += 1;
+  const count = (row: JobRow): void => {
+    if ((row.dueAt ?? now) > now) later[delayKindOf(row)] += 1;
   };
   for (const parts of [["then"], ["priority", "then"]]) {
     const [prefix, start] = [allOf("waiting", queue, ...parts), allOf("waiting", queue, ...parts, now)];

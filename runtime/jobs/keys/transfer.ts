@@ -121,7 +121,13 @@ export function unfinishedEntries(job: JobRecord, place: number | undefined): { 
   const { queue, id, group, data, state } = job;
   const hasInlineData = isInline({ ...job, isNamed: job.deduplicatesUntil !== undefined });
   const attempt = state === "running" ? job.attempt - 1 : job.attempt;
-  const row = indexed(id, { ...rowOf(job), attempt, place, ...(hasInlineData && { data: decodeValue(data) }) });
+  const row = indexed(id, {
+    ...rowOf(job),
+    isReplacing: job.mayBeReplacement,
+    attempt,
+    place,
+    ...(hasInlineData && { data: decodeValue(data) }),
+  });
   const others = [...indexWrites({ queue, id, row }), ...(hasInlineData ? [] : [putEncoded(dataKey(queue, id), data)])];
   if (group !== undefined && place !== undefined)
     others.push(put(lineKey(queue, group, place), { id, row } satisfies Placed));

@@ -145,7 +145,7 @@ export class Transitions {
     this.#t.del(runningKey(job.queue, job.id));
     if (job.row.isCancelled) await this.#leave(job, true);
     else if (ending.kind === "done") await this.#end(job, { state: "done", keepMs, result: ending.result });
-    else if (!job.row.isReplaced) this.#apply(requeueWrites(job, ending));
+    else if (!job.row.isReplaced && !("cancels" in ending)) this.#apply(requeueWrites(job, ending));
     else await this.#end({ ...job, row: rowAfter(job.row, ending) }, { state: "cancelled", keepMs });
     return !job.row.isCancelled;
   }

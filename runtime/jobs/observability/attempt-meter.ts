@@ -99,5 +99,6 @@ export class AttemptMeter {
 export function outcomeOf(ending: Ending | undefined): AttemptOutcome {
   if (!ending || ending.kind === "done") return "done";
   if (ending.kind !== "failed") return "postponed";
+  if (ending.cancels) return "discarded";
   return ending.retryMs === undefined ? "dead-letter" : "retry";
 }

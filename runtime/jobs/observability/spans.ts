@@ -62,7 +62,7 @@ export class JobSpan {
   /** There is no ending if `job.transaction()` has completed the job. */
   endAttempt(ending: Ending | undefined): void {
     this.#span.setAttribute("ayes.job.outcome", outcomeOf(ending));
-    if (ending?.kind === "failed") {
+    if (ending?.kind === "failed" && !ending.cancels) {
       const [message = ""] = ending.error.split("\n", 1);
       this.#fail(/^(\w*Error)\b/.exec(message)?.[1] ?? "_OTHER", message);
     }

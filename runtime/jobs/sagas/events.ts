@@ -3,43 +3,127 @@
  * job, because a transaction of the application can insert a job, but cannot write a key.
  */
 
+import { asAyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
-import type { Value } from "../../api/operations.js";
+import type { StoreTransaction } from "../../api/store.js";
+import { type Deferred, deferred } from "../../async/deferred.js";
+import { isRefusal } from "../../diagnostics/outages.js";
 import { decodeValue } from "../../encoding/values.js";
 import { draftOf } from "../job-draft.js";
-import type { JobStore, KeyAccess } from "../job-store.js";
-import { commit } from "../key-requests.js";
+import type { JobRecord, JobStore, KeyAccess } from "../job-store.js";
+import { BATCH_SIZE, chunksOf, commit } from "../key-requests.js";
 import { DAY_MS } from "../policy.js";
-import { Inbox } from "./inbox.js";
-import { type Head, headKey, internalId, type JobEvent, type JobName } from "./layout.js";
+import { Inbox, type ReceivedEvents } from "./inbox.js";
+import { type Head, headKey, internalId, type JobEvent, type JobName, readSteps, type StepRow } from "./layout.js";
 
 /** An event for a job without steps is kept until this long after the job is due. The job may never wait for it, or may not exist. */
 const UNCLAIMED_MS = 30 * DAY_MS;
 
-/** Resolves with false if the job has ended, or if an event of this name is waiting already. */
-export async function deliver(keys: KeyAccess, store: JobStore, queue: string, event: JobEvent): Promise<boolean> {
-  const { id, name, value } = event;
-  const job = { queue, id };
-  const [record] = await store.reader.get(queue, [id]);
-  if (record?.state === "done" || record?.state === "cancelled") return false;
-  const ttlMs = Math.min(LIMITS.ttlMs, UNCLAIMED_MS + Math.max(0, (record?.dueAt ?? 0) - Date.now()));
-  return commit(keys, async (t) => {
-    const head = (await t.get(headKey(job))).value as Head | undefined;
+/** `sentAt` is when the internal job of the event was sent, if it has one. */
+type Delivery = Deferred<boolean> & { event: JobEvent; sentAt: number | undefined };
+
+export class Events {
+  readonly #keys: KeyAccess;
+  readonly #store: JobStore;
+  /** The events of one job share a key. Those that arrive during a commit share the next commit, instead of conflicting. */
+  readonly #queued = new Map<string, Delivery[]>();
+
+  constructor(keys: KeyAccess, store: JobStore) {
+    this.#keys = keys;
+    this.#store = store;
+  }
+
+  /** Resolves with false if no wait can take the event any more, or if an event of this name is waiting already. */
+  deliver(queue: string, event: JobEvent, sentAt?: number): Promise<boolean> {
+    const job = { queue, id: event.id };
+    const delivery = { ...deferred<boolean>(), event, sentAt };
+    const queued = this.#queued.get(headKey(job));
+    if (queued) queued.push(delivery);
+    else void this.#deliverAll(job, [delivery]);
+    return delivery.promise;
+  }
+
+  async #deliverAll(job: JobName, queued: Delivery[]): Promise<void> {
+    this.#queued.set(headKey(job), queued);
+    while (queued.length > 0) await this.#settle(job, queued.splice(0));
+    this.#queued.delete(headKey(job));
+  }
+
+  async #settle(job: JobName, batch: readonly Delivery[]): Promise<void> {
+    try {
+      const accepted = await this.#commit(job, batch);
+      for (const delivery of batch) delivery.resolve(accepted.includes(delivery));
+    } catch (error) {
+      // A refusal can be about one event, which must not take the others along.
+      if (batch.length > 1 && isRefusal(asAyesError(error))) for (const one of batch) await this.#settle(job, [one]);
+      else for (const { reject } of batch) reject(error);
+    }
+  }
+
+  /** Resolves with the deliveries that were accepted. */
+  async #commit(job: JobName, batch: readonly Delivery[]): Promise<Delivery[]> {
+    const [record] = await this.#store.reader.get(job.queue, [job.id]);
+    if (record?.state === "done" || record?.state === "cancelled") return [];
+    return commit(this.#keys, (t) => this.#write(t, job, record, batch));
+  }
+
+  async #write(
+    t: StoreTransaction,
+    job: JobName,
+    record: JobRecord | undefined,
+    batch: readonly Delivery[],
+  ): Promise<Delivery[]> {
+    const { value: head } = await t.get<Head>(headKey(job));
     // The job may have been sent, and have begun its saga, since it was looked up.
     const sentAt = record?.sentAt ?? (head?.state === "open" ? head.sentAt : undefined);
     const saga = head?.sentAt === sentAt ? head : undefined;
+    if (saga && saga.state !== "open") return [];
     const inbox = await Inbox.read(t, { ...job, sentAt });
-    if ((saga && saga.state !== "open") || inbox.events.has(name)) return false;
-    inbox.events.set(name, value);
-    inbox.write(saga ? undefined : ttlMs);
-    if (saga?.waitingFor?.some((one) => one.kind === "wait" && one.name === name))
-      draftOf(t).add({ kind: "wake", ...job });
-    return true;
-  });
+    const isAwaited = ({ event }: Delivery) =>
+      saga?.waitingFor?.some(({ kind, name }) => name === event.name && kind === kindFor(event));
+    const steps = saga && !batch.every(isAwaited) ? await readSteps(this.#keys, saga.run) : [];
+    const accepted = batch.filter(
+      (one) => canTake(saga, steps, one.event) && !wasForEarlierJob(one.sentAt, record, head) && inbox.add(one.event),
+    );
+    const ttlMs = Math.min(LIMITS.ttlMs, UNCLAIMED_MS + Math.max(0, (record?.dueAt ?? 0) - Date.now()));
+    if (accepted.length > 0) inbox.write(saga ? undefined : ttlMs);
+    if (accepted.some(isAwaited)) draftOf(t).add({ kind: "wake", ...job });
+    return accepted;
+  }
 }
 
-/** The value of an event that has committed, but is not in the inbox yet. Call this before the inbox is read. */
-export async function undeliveredEvent(store: JobStore, job: JobName, name: string): Promise<Value | undefined> {
-  const [record] = await store.reader.get(job.queue, [internalId("event", job.id, name)]);
-  return record && (decodeValue(record.data) as JobEvent).value;
+function kindFor({ parentRun }: JobEvent): StepRow["kind"] {
+  return parentRun ? "child" : "wait";
+}
+
+/** A name is used once in a saga, so an event cannot be taken after its wait has ended, or if another step has its name. */
+function canTake(saga: Head | undefined, steps: readonly StepRow[], event: JobEvent): boolean {
+  if (event.parentRun && event.parentRun !== saga?.run) return false;
+  const row = steps.find(({ name }) => name === event.name);
+  return !row || (row.kind === kindFor(event) && row.state === "waiting");
+}
+
+/** An event that is older than its job is an early event, unless another job may have had the id at that time. */
+function wasForEarlierJob(eventSentAt: number | undefined, job: JobRecord | undefined, head?: Head): boolean {
+  if (eventSentAt === undefined || !job || job.sentAt <= eventSentAt) return false;
+  return job.mayBeReplacement || (head !== undefined && head.sentAt <= eventSentAt);
+}
+
+/** The events that have committed, but are not in the inbox yet. Call this before the inbox is read. */
+export async function undeliveredEvents(
+  store: JobStore,
+  job: JobName,
+  names: readonly string[],
+): Promise<ReceivedEvents> {
+  const events: ReceivedEvents = new Map();
+  for (const some of chunksOf(names, BATCH_SIZE)) {
+    const ids = some.map((name) => internalId("event", job.id, name));
+    const [recipient, ...records] = await store.reader.get(job.queue, [job.id, ...ids]);
+    for (const record of records) {
+      if (!record || wasForEarlierJob(record.sentAt, recipient)) continue;
+      const event = decodeValue(record.data) as JobEvent;
+      events.set(event.name, event);
+    }
+  }
+  return events;
 }

@@ -7,13 +7,16 @@ import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { encodeValue } from "../../encoding/values.js";
 import { tryOr } from "../../support/thrown-values.js";
 import type { JobTransaction } from "../job-store.js";
+import type { KeyReader } from "../key-requests.js";
 import { nameOf } from "../reports.js";
 import type { JobName } from "./layout.js";
 
 /** Without `sentAt`, the job does not exist yet. The first job with its id then gets the events. */
 type Recipient = JobName & { readonly sentAt?: number | undefined };
 type Writer = Pick<JobTransaction, "read" | "put" | "del">;
-type Stored = { name: string; value: Value };
+/** Earlier releases do not store when an event was sent. */
+export type Received = { name: string; value: Value; at?: number | undefined };
+export type ReceivedEvents = Map<string, Received>;
 
 function keysOf({ queue, id, sentAt }: Recipient): [own: string, ...early: string[]] {
   const early = hiddenKey(["inbox", queue, id, "early"]);
@@ -25,30 +28,31 @@ export function deleteInbox(t: Pick<Writer, "del">, job: Recipient): void {
   for (const key of keysOf(job)) t.del(key);
 }
 
+export async function readEvents(reader: KeyReader, job: Recipient): Promise<ReceivedEvents> {
+  const events = (await reader.read(keysOf(job))).flatMap(({ value }) => (value ?? []) as Received[]);
+  return new Map(events.map((event) => [event.name, event]));
+}
+
 export class Inbox {
-  readonly events: Map<string, Value>;
+  readonly events: ReceivedEvents;
   readonly #t: Writer;
   readonly #job: Recipient;
 
-  private constructor(t: Writer, job: Recipient, events: readonly Stored[]) {
-    this.events = new Map(events.map(({ name, value }) => [name, value]));
+  private constructor(t: Writer, job: Recipient, events: ReceivedEvents) {
+    this.events = events;
     this.#t = t;
     this.#job = job;
   }
 
   static async read(t: Writer, job: Recipient): Promise<Inbox> {
-    return new Inbox(
-      t,
-      job,
-      (await t.read(keysOf(job))).flatMap(({ value }) => (value ?? []) as Stored[]),
-    );
+    return new Inbox(t, job, await readEvents(t, job));
   }
 
-  /** Removes an event, and returns its value. */
-  take(name: string): Value | undefined {
-    const value = this.events.get(name);
-    if (this.events.delete(name)) this.write();
-    return value;
+  /** Returns false if an event of this name is waiting already. */
+  add({ name, value, at }: Received): boolean {
+    if (this.events.has(name)) return false;
+    this.events.set(name, { name, value, at });
+    return true;
   }
 
   /** Removes the expiry that events have while their job is not known to be a saga. */
@@ -57,7 +61,7 @@ export class Inbox {
   }
 
   write(ttlMs?: number): void {
-    const stored: Stored[] = [...this.events].map(([name, value]) => ({ name, value }));
+    const stored = [...this.events.values()];
     if (!tryOr(false, () => encodeValue(stored))) {
       const detail = `the events that ${nameOf(this.#job)} has not taken yet would exceed ${LIMITS.valueBytes} bytes. Nothing was written`;
       throw new AyesError("too-large", detail, { next: "store large values elsewhere, and send their keys" });

@@ -1,14 +1,16 @@
 /** Reads what is stored about sagas, for `queue.get()` and for the handlers of compensations. */
 
 import type { SagaInfo, StepInfo, Undoing } from "../../api/sagas.js";
-import { decodeValue } from "../../encoding/values.js";
 import { compact } from "../../support/defined-properties.js";
 import type { JobRecord, JobStore, KeyAccess } from "../job-store.js";
 import { readAll } from "../key-requests.js";
+import { resultIn } from "../outcomes.js";
 import {
+  childId,
   type Head,
   headKey,
   idempotencyKey,
+  parentStepOf,
   partKey,
   readPart,
   readSteps,
@@ -30,38 +32,54 @@ export async function sagasOf(source: Source, jobs: readonly JobRecord[], withSt
     const head = heads.get(job);
     const saga = head?.sentAt === job.sentAt && (await sagaOf(source, job, head, withSteps));
     const undoing = withSteps ? await undoingOf(source.keys, job.id, false) : undefined;
-    infos.push({ ...saga, ...compact({ undoing }) });
+    const parent = withSteps ? await parentOf(source.keys, job) : undefined;
+    infos.push({ ...saga, ...compact({ undoing, parent }) });
   }
   return infos;
 }
 
 async function sagaOf(source: Source, job: JobRecord, head: Head, withSteps: boolean): Promise<SagaInfo> {
   const rows = withSteps || head.state === "compensating" ? await readSteps(source.keys, head.run) : [];
-  const steps = await Promise.all(rows.map((row) => stepOf(source.store, head, row)));
+  const pivot = rows.filter((row) => row.pivot).at(-1)?.order ?? 0;
+  // A step that has failed without the option `retry` has written nothing. Its row only keeps its position for replays.
+  const shown = rows.filter((row) => row.kind !== "step" || row.state !== "failed" || row.failures !== undefined);
+  const steps = await Promise.all(shown.map((row) => stepOf(source.store, head, row, pivot)));
   const progress = steps.some(({ undo }) => undo?.state === "failed") ? "blocked" : "running";
   const compensations = { open: undefined, ended: undefined, compensating: progress, compensated: "done" } as const;
   // An attempt that fails before it reaches its wait leaves the head unchanged, but the job is then in its backoff.
   const isSuspended = job.state === "waiting" && job.errors.at(-1)?.startedAt !== job.startedAt;
   return compact({
-    steps: withSteps ? steps : undefined,
+    steps: withSteps && steps.length > 0 ? steps : undefined,
     waitingFor: isSuspended ? head.waitingFor : undefined,
     compensation: compensations[head.state],
   });
 }
 
-async function stepOf(store: JobStore, head: Head, row: StepRow): Promise<StepInfo> {
-  const { name, kind, state, startedAt, finishedAt, until, error, value } = row;
-  const key = kind === "call" ? idempotencyKey(head.run, name) : undefined;
-  const result = typeof value === "string" ? decodeValue(value) : undefined;
-  const undo = await undoOf(store, head, row);
-  return { name, kind, state, startedAt, ...compact({ finishedAt, until, key, result, error, undo }) };
+async function stepOf(store: JobStore, head: Head, row: StepRow, lastPivot: number): Promise<StepInfo> {
+  const { name, kind, order, startedAt, until, error, value, failures, retryAt, pivot } = row;
+  const key = kind === "call" ? idempotencyKey(head.run, row) : undefined;
+  const { result } = resultIn(value === true ? undefined : value);
+  const undo = await undoOf(store, head, row, lastPivot);
+  const child = row.child && { queue: row.child.queue, id: childId({ run: head.run, order }) };
+  // A child is shown as ended even before its parent has resumed.
+  const finishedAt = row.child?.endedAt ?? row.finishedAt;
+  const state = row.child?.endedAt === undefined ? row.state : row.thrown ? "failed" : "done";
+  const details = compact({ finishedAt, until, key, result, error, failures, retryAt, pivot, child, undo });
+  return { name, kind, state, startedAt, ...details };
 }
 
-async function undoOf(store: JobStore, head: Head, { order, undo }: StepRow): Promise<StepInfo["undo"]> {
+async function parentOf(keys: KeyAccess, { queue, id }: JobRecord): Promise<SagaInfo["parent"]> {
+  const name = parentStepOf(id);
+  const row = name && ((await keys.read([stepKey(name)]))[0]?.value as StepRow | undefined);
+  return row?.child?.queue === queue ? { ...row.child.parent, step: row.name } : undefined;
+}
+
+async function undoOf(store: JobStore, head: Head, { order, undo }: StepRow, pivot: number): Promise<StepInfo["undo"]> {
   if (!undo) return undefined;
   const { queue, state } = undo;
   const id = undoId({ run: head.run, order });
-  if (state !== "sent") return { queue, id, state: head.state === "ended" ? "dropped" : state };
+  if (state === "held" && (head.state === "ended" || order < pivot)) return { queue, id, state: "dropped" };
+  if (state !== "sent") return { queue, id, state };
   // The job can have finished since its step was read.
   return { queue, id, state: (await store.reader.get(queue, [id]))[0]?.state ?? "done" };
 }
@@ -73,6 +91,12 @@ export async function undoingOf(keys: KeyAccess, id: string, withLargeResult = t
   const row = (await keys.read([stepKey(name)]))[0]?.value as StepRow | undefined;
   if (!row?.undo?.saga) return undefined;
   const part = row.value === true && !withLargeResult ? undefined : row.value;
-  const result = await readPart(keys, partKey(name, "value"), part);
-  return { step: row.name, key: idempotencyKey(name.run, row.name), result, ...row.undo.saga };
+  const result = part === true ? await readPart(keys, partKey(name, "value"), part) : resultIn(part).result;
+  return {
+    step: row.name,
+    key: idempotencyKey(name.run, row),
+    result,
+    queue: row.undo.saga.queue,
+    id: row.undo.saga.id,
+  };
 }

@@ -6,22 +6,22 @@ import { reportOf } from "../../support/thrown-values.js";
 import type { Claim, ClaimedJob, JobStore, KeyAccess } from "../job-store.js";
 import { DEFAULT_POLICY, failureOf } from "../policy.js";
 import type { JobReports } from "../reports.js";
-import { deliver } from "./events.js";
+import type { Orphans } from "./children.js";
+import type { Events } from "./events.js";
 import { internalKindOf, type JobEvent } from "./layout.js";
+import type { Sagas } from "./sagas.js";
 import { type Expiry, expireAll } from "./transitions.js";
 
 const CONCURRENCY = 8;
 
+type Parts = { keys: KeyAccess; store: JobStore; sagas: Sagas; events: Events; reports: JobReports };
+
 export class InternalJobs {
-  readonly #keys: KeyAccess;
-  readonly #store: JobStore;
-  readonly #reports: JobReports;
+  readonly #parts: Parts;
   readonly #running = new Map<Promise<void>, string>();
 
-  constructor(keys: KeyAccess, store: JobStore, reports: JobReports) {
-    this.#keys = keys;
-    this.#store = store;
-    this.#reports = reports;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   get isBusy(): boolean {
@@ -43,16 +43,25 @@ export class InternalJobs {
     for (const [running, its] of [...this.#running]) if (queue === undefined || its === queue) await running;
   }
 
+  async #perform({ queue, id, data: encoded = "null", sentAt }: ClaimedJob): Promise<void> {
+    const { keys, sagas, events, reports } = this.#parts;
+    const [kind, data] = [internalKindOf(id), decodeValue(encoded)];
+    if (kind === "expire") return expireAll(keys, data as Expiry);
+    if (kind === "cancel") return sagas.cancelChildren(data as Orphans);
+    const event = data as JobEvent;
+    const isDelivered = await events.deliver(queue, event, sentAt);
+    if (!isDelivered && !event.parentRun) reports.droppedEvent(queue, event.id, event.name);
+  }
+
   async #run(job: ClaimedJob): Promise<void> {
+    const { store, reports } = this.#parts;
     try {
-      const data = decodeValue(job.data ?? "null");
-      if (internalKindOf(job.id) === "event") await deliver(this.#keys, this.#store, job.queue, data as JobEvent);
-      else await expireAll(this.#keys, data as Expiry);
-      await this.#store.writer.finish([{ kind: "done", job, keepMs: 0, result: undefined }]);
+      await this.#perform(job);
+      await store.writer.finish([{ kind: "done", job, keepMs: 0, result: undefined }]);
     } catch (error) {
       const failure = failureOf(job, reportOf(error), DEFAULT_POLICY);
-      const [isRecorded = false] = await this.#store.writer.finish([failure]).catch(() => []);
-      this.#reports.failed(failure, isRecorded);
+      const [isRecorded = false] = await store.writer.finish([failure]).catch(() => []);
+      reports.failed(failure, isRecorded);
     }
   }
 }

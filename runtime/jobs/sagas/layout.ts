@@ -13,6 +13,7 @@ import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { decodeValue, encodeValue } from "../../encoding/values.js";
 import type { JobTransaction, KeyAccess, NewJob } from "../job-store.js";
 import { entriesOf, isSmall, type KeyReader } from "../key-requests.js";
+import type { StoredError } from "./stored-errors.js";
 
 export type JobName = { readonly queue: string; readonly id: string };
 
@@ -26,6 +27,8 @@ export type Head = {
   waitingFor?: SagaInfo["waitingFor"] | undefined;
   /** Is set when the job is done or cancelled. The keys expire this long after that, or after the last compensation. */
   keepMs?: number | undefined;
+  /** How long the handler must be idle before the job is suspended. It is set after a suspension has come too early. */
+  lingerMs?: number | undefined;
 };
 
 /** Small JSON text, or true for a value that has a key of its own. */
@@ -34,17 +37,34 @@ export type Part = string | true;
 export type StepRow = Pick<StepInfo, "name" | "kind" | "state" | "startedAt"> & {
   /** Steps are numbered in the order of their starts. */
   order: number;
+  /** Orders the steps by when they have settled. See `SettlementOrder`. */
+  position?: number | undefined;
   finishedAt?: number | undefined;
   until?: number | undefined;
   error?: string | undefined;
   value?: Part | undefined;
+  /** The idempotency key, if it differs from the key that earlier releases compute. */
+  key?: string | undefined;
+  /** See `storedForm`. */
+  isCall?: true | undefined;
+  pivot?: true | undefined;
+  /** The number of failed attempts, for a step with the option `retry`. */
+  failures?: number | undefined;
+  retryAt?: number | undefined;
+  /** The final failure, which every replay throws. */
+  thrown?: StoredError | undefined;
+  /** Set if the step has succeeded after the handler had seen it fail. */
+  hasRecovered?: true | undefined;
+  /** The commit that ends the child sets `endedAt`, and `value` or `thrown`. The row of a parent that has ended `isClosed`. */
+  child?: { queue: string; parent: JobName; endedAt?: number; isClosed?: true } | undefined;
   /** `saga` is set when the compensation is sent. It inherits the `traceparent` of the saga's job. */
   undo?:
     | {
         queue: string;
         data: Part;
         state: "held" | "sent" | "done" | "cancelled";
-        saga?: JobName;
+        /** Earlier releases pass all of its fields on to the handler, so they get the right key too. */
+        saga?: JobName & { key?: string | undefined };
         traceparent?: string | undefined;
       }
     | undefined;
@@ -73,18 +93,31 @@ export function runOf({ queue, id, sentAt }: JobName & { sentAt: number }): stri
   return digest(queue, id, sentAt);
 }
 
-export function idempotencyKey(run: string, name: string): string {
-  return digest(run, name);
+export function idempotencyKey(run: string, { key, name }: StepRow): string {
+  return key ?? digest(run, name);
 }
 
-function digest(...parts: readonly (string | number)[]): string {
+/** An earlier release would repeat an unfinished call with another key. It refuses to run a call that is stored as a step. */
+export function storedForm(row: StepRow): StepRow {
+  return row.kind === "call" && row.key && row.state !== "done" ? { ...row, kind: "step", isCall: true } : row;
+}
+
+export function digest(...parts: readonly (string | number)[]): string {
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 32);
 }
 
 export async function readSteps(keys: Pick<KeyAccess, "snapshot">, run: string): Promise<StepRow[]> {
   const rows: StepRow[] = [];
-  for await (const { value } of entriesOf<StepRow>(keys, { prefix: hiddenKey(["step", run]) })) rows.push(value);
+  for await (const { value } of entriesOf<StepRow>(keys, { prefix: hiddenKey(["step", run]) })) {
+    rows.push(value.isCall ? { ...value, kind: "call", isCall: undefined } : value);
+  }
   return rows;
+}
+
+/** The steps before this one, newest first. The pages are small, because most callers stop after a few steps. */
+export async function* stepsBefore(keys: Pick<KeyAccess, "snapshot">, name: StepName): AsyncGenerator<StepRow> {
+  const range = { start: stepKey({ ...name, order: 0 }), end: stepKey(name), reverse: true, limit: 16 };
+  for await (const { value } of entriesOf<StepRow>(keys, range)) yield value;
 }
 
 /** Returns what stands in the row. A large value is written to `key`. */
@@ -105,19 +138,32 @@ export function undoId({ run, order }: StepName): string {
 }
 
 export function stepUndoneBy(id: string): StepName | undefined {
-  const [, run, order] = /^ayes-undo-([0-9a-f]{32})-(\d{1,9})$/.exec(id) ?? [];
+  return stepIn(/^ayes-undo-([0-9a-f]{32})-(\d{1,9})$/, id);
+}
+
+/** The id of a child names the step of its parent, for the same reason. */
+export function childId({ run, order }: StepName): string {
+  return `ayes-child-${run}-${order}`;
+}
+
+export function parentStepOf(id: string): StepName | undefined {
+  return stepIn(/^ayes-child-([0-9a-f]{32})-(\d{1,9})$/, id);
+}
+
+function stepIn(pattern: RegExp, id: string): StepName | undefined {
+  const [, run, order] = pattern.exec(id) ?? [];
   return run === undefined ? undefined : { run, order: Number(order) };
 }
 
-/** Internal jobs deliver an event, or expire the steps of a long saga. They wait in the saga's queue, and no handler sees them. */
-export type InternalKind = "event" | "expire";
+/** Internal jobs deliver an event, expire the steps of a long saga, or cancel children. They wait in the saga's queue, unseen by handlers. */
+export type InternalKind = "event" | "expire" | "cancel";
 
 export function internalId(kind: InternalKind, ...about: readonly string[]): string {
   return `ayes-${kind}-${digest(...about)}`;
 }
 
 export function internalKindOf(id: string): InternalKind | undefined {
-  return /^ayes-(event|expire)-[0-9a-f]{32}$/.exec(id)?.[1] as InternalKind | undefined;
+  return /^ayes-(event|expire|cancel)-[0-9a-f]{32}$/.exec(id)?.[1] as InternalKind | undefined;
 }
 
 /** It has the highest priority, so that it does not wait behind a backlog. */
@@ -126,8 +172,13 @@ export function internalJob(queue: string, id: string, data: Encoded): NewJob {
   return { queue, id, isNamed: true, replace: true, data, priority: 2 ** 31 - 1, ...unscheduled };
 }
 
-export type JobEvent = { id: string; name: string; value: Value };
+/** `at` is when the event was sent. An event with `parentRun` reports the end of a child of that saga. */
+export type JobEvent = { id: string; name: string; value: Value; at?: number; parentRun?: string };
 
 export function eventJob(queue: string, event: JobEvent): NewJob {
-  return internalJob(queue, internalId("event", event.id, event.name), encodeValue(event, "the event"));
+  return internalJob(
+    queue,
+    internalId("event", event.parentRun ?? event.id, event.name),
+    encodeValue(event, "the event"),
+  );
 }

@@ -9,16 +9,41 @@ import { eachOf } from "../../async/each-of.js";
 import { isRefusal } from "../../diagnostics/outages.js";
 import { draftOf } from "../job-draft.js";
 import type { ClaimedJob, Ending, JobChange, JobRecord, JobStore, JobTransaction, KeyAccess } from "../job-store.js";
+import { needsLease } from "../job-store.js";
 import { commit, readAll } from "../key-requests.js";
-import { variantsOf } from "../policy.js";
-import { type Head, headKey, headsOf, internalKindOf, type JobName, type StepRow, stepUndoneBy } from "./layout.js";
+import { DEFAULT_POLICY, variantsOf } from "../policy.js";
+import { type Orphans, reportToParent } from "./children.js";
+import {
+  childId,
+  type Head,
+  headKey,
+  headsOf,
+  internalId,
+  internalKindOf,
+  type JobName,
+  parentStepOf,
+  type StepRow,
+  stepUndoneBy,
+} from "./layout.js";
 import { SagaTransitions } from "./transitions.js";
 
 /** How many sagas of one batch end concurrently. It is below 10, the default size of most connection pools. */
 const CONCURRENCY = 8;
 
-/** The claims whose handlers have used a step. `stored` returns all steps of the job if the attempt is certain of them. */
-export const withSteps: WeakMap<ClaimedJob, { stored(): StepRow[] | undefined }> = new WeakMap();
+/** What an attempt knows about its saga. */
+export type KnownSteps = {
+  /** All steps of the job, if the attempt is certain of them. */
+  stored(): StepRow[] | undefined;
+  /** The step whose final failure has ended the handler. */
+  readonly blamed: string | undefined;
+  readonly lingerMs: number;
+};
+
+/** The claims whose handlers have used a step. */
+export const withSteps: WeakMap<ClaimedJob, KnownSteps> = new WeakMap();
+
+/** `onOrphans` is called before the commit. */
+type SagaChange = JobChange & { onOrphans?(orphans: readonly Orphans[]): void };
 
 export class Sagas {
   readonly #store: JobStore;
@@ -33,14 +58,18 @@ export class Sagas {
     return changes.some(mayConcernSaga) ? this.#writeWithSagas(t, changes) : this.#store.writer.write(t, changes);
   }
 
-  async #writeWithSagas(t: JobTransaction, changes: readonly JobChange[]): Promise<void> {
+  async #writeWithSagas(t: JobTransaction, changes: readonly SagaChange[]): Promise<void> {
     const sagas = new SagaTransitions(t, this.#keys);
     const cancelled = changes.filter((change) => change.kind === "cancel");
     requireCancellable(cancelled, changes);
     // One request reads the heads that the loop needs.
     if (cancelled.length > 1) await t.read(cancelled.map(headKey));
     const written: JobChange[] = [];
-    for (const change of changes) written.push(mayConcernSaga(change) ? await apply(sagas, change) : change);
+    for (const change of changes) {
+      if (mayConcernSaga(change)) written.push(await apply(sagas, change), ...(await reportToParent(t, change)));
+      else written.push(change);
+      change.onOrphans?.(sagas.orphans);
+    }
     await this.#store.writer.write(t, [...written, ...sagas.sends]);
   }
 
@@ -52,7 +81,7 @@ export class Sagas {
   async #finishWithSagas(endings: readonly Ending[]): Promise<boolean[]> {
     const candidates = endings.filter(mayConcernSaga);
     const doubtful = candidates.filter(
-      (one) => !withSteps.has(one.job) && !stepUndoneBy(one.job.id) && !("crash" in one),
+      (one) => !withSteps.has(one.job) && !belongsToSaga(one.job) && !("crash" in one) && !("cancels" in one),
     );
     const heads = await this.#headsOf(doubtful.map(({ job }) => job));
     const plain = new Set(doubtful.filter((_, index) => !heads[index]));
@@ -70,7 +99,7 @@ export class Sagas {
     let refusal: unknown;
     for (const variant of variantsOf(ending)) {
       try {
-        await commit(this.#keys, (t) => draftOf(t).add(variant));
+        await this.#commit(() => variant);
         return true;
       } catch (error) {
         if (asAyesError(error).code === "declined") return false;
@@ -101,12 +130,34 @@ export class Sagas {
 
   async #commitOne(change: JobChange & { kind: "cancel" | "wake" }): Promise<boolean> {
     let hasChanged = false;
-    await commit(this.#keys, (t) => {
+    await this.#commit(() => {
       hasChanged = false;
-      draftOf(t).add({ ...change, onChange: () => (hasChanged = true) });
+      return { ...change, onChange: () => (hasChanged = true) };
     });
     if (!hasChanged) await this.#store.writer.requireChangeable?.(change.queue, change.id);
     return hasChanged;
+  }
+
+  /** Then cancels the children of a saga that the change has ended, because its queue may have no worker with a free slot. */
+  async #commit(changeOf: () => JobChange): Promise<void> {
+    let found: readonly Orphans[] = [];
+    await commit(this.#keys, (t) => {
+      const change: SagaChange = { ...changeOf(), onOrphans: (orphans) => (found = orphans) };
+      draftOf(t).add(change);
+    });
+    for (const orphans of found) {
+      const removeJob = () => this.#store.writer.remove(orphans.queue, internalId("cancel", orphans.run));
+      // After a failure the internal job is left, which repeats the work and reports its errors.
+      await this.cancelChildren(orphans)
+        .then(removeJob)
+        .catch(() => undefined);
+    }
+  }
+
+  cancelChildren({ run, children }: Orphans): Promise<void> {
+    return eachOf(children, CONCURRENCY, ({ queue, order }) =>
+      this.cancel(queue, childId({ run, order }), DEFAULT_POLICY.keepMs),
+    );
   }
 
   async remove(queue: string, id: string): Promise<boolean> {
@@ -159,11 +210,11 @@ function requireCancellable(cancelled: readonly JobName[], changes: readonly Job
     const detail = `the transaction cancels ${cancelled.length} jobs, and the limit is ${LIMITS.checks}. Nothing was written`;
     throw new AyesError("too-large", detail, { next: "cancel these jobs in several transactions" });
   }
-  // The cancellation would not see the compensation of the step that commits with it.
-  const own = changes.find((change) => change.kind === "hold")?.job;
+  // The cancellation would not see the compensation of the step that commits with it, and a completion drops all compensations.
+  const own = changes.filter(needsLease).find(({ job }) => withSteps.has(job))?.job;
   if (!cancelled.some(({ queue, id }) => queue === own?.queue && id === own.id)) return;
-  throw new AyesError("invalid", "a step cannot cancel its own job. Nothing was written", {
-    next: "call job.fail() after the step",
+  throw new AyesError("invalid", "a saga cannot cancel its own job with t.cancel(). Nothing was written", {
+    next: "make the writes in a step, and call job.cancel() after it",
   });
 }
 
@@ -172,25 +223,32 @@ function isUnfinished(job: JobRecord | undefined): boolean {
 }
 
 function mayConcernSaga(change: JobChange): boolean {
-  if (change.kind === "cancel") return true;
+  if (change.kind === "cancel" || "cancels" in change) return true;
   if (change.kind === "released") return change.waitingFor !== undefined;
   if (change.kind !== "done" && (change.kind !== "failed" || change.retryMs !== undefined)) return false;
   const { job } = change;
-  return job.hasHistory || withSteps.has(job) || (change.kind === "done" && stepUndoneBy(job.id) !== undefined);
+  return job.hasHistory || withSteps.has(job) || belongsToSaga(job);
+}
+
+/** Whether the job is a compensation or a child. */
+function belongsToSaga({ id }: JobName): boolean {
+  return (stepUndoneBy(id) ?? parentStepOf(id)) !== undefined;
 }
 
 /** Resolves with the change to write. */
 async function apply(sagas: SagaTransitions, change: JobChange): Promise<JobChange> {
   if (change.kind === "released") {
-    return (await sagas.suspend(change.job, change.waitingFor ?? [])) ? change : { ...change, delayMs: 0 };
+    const lingeredMs = withSteps.get(change.job)?.lingerMs ?? 0;
+    return (await sagas.suspend(change.job, change.waitingFor ?? [], lingeredMs)) ? change : { ...change, delayMs: 0 };
   }
-  if (change.kind === "failed") await sagas.fail(change.job);
-  if (change.kind === "done") {
+  if (change.kind === "failed" && !change.cancels) await sagas.fail(change.job, withSteps.get(change.job)?.blamed);
+  else if (change.kind === "done") {
     await sagas.advance(change.job, "done");
     await sagas.succeed(change.job, change.keepMs, withSteps.get(change.job)?.stored());
-  } else if (change.kind === "cancel") {
-    await sagas.advance(change, "cancelled");
-    await sagas.cancel(change, change.keepMs);
+  } else if (change.kind === "cancel" || change.kind === "failed") {
+    const job = change.kind === "cancel" ? change : change.job;
+    await sagas.advance(job, "cancelled");
+    await sagas.cancel(job, change.keepMs);
   }
   return change;
 }

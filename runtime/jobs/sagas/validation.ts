@@ -5,19 +5,33 @@ import { AyesError } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
 import type { CallContext } from "../../api/sagas.js";
 import type { StoreFunction, StoreFunctionOptions } from "../../api/store.js";
-import { decodeValue, encodeValue } from "../../encoding/values.js";
+import { encodePayload, withTags } from "../../encoding/payloads.js";
 import { mustBe } from "../../validation/expectations.js";
 import { checkInteger } from "../../validation/numbers.js";
 import { checkId, requireObject } from "../../validation/transactions.js";
-import { DAY_MS, DEFAULT_CALL_MS } from "../policy.js";
-import { checkJobId, namedQueue, requireValidData } from "../validation.js";
+import type { NewJob } from "../job-store.js";
+import { DAY_MS, DEFAULT_CALL_MS, type RetryPolicy } from "../policy.js";
+import { checkJobId, checkNewJob, checkPolicy, namedQueue, requireValidData } from "../validation.js";
 import type { JobEvent } from "./layout.js";
 
-const STEP_FIELDS = ["undo", "deadlineMs", "maxAttempts", "protocol", "replica", "signal"];
+const CALL_FIELDS = ["undo", "retry", "deadlineMs"];
+const STEP_FIELDS = ["undo", "pivot", "retry", "deadlineMs", "maxAttempts", "protocol", "replica", "signal"];
 
 export type CheckedUndo = { queue: string; data: Encoded };
-type Step = { work: StoreFunction<unknown>; undo: CheckedUndo | undefined; options: StoreFunctionOptions };
-type Call = { work(context: CallContext): unknown; undo: CheckedUndo | undefined; deadlineMs: number };
+export type Step = {
+  pivot: true | undefined;
+  retry: RetryPolicy | undefined;
+  work: StoreFunction<unknown>;
+  undo: CheckedUndo | undefined;
+  options: StoreFunctionOptions;
+};
+export type Child = { job: NewJob; undo: CheckedUndo | undefined };
+export type Call = {
+  retry: RetryPolicy | undefined;
+  work(context: CallContext): unknown;
+  undo: CheckedUndo | undefined;
+  deadlineMs: number;
+};
 
 /** Adds the name to those that this run of the handler has used. */
 export function checkStepName(given: unknown, used: Set<string>): string {
@@ -30,15 +44,39 @@ export function checkStepName(given: unknown, used: Set<string>): string {
 
 export async function checkStep(work: unknown, given: unknown = {}): Promise<Step> {
   if (typeof work !== "function") throw mustBe("the second argument of job.step()", "a function", work);
-  const { undo, ...options } = requireObject(given, "the options of a step", STEP_FIELDS);
-  return { work: work as Step["work"], undo: await checkUndo(undo), options };
+  const { undo, retry, pivot = false, ...options } = requireObject(given, "the options of a step", STEP_FIELDS);
+  if (typeof pivot !== "boolean") throw mustBe("pivot", "true or false", pivot);
+  return {
+    work: work as Step["work"],
+    pivot: pivot || undefined,
+    retry: checkRetry(retry),
+    undo: await checkUndo(undo),
+    options,
+  };
 }
 
 export async function checkCall(work: unknown, given: unknown = {}): Promise<Call> {
   if (typeof work !== "function") throw mustBe("the second argument of job.call()", "a function", work);
-  const { undo, deadlineMs = DEFAULT_CALL_MS } = requireObject(given, "the options of a call", ["undo", "deadlineMs"]);
+  const { undo, retry, deadlineMs = DEFAULT_CALL_MS } = requireObject(given, "the options of a call", CALL_FIELDS);
   const checked = checkInteger(deadlineMs, "deadlineMs", 1, DAY_MS);
-  return { work: work as Call["work"], undo: await checkUndo(undo), deadlineMs: checked };
+  return { work: work as Call["work"], undo: await checkUndo(undo), retry: checkRetry(retry), deadlineMs: checked };
+}
+
+export async function checkChild(id: string, queue: unknown, data: unknown, given: unknown = {}): Promise<Child> {
+  const { undo, ...options } = requireObject(given, "the options of a child");
+  const refused = ["id", "replace", "deduplicateMs", "transaction"].find((name) => options[name] !== undefined);
+  if (refused) {
+    const detail = `job.child() does not take the option ${refused}, because it sends the child exactly once with an id of its own. The child was not sent`;
+    throw new AyesError("invalid", detail, { next: "remove the option" });
+  }
+  const named = namedQueue(queue);
+  const job = checkNewJob(named.name, data, { ...options, id });
+  await requireValidData(named, data);
+  return { job, undo: await checkUndo(undo) };
+}
+
+function checkRetry(retry: unknown): RetryPolicy | undefined {
+  return retry === undefined ? undefined : checkPolicy(requireObject(retry, "retry", ["maxAttempts", "backoffMs"]));
 }
 
 async function checkUndo(undo: unknown): Promise<CheckedUndo | undefined> {
@@ -50,7 +88,7 @@ async function checkUndo(undo: unknown): Promise<CheckedUndo | undefined> {
   }
   const { queue, data = null } = requireObject(undo, "undo", ["queue", "data"]);
   const named = namedQueue(queue);
-  const checked = { queue: named.name, data: encodeValue(data, "the data of undo") };
+  const checked = { queue: named.name, data: encodePayload(data, "the data of undo") };
   await requireValidData(named, data);
   return checked;
 }
@@ -69,8 +107,12 @@ export function checkDuration(ms: unknown, name: string): number {
   return checkInteger(typeof ms === "number" ? Math.max(0, Math.ceil(ms)) : ms, name, 0, LIMITS.ttlMs);
 }
 
+/** The events that this process sends within one millisecond keep their order. */
+let lastEventAt = 0;
+
 /** A missing value becomes null, because undefined is the answer of a timeout. */
 export function checkEvent(id: unknown, name: unknown, value: unknown = null): JobEvent {
-  const copy = decodeValue(encodeValue(value, "the event's value"));
-  return { id: checkJobId(id), name: checkId(name, "the name of an event"), value: copy };
+  const copy = withTags(value, "the event's value");
+  lastEventAt = Math.max(Date.now(), lastEventAt + 0.001);
+  return { id: checkJobId(id), name: checkId(name, "the name of an event"), value: copy, at: lastEventAt };
 }

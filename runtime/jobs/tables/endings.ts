@@ -164,7 +164,7 @@ function changeOf(ending: Ending, held: Held): RowChange {
     return { ...closing(held, "done", now + ending.keepMs), finished_at: now, result, result_bytes };
   }
   const failure = ending.kind === "failed" && failureOf(ending, held);
-  if (held.reserved !== REPLACED) return { ...failure, ...reopening(ending, held) };
+  if (held.reserved !== REPLACED && !("cancels" in ending)) return { ...failure, ...reopening(ending, held) };
   return { ...failure, ...closing(held, "cancelled", now + ending.keepMs), finished_at: now };
 }
 
@@ -194,7 +194,9 @@ function reopening(ending: Exclude<Ending, { kind: "done" }>, held: Held): RowCh
   // The old place lies behind the cursors of the claims. A claim that has settled a pending row scans from the front.
   const place =
     delayMs > 0 || keepsPlace ? { stage: STAGE.pending, sort_rank: 0 } : { stage: STAGE.ready, sort_rank: -priority };
-  return { ...common, state: "waiting", ...place, sort_at: dueAt, due_at: dueAt, finished_at: null };
+  // A waiting job without `error` counts as delayed, and not as retrying. `errors` keeps its history.
+  const healthy = ending.kind === "released" && !keepsPlace && { error: null };
+  return { ...common, ...healthy, state: "waiting", ...place, sort_at: dueAt, due_at: dueAt, finished_at: null };
 }
 
 function failureOf({ job, error, crash }: Ending & { kind: "failed" }, held: Held): Partial<RowChange> {

@@ -6,8 +6,10 @@ import type { Job } from "../../api/jobs.js";
 import type { Undoing } from "../../api/sagas.js";
 import type { Store, StoreFunction, StoreFunctionOptions, StoreTransaction } from "../../api/store.js";
 import type { FunctionResult } from "../../api/transactions.js";
-import { decodeValue, encodeValue } from "../../encoding/values.js";
+import { currentScope } from "../../async/nesting.js";
+import { decodePayload, encodePayload, withoutTags } from "../../encoding/payloads.js";
 import { LEASE_LOST } from "../../participants/database/jobs/job-tables.js";
+import { CANCELLED_BY_HANDLER } from "../../support/job-reasons.js";
 import { messageOf, reportOf } from "../../support/thrown-values.js";
 import { parsedBy } from "../../validation/schemas.js";
 import { draftOf } from "../job-draft.js";
@@ -20,20 +22,22 @@ import {
   type LeaseState,
 } from "../job-store.js";
 import { startAttempt } from "../observability/spans.js";
-import { failureOf } from "../policy.js";
+import { unstorableResult } from "../outcomes.js";
+import { type Failure, failureOf } from "../policy.js";
 import { type JobReports, nameOf } from "../reports.js";
+import { Steps } from "../sagas/attempt/steps.js";
 import { undoingOf } from "../sagas/inspection.js";
 import { stepUndoneBy } from "../sagas/layout.js";
-import { Steps } from "../sagas/steps.js";
 import { checkDuration } from "../sagas/validation.js";
 import type { Task } from "../validation.js";
 import { HandlerScope } from "./handler-scope.js";
 
+const ENDED = "job.retryAfter(), job.fail(), job.cancel() or a step that could not be stored has ended this attempt";
 const UNFINISHED = "the handler returned, but its job.transaction() did not commit";
 
 type Context = { keys: KeyAccess; store: JobStore; reports: JobReports };
 
-/** Thrown by `job.retryAfter()` and `job.fail()`. */
+/** Thrown by `job.retryAfter()`, `job.fail()` and `job.cancel()`. */
 class HandlerEnded extends Error {}
 
 export class RunningJob {
@@ -51,13 +55,15 @@ export class RunningJob {
   readonly #transactions: Promise<unknown>[] = [];
   /** How many of them are committing. A heartbeat can then find the job gone although its lease was never lost. */
   #committing = 0;
-  /** The ending that `retryAfter` or `fail` has chosen. */
+  /** The ending that the handler or one of its steps has chosen. It counts whatever the handler does afterwards. */
   #chosen: Ending | undefined;
   /** Ends the attempt. It is undefined before the handler starts and after the attempt has ended. */
   #settle: ((ending: Ending | undefined) => void) | undefined;
   #hasStarted = false;
   /** Created by the first step. */
   #steps: Steps | undefined;
+  /** See `SkippedTime`. */
+  #skippedUntil = 0;
   readonly #receivedAt = performance.now();
 
   constructor(claimed: ClaimedJob, claimedAt: number, task: Task, context: Context) {
@@ -82,7 +88,8 @@ export class RunningJob {
   }
 
   /** Resolves when the handler has ended or is abandoned. There is no ending to record if `job.transaction()` has completed the job. */
-  run(): Promise<Ending | undefined> {
+  run(skippedUntil = 0): Promise<Ending | undefined> {
+    this.#skippedUntil = skippedUntil;
     this.#hasStarted = true;
     return new Promise((resolve) => {
       const { deadlineMs } = this.#task.policy;
@@ -92,6 +99,7 @@ export class RunningJob {
       this.#settle = (ending) => {
         this.#settle = undefined;
         clearTimeout(timer);
+        this.#steps?.stop();
         this.scope.leave();
         span?.endAttempt(ending);
         resolve(ending);
@@ -162,13 +170,14 @@ export class RunningJob {
   async #handle(): Promise<void> {
     const { handler, schema } = this.#task;
     try {
-      const sent = decodeValue(this.claimed.data ?? "null");
+      const sent = decodePayload(this.claimed.data ?? "null");
       const data = schema ? parsedBy(await schema["~standard"].validate(sent), () => "the data of the job") : sent;
       const { id } = this.claimed;
-      const value = await handler(this.#jobWith(data, stepUndoneBy(id) && (await undoingOf(this.#context.keys, id))));
+      const undoing = stepUndoneBy(id) && (withoutTags(await undoingOf(this.#context.keys, id)) as Undoing | undefined);
+      const value = await handler(this.#jobWith(data, undoing));
       // A step that the handler has not awaited must not fail unnoticed.
       const unseen = this.#steps && (await this.#steps.end());
-      if (unseen?.length) return this.#end(this.#failure(reportOf(unseen[0])));
+      if (unseen?.length) return this.#end(this.#failureBy(unseen[0]));
       if (this.#transactions.length === 0)
         return this.#end({ ...this.#about, kind: "done", result: this.#encode(value) });
       await Promise.allSettled(this.#transactions);
@@ -176,7 +185,7 @@ export class RunningJob {
     } catch (error) {
       // Parallel steps get the chance to store their values.
       if (this.#steps) await this.#steps.end(messageOf(error));
-      if (this.#settle) this.#end(this.#failure(reportOf(error)));
+      if (this.#settle) this.#end(this.#failureBy(error));
     }
   }
 
@@ -206,15 +215,22 @@ export class RunningJob {
         return signal();
       },
       transaction: (work, options) => {
-        const ending = this.#transaction(work, options);
+        const run = () => this.#transaction(work, options);
+        const ending = this.#steps?.completeWith(run) ?? run();
         this.#transactions.push(ending);
-        return this.#steps?.completeWith(ending) ?? ending;
+        return ending;
       },
       retryAfter: (ms) => {
         const delayMs = checkDuration(ms, "the delay of job.retryAfter()");
         return this.#choose("retryAfter", { ...this.#about, kind: "released", delayMs });
       },
       fail: (reason = "the handler called job.fail()") => this.#fail(reason),
+      cancel: (reason = "no reason was given") => {
+        const failure = this.#finalFailure(CANCELLED_BY_HANDLER + messageOf(reason));
+        return this.#choose("cancel", { ...failure, retryMs: 0, cancels: true });
+      },
+      child: (name: string, queue: unknown, data: unknown, options?: unknown) =>
+        this.#saga().child(name, queue, data, options) as Promise<never>,
       step: (name, work, options) => this.#saga().step(name, work, options) as Promise<never>,
       call: (name, work, options) => this.#saga().call(name, work, options) as Promise<never>,
       sleep: (name, ms) => this.#saga().sleep(name, ms) as Promise<void>,
@@ -227,26 +243,32 @@ export class RunningJob {
       job: this.claimed,
       keys: this.#context.keys,
       store: this.#context.store,
+      reports: this.#context.reports,
       signal: this.#signal(),
+      deadlineMs: this.#task.policy.deadlineMs,
+      skippedMs: Math.max(0, this.#skippedUntil - this.claimed.startedAt),
       now: () => this.claimed.startedAt + Math.round(performance.now() - this.#receivedAt),
-      requireRunning: () => {
-        const reason = this.#whyNotRunning();
-        if (reason) throw new AyesError("declined", reason);
-      },
+      whyNotRunning: () => this.#whyNotRunning(),
       commit: (work, options) => this.#commitStep(work, options),
       suspend: (delayMs, waitingFor) => this.#end({ ...this.#about, kind: "released", delayMs, waitingFor }),
-      wentOn: (what) => this.#context.reports.wentOn(this.claimed, what),
-      fail: (reason) => this.#fail(reason),
+      interrupt: (error) => {
+        if (!this.#whyNotRunning()) this.#chosen = this.#failure(reportOf(error));
+      },
+      fail: (reason) => {
+        this.#chosen ??= this.#finalFailure(reportOf(reason));
+      },
     });
     return this.#steps;
   }
 
   /** A step that began before `job.fail()` may still commit, and is then undone like the others. */
   async #commitStep<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<T> {
-    const ended = await this.#context.keys.transaction((t) => {
+    const ended = await this.#context.keys.transaction(async (t) => {
       if (this.#lease !== "held" || !this.#settle) t.abort(this.#whyNotRunning() ?? LEASE_LOST);
       draftOf(t).addFirst({ kind: "hold", job: this.claimed });
-      return work(t);
+      const value = await work(t);
+      if (currentScope()?.onFinal) t.abort(ENDED);
+      return value;
     }, options);
     if (ended.outcome === "committed") return ended.value;
     if (ended.why.detail === LEASE_LOST && this.#settle && this.#transactions.length === 0) this.noteFenced();
@@ -254,14 +276,20 @@ export class RunningJob {
   }
 
   #fail(reason: unknown): never {
-    return this.#choose("fail", failureOf(this.claimed, reportOf(reason), { ...this.#task.policy, maxAttempts: 0 }));
+    return this.#choose("fail", this.#finalFailure(reportOf(reason)));
   }
 
   #choose(call: string, ending: Ending): never {
     if (this.isCompleted) {
       throw new AyesError("invalid", `job.${call}() has no effect, because job.transaction() has completed the job`);
     }
-    this.#chosen ??= ending;
+    const choose = (): void => {
+      this.#chosen ??= ending;
+    };
+    // A transaction function that has read stale values is retried, and what its discarded run has chosen must not count.
+    const scope = currentScope();
+    if (scope) scope.onFinal ??= choose;
+    else choose();
     throw new HandlerEnded(`job.${call}() has ended the handler of ${nameOf(this.claimed)}`);
   }
 
@@ -294,24 +322,34 @@ export class RunningJob {
 
   /** The commit checks the lease too. This spares a function that cannot commit from running. */
   #requireRunning(t: StoreTransaction): void {
-    const reason = this.#whyNotRunning();
+    const reason = currentScope()?.onFinal ? ENDED : this.#whyNotRunning();
     if (reason) t.abort(reason);
   }
 
   #whyNotRunning(): string | undefined {
     if (this.isCompleted) return `${nameOf(this.claimed)} is already completed`;
-    if (this.#chosen) return "job.retryAfter() or job.fail() has ended this attempt";
+    if (this.#chosen) return ENDED;
     return this.#lease !== "held" || !this.#settle ? LEASE_LOST : undefined;
   }
 
   #encode(result: unknown): Encoded | undefined {
     if (result === undefined) return undefined;
     try {
-      return encodeValue(result, "the result");
+      return encodePayload(result, "the result");
     } catch (error) {
       this.#context.reports.droppedResult(this.claimed, messageOf(error));
-      return undefined;
+      return unstorableResult(messageOf(error));
     }
+  }
+
+  /** Every replay would throw the final failure of a step again, so the job is not retried. */
+  #failureBy(thrown: unknown): Ending {
+    const error = reportOf(thrown);
+    return this.#steps?.blame(thrown) ? this.#finalFailure(error) : this.#failure(error);
+  }
+
+  #finalFailure(error: string): Failure {
+    return failureOf(this.claimed, error, { ...this.#task.policy, maxAttempts: 0 });
   }
 
   #failure(error: string): Ending {

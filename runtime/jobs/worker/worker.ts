@@ -18,6 +18,7 @@ import type { Leases } from "./leases.js";
 import { PollLoop } from "./poll-loop.js";
 import { type Recorded, Recorder } from "./recorder.js";
 import { RunningJob } from "./running-job.js";
+import { SkippedTime } from "./skipped-time.js";
 import { Slots } from "./slots.js";
 
 /** What the workers of one store share. */
@@ -67,6 +68,7 @@ export class Worker {
   readonly #counts: Drained = { done: 0, failed: 0 };
   readonly #drained = deferred<Drained>();
   readonly #isDraining: boolean;
+  readonly #skipped: SkippedTime | undefined;
   #hasFiredSchedules = false;
   /** When a draining worker next checks for expired leases. */
   #rescueAt = 0;
@@ -85,6 +87,7 @@ export class Worker {
     this.#shared = shared;
     this.#meter = reports.meter.of(queue);
     this.#isDraining = isDraining;
+    this.#skipped = task.skipDelays ? new SkippedTime(shared, queue) : undefined;
     this.#slots = new Slots(task.policy.concurrency);
     this.#recording = reports.outages.loop(
       `the result of a job of queue ${queue} cannot be recorded, so the job may run again`,
@@ -219,7 +222,7 @@ export class Worker {
     const startedAt = performance.now();
     // The claim may have been in flight when the deadline of `close` passed.
     const runs = hasSlot && job.isHeld && !this.#isHandingBack;
-    const ending = await (runs ? job.run() : job.skip());
+    const ending = await (runs ? job.run(this.#skipped?.until) : job.skip());
     const tookMs = performance.now() - startedAt;
     const recording = ending && this.#recorder.record(ending);
     if (hasSlot) this.#slots.free(tookMs, claimed.data?.length);
@@ -243,7 +246,7 @@ export class Worker {
     }
     if (!ending || ending.kind === "done") this.#counts.done += recorded === "failed" ? 0 : 1;
     else this.#claiming.wake(ending.kind === "failed" ? (ending.retryMs ?? NEVER) : ending.delayMs);
-    if (ending?.kind !== "failed") return;
+    if (ending?.kind !== "failed" || ending.cancels) return;
     this.#counts.failed += 1;
     this.#shared.reports.failed(ending, recorded !== "failed");
   }
@@ -270,7 +273,7 @@ export class Worker {
     const wasIdle = this.#jobs.size === 0;
     const nextMs = await this.#claim();
     if (this.#jobs.size > 0 || this.#isWithheld) return Math.min(nextMs, this.#rescueAt - performance.now());
-    if (!wasIdle || nextMs === 0) return 0;
+    if (!wasIdle || nextMs === 0 || (await this.#skipped?.skip())) return 0;
     this.#drained.resolve(this.#counts);
     return NEVER;
   }

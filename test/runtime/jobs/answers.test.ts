@@ -77,8 +77,8 @@ t.test("ids that tell their time, mistakes, and exports", async (t) => {
     [{ id: "a" }, 5, /expects a function/],
     [
       { id: "a" },
-      () => ({ at: new Date() }),
-      /field at of the return value of a transaction function with an id is .*Date/,
+      () => ({ at: new Map() }),
+      /field at of the return value of a transaction function with an id is .*Map/,
     ],
     [{ id: "a" }, () => shop.transaction(() => 1, { id: "b" }), /cannot be nested/],
   ];

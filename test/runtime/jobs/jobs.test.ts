@@ -113,7 +113,7 @@ t.test("mistakes", async (t) => {
   t.throws(() => shop.work("a b", job), { code: "invalid", message: /name of a queue/ });
   t.throws(() => shop.work("a", job, { concurrency: 0 }), { code: "invalid", message: /concurrency/ });
   t.throws(() => shop.work("a", job, { retries: 3 } as never), { code: "invalid", message: /retries/ });
-  await t.rejects(shop.send("a", new Date() as never), { code: "invalid", message: /the job's data is/ });
+  await t.rejects(shop.send("a", new Map() as never), { code: "invalid", message: /the job's data is/ });
   await t.rejects(shop.send("a", 1, { delayMs: 1, at: 1 }), { code: "invalid", message: /one of them/ });
   await t.rejects(shop.send("a", 1, { at: "2030-01-01" as never }), { code: "invalid", message: /at must be a Date/ });
   await t.rejects(shop.send("a", 1, { maxAttempts: 3 } as never), { code: "invalid", message: /Pass it to work/ });

@@ -79,7 +79,7 @@ function Buttons({ history: { job, now }, changed }: { history: History; changed
 }
 
 function Notices({ history: { job, now } }: { history: History }) {
-  const { undoing, compensation, leaseExpiresAt = now } = job;
+  const { undoing, parent, resultError, compensation, leaseExpiresAt = now } = job;
   return (
     <>
       {hasExpiredLease(job, now) && (
@@ -89,6 +89,17 @@ function Notices({ history: { job, now } }: { history: History }) {
         </Notice>
       )}
       {compensation !== undefined && <CompensationNotice job={job} />}
+      {parent && (
+        <Notice tone="hair">
+          This job is the child <Text>{parent.step}</Text> of the saga{" "}
+          <JobLink job={parent}>{`${parent.queue} / ${parent.id}`}</JobLink>.
+        </Notice>
+      )}
+      {resultError !== undefined && (
+        <Notice tone="warn">
+          The job is done, but its result could not be stored: <Text most={500}>{resultError}</Text>
+        </Notice>
+      )}
       {undoing && (
         <Notice tone={job.state === "failed" ? "bad" : "hair"}>
           This job is a compensation. It undoes the step <Text>{undoing.step}</Text> of the saga{" "}

@@ -2,6 +2,7 @@
 
 import type { JobError } from "../../../../runtime/api/jobs.js";
 import type { StepInfo } from "../../../../runtime/api/sagas.js";
+import { CANCELLED_BY_HANDLER } from "../../../../runtime/support/job-reasons.js";
 import { hasExpiredLease, STEP_KINDS, type Status, type Tone } from "../../../diagram/job-status.js";
 import { clockText, jobStatusOf } from "./labels.js";
 import type { ShownJob } from "./requests.js";
@@ -20,7 +21,7 @@ export type Entry = {
   isOpen?: boolean;
   facts?: Readonly<Record<string, string | undefined>>;
   error?: string | undefined;
-  /** The job of a compensation that has been sent. */
+  /** A child, or the job of a compensation that has been sent. */
   link?: { queue: string; id: string } | undefined;
 };
 
@@ -57,15 +58,11 @@ function plain(label: string, tone: Tone, detail = ""): Status {
 
 function failedAttempt({ attempt, startedAt, at, worker, error }: JobError, job: ShownJob): Entry {
   const times = startedAt === undefined ? { from: at } : { from: startedAt, to: at };
-  const status = plain("failed", "bad");
-  return {
-    kind: "attempt",
-    title: attemptTitle(attempt, startedAt ?? 0, job),
-    status,
-    ...times,
-    facts: { worker },
-    error,
-  };
+  const entry = { kind: "attempt", title: attemptTitle(attempt, startedAt ?? 0, job), ...times } as const;
+  if (!error.startsWith(CANCELLED_BY_HANDLER))
+    return { ...entry, status: plain("failed", "bad"), facts: { worker }, error };
+  const reason = error.slice(CANCELLED_BY_HANDLER.length);
+  return { ...entry, status: plain("cancelled", "faint", "by its handler"), facts: { worker, reason } };
 }
 
 /** Includes an attempt that is suspended or postponed, which the job's own count leaves out. */
@@ -84,7 +81,7 @@ function isReleased({ state, attempt, startedAt, errors }: ShownJob): boolean {
 /** The end of such a run is not stored, so it is shown as an instant. */
 function releasedRun(job: ShownJob): Entry {
   const { startedAt = 0, worker, steps = [] } = job;
-  const isSuspended = steps.some(({ state }) => state === "waiting");
+  const isSuspended = steps.some(({ state, child, retryAt }) => state === "waiting" || child || retryAt);
   return {
     kind: "attempt",
     title: attemptTitle(attemptsOf(job), startedAt, job),
@@ -116,29 +113,48 @@ function latestAttempt(job: ShownJob, now: number): Entry[] {
 /** A sleep or a wait does not end an attempt. Only the part of the attempt after the last suspension is stored. */
 function attemptTitle(attempt: number, startedAt: number, { errors, steps = [] }: ShownJob): string {
   const since = errors.findLast((error) => error.at <= startedAt && error.startedAt !== startedAt)?.at ?? 0;
-  const suspensions = steps.filter(({ kind }) => kind === "sleep" || kind === "wait");
+  const suspensions = steps.filter(({ kind }) => kind !== "step" && kind !== "call");
   const isResumed = suspensions.some((step) => step.startedAt >= since && step.startedAt < startedAt);
   return `Attempt ${attempt}${isResumed ? ", resumed" : ""}`;
 }
 
 function stepEntry(step: StepInfo, { job, now }: History): Entry {
-  const { kind, name, state, startedAt, finishedAt, until, key, result, error } = step;
-  const isUnfinished = state === "started" || state === "waiting";
-  const isOpen = isUnfinished && job.finishedAt === undefined;
-  const title = STEP_KINDS[kind].replace(/^./, (first) => first.toUpperCase());
-  const detail = isOpen && until !== undefined ? `until ${clockText(until)}` : "";
-  const interrupted = plain("interrupted", "faint", kind === "call" ? "and may have acted" : "");
+  const { kind, name, startedAt, finishedAt, key, result, error, failures, child } = step;
   return {
     kind: "step",
-    title,
+    title: STEP_KINDS[kind].replace(/^./, (first) => first.toUpperCase()),
     name,
-    status: isUnfinished && !isOpen ? interrupted : plain(state.replace("-", " "), STEP_TONES[state], detail),
+    status: job.finishedAt === undefined ? stepStatus(step) : lastStepStatus(step, job),
     from: startedAt,
     to: finishedAt ?? job.finishedAt ?? now,
-    isOpen,
-    facts: { result: result === undefined ? undefined : JSON.stringify(result), "idempotency key": key },
+    isOpen: isUnfinished(step) && job.finishedAt === undefined,
+    facts: {
+      queue: child?.queue,
+      result: result === undefined ? undefined : JSON.stringify(result),
+      "failed attempts": failures?.toString(),
+      "idempotency key": key,
+    },
     error,
+    link: child,
   };
+}
+
+function isUnfinished({ state }: StepInfo): boolean {
+  return state === "started" || state === "waiting";
+}
+
+function stepStatus(step: StepInfo): Status {
+  const { state, until, retryAt, pivot } = step;
+  if (retryAt !== undefined) return plain("retrying", "warn", `at ${clockText(retryAt)}`);
+  const detail = isUnfinished(step) && until !== undefined ? `until ${clockText(until)}` : "";
+  return plain(state.replace("-", " "), STEP_TONES[state], pivot ? "as the point of no return" : detail);
+}
+
+/** For a job that has ended. */
+function lastStepStatus({ retryAt: _, ...step }: StepInfo, job: ShownJob): Status {
+  if (!isUnfinished(step)) return stepStatus(step);
+  if (job.state === "done" && step.kind !== "call") return plain("no longer awaited", "faint");
+  return plain("interrupted", "faint", step.kind === "call" ? "and may have acted" : "");
 }
 
 function ending(job: ShownJob, now: number): Entry[] {

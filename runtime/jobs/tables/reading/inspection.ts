@@ -57,7 +57,7 @@ function isKept(sql: Sql): Fragment {
 
 /** The field of `JobCounts` that a row counts for. */
 function kindOf(sql: Sql): Fragment {
-  return q`case when state <> 'waiting' then state when due_at <= ${sql.now} then 'ready' when attempt = 0 then 'delayed' else 'retrying' end`;
+  return q`case when state <> 'waiting' then state when due_at <= ${sql.now} then 'ready' when attempt = 0 or error is null then 'delayed' else 'retrying' end`;
 }
 
 export function* getting(sql: Sql, queue: string, ids: readonly string[]): Script<(JobRecord | undefined)[]> {
@@ -148,7 +148,7 @@ function recordColumns(sql: Sql, isSummary = false): Fragment {
     q`case when reserved = ${OWNER} then deduplicates_until end`,
     ...leaseColumns(sql),
   ] as const;
-  return columns("number", "queue", "state", "attempt", "priority", ...texts, ...values, ...times);
+  return columns("number", "queue", "state", "attempt", "priority", "crashes", ...texts, ...values, ...times);
 }
 
 /** Until when the claim and the last heartbeat have leased a running job. */
@@ -158,7 +158,7 @@ function leaseColumns({ leases, mayReadLeases }: Sql): Fragment[] {
 }
 
 function recordIn(sql: Sql, row: Row): JobRecord {
-  const [, queue, state, attempt, priority, id, group, errors, worker, traceparent, ...values] = row;
+  const [, queue, state, attempt, priority, crashes, id, group, errors, worker, traceparent, ...values] = row;
   const [data, dataHex, result, resultHex, ...times] = values;
   const [sentAt = 0, dueAt = 0, startedAt, finishedAt, keptUntil, deduplicatesUntil, leasedUntil, renewedUntil = 0] =
     times.map(numberIn);
@@ -179,6 +179,7 @@ function recordIn(sql: Sql, row: Row): JobRecord {
     finishedAt,
     keptUntil,
     deduplicatesUntil,
+    ...(crashes !== null && { mayBeReplacement: true }),
     ...compact({ worker: textIn(worker), traceparent: textIn(traceparent), leaseExpiresAt }),
   };
 }

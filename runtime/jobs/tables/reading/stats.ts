@@ -34,7 +34,7 @@ function unfinishedIn(sql: Sql): Fragment {
   const from = q`from ${sql.jobs} ${sql.using("stage")}`;
   const ranks = q`select queue, sort_rank, count(*) as total, min(sort_at) as first_at ${from} where stage = ${STAGE.ready} group by queue, sort_rank`;
   const first = q`(select ${READY_SINCE} ${inStage(sql, STAGE.ready, q`r.queue`)} and sort_rank = r.sort_rank and sort_at = r.first_at order by number limit 1)`;
-  const kind = q`case when state <> 'waiting' then state when due_at <= ${sql.now} then 'ready' when attempt = 0 then 'delayed' else 'retrying' end`;
+  const kind = q`case when state <> 'waiting' then state when due_at <= ${sql.now} then 'ready' when attempt = 0 or error is null then 'delayed' else 'retrying' end`;
   const since = q`case when stage = ${STAGE.pending} and state = 'waiting' then ${READY_SINCE} end`;
   const mixed = q`select queue, ${kind} as kind, ${since} as since ${from} where stage between ${STAGE.pending} and ${STAGE.leased}`;
   return listOf(

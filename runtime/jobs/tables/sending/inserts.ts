@@ -26,6 +26,7 @@ import {
   withIds,
 } from "../../../participants/database/jobs/sql.js";
 import type { JobRecord, NewJob } from "../../job-store.js";
+import { delayKindOf } from "../../job-store.js";
 import type { JobHome } from "../added-columns.js";
 import { errorColumns } from "../endings.js";
 
@@ -216,7 +217,9 @@ function adoptedRow(sql: Sql, job: JobRecord, isOwner: boolean): Assignments {
     ...assignValues(sql, { ...errorColumns(job.errors), result, result_bytes }),
     ...adoptedState(job),
     ...assignAdded(sql, { worker: job.worker, traceparent: job.traceparent }),
+    ...(job.state === "waiting" && delayKindOf(job) === "delayed" && { error: null }),
     attempt: job.attempt,
+    crashes: job.mayBeReplacement ? 0 : null,
     sent_at: job.sentAt,
     due_at: job.dueAt ?? job.sentAt,
     started_at: job.startedAt ?? null,

@@ -79,9 +79,9 @@ export const STEP_CASES: Cases = {
         );
       await t.rejects(writing((t) => t.abort("sold out"))("aborts"), { code: "declined", message: /sold out/ });
       await t.rejects(writing(() => Promise.reject(new TypeError("mine")))("throws"), { name: "TypeError" });
-      await t.rejects(writing(() => new Date())("date"), { code: "invalid", message: /value of step "date"/ });
+      await t.rejects(writing(() => new Map())("map"), { code: "invalid", message: /value of step "map"/ });
       await t.rejects(writing(() => "x".repeat(2 ** 20))("large"), { code: "too-large" });
-      await t.rejects(writing(() => 1)("date"), { code: "invalid", message: /"date" is used twice/ });
+      await t.rejects(writing(() => 1)("map"), { code: "invalid", message: /"map" is used twice/ });
       await t.rejects(writing(() => job.sleep("inner", 1))("nested"), { message: /cannot be nested/ });
       await t.rejects(
         job.step("cancels", (t) => t.cancel(s.name, "a"), s.undo()),

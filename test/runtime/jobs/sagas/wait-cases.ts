@@ -37,14 +37,12 @@ export const WAIT_CASES: Cases = {
     t.match((await s.get()).steps, [{}, { kind: "sleep", state: "done" }]);
   },
 
-  async "a suspended saga cannot be run now, but a saga in its backoff can"(t, s) {
+  async "running a saga now skips its backoff, and only the waits that a deployment has removed"(t, s) {
     const handler = (job: Job) => (job.id === "nap" ? job.sleep("nap", HOUR_MS) : job.waitFor("review"));
     for (const id of ["nap", "a"]) await s.queue.send(null, { id });
     await s.queue.drain(handler);
-    const refusals = { nap: /the sleep "nap"\. Nothing was written/, a: /the event "review"\. .*Send the event/ };
-    for (const [id, message] of Object.entries(refusals)) {
-      await t.rejects(runNow(s.other, s.name, id), { code: "invalid", message });
-    }
+    for (const id of ["nap", "a"]) t.equal(await runNow(s.other, s.name, id), true);
+    await s.queue.drain(handler);
     t.match(await s.queue.counts(), { ready: 0, delayed: 2 });
     await s.remote.notify("a", "review", "ok");
     await t.resolves(runNow(s.other, s.name, "a"), "the event has made the job due");
@@ -53,6 +51,9 @@ export const WAIT_CASES: Cases = {
     t.equal(await runNow(s.other, s.name, "a"), true);
     await s.queue.drain((job) => job.waitFor("review").then(() => job.sleep("later", HOUR_MS)));
     t.match(await s.get(), { waitingFor: [{ name: "later" }] }, "an earlier failure does not hide a suspension");
+    t.match(await s.queue.counts(), { delayed: 2, retrying: 0 });
+    await runNow(s.other, s.name, "nap");
+    t.same(await s.queue.drain(() => "without the sleep"), { done: 1, failed: 0 });
   },
 
   async "an event is kept if it is early, and wakes the job if it is late"(t, s) {
@@ -89,7 +90,7 @@ export const WAIT_CASES: Cases = {
     await s.queue.send(null, { id: "a" });
     await using _ = s.queue.work(handler);
     await until("it has timed out", async () => (await s.get()).steps?.[0]?.state === "timed-out");
-    await s.remote.notify("a", "review", "too late");
+    t.equal(await s.remote.notify("a", "review", "too late"), false);
     await s.remote.notify("a", "end");
     t.strictSame(await s.queue.result("a"), ["none"]);
     await _.close();
@@ -141,6 +142,10 @@ export const WAIT_CASES: Cases = {
     );
     suspended.resolve();
     t.match(await takeWarning(`job c of queue ${s.name} was suspended`), /reached step "late"/);
+    await using _ = s.queue.work((job) =>
+      Promise.all([job.waitFor("reply"), job.call("late", () => s.remote.notify("c", "reply", "yes"))]),
+    );
+    t.strictSame(await s.queue.result("c"), ["yes", true], "the job is resumed without an event");
   },
 
   async "a step contains nothing, and a call contains no wait"(t, s) {

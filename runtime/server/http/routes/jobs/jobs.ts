@@ -214,7 +214,9 @@ export const jobRoutes: readonly Route[] = [
     method: "post",
     path: "/v1/runs",
     summary: "Run a delayed or retrying job now",
-    request: { body: json(z.object({ queue: Queue, id: JobId }), "The job. A saga that sleeps or waits is refused.") },
+    request: {
+      body: json(z.object({ queue: Queue, id: JobId }), "The job. A suspended saga replays, and skips no wait."),
+    },
     responses: { 200: json(z.object({ due: JobId }), "The job is due."), ...CHANGED },
     answer: fromBody(["queue", "id"], async ({ queue, id }, { cluster }) => {
       await runNow(cluster, queue, id);

@@ -22,7 +22,7 @@ export const Undoing = z
 const Step = z
   .object({
     name: z.string(),
-    kind: z.enum(["step", "call", "sleep", "wait"]),
+    kind: z.enum(["step", "call", "sleep", "wait", "child"]),
     state: z.enum(["started", "waiting", "done", "failed", "timed-out"]),
     startedAt: Time,
     finishedAt: Time.optional(),
@@ -30,6 +30,10 @@ const Step = z
     key: z.string().optional().describe("The idempotency key of a call."),
     result: Json.optional().describe("The value, if it is JSON of at most 1,000 characters."),
     error: z.string().optional(),
+    failures: z.int().optional().describe("The failed attempts of a step that is retried by itself."),
+    retryAt: Time.optional(),
+    pivot: z.literal(true).optional().describe("Set for a step that has dropped the earlier compensations."),
+    child: z.object({ queue: Queue, id: JobId }).optional(),
     undo: z
       .object({ queue: Queue, id: JobId, state: z.enum(["held", "dropped", ...JOB_STATES]) })
       .optional()
@@ -39,11 +43,12 @@ const Step = z
 
 const Saga = z.object({
   steps: z.array(Step).describe("In the order of their starts. Only a request with `id` and `state` returns them."),
-  waitingFor: z.array(z.object({ kind: z.enum(["sleep", "wait"]), name: z.string(), until: Time.optional() })),
+  waitingFor: z.array(z.object({ kind: z.enum(["sleep", "wait", "child"]), name: z.string(), until: Time.optional() })),
   compensation: z
     .enum(["running", "blocked", "done"])
     .describe("Set once compensation has begun. It is blocked while a compensation is dead-lettered."),
   undoing: Undoing,
+  parent: z.object({ queue: Queue, id: JobId, step: z.string() }).describe("The job that has sent this child."),
 });
 
 const FailedAttempt = z.object({
@@ -58,6 +63,7 @@ const Details = z.object({
   dueAt: Time,
   group: z.string(),
   error: z.string().describe("The error of the latest failed attempt."),
+  resultError: z.string().describe("Why the value of the handler could not be stored."),
   data: Json,
   bytes: Bytes,
   queue: Queue,

@@ -1,4 +1,4 @@
-/** Refuses a transaction function within another one. */
+/** Knows which run of a transaction function the current code belongs to, and refuses a transaction function within another one. */
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { AyesError } from "../api/errors.js";
@@ -8,6 +8,9 @@ const running = new Set<Scope>();
 
 /** The code of one run of a function. Timers and queues that it starts stay in its scope, and are free once that has ended. */
 export class Scope {
+  /** Is called when this run has decided the outcome of its transaction. It is never called for a run that is discarded. */
+  onFinal: (() => void) | undefined;
+
   run<T>(work: () => T): T {
     running.add(this);
     return inside.run(this, work);
@@ -20,9 +23,13 @@ export class Scope {
   }
 }
 
-export function isInside(): boolean {
+export function currentScope(): Scope | undefined {
   const scope = inside.getStore();
-  return scope !== undefined && running.has(scope);
+  return scope && running.has(scope) ? scope : undefined;
+}
+
+export function isInside(): boolean {
+  return currentScope() !== undefined;
 }
 
 export function requireOutside(): void {

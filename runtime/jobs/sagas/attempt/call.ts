@@ -1,8 +1,8 @@
 /** Runs one attempt of a call within its deadline. */
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { AyesError } from "../../api/errors.js";
-import type { CallContext } from "../../api/sagas.js";
+import { AyesError } from "../../../api/errors.js";
+import type { CallContext } from "../../../api/sagas.js";
 
 /** `isUnfinished` says that the call was cut off, and may still be acting. */
 type Answer = ({ value: unknown } | { error: unknown }) & { isUnfinished?: true };
@@ -13,10 +13,15 @@ type Call = { attempt: object; name: string };
 const inside = new AsyncLocalStorage<Call>();
 const running = new Set<Call>();
 
+export function enclosingCall(attempt: object): Call | undefined {
+  const call = inside.getStore();
+  return call?.attempt === attempt && running.has(call) ? call : undefined;
+}
+
 /** A job is suspended only when its calls have ended, so a wait within a call would hang until the call's deadline. */
 export function requireOutsideCall(attempt: object, wait: string): void {
-  const call = inside.getStore();
-  if (call?.attempt !== attempt || !running.has(call)) return;
+  const call = enclosingCall(attempt);
+  if (!call) return;
   const detail = `${wait} cannot be nested in call "${call.name}", because a running call cannot be suspended. The wait was not stored`;
   throw new AyesError("invalid", detail, { next: "return from the call, and wait in the handler" });
 }

@@ -1,0 +1,39 @@
+/** How a job's result, or the reason why it has none, is stored and reported. */
+
+import type { Value as Encoded } from "../../actors/transaction.js";
+import { AyesError } from "../api/errors.js";
+import type { JobInfo } from "../api/jobs.js";
+import { decodeValue } from "../encoding/values.js";
+import { CANCELLED_BY_HANDLER } from "../support/job-reasons.js";
+import { truncate } from "../support/thrown-values.js";
+import type { JobRecord } from "./job-store.js";
+import { nameOf } from "./reports.js";
+
+const UNSTORABLE = "ayes:unstorable";
+const REASON_CHARACTERS = 500;
+
+/** Stands in the place of a result that cannot be stored. */
+export function unstorableResult(reason: string): Encoded {
+  return JSON.stringify({ [UNSTORABLE]: truncate(reason, REASON_CHARACTERS) });
+}
+
+/** The result keeps its tags. */
+export function resultIn(stored: Encoded | undefined): Pick<JobInfo, "result" | "resultError"> {
+  if (stored === undefined) return {};
+  const result = decodeValue(stored);
+  const resultError: unknown = Object(result)[UNSTORABLE];
+  return typeof resultError === "string" ? { resultError } : { result };
+}
+
+/** The error for a caller or a parent that awaits a job which has failed or was cancelled. */
+export function errorOfJob(job: Pick<JobRecord, "queue" | "id" | "state" | "attempt">, lastError = ""): AyesError {
+  const [reason = ""] = lastError.split("\n", 1);
+  const name = nameOf(job);
+  if (job.state === "cancelled") {
+    return new AyesError(
+      "job-cancelled",
+      `${name} was ${reason.startsWith(CANCELLED_BY_HANDLER) ? reason : "cancelled"}`,
+    );
+  }
+  return new AyesError("job-failed", `${name} has failed on attempt ${job.attempt} and will not be retried: ${reason}`);
+}

@@ -1,0 +1,208 @@
+/** The stored steps of a saga, as one attempt reads and writes them. */
+
+import type { Value as Encoded } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
+import { LIMITS } from "../../../api/limits.js";
+import type { StoreFunction, StoreFunctionOptions, StoreTransaction } from "../../../api/store.js";
+import { Semaphore } from "../../../async/semaphore.js";
+import { decodePayload } from "../../../encoding/payloads.js";
+import { draftOf } from "../../job-draft.js";
+import { commit, readEncoded } from "../../key-requests.js";
+import { resultIn } from "../../outcomes.js";
+import { nameOf } from "../../reports.js";
+import { installationOf } from "../installation.js";
+import {
+  childId,
+  digest,
+  type Head,
+  headKey,
+  partKey,
+  readSteps,
+  runOf,
+  type StepRow,
+  stepKey,
+  storedForm,
+  writePart,
+} from "../layout.js";
+import { restoredError } from "../stored-errors.js";
+import { ALREADY_ENDED, SagaTransitions } from "../transitions.js";
+import type { CheckedUndo } from "../validation.js";
+import type { Outcome, Reached, StepHost } from "./host.js";
+import type { SettlementOrder } from "./settlement-order.js";
+
+export type Parts = { value?: Encoded | undefined; undo?: CheckedUndo | undefined };
+
+export class Journal {
+  readonly run: string;
+  readonly order: SettlementOrder;
+  lingerMs = 0;
+  readonly #host: StepHost;
+  #loading: Promise<void> | undefined;
+  readonly #rows = new Map<string, StepRow>();
+  /** The values that do not fit into their rows, until the handler has received them. */
+  readonly #large = new Map<string, Encoded | undefined>();
+  /** False once a commit has failed, because `#rows` then has rows that may not be stored. */
+  #isCertain = true;
+  #installation: string | undefined;
+  #nextOrder = 1;
+  #count = 0;
+  /** The commits that run none of the application's code take turns, because all of them write the head. */
+  readonly #turns = new Semaphore(1);
+
+  constructor(host: StepHost, order: SettlementOrder) {
+    this.#host = host;
+    this.order = order;
+    this.run = runOf(host.job);
+  }
+
+  /** Undefined if the stored rows may differ, as the row of a running child can. */
+  get rows(): StepRow[] | undefined {
+    const rows = [...this.#rows.values()];
+    const hasOpenChild = rows.some(({ child, state }) => child && state === "waiting");
+    return this.#isCertain && !hasOpenChild && rows.length > 0 ? rows : undefined;
+  }
+
+  /** Resolves with the stored row of a step, or with a new row. */
+  async reach(name: string, kind: StepRow["kind"], isNested: boolean): Promise<Reached> {
+    this.#loading ??= this.#load().catch((error: unknown) => this.interrupt(error));
+    await this.#loading;
+    const stored = this.#rows.get(name);
+    // A step that has only failed has written nothing, so a deployment may turn it into a call.
+    const isUnused = stored?.kind === "step" && stored.state === "failed" && !stored.failures && kind === "call";
+    const row = isUnused ? { ...stored, kind } : stored;
+    if (row && row.kind !== kind) {
+      const detail = `step "${name}" of ${nameOf(this.#host.job)} is stored as a ${row.kind}, but the handler now makes it a ${kind}`;
+      throw new AyesError("invalid", detail, { next: "give the changed step a new name" });
+    }
+    if (isNested) this.order.forget(name);
+    else this.order.reach(name);
+    return { row: row ?? this.#newRow(name, kind), isNew: !row, isNested };
+  }
+
+  #newRow(name: string, kind: StepRow["kind"]): StepRow {
+    if (++this.#count > LIMITS.steps) {
+      const detail = `${nameOf(this.#host.job)} has reached the limit of ${LIMITS.steps} steps. Step "${name}" did not run`;
+      throw new AyesError("too-large", detail, { next: "send further jobs from a step, and let them do the rest" });
+    }
+    const key = this.#installation && digest(this.#installation, this.run, name);
+    return { name, kind, key, order: this.#nextOrder++, state: "started", startedAt: this.#host.now() };
+  }
+
+  async #load(): Promise<void> {
+    const { job, keys } = this.#host;
+    const { id, since } = await installationOf(keys);
+    const rows = job.hasHistory ? await this.#readRows() : [];
+    // A saga keeps the kind of idempotency keys that it has begun with.
+    if (rows[0] ? rows[0].key : job.sentAt >= since) this.#installation = id;
+    await this.readValues(rows.filter(({ state }) => state === "done"));
+    for (const row of rows) this.#rows.set(row.name, row);
+    this.#count = rows.length;
+    this.#nextOrder = (rows.at(-1)?.order ?? 0) + 1;
+    this.order.load(rows);
+  }
+
+  async #readRows(): Promise<StepRow[]> {
+    const { job, keys } = this.#host;
+    const head = (await keys.read([headKey(job)]))[0]?.value as Head | undefined;
+    if (head?.sentAt !== job.sentAt) {
+      if (head && head.keepMs === undefined) await this.commit((t) => this.#undoReplaced(t));
+      return [];
+    }
+    if (head.state !== "open") {
+      this.#host.fail(ALREADY_ENDED);
+      throw new AyesError("declined", ALREADY_ENDED);
+    }
+    this.lingerMs = head.lingerMs ?? 0;
+    return readSteps(keys, this.run);
+  }
+
+  async #undoReplaced(t: StoreTransaction): Promise<void> {
+    const sagas = new SagaTransitions(t, this.#host.keys);
+    await sagas.read(this.#host.job);
+    for (const send of sagas.sends) draftOf(t).add(send);
+  }
+
+  /** Must precede `outcomeOf` for rows whose values this attempt has not written. */
+  async readValues(rows: readonly StepRow[]): Promise<void> {
+    const large = rows.filter(({ name, value }) => value === true && !this.#large.has(name));
+    const keys = large.map(({ order }) => partKey({ run: this.run, order }, "value"));
+    const values = await readEncoded(this.#host.keys, keys);
+    for (const [index, { name }] of large.entries()) this.#large.set(name, values[index]);
+  }
+
+  /** The first run gets its outcome from the row too, so it sees what a replay will see. */
+  outcomeOf(row: StepRow): Outcome {
+    if (row.thrown && row.state !== "done") return { row, error: restoredError(row.thrown) };
+    const encoded = row.value === true ? this.#large.get(row.name) : row.value;
+    this.#large.delete(row.name);
+    const reason = row.child && resultIn(encoded).resultError;
+    if (!row.child || !reason) return { row, value: encoded === undefined ? undefined : decodePayload(encoded) };
+    this.#host.reports.missingResult(
+      { queue: row.child.queue, id: childId({ run: this.run, order: row.order }) },
+      reason,
+    );
+    return { row, value: undefined };
+  }
+
+  /** Gives a row its position. Call this in the function of the commit that writes the row. */
+  settled({ row, isNested }: Omit<Reached, "isNew">, state: StepRow["state"]): StepRow {
+    const finishedAt = this.#host.now();
+    const hasFailed = row.position !== undefined;
+    // A step that fails again keeps the position at which the handler has first seen it fail.
+    if (isNested || (hasFailed && state === "failed")) return { ...row, state, finishedAt };
+    const position = this.order.reserve(row.name, finishedAt);
+    return { ...row, state, finishedAt, position, hasRecovered: hasFailed || undefined };
+  }
+
+  commit<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<T> {
+    return this.#host.commit(work, options).catch((error: unknown) => {
+      this.#isCertain = false;
+      throw error;
+    });
+  }
+
+  inTurn<T>(work: StoreFunction<T>): Promise<T> {
+    return this.#turns.run(() => this.commit(work));
+  }
+
+  /** For an error that is not the outcome of a step. A handler that caught it and went on would take a path that no replay takes. */
+  interrupt(error: unknown): never {
+    this.#host.interrupt(error);
+    throw error;
+  }
+
+  write(t: StoreTransaction, given: StepRow, { value, undo }: Parts = {}): StepRow {
+    const { job } = this.#host;
+    const name = { run: this.run, order: given.order };
+    const row = { ...given };
+    if (value !== undefined) {
+      row.value = writePart(t, partKey(name, "value"), value);
+      if (row.value === true) this.#large.set(row.name, value);
+    }
+    if (undo) {
+      if (row.undo?.data === true) t.del(partKey(name, "undo"));
+      const data = writePart(t, partKey(name, "undo"), undo.data);
+      row.undo = { queue: undo.queue, data, state: "held", traceparent: job.traceparent };
+    }
+    t.put<StepRow>(stepKey(name), storedForm(row));
+    this.#rows.set(row.name, row);
+    t.put<Head>(headKey(job), {
+      run: this.run,
+      sentAt: job.sentAt,
+      state: "open",
+      lingerMs: this.lingerMs || undefined,
+    });
+    return row;
+  }
+
+  /** Resumes a job that was suspended too early. It needs no lease. */
+  resume(lingerMs: number): Promise<void> {
+    const { job, keys } = this.#host;
+    return commit(keys, async (t) => {
+      const { value: head } = await t.get<Head>(headKey(job));
+      if (head?.sentAt !== job.sentAt || head.state !== "open" || (head.lingerMs ?? 0) >= lingerMs) return;
+      t.put<Head>(headKey(job), { ...head, lingerMs });
+      draftOf(t).add({ kind: "wake", queue: job.queue, id: job.id });
+    });
+  }
+}

@@ -1,0 +1,199 @@
+/** Hands the promises of steps to the handler, and suspends the job when the handler awaits nothing but paused steps. */
+
+import { AyesError } from "../../../api/errors.js";
+import { LIMITS } from "../../../api/limits.js";
+import { deferred } from "../../../async/deferred.js";
+import { NoticingPromise } from "../../../async/noticing-promise.js";
+import { observeStartedWork } from "../../../async/started-work.js";
+import { compact } from "../../../support/defined-properties.js";
+import { messageOf } from "../../../support/thrown-values.js";
+import { DAY_MS } from "../../policy.js";
+import { type Outcome, type Pause, type Reached, type StepHost, timerNow } from "./host.js";
+import type { Journal } from "./journal.js";
+
+/** How long the suspension waits for work of the handler that is not a step, such as a query after a race or in a `finally` block. */
+const OTHER_WORK_MS = 5000;
+/** A parent is resumed this often, to find the children that an earlier release has ended. */
+const CHILD_CHECK_MS = 60 * 60_000;
+const MIN_LINGER_MS = 500;
+
+type Step = { name: unknown; promise: NoticingPromise<unknown>; isWait: boolean };
+
+export class Suspension {
+  state: "running" | "suspended" | "ending" = "running";
+  readonly #host: StepHost;
+  readonly #journal: Journal;
+  /** The steps whose promises have not settled. Those that wait for a time, an event or a child are also paused. */
+  readonly #open = new Set<Step>();
+  readonly #paused = new Map<unknown, Pause>();
+  readonly #failed = new Map<Step, Outcome & { error: unknown }>();
+  readonly #backoffs = new Set<NodeJS.Timeout>();
+  readonly #ended = deferred();
+  /** The number of operations in progress that are not steps. */
+  holds = 0;
+  /** The number of branches of the handler that have gone on to other work, and have not awaited a step since. */
+  #busyBranches = 0;
+  /** Is set while the handler reacts to a step that has settled. */
+  #reaction: { awaitsStep: boolean } | undefined;
+  /** When a step has last begun or settled, by `performance.now()`. */
+  #activeAt = 0;
+  #timer: NodeJS.Timeout | undefined;
+  #hasGoneOn = false;
+
+  constructor(host: StepHost, journal: Journal) {
+    this.#host = host;
+    this.#journal = journal;
+  }
+
+  get hasRunningSteps(): boolean {
+    return this.#open.size > this.#paused.size;
+  }
+
+  watch(name: unknown, work: Promise<Outcome>, isWait: boolean): Promise<unknown> {
+    const promise = new NoticingPromise<unknown>((resolve, reject) => {
+      const onOutcome = (outcome: Outcome): void =>
+        this.#journal.order.settle(outcome.row, () => {
+          if ("error" in outcome) this.#failed.set(step, outcome);
+          this.#settle(step, () => ("error" in outcome ? reject(outcome.error) : resolve(outcome.value)));
+        });
+      work.then(onOutcome, (error: unknown) => onOutcome({ error }));
+    });
+    const step: Step = { name, promise, isWait };
+    this.#open.add(step);
+    this.#activeAt = performance.now();
+    promise.onHeard = () => {
+      if (!this.#open.has(step)) return;
+      if (this.#reaction) this.#reaction.awaitsStep = true;
+      else if (this.#busyBranches > 0) this.#busyBranches -= 1;
+      this.#check();
+    };
+    return promise;
+  }
+
+  /** A wait that has lost a race looks like a wait that `Promise.all` still needs. Only the handler's reaction tells them apart. */
+  #settle(step: Step, settle: () => void): void {
+    this.#open.delete(step);
+    this.#activeAt = performance.now();
+    this.#check();
+    if (this.#open.size === 0) this.#busyBranches = 0;
+    if (this.#paused.size === 0 && ![...this.#open].some(({ isWait }) => isWait)) {
+      settle();
+      return;
+    }
+    const reaction = { awaitsStep: false };
+    this.#reaction = reaction;
+    observeStartedWork(settle, (hasStartedWork) => {
+      this.#reaction = undefined;
+      if (hasStartedWork && !reaction.awaitsStep) this.#busyBranches += 1;
+    });
+  }
+
+  pause(kind: Pause["kind"], name: string, until: number | undefined): void {
+    this.#paused.set(name, { kind, name, ...compact({ until }) });
+    this.#check();
+  }
+
+  resume(name: string): void {
+    this.#paused.delete(name);
+  }
+
+  /** Resolves when the next attempt of a step is due. It never settles if the job is suspended or the handler ends before that. */
+  async backOff({ row: { name }, isNested }: Reached, until: number): Promise<void> {
+    const leftMs = (): number => until - timerNow(this.#host);
+    this.pause("sleep", name, until);
+    await new Promise<void>((resolve) => {
+      if (leftMs() <= 0) resolve();
+      else if (leftMs() < DAY_MS) this.#backoffs.add(setTimeout(resolve, leftMs()).unref());
+    });
+    if (this.state !== "running" && !isNested) await new Promise(() => undefined);
+    this.resume(name);
+    const reason = this.#host.whyNotRunning();
+    if (reason) throw new AyesError("declined", reason);
+  }
+
+  /** The job is not suspended while this work is in progress. */
+  hold<T>(work: Promise<T>): Promise<T> {
+    const end = (): void => {
+      this.holds -= 1;
+      this.#check();
+    };
+    this.holds += 1;
+    work.then(end, end);
+    return work;
+  }
+
+  /** Call this when the handler has ended. It waits for the running steps, and resolves with the errors that the handler has not seen. */
+  async end(hasReturned: boolean): Promise<unknown[]> {
+    this.#journal.order.stopExpecting();
+    this.#busyBranches = 0;
+    // A step or call that was never awaited gets all of its attempts, even if that suspends the job.
+    const forgotten = [...this.#open].filter(({ promise, isWait }) => hasReturned && !isWait && !promise.isHeard);
+    if (forgotten.length > 0) await Promise.allSettled(forgotten.map(({ promise }) => promise));
+    this.state = "ending";
+    if (!this.#isIdle) await this.#ended.promise;
+    return [...this.#failed].flatMap(([step, { error }]) =>
+      !step.promise.isHeard || forgotten.includes(step) ? [error] : [],
+    );
+  }
+
+  /** Call this when the attempt is over. */
+  stop(): void {
+    for (const timer of [this.#timer, ...this.#backoffs]) clearTimeout(timer);
+  }
+
+  /** The name of the step whose final failure this error is. */
+  stepThatThrew(thrown: unknown): string | undefined {
+    return [...this.#failed.values()].find(({ row, error }) => row?.thrown && error === thrown)?.row?.name;
+  }
+
+  /** The handler has gone on after the suspension, so it was awaiting other work. The next run waits twice as long as that has taken. */
+  wentOn(what: string): void {
+    if (this.#hasGoneOn) return;
+    this.#hasGoneOn = true;
+    const { job, reports, deadlineMs } = this.#host;
+    reports.wentOn(job, what);
+    const lingerMs = Math.ceil(Math.min(deadlineMs / 2, MIN_LINGER_MS + 2 * (performance.now() - this.#activeAt)));
+    this.#journal.resume(lingerMs).catch((error: unknown) => reports.notResumed(job, messageOf(error)));
+  }
+
+  get #isIdle(): boolean {
+    return this.holds === 0 && !this.hasRunningSteps;
+  }
+
+  /** The handler first gets the chance to start its next step. */
+  #check(): void {
+    if (!this.#isIdle) return;
+    if (this.state === "ending") this.#ended.resolve();
+    else if (this.#open.size > 0) setImmediate(() => this.#suspendIfIdle());
+  }
+
+  #suspendIfIdle(): void {
+    if (this.state !== "running" || !this.#isIdle) return;
+    const pauses = [...this.#open].flatMap(({ promise, name }) => (promise.isHeard && this.#paused.get(name)) || []);
+    if (pauses.length === 0) return;
+    const otherWorkMs = this.#busyBranches > 0 ? OTHER_WORK_MS : 0;
+    const lingerUntil = this.#activeAt + Math.max(otherWorkMs, this.#journal.lingerMs);
+    // Steps that keep settling must not keep the job running until its attempt times out.
+    const { job, deadlineMs } = this.#host;
+    const leftMs = Math.min(lingerUntil - performance.now(), job.startedAt + 0.75 * deadlineMs - this.#host.now());
+    clearTimeout(this.#timer);
+    if (leftMs > 0) this.#timer = setTimeout(() => this.#suspendIfIdle(), leftMs).unref();
+    else this.#suspend(pauses);
+  }
+
+  #suspend(pauses: Pause[]): void {
+    const host = this.#host;
+    this.state = "suspended";
+    for (const [{ promise }, { row, error }] of this.#failed) {
+      if (promise.isHeard) continue;
+      // The awaited event may depend on the failed step. Another attempt repeats that step, unless its failure is final.
+      if (!row?.thrown) host.interrupt(error);
+      else if (!row.child) host.reports.unawaitedFailure(host.job, messageOf(error));
+    }
+    const now = host.now();
+    const delays = pauses.map(({ kind, until = now + LIMITS.ttlMs }) =>
+      kind === "child" ? CHILD_CHECK_MS : until - now,
+    );
+    host.suspend(Math.max(0, Math.min(LIMITS.ttlMs, ...delays)), pauses);
+  }
+}
