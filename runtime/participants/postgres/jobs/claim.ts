@@ -44,7 +44,7 @@ export const CLAIM: StoredQuery<keyof typeof PARAMETERS> = {
       clock_timestamp() as began
   ), picked as (
     select ready.* from jsonb_to_recordset(${given.ranges}) part (rank bigint, due bigint, first bigint, next bigint), lateral (
-      select number, coalesce(octet_length(data), octet_length(data_bytes), 0) as size, ${HAS_HISTORY}::integer as history
+      select ctid as place, coalesce(octet_length(data), octet_length(data_bytes), 0) as size, ${HAS_HISTORY}::integer as history
       ${ready}
         and (sort_rank, sort_at, number) >= (part.rank, part.due, part.first) and sort_rank < part.next
       ${INDEX_ORDER} for update skip locked) ready
@@ -56,8 +56,8 @@ export const CLAIM: StoredQuery<keyof typeof PARAMETERS> = {
   ), leased as (
     update ${jobs} j set state = 'running', attempt = attempt + 1, started_at = (select started from scan), lease = ${given.new_lease},
       stage = ${STAGE.leased}, sort_rank = 0, sort_at = (select started from scan) + ${given.lease_ms}${hasAddedColumns ? q`, worker = ${given.new_worker}` : q``}
-    from (select number, history, sum(size) over (rows unbounded preceding) - size as bytes_before from picked) p
-    where j.number = p.number and bytes_before < ${given.room_bytes}
+    from (select place, history, sum(size) over (rows unbounded preceding) - size as bytes_before from picked) p
+    where j.ctid = place and bytes_before < ${given.room_bytes}
     returning j.number, id, attempt, crashes, suspect, turn, sent_at as sent, due_at as due, data, encode(data_bytes, 'hex') as bytes,
       ${hasAddedColumns ? q`traceparent` : q`null::text as traceparent`}, priority, history
   )

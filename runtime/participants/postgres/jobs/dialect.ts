@@ -16,8 +16,11 @@ export function jobDialectOf(facts: Facts): JobDialect {
   return {
     ...STANDARD_SQL,
     among,
-    value: (value = null) =>
-      value === null ? q`null` : q`${parameter(String(inputOf(value, facts)))}::${typeOf(value)}`,
+    value: (value = null) => {
+      if (value === null) return q`null`;
+      const text = parameter(String(inputOf(value, facts)));
+      return typeof value === "string" ? text : q`${text}::${typeOf(value)}`;
+    },
     now: q`floor(date_part('epoch', statement_timestamp()) * 1000)::bigint`,
     onPrimary: (query) => [q`select * from (${query}) primary_only where ${trusted(IS_PRIMARY)}`],
     listColumns: (place) => trusted(listColumnsIn(place)),
