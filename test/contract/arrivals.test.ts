@@ -7,7 +7,7 @@ import type { Message } from "../../actors/message.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Host } from "../../runtime/engines/cluster/node/hosts/host.js";
 import { startThread } from "../../runtime/engines/cluster/node/hosts/thread.js";
-import { sendOver } from "../../runtime/engines/cluster/node/transport/port.js";
+import { PortSender } from "../../runtime/engines/cluster/node/transport/port.js";
 import { ready, specOf } from "./host.js";
 import { intrude } from "./intrusion.js";
 
@@ -22,17 +22,17 @@ const QUESTION: Message = { kind: "inquire", txn: "late", attempt: 1, role: "par
 /** One end of a link that this program has with the node, as that peer. */
 class Peer {
   readonly #id: string;
-  readonly #port: MessagePort;
+  readonly #port: PortSender;
   #seq = 0;
 
   constructor(id: string, port: MessagePort) {
     this.#id = id;
-    this.#port = port;
+    this.#port = new PortSender(port);
   }
 
   say(body: Message): void {
     this.#seq += 1;
-    sendOver(this.#port, { source: this.#id, target: "n1", epoch: 1, seq: this.#seq, bodies: [body] });
+    this.#port.send({ source: this.#id, target: "n1", epoch: 1, seq: this.#seq, bodies: [body] });
   }
 }
 

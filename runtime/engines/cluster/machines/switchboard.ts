@@ -1,15 +1,15 @@
 /** Passes envelopes between the node of this machine, which runs in a thread, and nodes on other machines. */
 
-import { MessageChannel, type MessagePort } from "node:worker_threads";
+import { MessageChannel } from "node:worker_threads";
 import type { Address, NodeId } from "../../../../actors/transaction.js";
 import type { Life } from "../../../api/cluster/tracing.js";
 import type { Line } from "../../transport/connection.js";
 import type { Host } from "../node/hosts/host.js";
 import { isEnvelope } from "../node/transport/message-shape.js";
-import { hearFrom, sendOver } from "../node/transport/port.js";
+import { hearFrom, PortSender } from "../node/transport/port.js";
 
 export class Switchboard {
-  readonly #ports = new Map<Address, MessagePort>();
+  readonly #ports = new Map<Address, PortSender>();
   /** The line to each address elsewhere. */
   readonly #lines = new Map<Address, Line>();
   /** The incarnations of nodes elsewhere that are up. */
@@ -31,7 +31,7 @@ export class Switchboard {
     for (const address of addresses) {
       const { port1: near, port2: far } = new MessageChannel();
       hearFrom(near, (envelope) => this.#lines.get(address)?.send({ envelope }));
-      this.#ports.set(address, near);
+      this.#ports.set(address, new PortSender(near));
       void host.control.link(address, far).catch(() => undefined);
     }
     for (const [node, epoch] of this.#up) this.#tell(node, true, epoch);
@@ -59,8 +59,7 @@ export class Switchboard {
   /** Takes what came over a line. An address that is behind another line is not believed. */
   receive(envelope: unknown, line: Line): void {
     if (!isEnvelope(envelope) || this.#lines.get(envelope.source) !== line) return;
-    const port = this.#ports.get(envelope.source);
-    if (port) sendOver(port, envelope);
+    this.#ports.get(envelope.source)?.send(envelope);
   }
 
   /** Notes that a node elsewhere is up or down, and reports it to ours. */

@@ -1,6 +1,7 @@
 /**
- * Sends envelopes over a port between threads. Copying a message there takes long mostly for the names of its fields, so
- * like messages in a row travel as the first one, and of the others only what differs. Operations and checks travel as plain values.
+ * Sends envelopes over a port between threads. Copying an object to another thread is slow, mostly because of the names of its
+ * fields, so an envelope travels as one flat list of cells. Both ends remember a template for each kind of message, and a message
+ * that resembles its template travels as only the values that differ. This relies on a port to neither lose nor reorder anything.
  */
 
 import type { MessagePort } from "node:worker_threads";
@@ -8,80 +9,106 @@ import type { Begin, Envelope, Message, Prepare } from "../../../../../actors/me
 import { countOf } from "../../../../../actors/shape.js";
 import type { Check, Operation, Value } from "../../../../../actors/transaction.js";
 
-type Cell = Value | number | Operation | Check;
-/** Like messages in a row: the first one, and the cells of the others. If the first one is bare, the cells are of all. */
-type Run = { first: Message; cells: Cell[] };
-/** An envelope without messages, and its messages. */
-export type PackedEnvelope = { envelope: Envelope; runs: Run[] };
+type Cell = Value | number | Operation | Check | Message | Envelope;
 
-export function sendOver(port: MessagePort, envelope: Envelope): void {
-  port.postMessage(packed(envelope));
+/** Stands for the previous header or template. */
+const UNCHANGED = 0;
+const NOT_IN_HEADER: readonly (keyof Envelope)[] = ["seq", "bodies"];
+
+/** The sending end of a port. A port must have only one, because the templates belong to the port. */
+export class PortSender {
+  readonly #port: Pick<MessagePort, "postMessage" | "close">;
+  #header: Envelope | undefined;
+  #templates: Message[] = [];
+
+  constructor(port: Pick<MessagePort, "postMessage" | "close">) {
+    this.#port = port;
+  }
+
+  send(envelope: Envelope): void {
+    try {
+      const cells: Cell[] = [this.#headerOf(envelope), envelope.seq];
+      for (const body of envelope.bodies) this.#write(body, cells);
+      this.#port.postMessage(cells);
+    } catch (error) {
+      // The other end has not received the new templates.
+      this.#header = undefined;
+      this.#templates = [];
+      throw error;
+    }
+  }
+
+  close(): void {
+    this.#port.close();
+  }
+
+  #headerOf(envelope: Envelope): Cell {
+    if (this.#header && areAlike(envelope, this.#header, NOT_IN_HEADER)) return UNCHANGED;
+    this.#header = { ...envelope, bodies: [] };
+    return this.#header;
+  }
+
+  /** Writes the whole message, or else the number of its form, its template and its own values. */
+  #write(body: Message, cells: Cell[]): void {
+    const number = KINDS.indexOf(body.kind);
+    const form = number < 0 ? undefined : NUMBERED_FORMS[number];
+    if (!form?.accepts(body)) {
+      cells.push(body);
+      return;
+    }
+    const known = this.#templates[number];
+    const isAlike = known !== undefined && areAlike(body, known, form.own) && (form.fits?.(body, known) ?? true);
+    const template = isAlike ? known : (form.bare?.(body) ?? body);
+    this.#templates[number] = template;
+    cells.push(number, isAlike ? UNCHANGED : template);
+    form.write(body, cells);
+  }
 }
 
+/** Delivers what the `PortSender` at the other end sends. */
 export function hearFrom(port: MessagePort, deliver: (envelope: Envelope) => void): void {
-  port.on("message", (sent: PackedEnvelope) => deliver(unpacked(sent)));
-}
-
-export function packed(envelope: Envelope): PackedEnvelope {
-  const runs: Run[] = [];
-  let run: Run | undefined;
-  for (const body of envelope.bodies) {
-    if (run && addTo(run, body)) continue;
-    const form = formOf(body);
-    run = { first: form?.bare?.(body) ?? body, cells: [] };
-    if (form?.bare) form.write(body, run.cells);
-    runs.push(run);
-  }
-  return { envelope: { ...envelope, bodies: [] }, runs };
-}
-
-export function unpacked({ envelope, runs }: PackedEnvelope): Envelope {
-  const bodies: Message[] = [];
-  for (const { first, cells } of runs) {
-    const form = formOf(first);
-    if (!form?.bare) bodies.push(first);
-    for (const reader = new CellReader(cells); form && reader.hasMore; ) bodies.push(form.read(first, reader));
-  }
-  return { ...envelope, bodies };
-}
-
-/** Adds a message to a run. False if it is not like the others. */
-function addTo({ first, cells }: Run, body: Message): boolean {
-  const form = formOf(body);
-  if (!form || !areAlike(body, first, form.own) || !form.fits(body, first)) return false;
-  form.write(body, cells);
-  return true;
+  let header: Envelope;
+  const templates: Message[] = [];
+  port.on("message", (sent: Cell[]) => {
+    const cells = new CellReader(sent);
+    header = cells.orPrevious(header);
+    const envelope: Envelope = { ...header, seq: cells.number(), bodies: [] };
+    while (cells.hasMore) envelope.bodies.push(cells.message(templates));
+    deliver(envelope);
+  });
 }
 
 /** Whether two messages have the same fields, and the same in all but these. So a new field is neither lost, nor ends the packing. */
-function areAlike(body: object, first: object, but: readonly string[]): boolean {
+function areAlike(body: object, template: object, but: readonly string[]): boolean {
   let count = 0;
   for (const name in body) {
     count += 1;
-    const value = (first as Record<string, unknown>)[name];
+    const value = (template as Record<string, unknown>)[name];
     if (value === undefined || (value !== (body as Record<string, unknown>)[name] && !but.includes(name))) return false;
   }
-  return count === countOf(first);
+  return count === countOf(template);
 }
 
 /** How messages of one kind are packed. */
 type Form<Body> = {
   /** The fields that are written into cells, or that `fits` compares. */
   own: readonly string[];
-  fits(body: Body, first: Body): boolean;
+  /** A message that the form does not accept travels whole. */
+  accepts(body: Body): boolean;
+  fits?(body: Body, template: Body): boolean;
   /** The message without its lists, where these may be long. */
   bare?(body: Body): Body;
   write(body: Body, cells: Cell[]): void;
-  read(first: Body, cells: CellReader): Body;
+  read(template: Body, cells: CellReader): Body;
 };
 
 /** A vote or a decision. */
 function atPosition<Body extends { txn: string; position?: number }>(): Form<Body> {
   return {
     own: ["txn", "position"],
-    fits: ({ position }) => position !== undefined,
+    accepts: ({ position }) => position !== undefined,
     write: ({ txn, position = 0 }, cells) => cells.push(txn, position),
-    read: (first, cells) => ({ ...first, txn: cells.text(), position: cells.number() }),
+    read: (template, cells) => ({ ...template, txn: cells.text(), position: cells.number() }),
   };
 }
 
@@ -89,30 +116,31 @@ function atPosition<Body extends { txn: string; position?: number }>(): Form<Bod
 const FORMS: { [K in Message["kind"]]?: Form<Extract<Message, { kind: K }>> } = {
   begin: {
     own: ["request", "txn", "operations", "checks"],
-    fits: () => true,
+    accepts: () => true,
     bare: withoutLists,
     write: (body, cells) => {
       cells.push(body.request, body.txn);
       addLists(body, cells);
     },
-    read: (first, cells) => {
+    read: (template, cells) => {
       const [request, txn] = [cells.number(), cells.text()];
-      return { ...first, request, txn, operations: cells.operations(), checks: cells.checks() };
+      return { ...template, request, txn, operations: cells.operations(), checks: cells.checks() };
     },
   },
   prepare: {
     own: ["txn", "operations", "checks", "participants", "fingerprint"],
-    fits: (body, first) =>
-      typeof body.fingerprint === typeof first.fingerprint && areSame(body.participants, first.participants),
+    accepts: () => true,
+    fits: (body, template) =>
+      typeof body.fingerprint === typeof template.fingerprint && areSame(body.participants, template.participants),
     bare: withoutLists,
     write: (body, cells) => {
       cells.push(body.txn);
       addLists(body, cells);
       if (body.fingerprint !== undefined) cells.push(body.fingerprint);
     },
-    read: (first, cells) => {
-      const body = { ...first, txn: cells.text(), operations: cells.operations(), checks: cells.checks() };
-      if (first.fingerprint !== undefined) body.fingerprint = cells.number();
+    read: (template, cells) => {
+      const body = { ...template, txn: cells.text(), operations: cells.operations(), checks: cells.checks() };
+      if (template.fingerprint !== undefined) body.fingerprint = cells.number();
       return body;
     },
   },
@@ -120,19 +148,19 @@ const FORMS: { [K in Message["kind"]]?: Form<Extract<Message, { kind: K }>> } = 
   decide: atPosition(),
   ack: {
     own: ["txn"],
-    fits: () => true,
+    accepts: () => true,
     write: ({ txn }, cells) => cells.push(txn),
-    read: (first, cells) => ({ ...first, txn: cells.text() }),
+    read: (template, cells) => ({ ...template, txn: cells.text() }),
   },
   outcome: {
     own: ["request", "txn", "standing"],
-    fits: ({ standing }) =>
+    accepts: ({ standing }) =>
       standing.state === "committed" && standing.position !== undefined && countOf(standing) === 2,
     write: ({ request, txn, standing }, cells) => {
       cells.push(request, txn, (standing.state === "committed" && standing.position) || 0);
     },
-    read: (first, cells) => ({
-      ...first,
+    read: (template, cells) => ({
+      ...template,
       request: cells.number(),
       txn: cells.text(),
       standing: { state: "committed", position: cells.number() },
@@ -140,9 +168,8 @@ const FORMS: { [K in Message["kind"]]?: Form<Extract<Message, { kind: K }>> } = 
   },
 };
 
-function formOf(body: Message): Form<Message> | undefined {
-  return FORMS[body.kind] as Form<Message> | undefined;
-}
+const KINDS: readonly string[] = Object.keys(FORMS);
+const NUMBERED_FORMS = Object.values(FORMS) as readonly Form<Message>[];
 
 function areSame(left: readonly string[], right: readonly string[]): boolean {
   return left.length === right.length && left.every((text, index) => text === right[index]);
@@ -179,6 +206,20 @@ class CellReader {
 
   get hasMore(): boolean {
     return this.#at < this.#cells.length;
+  }
+
+  orPrevious<Known extends Cell>(previous: Known | undefined): Known {
+    const cell = this.#next();
+    return (cell === UNCHANGED ? previous : cell) as Known;
+  }
+
+  /** Reads a message, and updates `templates` if it brings a new template. */
+  message(templates: Message[]): Message {
+    const cell = this.#next();
+    if (typeof cell !== "number") return cell as Message;
+    const template = this.orPrevious(templates[cell]);
+    templates[cell] = template;
+    return (NUMBERED_FORMS[cell] as Form<Message>).read(template, this);
   }
 
   text(): string {

@@ -3,7 +3,7 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import type { Envelope } from "../../../../../actors/message.js";
 import type { Address, Millis } from "../../../../../actors/transaction.js";
-import { hearFrom, sendOver } from "./port.js";
+import { hearFrom, PortSender } from "./port.js";
 
 /**
  * Delivers each envelope at most once and those of one link in order, or loses it: the protocols send again. What was
@@ -18,7 +18,7 @@ export type Deliver = (envelope: Envelope) => void;
 
 /** Links between threads of one process: a `MessagePort` for each peer. */
 export class PortTransport implements Transport {
-  readonly #links = new Map<Address, MessagePort>();
+  readonly #links = new Map<Address, PortSender>();
   readonly #deliver: Deliver;
 
   constructor(deliver: Deliver) {
@@ -28,7 +28,7 @@ export class PortTransport implements Transport {
   /** Takes the port to `peer`, in place of the one to its last incarnation. */
   link(peer: Address, port: MessagePort): void {
     this.#links.get(peer)?.close();
-    this.#links.set(peer, port);
+    this.#links.set(peer, new PortSender(port));
     hearFrom(port, this.#deliver);
   }
 
@@ -40,8 +40,7 @@ export class PortTransport implements Transport {
   }
 
   send(envelope: Envelope): void {
-    const port = this.#links.get(envelope.target);
-    if (port) sendOver(port, envelope);
+    this.#links.get(envelope.target)?.send(envelope);
   }
 
   close(): void {

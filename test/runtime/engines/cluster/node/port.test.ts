@@ -1,11 +1,13 @@
 /** Envelopes between threads: what arrives is what was sent, and like messages take fewer bytes. */
 
+import { once } from "node:events";
 import { serialize } from "node:v8";
+import { MessageChannel } from "node:worker_threads";
 import t from "tap";
 import type { Begin, Envelope, Message } from "../../../../../actors/message.js";
 import type { Check, Operation } from "../../../../../actors/transaction.js";
 import { prepareOf, requestOf } from "../../../../../actors/two-phase/vote-count.js";
-import { packed, unpacked } from "../../../../../runtime/engines/cluster/node/transport/port.js";
+import { hearFrom, PortSender } from "../../../../../runtime/engines/cluster/node/transport/port.js";
 import { envelope } from "../../../../contract/links.js";
 
 const VALUES = ['"x"', "", "é\ud800", new Uint8Array([0, 255])];
@@ -94,9 +96,38 @@ const KINDS: readonly (readonly [Message, ...object[]])[] = [
   [{ kind: "lapsed" }],
 ];
 
-/** The envelope as it arrives in another thread. */
-function arrived(sent: Envelope): Envelope {
-  return unpacked(structuredClone(packed(sent)));
+/** Resolves with all envelopes that arrive at the other end of a new port. */
+async function receivedAfter(send: (sender: PortSender) => void): Promise<Envelope[]> {
+  const { port1, port2 } = new MessageChannel();
+  const received: Envelope[] = [];
+  hearFrom(port2, (one) => received.push(one));
+  const sender = new PortSender(port1);
+  send(sender);
+  sender.close();
+  await once(port2, "close");
+  return received;
+}
+
+function arrived(sent: readonly Envelope[]): Promise<Envelope[]> {
+  return receivedAfter((sender) => {
+    for (const one of sent) sender.send(one);
+  });
+}
+
+/** The messages in one envelope, and then each in an envelope of its own. */
+function togetherAndApart(bodies: Message[]): Envelope[] {
+  return [bodies, ...bodies.map((body) => [body])].map((some, seq) => ({ ...envelope("c1", "n1", 3, some), seq }));
+}
+
+/** The bytes that the last of these batches takes on a port. */
+function bytesOfLast(...batches: Message[][]): number {
+  let last: unknown;
+  const postMessage = (cells: unknown) => {
+    last = cells;
+  };
+  const sender = new PortSender({ postMessage, close: () => undefined });
+  for (const bodies of batches) sender.send(envelope("c1", "n1", 1, bodies));
+  return serialize(last).length;
 }
 
 /** The `index`-th message of a kind, of which every third is unlike the plain one. */
@@ -111,20 +142,37 @@ function variantOf([plain, ...others]: (typeof KINDS)[number], index: number): M
 t.test("all messages arrive as they were sent, in their order, whatever stands beside them", async (t) => {
   for (const kind of KINDS) {
     const bodies = Array.from({ length: 60 }, (_, index) => variantOf(kind, index));
-    t.strictSame(arrived(envelope("c1", "n1", 3, bodies)).bodies, bodies, kind[0].kind);
+    t.strictSame(await arrived(togetherAndApart(bodies)), togetherAndApart(bodies), kind[0].kind);
   }
   const mixed = Array.from({ length: 20 }, (_, round) =>
     KINDS.flatMap((kind) => [variantOf(kind, round), variantOf(kind, 3)]),
   );
-  t.strictSame(arrived(envelope("c1", "n1", 3, mixed.flat())), envelope("c1", "n1", 3, mixed.flat()));
-  t.strictSame(arrived(envelope("c1", "n1", 3, [])), envelope("c1", "n1", 3, []));
+  t.strictSame(await arrived(togetherAndApart(mixed.flat())), togetherAndApart(mixed.flat()));
+});
+
+t.test("each envelope keeps its own header", async (t) => {
+  const plain = envelope("c1", "n1", 3, []);
+  const changes = [{ source: "c2" }, { target: "n2" }, { epoch: 9 }, { seq: 9 }, { flushMs: 70 }];
+  const sent = changes.flatMap((change) => [{ ...plain, ...change }, plain]);
+  t.strictSame(await arrived(sent), sent);
+});
+
+t.test("an envelope that cannot be copied does not corrupt later envelopes", async (t) => {
+  const [before, after] = [envelope("c1", "n1", 1, [led]), envelope("c2", "n1", 2, [prepare])];
+  const uncopyable = { kind: "lapsed", callback: () => undefined } as Message;
+  const received = await receivedAfter((sender) => {
+    sender.send(before);
+    t.throws(() => sender.send({ ...after, bodies: [prepare, uncopyable] }));
+    sender.send(after);
+  });
+  t.strictSame(received, [before, after]);
 });
 
 t.test("two unlike messages that follow each other keep their own fields", async (t) => {
   for (const [plain, ...others] of KINDS) {
     const variants = [{}, ...others].map((other) => ({ ...plain, ...other }) as Message);
     const bodies = variants.flatMap((one) => variants.flatMap((other) => [{ kind: "lapsed" } as Message, one, other]));
-    t.strictSame(arrived(envelope("c1", "n1", 3, bodies)).bodies, bodies, plain.kind);
+    t.strictSame(await arrived(togetherAndApart(bodies)), togetherAndApart(bodies), plain.kind);
   }
 });
 
@@ -134,15 +182,15 @@ t.test("the operations and checks of a single message are sent without the names
   const checks = keys.map((key): Check => ({ key, is: "version", version: "v" }));
   for (const plain of [begin, prepare]) {
     const bodies = [{ ...plain, operations, checks }];
-    t.ok(2 * serialize(packed(envelope("c1", "n1", 1, bodies)).runs).length < serialize(bodies).length, plain.kind);
+    t.ok(2 * bytesOfLast([], bodies) < serialize(bodies).length, plain.kind);
   }
 });
 
 t.test("like messages are sent without the names of their fields", async (t) => {
   for (const [plain] of KINDS.slice(0, -1)) {
     const bodies = Array.from({ length: 64 }, (_, index): Message => ({ ...plain, txn: `t${index}` }) as Message);
-    const { runs } = packed(envelope("c1", "n1", 1, bodies));
-    t.equal(runs.length, 1, plain.kind);
-    t.ok(2 * serialize(runs).length < serialize(bodies).length, `${plain.kind} takes less than half the bytes`);
+    t.ok(2 * bytesOfLast([], bodies) < serialize(bodies).length, `${plain.kind} takes less than half the bytes`);
+    const whole = serialize(envelope("c1", "n1", 1, [plain])).length;
+    t.ok(3 * bytesOfLast(bodies, [plain]) < whole, `so does a single ${plain.kind} in a later envelope`);
   }
 });
