@@ -130,10 +130,11 @@ export function isDamage(error: unknown): boolean {
 const DAMAGE =
   /MDB_(CORRUPTED|PAGE_NOTFOUND|INVALID|VERSION_MISMATCH|PANIC|INCOMPATIBLE|PROBLEM|NOTFOUND)|Database not found|Invalid key size/;
 
-/** Runs one durable transaction. The callback must not return a promise, which would keep it open. */
-export function transact({ root }: Environment, work: () => void): void {
-  root.transactionSync(() => {
+/** Runs one durable transaction, and returns its number. The callback must not return a promise, which would keep it open. */
+export function transact({ root }: Environment, work: () => void): number {
+  return root.transactionSync(() => {
     work();
+    return root.getWriteTxnId();
   });
 }
 

@@ -52,6 +52,14 @@ export function usedBytes(path: string): { held: number; end: number } {
   }
 }
 
+const commitNumber = Buffer.alloc(8);
+
+/** Whether any process has committed after this commit. LMDB writes commit N to meta page N mod 2. */
+export function hasCommitAfter(file: number, pageSize: number, commit: number): boolean {
+  const read = readSync(file, commitNumber, 0, commitNumber.length, ((commit + 1) % 2) * pageSize + AT.commit);
+  return read < commitNumber.length || numberAt(commitNumber, 0) !== commit - 1;
+}
+
 export function newestMeta(file: number): Meta | undefined {
   const first = bytesAt(file, 0, META_BYTES);
   const pageSize = first.readUInt32LE(AT.pageSize);

@@ -36,6 +36,7 @@ import {
   transact,
 } from "./environment.js";
 import { guarded } from "./failure.js";
+import { Fence } from "./fence.js";
 import { KeyCount } from "./key-count.js";
 import { type LogRows, LogTable } from "./log-table.js";
 import { boundsOf, overlaid } from "./overlay.js";
@@ -94,6 +95,7 @@ class LmdbStorage implements Storage {
   readonly #keys: KeyCount;
   readonly #promised = new Promised();
   readonly #space: Space;
+  readonly #fence: Fence;
   readonly #file: Following;
   readonly #log: LogTable;
   readonly #changes: ChangeTable;
@@ -128,6 +130,7 @@ class LmdbStorage implements Storage {
     this.#log = new LogTable(folder, this.#tables.log);
     this.#changes = new ChangeTable(folder, this.#tables.changes, this.#progress, retainedChanges);
     this.#space = new Space(folder, this.#tables, others);
+    this.#fence = new Fence(folder, this.#tables, this.epoch);
     this.#journal = new FolderJournal(folder, this.epoch, this.#space);
     for (const { number, rows } of this.#changes.unplaced(this.#progress.placed)) this.#redo.add(number, rows);
     // What waits goes on waiting, and is put in its place beside later commits.
@@ -222,7 +225,7 @@ class LmdbStorage implements Storage {
     );
     if (!isWritten) return false;
     // Looked at after the flush: an incarnation that has opened the store before that reads what was written.
-    this.#fence();
+    this.#fence.check();
     this.#isCommitting = false;
     this.#taken.changes = [];
     this.#progress = { ...this.#progress, reach, commits: this.#progress.commits + 1 };
@@ -278,10 +281,11 @@ class LmdbStorage implements Storage {
   close(): void {
     const share = this.#everything();
     const isDue = share !== NOTHING || this.frame > 0 || this.owes;
-    const isOver = isDue && !this.#isCommitting && this.#isCurrent();
+    const isOver = isDue && !this.#isCommitting && this.#fence.isCurrent();
     if (isOver) this.#write({ share, isLast: true });
     this.#journal.close(isOver);
     this.#mark.close();
+    this.#fence.close();
     this.#space.close();
     this.#tables.root.close();
   }
@@ -289,7 +293,7 @@ class LmdbStorage implements Storage {
   /** Runs one durable transaction. A throw inside rolls it back. */
   #transact(work: () => void): void {
     this.#file.write(() => {
-      guarded(this.#folder, "a commit failed", () => transact(this.#tables, work));
+      this.#fence.ownCommit = guarded(this.#folder, "a commit failed", () => transact(this.#tables, work));
       this.#space.keep();
     });
     this.#commits = this.#progress.commits;
@@ -299,18 +303,6 @@ class LmdbStorage implements Storage {
   #leaveMark(): void {
     const { stamp: file } = this.#file;
     this.#mark.write({ commits: this.#commits, bytes: this.#space.taken, frame: this.#journal.place, file });
-  }
-
-  /** Stops this incarnation when another one has opened the store: two must never write it. */
-  #fence(): void {
-    if (this.#isCurrent()) return;
-    throw new Broken("fenced", `${this.#folder} was opened by another instance of this node`);
-  }
-
-  #isCurrent(): boolean {
-    // Otherwise the library answers as of the beginning of this turn of the event loop.
-    this.#tables.root.resetReadTxn();
-    return this.#tables.root.get("progress")?.epoch === this.epoch;
   }
 
   #advance(news: Partial<Progress> = {}): void {
@@ -369,7 +361,7 @@ class LmdbStorage implements Storage {
     this.#isCommitting = true;
     if (this.#taken.records.length > 0) this.#append();
     this.#transact(() => {
-      this.#fence();
+      this.#fence.check();
       this.#log.write();
       this.#settle(share);
       this.#changes.write(turnover);

@@ -40,11 +40,11 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
       {
         file: LMDB,
         find: "const isWritten = guarded(",
-        put: "this.#fence();\n        const isWritten = guarded(",
+        put: "this.#fence.check();\n        const isWritten = guarded(",
       },
       {
         file: LMDB,
-        find: "        this.#fence();\n        this.#isCommitting = false;",
+        find: "        this.#fence.check();\n        this.#isCommitting = false;",
         put: "        this.#isCommitting = false;",
       },
     ],
