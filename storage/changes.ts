@@ -41,10 +41,10 @@ export class ChangeIndex {
   }
 
   /** Adds a row, in the order of the numbers. */
-  add(row: ChangeRow): void {
-    this.#rows.push({ ...row, reach: Math.max(row.high, this.#rows.at(-1)?.reach ?? 0) });
-    this.#count += row.count;
-    this.#bytes += row.bytes;
+  add({ number, low, high, count, bytes }: ChangeRow): void {
+    this.#rows.push({ number, low, high, count, bytes, reach: Math.max(high, this.#rows.at(-1)?.reach ?? 0) });
+    this.#count += count;
+    this.#bytes += bytes;
   }
 
   get bytes(): number {

@@ -109,7 +109,7 @@ export class Restorer {
   }
 
   async #serves(host: Host): Promise<boolean> {
-    const report = await host.control.call((control) => control.inspect()).catch(() => undefined);
+    const report = await host.control.call((control) => control.inspect(true)).catch(() => undefined);
     return report !== undefined && report.membership?.serves !== false;
   }
 

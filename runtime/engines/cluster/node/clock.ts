@@ -14,6 +14,7 @@ export interface Clock {
   alarm(at: Millis | undefined, work: () => void): void;
 }
 
+const TIME_ORIGIN = performance.timeOrigin;
 const LONGEST_MS = 2 ** 31 - 1;
 /** A smaller difference between the two clocks is none. */
 const STEP_LEAST_MS = 1000;
@@ -26,10 +27,11 @@ export function dateBy(clock: Clock): Millis {
 /** The machine's time at the start of the program, and what has passed since. */
 export class SystemClock implements Clock {
   #timer: NodeJS.Timeout | undefined;
-  #ringsAt: Millis | undefined;
+  #timerAt: Millis = Number.POSITIVE_INFINITY;
+  #alarm: { at: Millis; work: () => void } | undefined;
 
   now(): Millis {
-    return performance.timeOrigin + performance.now();
+    return TIME_ORIGIN + performance.now();
   }
 
   get stepMs(): Millis {
@@ -41,16 +43,24 @@ export class SystemClock implements Clock {
     setImmediate(work);
   }
 
+  /** Nearly every turn postpones the alarm. The timer then keeps running, and is set again when it fires. */
   alarm(at: Millis | undefined, work: () => void): void {
-    if (at === this.#ringsAt) return;
+    this.#alarm = at === undefined ? undefined : { at, work };
+    if (at === undefined || at < this.#timerAt) this.#setTimer(at);
+  }
+
+  #setTimer(at: Millis | undefined): void {
     clearTimeout(this.#timer);
-    this.#ringsAt = at;
+    this.#timerAt = at ?? Number.POSITIVE_INFINITY;
     if (at === undefined) return;
-    const ring = () => {
-      this.#ringsAt = undefined;
-      work();
-    };
-    this.#timer = setTimeout(ring, Math.min(Math.max(at - this.now(), 0) + 1, LONGEST_MS));
+    this.#timer = setTimeout(() => this.#ring(), Math.min(Math.max(at - this.now(), 0) + 1, LONGEST_MS));
+  }
+
+  #ring(): void {
+    const alarm = this.#alarm;
+    if (alarm && alarm.at > this.#timerAt) return this.#setTimer(alarm.at);
+    this.#timerAt = Number.POSITIVE_INFINITY;
+    alarm?.work();
   }
 }
 

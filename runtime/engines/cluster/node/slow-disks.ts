@@ -12,6 +12,7 @@ import { join } from "node:path";
 import type { Envelope } from "../../../../actors/message.js";
 import type { Address, Millis } from "../../../../actors/transaction.js";
 import { Buckets } from "../../../diagnostics/histogram.js";
+import { SystemClock } from "./clock.js";
 import type { Transport } from "./transport/transport.js";
 
 /** Flushes from which the speed of the disk is taken. */
@@ -22,6 +23,7 @@ export class Flushes {
   readonly times = new Buckets();
   readonly #sign: Pick<FlushSign, "began" | "ended">;
   readonly #onFlush: (endedAt: Millis, tookMs: Millis) => void;
+  readonly #clock = new SystemClock();
   readonly #recent: Millis[] = [];
   /** The longest of the recent flushes; 0 when there was none. */
   slowestMs: Millis = 0;
@@ -32,10 +34,10 @@ export class Flushes {
   }
 
   time(flush: () => void): void {
-    const beganAt = now();
+    const beganAt = this.#clock.now();
     this.#sign.began(beganAt);
     flush();
-    const endedAt = now();
+    const endedAt = this.#clock.now();
     this.#sign.ended(endedAt);
     this.times.add(endedAt - beganAt);
     this.#recent.push(endedAt - beganAt);
@@ -48,11 +50,6 @@ export class Flushes {
   get meanMs(): Millis {
     return this.#recent.reduce((sum, ms) => sum + ms, 0) / Math.max(1, this.#recent.length);
   }
-}
-
-/** The same clock as `SystemClock`: instants of several processes are compared. */
-function now(): Millis {
-  return performance.timeOrigin + performance.now();
 }
 
 /** When the last flush began and ended; 0 when there was none. */

@@ -92,7 +92,7 @@ async function lacksOf(nodes: readonly NodeId[], supervisor: Supervisor): Promis
 }
 
 function reportOf(child: Child): Promise<NodeReport | undefined> {
-  return callIfUp(child, (control) => control.inspect());
+  return callIfUp(child, (control) => control.inspect(true));
 }
 
 const LOOK_EVERY_MS = 20;

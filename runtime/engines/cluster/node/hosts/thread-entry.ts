@@ -7,7 +7,7 @@ import { type NodeSpec, storageOptionsOf } from "../node-spec.js";
 import { PortTransport } from "../transport/transport.js";
 import type { Notice } from "./host.js";
 import { runNode } from "./start-and-replay.js";
-import { gated, WriteGate } from "./write-gate.js";
+import { GatedStorage, WriteGate } from "./write-gate.js";
 
 export type ThreadData = {
   spec: NodeSpec;
@@ -27,7 +27,7 @@ async function main({ spec, control, gate, flushSign }: ThreadData): Promise<voi
     openStorage: () => {
       const writeGate = new WriteGate(gate);
       const aside = (check: () => void) => writeGate.leave(check);
-      return gated(writeGate, () => openLmdb({ ...storageOptionsOf(spec), aside }));
+      return new GatedStorage(writeGate, () => openLmdb({ ...storageOptionsOf(spec), aside }));
     },
     openTransport: (deliver) => new PortTransport(deliver),
     serve: (node) => {

@@ -47,18 +47,52 @@ export class WriteGate {
   }
 }
 
-/** Opens a storage whose every call passes the gate, reads too: each of them runs inside LMDB. */
-export function gated(gate: WriteGate, open: () => Storage): Storage {
-  const storage = gate.pass(open);
-  const calls: Partial<Record<keyof Storage, unknown>> = { replay: () => stepwise(gate, storage.replay()) };
-  return new Proxy(storage, {
-    get: (_, name: keyof Storage) => {
-      const member = storage[name];
-      if (typeof member !== "function") return member;
-      calls[name] ??= (...values: unknown[]) => gate.pass(() => Reflect.apply(member, storage, values));
-      return calls[name];
-    },
-  });
+/** A storage whose every call passes the gate. Reads pass it too, because they also run inside LMDB. */
+export class GatedStorage implements Storage {
+  readonly #gate: WriteGate;
+  readonly #storage: Storage;
+
+  constructor(gate: WriteGate, open: () => Storage) {
+    this.#gate = gate;
+    this.#storage = gate.pass(open);
+  }
+
+  get epoch(): number {
+    return this.#storage.epoch;
+  }
+
+  get reach(): Storage["reach"] {
+    return this.#storage.reach;
+  }
+
+  get owes(): boolean {
+    return this.#storage.owes;
+  }
+
+  get isBehind(): boolean {
+    return this.#storage.isBehind;
+  }
+
+  get frame(): number {
+    return this.#storage.frame;
+  }
+
+  get lean(): boolean {
+    return this.#storage.lean;
+  }
+
+  readonly replay: Storage["replay"] = () => stepwise(this.#gate, this.#storage.replay());
+  readonly get: Storage["get"] = (key) => this.#gate.pass(() => this.#storage.get(key));
+  readonly keys: Storage["keys"] = (...query) => this.#gate.pass(() => this.#storage.keys(...query));
+  readonly changes: Storage["changes"] = (query) => this.#gate.pass(() => this.#storage.changes(query));
+  readonly scan: Storage["scan"] = (...query) => this.#gate.pass(() => this.#storage.scan(...query));
+  readonly commit: Storage["commit"] = (batch) => this.#gate.pass(() => this.#storage.commit(batch));
+  readonly take: Storage["take"] = (batch) => this.#gate.pass(() => this.#storage.take(batch));
+  readonly settle: Storage["settle"] = () => this.#gate.pass(() => this.#storage.settle());
+  readonly room: Storage["room"] = () => this.#gate.pass(() => this.#storage.room());
+  readonly spare: Storage["spare"] = () => this.#gate.pass(() => this.#storage.spare());
+  readonly stats: Storage["stats"] = () => this.#gate.pass(() => this.#storage.stats());
+  readonly close: Storage["close"] = () => this.#gate.pass(() => this.#storage.close());
 }
 
 /** Each step of an iterator reads the storage. Between two steps the thread may be ended. */
