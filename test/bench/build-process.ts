@@ -11,7 +11,7 @@ import { drive, KEY_PREFIX, type Load, newBoard, preload } from "../../cli/prove
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type * as Client from "../../runtime/client.js";
 import { LOAD } from "./applications.js";
-import { hotKey } from "./functions.js";
+import { hotKeyRate } from "./functions.js";
 
 const FILLER = new URL("./hard-end.js", import.meta.url);
 /** What is measured is what comes after the code is compiled: as many puts for each build, however long they take. */
@@ -66,7 +66,7 @@ class Build {
       "256 puts": () => rate(cluster, { clients: 256 }),
       "three keys": () => rate(cluster, { operations: 3 }),
       "one replica": () => rate(single, { clients: 1 }),
-      "hot key": async () => ({ rate: (await hotKey(cluster, "hot", forMs)).commitsPerSecond }),
+      "hot key": async () => ({ rate: await hotKeyRate(cluster, "hot", forMs) }),
       get: () => rate(cluster, { reads: 1 }),
       reopen: async () => ({ ms: await this.#reopen() }),
     };

@@ -1,7 +1,9 @@
 /** Clients that all add to one key, beside clients that add to keys of their own: by plain writes, and by functions. */
 
+import { newBoard, preload } from "../../cli/prove/bench/load.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
-import { type Row, ratio } from "./applications.js";
+import { open } from "../../runtime/client.js";
+import { LOAD, type Row, ratio } from "./applications.js";
 import { rateOf } from "./functions.js";
 import { median } from "./median.js";
 
@@ -11,7 +13,9 @@ type Rates = { writes: number; functions: number; mostAttempts: number };
 
 const KEYS = 100_000;
 
-export async function counterRows(cluster: Cluster, rounds: number, forMs: number): Promise<Row[]> {
+export async function counterRows(rounds: number, forMs: number): Promise<Row[]> {
+  const cluster = await open({ temporary: true });
+  await preload(cluster, LOAD, newBoard());
   const shared: Rates[] = [];
   const own: Rates[] = [];
   for (let round = 0; round <= rounds; round += 1) {
@@ -21,6 +25,7 @@ export async function counterRows(cluster: Cluster, rounds: number, forMs: numbe
     shared.push(one);
     own.push(each);
   }
+  await cluster.close();
   const of = (all: readonly Rates[], name: keyof Rates) => median(all.map((rates) => rates[name]));
   const most = Math.max(...shared.map(({ mostAttempts }) => mostAttempts));
   return [

@@ -40,7 +40,7 @@ export async function inTurn<Kind extends string>(
 }
 
 /** One turn. */
-export async function measure(work: () => Promise<unknown>, atOnce: number, forMs: number): Promise<Measured> {
+async function measure(work: () => Promise<unknown>, atOnce: number, forMs: number): Promise<Measured> {
   const [busyMs, flushes, start] = [processorMs(), diskFlushes(), performance.now()];
   const took = await repeat(work, atOnce, () => performance.now() - start < forMs);
   const calls = took.length;
@@ -50,7 +50,7 @@ export async function measure(work: () => Promise<unknown>, atOnce: number, forM
   return { rate, medianMs: median(took), p99Ms, processorUs, flushes: (diskFlushes() - flushes) / calls };
 }
 
-export function medians(seen: readonly Measured[]): Measured {
+function medians(seen: readonly Measured[]): Measured {
   const of = (field: keyof Measured) => [field, median(seen.map((one) => one[field]))];
   return Object.fromEntries((["rate", "medianMs", "p99Ms", "processorUs", "flushes"] as const).map(of));
 }

@@ -3,8 +3,8 @@
 import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { serve } from "../../../../runtime/server/http/server.js";
-import { Flood, KINDS, type Kind } from "../../../bench/overload/flood.js";
 import { linked } from "../../engines/remote/link-session.js";
+import { Flood, KINDS, type Kind } from "./flood.js";
 import { HttpSession } from "./http-session.js";
 
 const http = await HttpSession.start();
