@@ -18,9 +18,16 @@ import type { StoreFunction, StoreFunctionOptions } from "./store.js";
 export type SendOptions = {
   /**
    * An idempotency key of 1 to 128 characters, which becomes the job's id. Sending the same id to the queue again has
-   * no effect within a day, or while the job is not yet completed. Default: a new ULID.
+   * no effect within `deduplicateMs`, or while the job is not yet completed. Default: a new ULID.
    */
   id?: string | undefined;
+  /**
+   * Requires `id`. How long after the send the id stays taken, in milliseconds: 0 to ten years. It always stays taken until the job
+   * is done or cancelled, so 0 frees it at that moment. Default: 86,400,000 (one day).
+   */
+  deduplicateMs?: number | undefined;
+  /** Overrides the worker's `maxAttempts` for this job: 1 to 1,000,000. */
+  maxAttempts?: number | undefined;
   /** Runs the job no earlier than this many milliseconds from now: 0 to ten years. Cannot be combined with `at`. */
   delayMs?: number | undefined;
   /**
@@ -48,6 +55,26 @@ export type SendOptions = {
 
 /** Options of `t.send()`. */
 export type JobOptions = Omit<SendOptions, "transaction">;
+
+/** One job of `sendMany()`. */
+export type JobToSend<Input = Value> = JobOptions & { data: Input };
+
+/** Options of `sendMany()`. */
+export type SendManyOptions = Pick<SendOptions, "transaction">;
+
+/** The data of the job that `onFailure` sends. */
+export type FailureNotice<T = Value> = {
+  /** The queue of the dead-lettered job. */
+  queue: string;
+  id: string;
+  /** It is absent if the notice would otherwise exceed the limits of a job. The dead-lettered job still has it. */
+  data?: T;
+  /** The error of the last attempt. */
+  error: string;
+};
+
+/** Whether a worker can do its work, and otherwise why not. */
+export type WorkerHealth = { ok: true; why?: undefined } | { ok: false; why: string };
 
 /** Options of `schedule()`. */
 export type ScheduleOptions<T> = {
@@ -93,6 +120,8 @@ export type WorkOptions = {
    * also applies when the function throws or returns a value that is out of range.
    */
   backoffMs?: number | ((attempt: number) => number) | undefined;
+  /** Another queue, or its name. The commit that dead-letters a job also sends a `FailureNotice` to that queue. Default: none. */
+  onFailure?: string | { readonly name: string; readonly drain: unknown } | undefined;
   /** @deprecated Use `concurrency`. If both are given, `atOnce` is used. */
   atOnce?: number | undefined;
   /** @deprecated Use `backoffMs`. If both are given, `pauseMs` is used. */
@@ -115,6 +144,13 @@ export type Job<T = Value, Run = JobTransactionCall> = {
   readonly data: T;
   /** The number of this attempt, starting at 1. */
   readonly attempt: number;
+  /** The job is dead-lettered if the attempt with this number fails. It is the job's own limit, or else the worker's. */
+  readonly maxAttempts: number;
+  /**
+   * Reports the progress of this attempt, which `queue.get()` shows: up to 4,096 characters of JSON. Frequent calls are coalesced,
+   * and the latest value wins. It rejects only for a value that cannot be stored.
+   */
+  progress(value: unknown): Promise<void>;
   /** Aborted when the attempt times out, the job is cancelled, the worker loses its lease, or the deadline of `close()` passes. */
   readonly signal: Signal;
   /**
@@ -188,6 +224,8 @@ export type CloseOptions = {
 
 /** A running worker. It keeps the process alive until it is closed. */
 export interface JobWorker extends AsyncDisposable {
+  /** For a readiness probe: whether the worker can claim jobs, renew their leases and record their ends. It waits for no request. */
+  health(): WorkerHealth;
   /** Shuts the worker down gracefully: it stops claiming jobs, and resolves when the running jobs have finished or were handed back. */
   close(options: CloseOptions): Promise<void>;
   /** Shuts the worker down gracefully: it stops claiming jobs, and resolves when the running jobs have finished. */
@@ -223,6 +261,10 @@ export type JobInfo<T = Value, Result = Value> = SagaInfo & {
   result?: Result;
   /** Why the value that the handler has returned could not be stored. */
   resultError?: string;
+  /** The job's own limit of attempts, if it was sent with one. */
+  maxAttempts?: number;
+  /** What the latest attempt has last passed to `job.progress()`. */
+  progress?: Value;
   /** The error of the latest failed attempt. */
   error?: string;
   /** The latest 25 failed attempts, oldest first. */

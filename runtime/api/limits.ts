@@ -30,6 +30,11 @@ export const LIMITS = {
   reasonCharacters: 1000,
   /** Steps, calls, sleeps and waits of one job. */
   steps: 1000,
+  /** The jobs of one `sendMany`, and their data together. */
+  sentJobs: 10_000,
+  sentBytes: 64 * MIB,
+  /** The progress of a job, as JSON. */
+  progressCharacters: 4096,
   deadlineMs: 600_000,
   ttlMs: 10 * 366 * 24 * 60 * 60 * 1000,
   /** Keys, and scans, that are read at one moment. */
@@ -47,5 +52,5 @@ export const LIMITS = {
 export const DEFAULT_DEADLINE_MS = 5000;
 /** Entries of a page unless its caller says. */
 export const DEFAULT_ENTRIES = 100;
-/** A job id that the application has chosen deduplicates for this long after the send, and for as long as its job is unfinished. */
+/** By default, a job id that the application has chosen deduplicates for this long after the send, and for as long as its job is unfinished. */
 export const DEDUPLICATION_MS: number = 24 * 60 * 60 * 1000;

@@ -6,9 +6,11 @@ import type {
   JobHandler,
   JobInfo,
   JobState,
+  JobToSend,
   JobTransactionCall,
   JobWorker,
   ScheduleOptions,
+  SendManyOptions,
   SendOptions,
   UnscheduleOptions,
   WorkOptions,
@@ -69,10 +71,17 @@ export interface Queue<
   Planned = unknown,
   Ended = unknown,
   Returned = unknown,
+  SentMany = unknown,
 > {
   readonly name: string;
   /** Enqueues a job in its own transaction, or in yours with the option `transaction`. The value of the result is the job's id. */
   send(data: Input, options?: SendOptions): Promise<Sent>;
+  /** Enqueues up to 10,000 jobs atomically. The value of the result has their ids, in the same order. */
+  sendMany(jobs: readonly JobToSend<Input>[], options?: SendManyOptions): Promise<SentMany>;
+  /** Pauses the queue for all workers. Once it has resolved, no job is claimed. Running jobs finish, and sends continue. */
+  pause(): Promise<void>;
+  /** Lets the workers of a paused queue claim jobs again. */
+  resume(): Promise<void>;
   /**
    * Starts a worker that claims jobs and runs `handler` for each. Any number of workers in any number of processes can share a queue.
    * Delivery is at least once: a job is retried if the handler throws, times out or crashes.
@@ -113,16 +122,16 @@ export interface Queue<
 }
 
 /** The methods of a store for job queues. */
-export interface Working<Run, Sent, Planned, Ended> {
+export interface Working<Run, Sent, Planned, Ended, SentMany = unknown> {
   /** Returns a typed queue. The type is not checked at run time. A queue name has 1 to 64 letters, digits, `.`, `_` or `-`. */
   queue<T = Value, Returned = unknown>(
     name: string,
-  ): Queue<Stored<T>, QueueInput<T>, Run, Sent, Planned, Ended, Returned>;
+  ): Queue<Stored<T>, QueueInput<T>, Run, Sent, Planned, Ended, Returned, SentMany>;
   /** Returns a typed queue. The schema validates the data of each job when it is sent, and parses it for the handler. */
   queue<T, Input, Returned = unknown>(
     name: string,
     schema: Schema<Input, T>,
-  ): Queue<T, Input, Run, Sent, Planned, Ended, Returned>;
+  ): Queue<T, Input, Run, Sent, Planned, Ended, Returned, SentMany>;
   /**
    * Enqueues a job in its own transaction. The value of the result is the job's id. To enqueue a job atomically with other writes,
    * use the option `transaction`, or `t.send()`.

@@ -93,7 +93,13 @@ type ThrowingRun<Joined> = <T>(work: StoreFunction<T, Joined>, options?: StoreFu
 export interface Store<Joined = NoStores>
   extends AsyncDisposable,
     Watching,
-    Working<Run<Joined>, FunctionResult<string>, FunctionResult<Date>, FunctionResult<boolean>> {
+    Working<
+      Run<Joined>,
+      FunctionResult<string>,
+      FunctionResult<Date>,
+      FunctionResult<boolean>,
+      FunctionResult<string[]>
+    > {
   /** Lists and resolves in-doubt transactions. */
   readonly doubt: Doubts;
   /** Reads one key. `value` is undefined if the key does not exist. */
@@ -190,7 +196,7 @@ export interface ThrowingStore<Joined = NoStores>
       | "schedule"
       | "unschedule"
     >,
-    Working<ThrowingRun<Joined>, string, Date, boolean> {
+    Working<ThrowingRun<Joined>, string, Date, boolean, string[]> {
   /** Runs a transaction function at most once for the idempotency key `id`. Every call gets the stored form of its value. */
   transaction<T>(work: StoreFunction<T, Joined>, options: StoreFunctionOptions & { id: string }): Promise<Stored<T>>;
   /**

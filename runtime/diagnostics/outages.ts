@@ -58,6 +58,8 @@ export class LoopHealth {
   readonly #reported = new Map<string, () => void>();
   #failingSince: number | undefined;
   #failures = 0;
+  /** The latest failure, until the loop has recovered. */
+  failure: AyesError | undefined;
 
   constructor(enter: (error: AyesError) => () => void) {
     this.#enter = enter;
@@ -74,6 +76,7 @@ export class LoopHealth {
       this.#reported.set(error.code, this.#enter(error));
     }
     this.#failures += 1;
+    this.failure = error;
     return backoffMs(isRefused ? REFUSED_BACKOFF : TRANSIENT_BACKOFF, this.#failures);
   }
 
@@ -84,5 +87,6 @@ export class LoopHealth {
     this.#reported.clear();
     this.#failingSince = undefined;
     this.#failures = 0;
+    this.failure = undefined;
   }
 }

@@ -7,6 +7,7 @@
 
 import { hostname } from "node:os";
 import type { Value as Encoded } from "../../actors/transaction.js";
+import type { AyesError } from "../api/errors.js";
 import type { JobCounts, JobError, JobState, RateLimit } from "../api/jobs.js";
 import type { SagaInfo } from "../api/sagas.js";
 import type { KeyOperation, Store, StoreTransaction } from "../api/store.js";
@@ -24,6 +25,10 @@ export interface JobStore {
   adopt?(queue: string): Promise<Adopted>;
   /** Reports events until the returned function is called. It does not keep the process alive. */
   subscribe(queue: string, listener: QueueListener): () => void;
+  /** Reports `ready` to the subscribers of all processes, where the store can. Otherwise they find out by polling. */
+  announce?(queue: string): void;
+  /** Why the poll behind the subscriptions is failing, in a store that has such a poll. */
+  readonly pollFailure?: AyesError | undefined;
   /** Starts in the background what the first use would otherwise wait for, such as creating tables. */
   prepare(): void;
   /** Stops the background work. The engine is still open. */
@@ -69,10 +74,10 @@ export interface JobWriter {
   /** Sends a job in a commit of its own, which concurrent sends may share. */
   send(job: NewJob): Promise<FunctionResult<void>>;
   /**
-   * Inserts a job in a transaction that the application has begun. Throws `invalid` if the engine or the object does not allow that.
-   * Where the driver is synchronous, it inserts the job or throws before it returns, because the transaction may end right after.
+   * Inserts jobs of one queue in a transaction that the application has begun. Throws `invalid` if the engine or the object does not allow that.
+   * Where the driver is synchronous, it inserts the jobs or throws before it returns, because the transaction may end right after.
    */
-  sendIn(transaction: unknown, job: NewJob): Promise<void> | undefined;
+  sendIn(transaction: unknown, jobs: readonly NewJob[]): Promise<void> | undefined;
 
   /**
    * Ends leases. Resolves with false for each job whose lease was not held any more, or that was cancelled. A cancelled job stays
@@ -138,6 +143,9 @@ export type NewJob = {
   id: string;
   /** Whether the application has chosen the id. */
   isNamed: boolean;
+  /** Without it, a chosen id deduplicates for `DEDUPLICATION_MS`. */
+  deduplicateMs?: number | undefined;
+  maxAttempts?: number | undefined;
   /**
    * A waiting or failed job with this id gets the new data, times and priority, starts again from its first attempt, and keeps its
    * place in its group. A running or finished job is followed by a new one, which does not start before the lease has ended.
@@ -163,6 +171,8 @@ export type ClaimRequest = {
   isRenewed: boolean;
   /** Whether to claim jobs that are suspected of crashing their process. */
   allowsSuspects: boolean;
+  /** For a claim ahead: the claim ends before the first job whose own `maxAttempts` is lower. */
+  minAttempts?: number | undefined;
   /** The most leases of this queue, in all processes. */
   globalConcurrency?: number | undefined;
   /** Counts the claims of all requests that have a rate limit. */
@@ -188,6 +198,7 @@ export type ClaimedJob = {
   readonly leaseMs: number;
   /** Counts from 1. */
   readonly attempt: number;
+  readonly maxAttempts?: number | undefined;
   /** `expired` and `leased` may leave it out. */
   readonly data: Encoded | undefined;
   /** How many of its leases have expired since it was sent, replaced or retried by hand. */
@@ -209,7 +220,15 @@ export type Ending = { job: ClaimedJob; keepMs: number } & (
    * Without `retryMs` the job is dead-lettered. `crash` is set when the lease has expired, and increments `crashes`. With `cancels`, the
    * error is recorded and the job is cancelled instead of being retried. A replacement of the job stays.
    */
-  | { kind: "failed"; error: string; retryMs: number | undefined; crash?: { isSuspect: boolean }; cancels?: true }
+  | {
+      kind: "failed";
+      error: string;
+      retryMs: number | undefined;
+      crash?: { isSuspect: boolean };
+      /** The queue that gets a notice in the same commit, if the job is dead-lettered. */
+      onFailure?: string | undefined;
+      cancels?: true;
+    }
   /**
    * The job waits again, and its claim does not count as an attempt. With `keepsPlace`, its due time stays. With `isClosing`, the
    * write avoids the pool where it can.
@@ -266,6 +285,7 @@ export type JobRecord = {
   id: string;
   state: JobState;
   attempt: number;
+  maxAttempts?: number | undefined;
   priority: number;
   group?: string | undefined;
   data: Encoded;

@@ -21,6 +21,7 @@ export type Policy = RetryPolicy & {
   keepMs: number;
   globalConcurrency?: number | undefined;
   rateLimit?: RateLimit | undefined;
+  onFailure?: string | undefined;
 };
 
 export const DEFAULT_POLICY: Policy = {
@@ -43,11 +44,21 @@ const UNSTORABLE = "the database refused to store the text of the error; the wor
 const LEASE_EXPIRED = "the lease on the job expired: the worker crashed, stopped responding or did not finish in time";
 
 export type Failure = Ending & { kind: "failed" };
-type Keeping = RetryPolicy & { keepMs: number };
+type Keeping = RetryPolicy & Pick<Policy, "keepMs" | "onFailure">;
 
-export function failureOf(job: ClaimedJob, error: string, { maxAttempts, backoffMs, keepMs }: Keeping): Failure {
-  const retryMs = job.attempt >= maxAttempts ? undefined : backoffMs(job.attempt);
-  return { kind: "failed", job, keepMs, error: truncate(error, ERROR_CHARACTERS), retryMs };
+/** The job's own limit overrides that of the worker. */
+export function attemptsFor(job: ClaimedJob, policy: RetryPolicy): number {
+  return job.maxAttempts ?? policy.maxAttempts;
+}
+
+export function failureOf(job: ClaimedJob, error: string, policy: Keeping): Failure {
+  const retryMs = job.attempt >= attemptsFor(job, policy) ? undefined : policy.backoffMs(job.attempt);
+  return { ...deadLetterOf(job, error, policy), retryMs };
+}
+
+/** A failure without a retry, however many attempts are left. */
+export function deadLetterOf(job: ClaimedJob, error: string, { keepMs, onFailure }: Keeping): Failure {
+  return { kind: "failed", job, keepMs, error: truncate(error, ERROR_CHARACTERS), retryMs: undefined, onFailure };
 }
 
 /**
@@ -55,7 +66,7 @@ export function failureOf(job: ClaimedJob, error: string, { maxAttempts, backoff
  * time. That is slow, and most crashes have other causes, so a job is a suspect only after its second crash or for its last attempt.
  */
 export function crashOf(job: ClaimedJob, policy: Keeping): Failure {
-  const isSuspect = job.crashes > 0 || job.attempt + 1 >= policy.maxAttempts;
+  const isSuspect = job.crashes > 0 || job.attempt + 1 >= attemptsFor(job, policy);
   return { ...failureOf(job, LEASE_EXPIRED, policy), crash: { isSuspect } };
 }
 

@@ -97,8 +97,16 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
     return (this.#known() ?? this.#table).writer.send(job);
   }
 
-  sendIn(transaction: unknown, job: NewJob): Promise<void> | undefined {
-    return this.#table.sendIn(transaction, job);
+  sendIn(transaction: unknown, jobs: readonly NewJob[]): Promise<void> | undefined {
+    return this.#table.sendIn(transaction, jobs);
+  }
+
+  announce(queue: string): void {
+    this.#table.announce(queue);
+  }
+
+  get pollFailure(): JobStore["pollFailure"] {
+    return this.#table.pollFailure;
   }
 
   get claimer(): JobClaimer {

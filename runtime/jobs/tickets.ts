@@ -17,20 +17,29 @@ import { claimJobs } from "./claim.js";
 import type { Claim, ClaimedJob, ClaimRequest, Ending, JobStore } from "./job-store.js";
 import { type Jobs, jobsIn } from "./jobs.js";
 import { outcomeOf } from "./observability/attempt-meter.js";
-import { crashOf, DAY_MS, DEFAULT_POLICY, failureOf } from "./policy.js";
+import { attemptsFor, crashOf, DAY_MS, DEFAULT_POLICY, deadLetterOf, failureOf } from "./policy.js";
+import { checkProgress, writeProgress } from "./progress.js";
 import { undoingOf } from "./sagas/inspection.js";
 import { ScheduleTimer } from "./schedule-timer.js";
-import { checkPolicy, checkQueue } from "./validation.js";
+import { checkOnFailure, checkPolicy, checkQueue } from "./validation.js";
 
-export type TicketedJob = { ticket: string; id: string; attempt: number; data: Value; undoing?: Undoing };
+export type TicketedJob = {
+  ticket: string;
+  id: string;
+  attempt: number;
+  maxAttempts: number;
+  data: Value;
+  undoing?: Undoing;
+};
 type Completion = { result?: unknown; keepMs?: unknown };
+type Request = ClaimRequest & { onFailure: string | undefined };
 type Served = Pick<Store, "queue">;
 
 const MAX_JOBS = 100;
 export const MAX_WAIT_MS = 60_000;
 /** No queue name and no lease has this character. */
 const SEPARATOR = "~";
-const FIELDS = ["queue", "limit", "deadlineMs", "waitMs", "globalConcurrency", "rateLimit"];
+const FIELDS = ["queue", "limit", "deadlineMs", "waitMs", "globalConcurrency", "rateLimit", "onFailure"];
 
 /** Claims jobs that are due, and waits for one if there is none. `gone` is aborted when the caller has left. */
 export async function takeTickets(served: Served, asked: unknown, gone: AbortSignal): Promise<TicketedJob[]> {
@@ -39,12 +48,13 @@ export async function takeTickets(served: Served, asked: unknown, gone: AbortSig
     globalConcurrency: record.globalConcurrency ?? undefined,
     rateLimit: record.rateLimit ?? undefined,
   });
-  const request: ClaimRequest = {
+  const request: Request = {
     queue: checkQueue(record.queue),
     limit: checkInteger(record.limit ?? 1, "limit", 1, MAX_JOBS),
     leaseMs: checkInteger(record.deadlineMs ?? DEFAULT_POLICY.deadlineMs, "deadlineMs", 1, DAY_MS),
     isRenewed: false,
     allowsSuspects: true,
+    onFailure: checkOnFailure(record.onFailure ?? undefined, record.queue),
     globalConcurrency,
     rateLimit,
   };
@@ -59,7 +69,7 @@ export async function takeTickets(served: Served, asked: unknown, gone: AbortSig
       const claim = await poll(jobs, request, gone);
       const leftMs = until - performance.now();
       if (claim.jobs.length > 0 || gone.aborted || leftMs <= 0)
-        return await Promise.all(claim.jobs.map((job) => ticketed(jobs, job)));
+        return await Promise.all(claim.jobs.map((job) => ticketed(jobs, job, request)));
       unsubscribe ??= jobs.store.subscribe(request.queue, {
         ready: ring,
         leases: ring,
@@ -76,15 +86,15 @@ export async function takeTickets(served: Served, asked: unknown, gone: AbortSig
 /** Also does the work of a worker's other loops, because the queue may have no other worker. */
 async function poll(
   { store, sagas, internal, keys, meter }: Jobs,
-  request: ClaimRequest,
+  request: Request,
   gone: AbortSignal,
 ): Promise<Omit<Claim, "isWithheld">> {
-  const { queue } = request;
+  const { queue, onFailure } = request;
   const [expired, scheduleMs] = await Promise.all([
     store.leases.expired(queue, () => false),
     new ScheduleTimer(keys, queue).fire(),
   ]);
-  const crashes = expired.jobs.map((job) => crashOf(job, { ...DEFAULT_POLICY, backoffMs: () => 0 }));
+  const crashes = expired.jobs.map((job) => crashOf(job, { ...DEFAULT_POLICY, backoffMs: () => 0, onFailure }));
   if (crashes.length > 0) {
     const recorded = await sagas.finish(crashes);
     meter.of(queue).expiredLeases += recorded.filter(Boolean).length;
@@ -117,8 +127,9 @@ export async function failTicket(
   mayRetry: boolean,
 ): Promise<number | undefined> {
   const { store } = jobsIn(served);
-  const policy = mayRetry ? DEFAULT_POLICY : { ...DEFAULT_POLICY, maxAttempts: 1 };
-  const failure = failureOf(await leasedBy(store, ticket), error, policy);
+  const [queue, , , onFailure] = ticket.split(SEPARATOR);
+  const policy = { ...DEFAULT_POLICY, onFailure: checkOnFailure(onFailure, queue) };
+  const failure = (mayRetry ? failureOf : deadLetterOf)(await leasedBy(store, ticket), error, policy);
   await end(jobsIn(served), failure);
   return failure.retryMs === undefined ? undefined : Date.now() + failure.retryMs;
 }
@@ -129,6 +140,13 @@ export async function postponeTicket(served: Served, ticket: string, retryAfterM
   const delayMs = checkInteger(retryAfterMs, "retryAfterMs", 0, LIMITS.ttlMs);
   await end(jobsIn(served), releaseOf(await leasedBy(store, ticket), delayMs));
   return Date.now() + delayMs;
+}
+
+export async function reportProgress(served: Served, ticket: string, progress: unknown): Promise<void> {
+  const { store, keys } = jobsIn(served);
+  const value = checkProgress(progress);
+  const job = await leasedBy(store, ticket);
+  await writeProgress(keys, job, value, { ...DEFAULT_POLICY, deadlineMs: job.leaseMs });
 }
 
 function releaseOf(job: ClaimedJob, delayMs: number): Ending {
@@ -142,13 +160,20 @@ async function end({ sagas, meter }: Jobs, ending: Ending): Promise<void> {
   if (!wasHeld) throw lost();
 }
 
-async function ticketed(
-  { keys }: Jobs,
-  { queue, id, lease, attempt, data = "null" }: ClaimedJob,
-): Promise<TicketedJob> {
+async function ticketed({ keys }: Jobs, job: ClaimedJob, { onFailure }: Request): Promise<TicketedJob> {
+  const { queue, id, lease, attempt, data = "null" } = job;
   // A ticket stands in a path as it is, whatever the id is made of.
-  const ticket = [queue, lease, Buffer.from(id).toString("base64url")].join(SEPARATOR);
-  return { ticket, id, attempt, data: decodeValue(data), ...compact({ undoing: await undoingOf(keys, id) }) };
+  const ticket = [queue, lease, Buffer.from(id).toString("base64url"), ...(onFailure ? [onFailure] : [])].join(
+    SEPARATOR,
+  );
+  return {
+    ticket,
+    id,
+    attempt,
+    maxAttempts: attemptsFor(job, DEFAULT_POLICY),
+    data: decodeValue(data),
+    ...compact({ undoing: await undoingOf(keys, id) }),
+  };
 }
 
 async function leasedBy(store: JobStore, ticket: string): Promise<ClaimedJob> {

@@ -24,7 +24,17 @@ const LAST_DATE = 8.64e15;
 const MILLION = 1_000_000;
 const MIN_LEASE_MS = 500;
 const STORED_ID = new RegExp(String.raw`^[ -~\x80-\ud7ff\ue000-\u{10ffff}]{1,${LIMITS.idCharacters}}$`, "u");
-const JOB_FIELDS = ["id", "delayMs", "at", "group", "priority", "replace", "transaction"];
+const JOB_FIELDS = [
+  "id",
+  "delayMs",
+  "at",
+  "group",
+  "priority",
+  "replace",
+  "deduplicateMs",
+  "maxAttempts",
+  "transaction",
+];
 const WORK_FIELDS = [
   "concurrency",
   "globalConcurrency",
@@ -34,6 +44,7 @@ const WORK_FIELDS = [
   "keepMs",
   "maxAttempts",
   "backoffMs",
+  "onFailure",
 ];
 
 /** In the order in which listings show them. */
@@ -80,11 +91,23 @@ export function requireValidData({ name, schema }: NamedQueue, data: unknown): P
 }
 
 export function checkNewJob(queue: string, data: unknown = null, options: unknown = {}): NewJob {
-  const { id, group, delayMs, at, priority = 0, replace = false } = checkJobOptions(options);
+  const {
+    id,
+    group,
+    delayMs,
+    at,
+    priority = 0,
+    replace = false,
+    deduplicateMs,
+    maxAttempts,
+  } = checkJobOptions(options);
   if (delayMs !== undefined && at !== undefined) {
     throw new AyesError("invalid", "the job has both delayMs and at. Use only one of them");
   }
   if (typeof replace !== "boolean") throw mustBe("replace", "true or false", replace);
+  if (deduplicateMs !== undefined && id === undefined) {
+    throw new AyesError("invalid", "deduplicateMs requires the option id, by which duplicates are recognized");
+  }
   if (replace && id === undefined) {
     throw new AyesError("invalid", "replace requires the option id, which names the job to replace");
   }
@@ -98,13 +121,16 @@ export function checkNewJob(queue: string, data: unknown = null, options: unknow
     group: group === undefined ? undefined : checkId(group, "the group of a job"),
     delayMs: delayMs === undefined ? undefined : checkInteger(delayMs, "delayMs", 0, LIMITS.ttlMs),
     at: at === undefined ? undefined : checkTime(at),
+    deduplicateMs:
+      deduplicateMs === undefined ? undefined : checkInteger(deduplicateMs, "deduplicateMs", 0, LIMITS.ttlMs),
+    maxAttempts: maxAttempts === undefined ? undefined : checkInteger(maxAttempts, "maxAttempts", 1, MILLION),
   };
 }
 
 /** Other queues take retry options when a job is sent, so that mistake gets a message of its own. */
 function checkJobOptions(options: unknown): Record<string, unknown> {
   const record = requireObject(options, "the options of a job");
-  const misplaced = WORK_FIELDS.find((field) => record[field] !== undefined);
+  const misplaced = WORK_FIELDS.find((field) => record[field] !== undefined && !JOB_FIELDS.includes(field));
   if (misplaced) {
     const advice = `Pass it to work(handler, { ${misplaced} }) instead`;
     throw new AyesError("invalid", `${misplaced} is an option of a worker, not of a job. ${advice}`);
@@ -145,7 +171,20 @@ export function checkWork({ name, schema }: NamedQueue, handler: unknown, option
       "The signature is work(queue, handler, options) or queue.work(handler, options), and the handler receives one job at a time";
     throw new AyesError("invalid", `the handler must be a function, not ${describe(handler)}. ${usage}`);
   }
-  return { queue: name, schema, handler: handler as Handler, policy: checkPolicy(options) };
+  const policy = { ...checkPolicy(options), onFailure: checkOnFailure(Object(options).onFailure, name) };
+  return { queue: name, schema, handler: handler as Handler, policy };
+}
+
+export function checkOnFailure(target: unknown, queue: unknown): string | undefined {
+  if (target === undefined) return undefined;
+  if (typeof target !== "string" && !("drain" in Object(target)))
+    throw mustBe("onFailure", "a queue or its name", target);
+  const { name } = namedQueue(target);
+  if (name !== queue) return name;
+  throw new AyesError(
+    "invalid",
+    `onFailure must be another queue than ${name}, or each failed notice would send the next one`,
+  );
 }
 
 export function checkDrain(queue: NamedQueue, handler: unknown, options: unknown = {}): Task {
@@ -165,8 +204,11 @@ export function checkPolicy(options: unknown): Policy {
   }
   requireFields(current, WORK_FIELDS, "the options");
   const { globalConcurrency, rateLimit, backoffMs = DEFAULT_POLICY.backoffMs } = current;
-  const integer = (name: Exclude<keyof Policy, "rateLimit" | "backoffMs">, least: number, most: number): number =>
-    checkInteger(current[name] === undefined ? DEFAULT_POLICY[name] : current[name], name, least, most);
+  const integer = (
+    name: Exclude<keyof Policy, "rateLimit" | "backoffMs" | "onFailure">,
+    least: number,
+    most: number,
+  ): number => checkInteger(current[name] === undefined ? DEFAULT_POLICY[name] : current[name], name, least, most);
   return {
     concurrency: atOnce === undefined ? integer("concurrency", 1, 1000) : checkInteger(atOnce, "atOnce", 1, 1000),
     globalConcurrency: globalConcurrency === undefined ? undefined : integer("globalConcurrency", 1, MILLION),

@@ -50,7 +50,7 @@ const OF_COLLECTION: Record<CommitsOf<Collection<unknown>> | "update" | "clear",
   update: true,
   clear: true,
 };
-const OF_QUEUE = { send: true, schedule: true, unschedule: true } as const;
+const OF_QUEUE = { send: true, sendMany: true, schedule: true, unschedule: true } as const;
 const OF_FILES: Record<CommitsOf<Files>, true> = { write: true, delete: true, copy: true, rename: true };
 const OF_FOLDERS: Record<CommitsOf<Folders>, true> = { undo: true };
 
@@ -112,6 +112,8 @@ function publicJob(job: Job<unknown, unknown>, commits: Commits): Job<unknown, u
     fail,
     cancel,
     undoing,
+    maxAttempts: job.maxAttempts,
+    progress: (value) => handedOut(job.progress(value)),
     step: outside(job.step),
     call: outside(job.call),
     sleep: outside(job.sleep),

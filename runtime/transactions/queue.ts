@@ -1,8 +1,7 @@
 /** Implements `Queue`: checks the arguments of each call, and passes it to the job store, the workers or the schedules. */
 
 import type { Schema } from "../api/collections.js";
-import { AyesError } from "../api/errors.js";
-import type { JobCounts, JobInfo, JobWorker, SendOptions } from "../api/jobs.js";
+import type { JobCounts, JobInfo, JobWorker, SendManyOptions, SendOptions } from "../api/jobs.js";
 import type { Drained, Queue, ResultOf } from "../api/queues.js";
 import type { NotifyOptions } from "../api/sagas.js";
 import type { Store } from "../api/store.js";
@@ -10,21 +9,19 @@ import type { FunctionResult } from "../api/transactions.js";
 import { requireOutside } from "../async/nesting.js";
 import { withoutTags } from "../encoding/payloads.js";
 import { infosOf, listJobs } from "../jobs/inspection.js";
-import type { JobStore, NewJob } from "../jobs/job-store.js";
 import type { Jobs } from "../jobs/jobs.js";
-import { startSend } from "../jobs/observability/spans.js";
+import { pause, resume } from "../jobs/pausing.js";
 import { DAY_MS, DEFAULT_RESULT_MS } from "../jobs/policy.js";
+import { progressOf } from "../jobs/progress.js";
 import { eventJob } from "../jobs/sagas/layout.js";
 import { checkEvent } from "../jobs/sagas/validation.js";
 import {
   checkDrain,
   checkJobId,
-  checkNewJob,
   checkQueue,
   checkSchedule,
   checkScheduleName,
   checkWork,
-  namedQueue,
   requireNoOptions,
   requireValidData,
 } from "../jobs/validation.js";
@@ -32,6 +29,7 @@ import { isSynchronous } from "../participants/database/application-transaction.
 import { checkInteger } from "../validation/numbers.js";
 import { checkSchema } from "../validation/schemas.js";
 import { requireObject } from "../validation/transactions.js";
+import { send, sendMany } from "./sends.js";
 
 export type StoreQueue<T, Input, Run = Store["transaction"], Returned = unknown> = Queue<
   T,
@@ -40,7 +38,8 @@ export type StoreQueue<T, Input, Run = Store["transaction"], Returned = unknown>
   FunctionResult<string>,
   FunctionResult<Date>,
   FunctionResult<boolean>,
-  Returned
+  Returned,
+  FunctionResult<string[]>
 >;
 
 export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, Run, Returned> {
@@ -58,6 +57,20 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
     return send(this.#jobs, this, data, options);
   }
 
+  sendMany(jobs: unknown, options?: SendManyOptions): Promise<FunctionResult<string[]>> {
+    return sendMany(this.#jobs, this, jobs, options);
+  }
+
+  async pause(): Promise<void> {
+    requireOutside();
+    await pause(this.#jobs, this.name);
+  }
+
+  async resume(): Promise<void> {
+    requireOutside();
+    await resume(this.#jobs, this.name);
+  }
+
   work(handler: unknown, options?: unknown): JobWorker {
     return this.#jobs.workers.work(checkWork(this, handler, options));
   }
@@ -69,8 +82,12 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
 
   async get(id: string): Promise<JobInfo<T, ResultOf<Returned>> | undefined> {
     const [job] = await this.#jobs.store.reader.get(this.name, [checkJobId(id)]);
-    const [info] = job ? await infosOf(this.#jobs, [job], true) : [];
-    return info && this.#parsed(info);
+    if (!job) return undefined;
+    const [[info], [progress]] = await Promise.all([
+      infosOf(this.#jobs, [job], true),
+      progressOf(this.#jobs.keys, [job]),
+    ]);
+    return info && this.#parsed({ ...info, ...progress });
   }
 
   async list(query?: unknown): Promise<JobInfo<T, ResultOf<Returned>>[]> {
@@ -115,7 +132,7 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
       requireObject(options, "the options", ["transaction"]);
       const event = checkEvent(id, name, value);
       if (transaction !== undefined)
-        return Promise.resolve(store.writer.sendIn(transaction, eventJob(this.name, event))).then(() => true);
+        return Promise.resolve(store.writer.sendIn(transaction, [eventJob(this.name, event)])).then(() => true);
       requireOutside();
       return events.deliver(this.name, event);
     } catch (error) {
@@ -137,53 +154,4 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
     const { unschedule } = await import("../jobs/schedule.js");
     return this.#jobs.keys.transaction((t) => unschedule(t, which));
   }
-}
-
-/**
- * Sends a job to a queue or its name. The callback of a synchronous SQLite transaction cannot await, and commits unless it throws. So
- * there the job is inserted before this returns, and an error is thrown instead of being returned in a promise.
- */
-export function send(
-  { store }: Jobs,
-  queue: unknown,
-  data: unknown,
-  options?: SendOptions,
-): Promise<FunctionResult<string>> {
-  const transaction = options?.transaction;
-  try {
-    if (transaction === undefined) requireOutside();
-    const named = namedQueue(queue);
-    const validation = requireValidData(named, data);
-    const job = checkNewJob(named.name, data, options);
-    if (!validation) return write(store, job, transaction);
-    if (isSynchronous(transaction)) {
-      const detail = `the schema of queue ${named.name} validates asynchronously, but this SQLite transaction is synchronous`;
-      throw new AyesError("invalid", detail, { next: "use a schema without asynchronous checks, or t.send()" });
-    }
-    return validation.then(() => write(store, job, transaction));
-  } catch (error) {
-    if (isSynchronous(transaction)) throw error;
-    return Promise.reject(error);
-  }
-}
-
-function write(store: JobStore, job: NewJob, transaction: object | undefined): Promise<FunctionResult<string>> {
-  const span = startSend(job);
-  if (!span) return insert(store, job, transaction);
-  return span.around(
-    () => insert(store, job, transaction),
-    (ended) => span.endSend(ended),
-  );
-}
-
-function insert(store: JobStore, job: NewJob, transaction: object | undefined): Promise<FunctionResult<string>> {
-  const value = job.id;
-  if (transaction === undefined) {
-    return store.writer.send(job).then((ended) => (ended.outcome === "committed" ? { ...ended, value } : { ...ended }));
-  }
-  return Promise.resolve(store.writer.sendIn(transaction, job)).then(() => ({
-    outcome: "committed",
-    value,
-    attempts: 1,
-  }));
 }

@@ -54,9 +54,10 @@ import { WriteOrder } from "./contention/write-order.js";
 import { ClusterFiles } from "./files/files.js";
 import { Answers } from "./idempotent-functions.js";
 import { EngineMetrics } from "./metrics.js";
-import { JobQueue, type StoreQueue, send } from "./queue.js";
+import { JobQueue, type StoreQueue } from "./queue.js";
 import { ReadMethods } from "./read-methods.js";
 import { runFunction, type Shared } from "./retry-loop.js";
+import { send } from "./sends.js";
 import { Watcher } from "./watch.js";
 
 /** `transact` checks the options too, but cannot suggest the one that only `put` or `del` has. */

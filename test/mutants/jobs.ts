@@ -42,8 +42,8 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     ["exactly-once"],
     {
       file: `${TABLES}/changes.js`,
-      find: 'yield* underLease(sql, job, change.kind === "hold" ? undefined : change, isReplaced)',
-      put: '(yield* underLease(sql, job, change.kind === "hold" ? undefined : change, isReplaced)) ?? []',
+      find: 'yield* underLease(home, job, change.kind === "hold" ? undefined : change, isReplaced)',
+      put: '(yield* underLease(home, job, change.kind === "hold" ? undefined : change, isReplaced)) ?? []',
     },
     ["freeze"],
   ),
@@ -104,7 +104,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   }),
   planted("the id of a finished job does not deduplicate in keys", ["deduplication"], {
     file: `${KEYS}/transitions.js`,
-    find: "this.#t.put(sentKey(queue, id), Date.now(), { ttlMs: DEDUPLICATION_MS });",
+    find: "this.#reserveId(job);",
     put: "",
   }),
   planted("the replacement of a running job is forgotten", ["lost", "liveness"], {

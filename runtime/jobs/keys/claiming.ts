@@ -5,7 +5,7 @@ import { AyesError } from "../../api/errors.js";
 import { type Claim, type ClaimRequest, type KeyAccess, workerOf } from "../job-store.js";
 import { BATCH_SIZE, isTooLarge, readEncoded } from "../key-requests.js";
 import type { Heartbeats } from "./heartbeat.js";
-import { dataKey, type RunningRow, runningKey } from "./layout.js";
+import { dataKey, pauseKey, type RunningRow, runningKey } from "./layout.js";
 import { type Allowance, ClaimLimits } from "./limits.js";
 import { Poller, unchanged, type WaitingJob } from "./polling.js";
 import { del, type LeasedJob, leasedJob, plainRow, put } from "./rows.js";
@@ -19,8 +19,8 @@ const PREFETCH_MS = 1000;
 const CONFLICT_BACKOFF_MS = 20;
 /** For this long after such a conflict, claims choose at random among the first jobs. */
 const CONTENTION_MS = 1000;
-/** The keys of a claim apart from the two for each job: the heartbeat and the limits. */
-const OTHER_KEYS = 3;
+/** The keys of a claim apart from the two for each job: the heartbeat, the limits and the pause. */
+const OTHER_KEYS = 4;
 
 export class Claimer {
   readonly #keys: KeyAccess;
@@ -107,7 +107,7 @@ export class Claimer {
     }
   }
 
-  /** Resolves with no jobs if another transaction has changed one of them. */
+  /** Resolves with no jobs if another transaction has changed one of them, or has paused the queue. */
   async #commit(
     request: ClaimRequest,
     jobs: readonly WaitingJob[],
@@ -129,7 +129,7 @@ export class Claimer {
     });
     const moves = claimed.flatMap(({ job, row }) => [del(job.key), put(runningKey(this.#queue, job.id), row)]);
     const result = await this.#keys.transact([...moves, ...terms.writes, ...(allowance?.writes(jobs.length) ?? [])], {
-      checks: [...jobs.map(unchanged), ...(allowance?.checks ?? [])],
+      checks: [...jobs.map(unchanged), { key: pauseKey(this.#queue), is: "absent" }, ...(allowance?.checks ?? [])],
     });
     if (result.outcome === "unknown") this.#onLost(result.txn);
     if (result.outcome !== "committed") {

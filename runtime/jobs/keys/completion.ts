@@ -5,6 +5,7 @@ import type { KeyCheck, KeyOperation } from "../../api/store.js";
 import { eachOf } from "../../async/each-of.js";
 import { Semaphore } from "../../async/semaphore.js";
 import { isRefusal } from "../../diagnostics/outages.js";
+import { needsNotice } from "../failure-notices.js";
 import type { Ending, KeyAccess } from "../job-store.js";
 import { BATCH_SIZE, commit } from "../key-requests.js";
 import { variantsOf } from "../policy.js";
@@ -102,7 +103,7 @@ export class Completion {
 function blindWrites(ending: Ending): KeyOperation[] | undefined {
   const job = ending.job as LeasedJob;
   const { queue, id, row, data } = job;
-  if (row.isCancelled || row.isReplaced) return undefined;
+  if (row.isCancelled || row.isReplaced || needsNotice(ending)) return undefined;
   const release = del(runningKey(queue, id));
   if (ending.kind !== "done") return [release, ...requeueWrites(job, ending)];
   if (row.group !== undefined || data === undefined) return undefined;

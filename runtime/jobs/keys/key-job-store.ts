@@ -95,7 +95,7 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
     return this.#sender.send(job);
   }
 
-  sendIn(_transaction: unknown, _job: NewJob): never {
+  sendIn(_transaction: unknown, _jobs: readonly NewJob[]): never {
     throw new AyesError("invalid", "the option `transaction` works only with join(). The job was not sent", {
       next: "send the job with t.send() inside transaction(), or keep the jobs in your database with join()",
     });

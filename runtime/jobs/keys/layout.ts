@@ -25,6 +25,7 @@ export type Position = {
 export type JobRow = Position & {
   /** The number of claims that count as attempts. */
   attempt: number;
+  maxAttempts?: number | undefined;
   /** The writer's clock when it computed `dueAt` from a delay or a backoff. Absent if the application gave the time itself. */
   delayedAt?: number | undefined;
   startedAt?: number | undefined;
@@ -113,6 +114,11 @@ export function cancellationKey(queue: string): string {
   return hiddenKey(["waiting", queue, "cancellation"]);
 }
 
+/** Exists while a queue is paused, and holds since when. The claims of the job table check it too. */
+export function pauseKey(queue: string): string {
+  return hiddenKey(["paused", queue]);
+}
+
 export function runningKey(queue: string, id: string): string {
   return hiddenKey(["running", queue, id]);
 }
@@ -147,7 +153,7 @@ export function finishedPartKey(queue: string, serial: string, part: "data" | "r
   return hiddenKey([`finished-${part}`, queue, serial]);
 }
 
-/** Exists for as long as an id that the application has chosen deduplicates. */
+/** Exists for as long as an id that the application has chosen deduplicates. Its value is the end of that time, less `DEDUPLICATION_MS`. */
 export function sentKey(queue: string, id: string): string {
   return hiddenKey(["sent", queue, id]);
 }

@@ -7,7 +7,7 @@ import type { KeyCheck } from "../../api/store.js";
 import type { KeyAccess } from "../job-store.js";
 import { chunksOf } from "../key-requests.js";
 import { ClockCheck } from "./clock-check.js";
-import { allOf, idIn, type JobRow, laterOf, rankedKey, readyOf, SCHEDULE, withSender } from "./layout.js";
+import { allOf, idIn, type JobRow, laterOf, pauseKey, rankedKey, readyOf, SCHEDULE, withSender } from "./layout.js";
 import { del, put } from "./rows.js";
 
 /** During a backlog, a poll starts from the front this often, in case a notification was lost. */
@@ -16,6 +16,8 @@ const FRONT_MS = 1000;
 const RANKED_PER_COMMIT = 40;
 /** The most pages of due jobs that one poll ranks. */
 const RANKED_PAGES = 10;
+/** No notification tells that a queue was resumed. */
+const PAUSED_MS = 500;
 
 export type WaitingJob = { key: string; version: string; id: string; row: JobRow };
 
@@ -88,6 +90,7 @@ export class Poller {
   /** `unranked` has the delayed jobs with a priority if a whole page of them is due, so that a more urgent job may follow. */
   async #scan(limit: number, start: string | undefined): Promise<Poll & { unranked: WaitingJob[] }> {
     const [ready, later, ranked, rankedLater] = await this.#pages(limit, start);
+    if (!ready) return { due: [], hasMore: false, nextAt: Date.now() + PAUSED_MS, unranked: [] };
     this.#cursor = ready?.next && ready.entries[0] ? String(ready.entries[0].key) : undefined;
     const now = Date.now();
     const [plain, prioritized] = [jobsIn(later), jobsIn(rankedLater)];
@@ -108,6 +111,7 @@ export class Poller {
     };
   }
 
+  /** A paused queue has no pages. */
   async #pages(limit: number, start: string | undefined): Promise<ScanPage[]> {
     const queue = this.#queue;
     const { hasPriorities } = this;
@@ -117,9 +121,14 @@ export class Poller {
       : [{ prefix: allOf("waiting", queue, "priority"), limit: 1, values: false }];
     // The placeholder of a schedule may take one entry.
     const later = { ...laterOf(queue), limit: Math.min(limit + 1, LIMITS.pageEntries) };
-    const { pages } = await this.#keys.snapshot({
+    const {
+      entries: [pause],
+      pages,
+    } = await this.#keys.snapshot({
+      keys: [pauseKey(queue)],
       scans: [{ ...ready, start: start ?? ready.start, limit }, later, ...priorities],
     });
+    if (pause?.value !== undefined) return [];
     this.hasPriorities = pages.slice(2).some(({ entries }) => entries.length > 0);
     return this.hasPriorities && !hasPriorities ? this.#pages(limit, start) : pages;
   }

@@ -36,7 +36,16 @@ export function leasedJob(queue: string, id: string, row: RunningRow, version: s
   const lease = (isClaimedByEarlierRelease(row) ? undefined : row.lease) ?? version;
   const { sentAt, dueAt = sentAt, since: startedAt } = row;
   const claim = { lease, leaseMs, attempt, crashes, isSuspect, sentAt, dueAt, startedAt, hasHistory: true };
-  return { queue, id, data: data ?? inlineData(row), traceparent: row.traceparent, ...claim, row, version };
+  return {
+    queue,
+    id,
+    data: data ?? inlineData(row),
+    traceparent: row.traceparent,
+    maxAttempts: row.maxAttempts,
+    ...claim,
+    row,
+    version,
+  };
 }
 
 /** Such a worker loses its job when the row is written, and would then retry it. */
@@ -83,6 +92,7 @@ export function recordOf({ queue, id, row }: StoredJob, state: JobState, data: E
     txn,
   } = plainRow(row);
   const origin = compact({
+    maxAttempts: row.maxAttempts,
     worker,
     traceparent,
     mayBeReplacement: row.isReplacing || undefined,

@@ -151,7 +151,18 @@ export function sentEntry(queue: string, id: string, deduplicatesUntil: number):
   return { key: sentKey(queue, id), value: deduplicatesUntil - DEDUPLICATION_MS, expiresAt: deduplicatesUntil };
 }
 
-function rowOf({ attempt, sentAt, dueAt, priority, group, startedAt, errors, worker, traceparent }: JobRecord): JobRow {
+function rowOf({
+  attempt,
+  sentAt,
+  dueAt,
+  priority,
+  group,
+  startedAt,
+  errors,
+  worker,
+  traceparent,
+  maxAttempts,
+}: JobRecord): JobRow {
   const error = errors.at(-1)?.error;
   return {
     attempt,
@@ -162,6 +173,7 @@ function rowOf({ attempt, sentAt, dueAt, priority, group, startedAt, errors, wor
     startedAt,
     worker,
     traceparent,
+    maxAttempts,
     ...(error !== undefined && { error, errors }),
   };
 }

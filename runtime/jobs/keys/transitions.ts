@@ -4,6 +4,7 @@ import type { Value as Encoded } from "../../../actors/transaction.js";
 import { DEDUPLICATION_MS } from "../../api/limits.js";
 import type { KeyOperation } from "../../api/store.js";
 import { decodeValue } from "../../encoding/values.js";
+import { needsNotice, noticeOf } from "../failure-notices.js";
 import type { ClaimedJob, Ending, KeyAccess, NewJob } from "../job-store.js";
 import { readEncoded, scannerOf } from "../key-requests.js";
 import { enterGroup, type KeyTransaction, leaveGroup, updateInGroup } from "./groups.js";
@@ -79,11 +80,17 @@ export class Transitions {
       const earlier = await this.#t.read([dataKey(queue, id), ...(job.replace ? [] : [sentKey(queue, id)])]);
       const isKnown = earlier.some(({ value }) => value !== undefined);
       if (isKnown && !job.replace) return;
-      this.#t.put(sentKey(queue, id), Date.now(), { ttlMs: DEDUPLICATION_MS });
+      this.#reserveId(job);
       if (job.replace && (isKnown || generatedAt(id) !== undefined) && (await this.#replace(job))) return;
     }
     const { row, isFirst } = await enterGroup(this.#t, queue, { id, row: this.#newRow(job) });
     this.#wait({ queue, id, row }, isFirst);
+  }
+
+  /** While the job is unfinished, its data key keeps the id taken too. */
+  #reserveId({ queue, id, replace, deduplicateMs: ttlMs = DEDUPLICATION_MS }: NewJob): void {
+    if (ttlMs > 0) this.#t.put(sentKey(queue, id), Date.now() + ttlMs - DEDUPLICATION_MS, { ttlMs });
+    else if (replace) this.#t.del(sentKey(queue, id));
   }
 
   /** Also writes the data, unless the row holds it. */
@@ -145,9 +152,14 @@ export class Transitions {
     this.#t.del(runningKey(job.queue, job.id));
     if (job.row.isCancelled) await this.#leave(job, true);
     else if (ending.kind === "done") await this.#end(job, { state: "done", keepMs, result: ending.result });
-    else if (!job.row.isReplaced && !("cancels" in ending)) this.#apply(requeueWrites(job, ending));
+    else if (!job.row.isReplaced && !("cancels" in ending)) await this.#requeue(job, ending);
     else await this.#end({ ...job, row: rowAfter(job.row, ending) }, { state: "cancelled", keepMs });
     return !job.row.isCancelled;
+  }
+
+  async #requeue(job: LeasedJob, ending: Exclude<Ending, { kind: "done" }>): Promise<void> {
+    this.#apply(requeueWrites(job, ending));
+    if (needsNotice(ending)) this.sendPlain(noticeOf(ending, await this.#dataOf(job)));
   }
 
   /** The job with its current row, if it still has this lease. */
@@ -232,7 +244,7 @@ export class Transitions {
     await this.#leave(job, isFirst);
   }
 
-  async #dataOf(job: StoredJob & { data?: Encoded | undefined }, keepMs: number): Promise<Encoded> {
+  async #dataOf(job: StoredJob & { data?: Encoded | undefined }, keepMs?: number): Promise<Encoded> {
     if (keepMs === 0) return "null";
     return job.data ?? inlineData(job.row) ?? (await readEncoded(this.#t, [dataKey(job.queue, job.id)]))[0] ?? "null";
   }
@@ -285,7 +297,7 @@ export function applyWrites(t: Pick<KeyTransaction, "put" | "del">, writes: read
 }
 
 function firstRow(
-  { id, isNamed, replace, priority, group, delayMs, at, traceparent }: NewJob,
+  { id, isNamed, replace, priority, group, delayMs, at, traceparent, maxAttempts }: NewJob,
   txn: true | undefined,
 ): JobRow {
   const now = Date.now();
@@ -299,6 +311,7 @@ function firstRow(
     priority: priority || undefined,
     group,
     isReplacing: replace || undefined,
+    maxAttempts,
     traceparent,
     txn,
   };

@@ -8,7 +8,7 @@ import { OWNER, STAGE } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
 import { columns, flag, type Sql, updateId, withIds } from "../../participants/database/jobs/sql.js";
 import { type ClaimedJob, type JobChange, type NewJob, needsLease } from "../job-store.js";
-import type { JobHome } from "./added-columns.js";
+import { type JobHome, requiringColumns } from "./added-columns.js";
 import { cancelStatement, completionOf, IS_CANCELLABLE, leaseOf, underLease } from "./endings.js";
 import { heldByKeys } from "./key-jobs.js";
 import { adoptStatements, insertStatements } from "./sending/inserts.js";
@@ -32,12 +32,10 @@ type Setting = { home: JobHome; locksKeys: boolean; hasKeyIds(): boolean };
 export function* statementsFor(setting: Setting, changes: readonly JobChange[]): Script<JobStatements> {
   const { home, hasKeyIds } = setting;
   const { sql } = home;
-  const duplicates = yield* heldByKeys(
-    sql,
-    changes.flatMap((change) => (change.kind === "send" ? change.job : [])),
-    hasKeyIds,
-  );
+  const jobs = changes.flatMap((change) => (change.kind === "send" ? change.job : []));
+  const duplicates = yield* heldByKeys(sql, jobs, hasKeyIds);
   const adopted = changes.flatMap((change) => (change.kind === "adopt" ? [change.job] : []));
+  yield* requiringColumns(home, [...jobs, ...adopted]);
   const statements = yield* adoptStatements(sql, adopted);
   const guards: Fragment[] = [];
   const sent: NewJob[] = [];
@@ -53,12 +51,13 @@ export function* statementsFor(setting: Setting, changes: readonly JobChange[]):
 
 /** The lock on the row keeps the lease until the commit. It is taken before the locks of the keys, by a read or by one of the `guards`. */
 function* fenced(
-  { home: { sql, adapter }, locksKeys }: Setting,
+  { home, locksKeys }: Setting,
   change: Extract<JobChange, { job: ClaimedJob }>,
   earlier: readonly JobChange[],
   guards: Fragment[],
 ): Script<Fragment[]> {
   const { job } = change;
+  const { sql, adapter } = home;
   const { blindEndings } = adapter.jobs;
   const isSame = ({ queue, id }: { queue: string; id: string }): boolean => queue === job.queue && id === job.id;
   if (earlier.some((one) => one.kind === "cancel" && isSame(one))) throw new AyesError("declined", LEASE_LOST);
@@ -67,7 +66,7 @@ function* fenced(
     return change.kind === "done" ? [blindEndings.completeOrFail(sql, completionOf(change))] : [];
   }
   const isReplaced = earlier.some((one) => one.kind === "send" && one.job.replace && isSame(one.job));
-  const statements = yield* underLease(sql, job, change.kind === "hold" ? undefined : change, isReplaced);
+  const statements = yield* underLease(home, job, change.kind === "hold" ? undefined : change, isReplaced);
   if (statements) return statements;
   throw new AyesError("declined", LEASE_LOST);
 }

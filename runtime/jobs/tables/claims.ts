@@ -8,6 +8,7 @@ import { STAGE } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
 import { columns, inStage, type Sql, textIn } from "../../participants/database/jobs/sql.js";
 import { type Claim, type ClaimRequest, type JobClaimer, workerOf } from "../job-store.js";
+import { pauseKey } from "../keys/layout.js";
 import { leaseText } from "./endings.js";
 import type { Finisher } from "./finisher.js";
 import type { JobDatabase, JobScript } from "./job-database.js";
@@ -54,7 +55,12 @@ export class TableClaimer implements JobClaimer {
     const { queue, globalConcurrency, isRenewed, limit } = given;
     if (globalConcurrency === undefined) this.limited.delete(queue);
     else this.limited.add(queue);
-    const own = { lease: randomInt(1, 2 ** 48), worker: workerOf(given), bytes: CLAIM_BYTES };
+    const own = {
+      lease: randomInt(1, 2 ** 48),
+      worker: workerOf(given),
+      bytes: CLAIM_BYTES,
+      pauseKey: Buffer.from(pauseKey(queue)),
+    };
     const request = { ...given, ...own, backlogSince: this.#backlogs.get(queue) };
     const { hasPromoted, backlogSince, ...claim } = await leases.during(request, () => this.#claim(request));
     if (backlogSince === undefined) this.#backlogs.delete(queue);

@@ -13,9 +13,11 @@ import type { Script } from "../../participants/database/jobs/script.js";
 import {
   cellsOf,
   columns,
+  encodedIn,
   numberIn,
   type Sql,
   selectAdded,
+  selectEncoded,
   textIn,
   update,
   updateEach,
@@ -24,9 +26,11 @@ import {
   withNumbers,
 } from "../../participants/database/jobs/sql.js";
 import { compact } from "../../support/defined-properties.js";
-import { unicodeEscape } from "../../support/text.js";
-import { type ClaimedJob, type Ending, withError } from "../job-store.js";
+import { needsNotice, noticeOf } from "../failure-notices.js";
+import { type ClaimedJob, type Ending, type NewJob, withError } from "../job-store.js";
 import type { JobHome } from "./added-columns.js";
+import { errorColumns } from "./error-columns.js";
+import { insertStatements } from "./sending/inserts.js";
 
 /** A leased row under its lock. Undefined stands for null. */
 type Held = Record<(typeof NUMBERS)[number], number | undefined> & {
@@ -82,20 +86,37 @@ export function* finishing(home: JobHome, all: readonly Ending[]): Script<Map<En
   const locked = byLease(yield [q`select ${heldColumns(sql)} ${rows} ${sql.skipLocked}`]);
   const isMissed = endings.some(({ job }) => !locked.has(job.lease));
   const leased = isMissed ? byLease(yield [q`select ${columns("number", "lease")} ${rows}`]) : locked;
-  const changes: RowChange[] = [];
+  const changes: [Ending, RowChange][] = [];
   for (const ending of endings) {
     const { lease } = ending.job;
     const row = locked.get(lease);
     if (!row && leased.has(lease)) continue;
     const held = row && heldIn(row);
     results.set(ending, held?.isRunning === true);
-    if (held) changes.push(changeOf(ending, held));
+    if (held) changes.push([ending, changeOf(ending, held)]);
     // A second ending of the same lease finds it ended.
     locked.delete(lease);
     leased.delete(lease);
   }
-  if (changes.length > 0) yield updateEach(sql, changes);
+  if (changes.length > 0) yield yield* statementsOf(home, changes);
   return results;
+}
+
+/** Also sends the notices of `onFailure`. The new state decides that, because a job that was cancelled or replaced is not dead-lettered. */
+function* statementsOf(home: JobHome, changes: readonly [Ending, RowChange][]): Script<Fragment[]> {
+  const { sql } = home;
+  const notices: NewJob[] = [];
+  for (const [ending, { number, state }] of changes) {
+    if (state === "failed" && needsNotice(ending))
+      notices.push(noticeOf(ending, ending.job.data ?? (yield* dataOf(sql, number))));
+  }
+  const rows = changes.map(([, row]) => row);
+  return [...updateEach(sql, rows), ...insertStatements(home, notices)];
+}
+
+function* dataOf(sql: Sql, number: number): Script<NewJob["data"]> {
+  const [[text, hex] = []] = yield [q`select ${columns(...selectEncoded(sql, "data"))} ${withNumbers(sql, [number])}`];
+  return encodedIn(text, hex) ?? "null";
 }
 
 function heldColumns(sql: Sql): Fragment {
@@ -113,16 +134,16 @@ function heldIn([number, , state, errors, worker, now, ...others]: Row): Held {
  * `isReplaced` says that an earlier statement of the same commit is going to replace the job.
  */
 export function* underLease(
-  sql: Sql,
+  home: JobHome,
   job: ClaimedJob,
   ending: Ending | undefined,
   isReplaced: boolean,
 ): Script<Fragment[] | undefined> {
+  const { sql } = home;
   const [row] = yield [q`select ${heldColumns(sql)} ${withLease(sql, leaseOf(job))}`];
   if (!row) return undefined;
-  return ending
-    ? updateEach(sql, [changeOf(ending, { ...heldIn(row), ...(isReplaced && { reserved: REPLACED }) })])
-    : [];
+  const held = { ...heldIn(row), ...(isReplaced && { reserved: REPLACED }) };
+  return ending ? yield* statementsOf(home, [[ending, changeOf(ending, held)]]) : [];
 }
 
 /**
@@ -210,12 +231,6 @@ function failureOf({ job, error, crash }: Ending & { kind: "failed" }, held: Hel
 
 export function errorsIn(selected: unknown): JobError[] {
   return selected === null ? [] : JSON.parse(String(selected));
-}
-
-/** `error` is only for people, so it may lose what the database cannot store. The JSON in `errors` keeps every character. */
-export function errorColumns(errors: readonly JobError[]): Record<"error" | "errors", Cell> {
-  const last = errors.at(-1);
-  return { error: last?.error.replaceAll(/[\0\p{Cs}]/gu, unicodeEscape), errors: last && JSON.stringify(errors) };
 }
 
 /** The condition for the jobs that `cancelStatement` changes. */

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
 import { type Deferred, deferred } from "../../async/deferred.js";
 import type {} from "../../participants/database/jobs/job-tables.js";
+import { needsNotice } from "../failure-notices.js";
 import type { Ending } from "../job-store.js";
 import { completing, finishing, mayUnblock } from "./endings.js";
 import type { JobDatabase, JobScript } from "./job-database.js";
@@ -79,13 +80,7 @@ function batchesOf(endings: readonly Ending[]): Ending[][] {
   const batches: Ending[][] = [];
   let room = 0;
   for (const ending of endings) {
-    // A failure writes all errors of its job again.
-    const size =
-      ending.kind === "done"
-        ? (ending.result?.length ?? 0)
-        : ending.kind === "failed"
-          ? ending.error.length * Math.min(ending.job.attempt, 25)
-          : 0;
+    const size = sizeOf(ending);
     const last = batches.at(-1);
     const fits = last !== undefined && size <= room && last.length < MAX_ENDINGS;
     if (fits) last.push(ending);
@@ -93,4 +88,11 @@ function batchesOf(endings: readonly Ending[]): Ending[][] {
     room = (fits ? room : RESULT_BYTES) - size;
   }
   return batches;
+}
+
+/** A failure writes all errors of its job again, and its notice has a copy of the data. */
+function sizeOf(ending: Ending): number {
+  if (ending.kind !== "failed") return ending.kind === "done" ? (ending.result?.length ?? 0) : 0;
+  const { attempt, data = "" } = ending.job;
+  return ending.error.length * Math.min(attempt, 25) + (needsNotice(ending) ? data.length : 0);
 }

@@ -7,7 +7,15 @@ import type { Row } from "../../participants/database/adapter.js";
 import { type Fragment, q } from "../../participants/database/fragment.js";
 import type { Wanted } from "../../participants/database/jobs/job-tables.js";
 import { STAGE } from "../../participants/database/jobs/layout.js";
-import { columns, INDEX_ORDER, inStage, type Sql, withNumbers } from "../../participants/database/jobs/sql.js";
+import {
+  columns,
+  INDEX_ORDER,
+  inStage,
+  maxAttemptsOf,
+  numberIn,
+  type Sql,
+  withNumbers,
+} from "../../participants/database/jobs/sql.js";
 import type { ClaimedJob, Expired, JobLeases, JobWriter, LeaseState } from "../job-store.js";
 import { LostClaims } from "../lost-claims.js";
 import type {} from "./claims.js";
@@ -124,7 +132,7 @@ export class TableLeases implements JobLeases {
     const { number, lease } = leaseOf({ lease: text });
     const [row] = await this.#database.read(
       (sql) =>
-        q`select ${leaseColumns(sql)} ${withNumbers(sql, [number])} and lease = ${sql.value(lease)} and queue = ${sql.value(queue)}`,
+        q`select ${leaseColumns(sql)} from ${sql.jobs} j where number = ${sql.value(number)} and lease = ${sql.value(lease)} and queue = ${sql.value(queue)}`,
     );
     const job = row && claimedIn(home.sql, queue, row);
     return job?.id === id ? job : undefined;
@@ -159,7 +167,16 @@ function heartbeatOf(sql: Sql, rows: readonly (readonly number[])[]): Fragment {
 
 function leaseColumns(sql: Sql): Fragment {
   const counted = [q`sort_at - started_at`, "attempt", "crashes", "suspect"] as const;
-  return columns("number", "lease", sql.storedText("id"), ...counted, "sent_at", "due_at", "started_at");
+  return columns(
+    "number",
+    "lease",
+    sql.storedText("id"),
+    ...counted,
+    "sent_at",
+    "due_at",
+    "started_at",
+    maxAttemptsOf(sql, "j"),
+  );
 }
 
 function leaseIn([number, lease]: Row): string {
@@ -167,8 +184,13 @@ function leaseIn([number, lease]: Row): string {
 }
 
 function claimedIn(sql: Sql, queue: string, row: Row): ClaimedJob {
-  const [, , id, leaseMs, attempt, crashes, suspect, sentAt, dueAt, startedAt] = row;
-  const counted = { leaseMs: Number(leaseMs), attempt: Number(attempt), crashes: Number(crashes) };
+  const [, , id, leaseMs, attempt, crashes, suspect, sentAt, dueAt, startedAt, maxAttempts] = row;
+  const counted = {
+    leaseMs: Number(leaseMs),
+    attempt: Number(attempt),
+    crashes: Number(crashes),
+    maxAttempts: numberIn(maxAttempts),
+  };
   const times = { sentAt: Number(sentAt), dueAt: Number(dueAt), startedAt: Number(startedAt) };
   const flags = { isSuspect: suspect !== null, hasHistory: true };
   return { queue, id: sql.idIn(id), lease: leaseIn(row), data: undefined, ...flags, ...counted, ...times };

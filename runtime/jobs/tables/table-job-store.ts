@@ -5,6 +5,7 @@ import type { FunctionResult } from "../../api/transactions.js";
 import type { Outages } from "../../diagnostics/outages.js";
 import { runScript } from "../../participants/database/jobs/script.js";
 import { groupBy } from "../../participants/database/jobs/sql.js";
+import { needsNotice } from "../failure-notices.js";
 import type { Ending, JobChange, JobStore, JobTransaction, KeyAccess, NewJob, QueueListener } from "../job-store.js";
 import { type JobReader, type JobWriter, needsLease } from "../job-store.js";
 import { TableClaimer } from "./claims.js";
@@ -76,19 +77,23 @@ export class TableJobStore implements JobStore, JobWriter {
   }
 
   send(job: NewJob): Promise<FunctionResult<void>> {
-    return this.#batches.send(job);
+    // A job that the table may refuse must not take other sends along.
+    return this.#batches.send(job, job.maxAttempts !== undefined && !this.database.home?.sql.hasMaxAttempts);
   }
 
-  sendIn(transaction: unknown, job: NewJob): Promise<void> | undefined {
+  sendIn(transaction: unknown, jobs: readonly NewJob[]): Promise<void> | undefined {
     this.database.requireOpen();
-    const announce = (): undefined => void this.#subscriptions.notifications.announceLater(job.queue);
-    const sending = this.#applicationSends.send(transaction, job);
+    const announce = (): undefined => {
+      if (jobs[0]) this.#subscriptions.notifications.announceLater(jobs[0].queue);
+    };
+    const sending = this.#applicationSends.send(transaction, jobs);
     return sending ? sending.then(announce) : announce();
   }
 
   async finish(endings: readonly Ending[]): Promise<boolean[]> {
     const results = await (endings.some(isClosing) ? this.#finishClosing(endings) : this.#finisher.finish(endings));
     for (const { job } of endings) this.#reserve.delete(job);
+    for (const { onFailure } of endings.filter(needsNotice)) this.announce(onFailure);
     for (const [queue, some] of groupBy(endings, ({ job }) => job.queue)) {
       this.#noteEnded(
         queue,
@@ -105,6 +110,14 @@ export class TableJobStore implements JobStore, JobWriter {
     const written = ask && (await this.database.use(async ({ sql }) => runScript(handingBack(sql, closing), ask)));
     const others = await this.#finisher.finish(endings.filter((ending) => !written?.has(ending)));
     return endings.map((ending) => written?.has(ending) || others.shift() === true);
+  }
+
+  announce(queue: string): void {
+    this.#subscriptions.notifications.announce("ready", queue);
+  }
+
+  get pollFailure(): AyesError | undefined {
+    return this.#subscriptions.failure;
   }
 
   subscribe(queue: string, listener: QueueListener): () => void {
@@ -171,6 +184,7 @@ export class TableJobStore implements JobStore, JobWriter {
       else if (!needsLease(change)) ready.add(change.kind === "wake" ? change.queue : change.job.queue);
       else if (change.kind !== "hold") {
         this.#reserve.delete(change.job);
+        if (needsNotice(change)) ready.add(change.onFailure);
         this.#noteEnded(change.job.queue, change.kind !== "done" || mayUnblock(change.job));
       }
     }

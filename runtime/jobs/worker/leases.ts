@@ -27,6 +27,10 @@ export class Leases {
     this.#health = outages.loop("the heartbeat of this process cannot be written, so other workers may claim its jobs");
   }
 
+  get failure(): LoopHealth["failure"] {
+    return this.#health.failure;
+  }
+
   add(job: RunningJob): void {
     this.#jobs.add(job);
     const intervalMs = Math.min(HEARTBEAT_MS, job.claimed.leaseMs / HEARTBEATS_PER_LEASE);

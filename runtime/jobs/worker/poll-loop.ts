@@ -26,12 +26,22 @@ export class PollLoop {
   #backoffUntil = 0;
   #failingSince: number | undefined;
   #isClosed = false;
+  /** When the poll in progress began, by `performance.now()`. */
+  pollingSince: number | undefined;
   /** Resolves after `close`, when the last poll has ended. Until then, the loop keeps the process alive. */
   readonly ended: Promise<void>;
 
   constructor(parts: Parts) {
     this.#parts = parts;
     this.ended = this.#run();
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  get failure(): LoopHealth["failure"] {
+    return this.#parts.health.failure;
   }
 
   /** Polls after this time at the latest. A wake-up during a poll leads to another poll. */
@@ -54,7 +64,9 @@ export class PollLoop {
       else {
         // Handlers that end in this turn free their slots first, so that one claim fills them all.
         await setImmediate();
+        this.pollingSince = performance.now();
         await this.#parts.polls.run(() => this.#poll());
+        this.pollingSince = undefined;
       }
     }
     this.#parts.health.reset();

@@ -23,7 +23,7 @@ import {
 } from "../job-store.js";
 import { startAttempt } from "../observability/spans.js";
 import { unstorableResult } from "../outcomes.js";
-import { type Failure, failureOf } from "../policy.js";
+import { attemptsFor, deadLetterOf, type Failure, failureOf } from "../policy.js";
 import { type JobReports, nameOf } from "../reports.js";
 import { Steps } from "../sagas/attempt/steps.js";
 import { undoingOf } from "../sagas/inspection.js";
@@ -31,6 +31,7 @@ import { stepUndoneBy } from "../sagas/layout.js";
 import { checkDuration } from "../sagas/validation.js";
 import type { Task } from "../validation.js";
 import { HandlerScope } from "./handler-scope.js";
+import { ProgressWriter } from "./progress-writer.js";
 
 const ENDED = "job.retryAfter(), job.fail(), job.cancel() or a step that could not be stored has ended this attempt";
 const UNFINISHED = "the handler returned, but its job.transaction() did not commit";
@@ -45,6 +46,8 @@ export class RunningJob {
   readonly scope: HandlerScope = new HandlerScope();
   /** When the request began that last extended the lease, by `performance.now()`. */
   renewedAt: number;
+  /** Created by the first `job.progress()`. */
+  #progress: ProgressWriter | undefined;
   readonly #task: Task;
   readonly #context: Context;
   /** Created on first use, because that takes longer than all else that a job needs here. */
@@ -102,7 +105,7 @@ export class RunningJob {
         this.#steps?.stop();
         this.scope.leave();
         span?.endAttempt(ending);
-        resolve(ending);
+        resolve(this.#progress?.end().then(() => ending) ?? ending);
       };
       void this.scope.enter(() => (span ? span.run(() => this.#handle()) : this.#handle()));
     });
@@ -211,6 +214,12 @@ export class RunningJob {
       data,
       attempt,
       undoing,
+      maxAttempts: attemptsFor(this.claimed, this.#task.policy),
+      progress: async (value) => {
+        if (!this.#settle) return;
+        this.#progress ??= new ProgressWriter(this.#context, this.claimed, this.#task.policy);
+        await this.#progress.report(value);
+      },
       get signal() {
         return signal();
       },
@@ -349,7 +358,7 @@ export class RunningJob {
   }
 
   #finalFailure(error: string): Failure {
-    return failureOf(this.claimed, error, { ...this.#task.policy, maxAttempts: 0 });
+    return deadLetterOf(this.claimed, error, this.#task.policy);
   }
 
   #failure(error: string): Ending {

@@ -17,7 +17,7 @@ const BATCH_BYTES = 2 * 2 ** 20;
 const MAX_BATCH = 250;
 const GROWTH = 4;
 /** When jobs have been waiting for this long since the last claim ahead, they go back to the queue, where other workers can run them. */
-const MAX_WAIT_MS = 250;
+export const MAX_WAIT_MS = 250;
 
 export class Slots {
   readonly #concurrency: number;

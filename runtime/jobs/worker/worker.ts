@@ -1,6 +1,7 @@
 /** A worker of one queue: claims jobs for its free slots and runs them, retries jobs whose lease has expired, and fires schedules. */
 
 import { asAyesError } from "../../api/errors.js";
+import type { WorkerHealth } from "../../api/jobs.js";
 import type { Drained } from "../../api/queues.js";
 import { deferred } from "../../async/deferred.js";
 import type { Semaphore } from "../../async/semaphore.js";
@@ -14,6 +15,7 @@ import type { InternalJobs } from "../sagas/internal-jobs.js";
 import type { Sagas } from "../sagas/sagas.js";
 import { ScheduleTimer } from "../schedule-timer.js";
 import type { Task } from "../validation.js";
+import { healthOf, PROBE_MS } from "./health.js";
 import type { Leases } from "./leases.js";
 import { PollLoop } from "./poll-loop.js";
 import { type Recorded, Recorder } from "./recorder.js";
@@ -65,6 +67,8 @@ export class Worker {
   #needsSlot = false;
   #isWithheld = false;
   #isHandingBack = false;
+  /** Once the application has asked for the health, an idle worker claims regularly, so that it notices an outage. */
+  #maxIdleMs = NEVER;
   readonly #counts: Drained = { done: 0, failed: 0 };
   readonly #drained = deferred<Drained>();
   readonly #isDraining: boolean;
@@ -129,6 +133,19 @@ export class Worker {
     return this.#jobs.size;
   }
 
+  health(): WorkerHealth {
+    const { store, leases } = this.#shared;
+    this.#maxIdleMs = PROBE_MS;
+    this.#claiming.wake(PROBE_MS);
+    return healthOf({
+      store,
+      leases,
+      claiming: this.#claiming,
+      recording: this.#recording,
+      jobs: [...this.#jobs.keys()],
+    });
+  }
+
   /** It may be called again, with an earlier deadline. */
   async close(deadlineMs?: number): Promise<void> {
     const timer = deadlineMs === undefined ? undefined : setTimeout(() => this.#handBack(), deadlineMs);
@@ -187,16 +204,28 @@ export class Worker {
     this.#recorder.flush();
     const claimedAt = performance.now();
     const cancellations = this.#cancellations;
-    const request = { queue, limit, leaseMs, isRenewed: true, allowsSuspects, globalConcurrency, rateLimit };
+    const minAttempts = isAhead ? MIN_ATTEMPTS_AHEAD : undefined;
+    const request = {
+      queue,
+      limit,
+      minAttempts,
+      leaseMs,
+      isRenewed: true,
+      allowsSuspects,
+      globalConcurrency,
+      rateLimit,
+    };
     const { jobs, nextMs, isWithheld, allowsAhead = false } = await claimJobs(this.#shared, request);
     this.#isWithheld = isWithheld;
-    this.#hasBacklog = allowsAhead && jobs.length === limit && mayClaimAhead(policy);
+    this.#hasBacklog = allowsAhead && jobs.length === limit && mayClaimAhead(policy, jobs);
     const admitted = jobs.some(({ isSuspect }) => isSuspect) ? await this.#admit(jobs) : jobs;
     if (isAhead && this.#hasBacklog) slots.pause();
     // A check that began during the claim has not covered these jobs. This check begins after they have been added.
     if (admitted.length > 0 && cancellations !== this.#cancellations) this.#checkCancellations();
     for (const job of admitted) this.#start(new RunningJob(job, claimedAt, this.task, this.#shared));
-    return jobs.length === limit || admitted.length < jobs.length ? 0 : nextMs;
+    return jobs.length === limit || admitted.length < jobs.length || (isAhead && isWithheld)
+      ? 0
+      : Math.min(nextMs, this.#maxIdleMs);
   }
 
   /** Keeps one suspect, and releases the others before any job starts that could kill the process. */
@@ -223,6 +252,7 @@ export class Worker {
     // The claim may have been in flight when the deadline of `close` passed.
     const runs = hasSlot && job.isHeld && !this.#isHandingBack;
     const ending = await (runs ? job.run(this.#skipped?.until) : job.skip());
+
     const tookMs = performance.now() - startedAt;
     const recording = ending && this.#recorder.record(ending);
     if (hasSlot) this.#slots.free(tookMs, claimed.data?.length);
@@ -280,7 +310,8 @@ export class Worker {
 }
 
 /** A job that is claimed ahead would use up a shared limit while it waits, and loses an attempt if the process dies. */
-function mayClaimAhead({ globalConcurrency, rateLimit, maxAttempts }: Policy): boolean {
+function mayClaimAhead({ globalConcurrency, rateLimit, maxAttempts }: Policy, latest: readonly ClaimedJob[]): boolean {
+  if (latest.some((job) => (job.maxAttempts ?? maxAttempts) < MIN_ATTEMPTS_AHEAD)) return false;
   return globalConcurrency === undefined && rateLimit === undefined && maxAttempts >= MIN_ATTEMPTS_AHEAD;
 }
 

@@ -44,7 +44,11 @@ export class Workers {
       const deadlineMs = checkClose(options);
       return this.#wait(this.#end(worker, deadlineMs), [worker], deadlineMs);
     };
-    return { close: (options?: CloseOptions) => handedOut(close(options)), [Symbol.asyncDispose]: close };
+    return {
+      close: (options?: CloseOptions) => handedOut(close(options)),
+      health: () => worker.health(),
+      [Symbol.asyncDispose]: close,
+    };
   }
 
   async drain(task: Task): Promise<Drained> {

@@ -287,7 +287,7 @@ export const CHANGE_RULES: Rules = {
   },
 
   "an object that is no transaction is refused": async (t, s) => {
-    await t.rejects(async () => s.store.sendIn({}, s.job(1)), { code: "invalid" });
+    await t.rejects(async () => s.store.sendIn({}, [s.job(1)]), { code: "invalid" });
     t.strictSame(await s.counts(), {});
   },
 };

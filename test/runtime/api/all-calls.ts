@@ -192,6 +192,9 @@ const OF_DRAFT: Calls<TransactionCollection<Value>> = {
 };
 
 const OF_QUEUE: Calls<Queue> = {
+  sendMany: (bills) => bills.sendMany([{ data: 1 }, { data: 2 }]),
+  pause: (bills) => bills.pause(),
+  resume: (bills) => bills.resume(),
   send: (bills) => bills.send(1, { id: "a" }),
   work: (bills) => bills.work(() => undefined).close({ deadlineMs: -1 }),
   drain: (bills) => bills.drain(() => undefined),

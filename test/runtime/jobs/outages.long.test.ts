@@ -76,7 +76,7 @@ t.test("a result outlasts a long outage", { skip: NO_POSTGRES }, async (t) => {
   const { proxy, direct, proxied } = await twoInstances(t);
   const { rule } = proxy;
   const id = await direct.send(1);
-  proxied.work(
+  const worker = proxied.work(
     () => {
       proxy.rule = ({ cut }) => ({ request: cut });
       proxy.cut();
@@ -85,8 +85,10 @@ t.test("a result outlasts a long outage", { skip: NO_POSTGRES }, async (t) => {
     { maxAttempts: 1 },
   );
   await sleep(35_000);
+  t.match(worker.health(), { ok: false, why: /cannot claim jobs/ });
   proxy.rule = rule;
   t.equal(await direct.result(id, PATIENT), "kept");
+  await until("the worker is healthy again", () => worker.health().ok);
 });
 
 t.test("a drain takes over from a worker that has stopped", { skip: NO_POSTGRES }, async (t) => {

@@ -1,10 +1,10 @@
 /** A process of the application. It carries out the commands of the driver, and exits when the driver has gone. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { JobInfo, JobState } from "../../../runtime/client.js";
+import type { FailureNotice, JobInfo, JobState } from "../../../runtime/client.js";
 import { HistoryFile } from "../history-file.js";
 import type { Call, StoredJob } from "../model/history.js";
-import { DRAINED, privateQueue, SHARED } from "../model/queues.js";
+import { DRAINED, FAILURES, PAUSED, privateQueue, SHARED } from "../model/queues.js";
 import { Application, type Data, type Settings } from "./application.js";
 import { OPERATIONS } from "./operations.js";
 import { CLOSE_DEADLINE_MS, Workers } from "./workers.js";
@@ -33,7 +33,10 @@ const commands = {
 
   async work(slot: number): Promise<void> {
     for (const queue of [...SHARED, privateQueue(slot)]) workers.start(queue);
-    if (slot === 0) void workers.keepDraining(DRAINED);
+    if (slot !== 0) return;
+    void workers.keepDraining(DRAINED);
+    void workers.keepPausing(PAUSED);
+    void workers.keepCheckingHealth("rated");
   },
 
   async perform(calls: Call[]): Promise<void> {
@@ -76,6 +79,11 @@ const commands = {
       jobs.push(...(await Promise.all(some.map(({ queue, id }) => application.store.queue<Data>(queue).get(id)))));
     }
     return jobs.filter((job) => job !== undefined).map(storedOf);
+  },
+
+  async notices(): Promise<string[]> {
+    const notices = await application.store.queue<FailureNotice<Data>>(FAILURES).list({ limit: 10_000 });
+    return notices.map(({ data }) => String(data.data?.token));
   },
 
   /** Each name occurs as often as its transaction has committed. */

@@ -38,6 +38,23 @@ export const OPERATIONS: Record<string, Operation> = {
       together(requests, [...requests.random.some([requests.about("cancel")], 0.2), ...requests.sends(5)]),
     perform: sendInFunction,
   },
+  reuse: { weight: 4, draw: (requests) => separately([requests.reusingSend()]), perform: sendAlone },
+  "send-many": {
+    weight: 6,
+    draw: (requests) => [{ requests: batchOf(requests) }],
+    perform: (call, application) => sendBatch(call, application),
+  },
+  "own-send-many": {
+    weight: 4,
+    needs: "own-transaction",
+    draw: (requests) => together(requests, batchOf(requests)),
+    perform: (call, application) =>
+      inOwnTransaction(
+        call,
+        application,
+        async (send, handle) => send === call.requests[0] && sendBatch(call, application, handle),
+      ),
+  },
   savepoints: { weight: 4, needs: "own-transaction", draw: withSavepoints, perform: sendInFunction },
   "own-transaction": {
     weight: 16,
@@ -52,7 +69,7 @@ export const OPERATIONS: Record<string, Operation> = {
     draw: (requests) =>
       together(
         requests,
-        requests.sends(3).map((send) => ({ ...send, replace: false })),
+        requests.sends(3).map(({ maxAttempts: _, ...send }) => ({ ...send, replace: false })),
       ),
     perform: (call, application) =>
       inOwnTransaction(call, application, (send, handle, { execute }) => execute(handle, sqlOf(send))),
@@ -93,6 +110,15 @@ function withSavepoints(requests: Requests): Draft[] {
     .sends(4)
     .map((send): Send => ({ ...send, savepoint: requests.random.pick(["released", "undone"] as const) }));
   return together(requests, sends);
+}
+
+function batchOf(requests: Requests): Send[] {
+  return requests.sends(5).filter(({ queue }, _, [first]) => queue === first?.queue);
+}
+
+async function sendBatch(call: Call, { store }: Application, transaction?: object): Promise<undefined> {
+  const jobs = sendsOf(call).map((send) => ({ data: dataOf(send), ...optionsOf(send) }));
+  await store.queue<Data>(targetOf(call).queue).sendMany(jobs, { transaction });
 }
 
 function targetOf({ requests: [request] }: Call): { queue: string; id: string } {

@@ -42,11 +42,18 @@ export class Requests {
     return { kind: "send", queue: "quick", token: `job-${this.#count}`, behavior: "return", workMs: 0 };
   }
 
+  reusingSend(): Send {
+    return { ...this.quickSend(), queue: "plain", id: "reused", deduplicateMs: 0, workMs: this.random.pick([0, 600]) };
+  }
+
   /** The sends of one call tend to be alike, as in an application that loops over its rows. */
   sends(most: number): Send[] {
     const { random } = this;
     const [queue, style] = [random.pick(this.#queues), random.pick(STYLES)];
-    return Array.from({ length: random.whole(1, most) }, () => this.#send(queue, style));
+    return Array.from({ length: random.whole(1, most) }, () => ({
+      ...this.#send(queue, style),
+      ...(this.#count % 5 === 0 && { maxAttempts: 1 + (this.#count % 4) }),
+    }));
   }
 
   /** A request about a recent job, and about a job with one of these behaviors if there is one. */
@@ -75,6 +82,7 @@ export class Requests {
     if (has("prioritized") || (send.group && random.chance(0.3))) send.priority = random.whole(-2, 2);
     if (random.chance(0.12)) send.delayMs = random.whole(1, 2000);
     if (send.id && random.chance(0.15)) send.cancelled = random.pick(["before", "racing"] as const);
+
     // Some jobs outlast a lease, so they depend on heartbeats.
     const isLong =
       !send.behavior.startsWith("throw") &&

@@ -3,13 +3,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Job, JobWorker, WorkOptions } from "../../../runtime/client.js";
 import type { Call, Ending, Send } from "../model/history.js";
-import { BACKOFF_MS, LEASE_MS, policyOf, SHARED } from "../model/queues.js";
+import { BACKOFF_MS, FAILURES, LEASE_MS, policyOf, REPORTING_MS, SHARED } from "../model/queues.js";
 import { type Application, type Data, dataOf, optionsOf } from "./application.js";
 
 /** A job fails or snoozes only for this long after its send, so that it can succeed later. */
 const YOUNG_MS = 1500;
 const SNOOZE_MS = 600;
 const DRAIN_INTERVAL_MS = 500;
+const PAUSE_INTERVAL_MS = 3000;
+const PAUSE_MS = 500;
+const HEALTH_INTERVAL_MS = 2000;
 export const CLOSE_DEADLINE_MS = 100;
 
 export class Workers {
@@ -43,6 +46,34 @@ export class Workers {
     }
   }
 
+  /** It begins with `resume`, because an earlier process may have died during a pause. */
+  async keepPausing(name: string): Promise<void> {
+    const { store, history } = this.#application;
+    const queue = store.queue(name);
+    const succeeds = (call: Promise<void>): Promise<boolean> =>
+      call.then(
+        () => true,
+        () => false,
+      );
+    // A `resume` that has failed can still take effect during any later pause.
+    for (let isCertain = true; !this.#isClosed; ) {
+      if (!(await succeeds(queue.resume()))) isCertain = false;
+      await sleep(PAUSE_INTERVAL_MS);
+      const [isPaused, from] = [await succeeds(queue.pause()), Date.now()];
+      await sleep(PAUSE_MS);
+      if (isPaused && isCertain) history.record({ type: "paused", queue: name, from });
+    }
+  }
+
+  /** Like a readiness probe, it overlooks a single failure. A checked worker polls, which would hide lost wake-ups in other queues. */
+  async keepCheckingHealth(queue: string): Promise<void> {
+    for (let failures = 0; !this.#isClosed; await sleep(HEALTH_INTERVAL_MS)) {
+      const why = this.#workers.get(queue)?.health().why;
+      failures = why ? failures + 1 : 0;
+      if (why && failures > 1) this.#application.history.record({ type: "unhealthy", why });
+    }
+  }
+
   /** Starts no further worker or drain. Closing the store ends those that are running. */
   close(): void {
     this.#isClosed = true;
@@ -57,7 +88,7 @@ export class Workers {
     const worker = this.#newName(queue);
     return [
       (job) => this.#handle(job, queue, worker),
-      { ...policyOf(queue), leaseMs: LEASE_MS, backoffMs: BACKOFF_MS },
+      { ...policyOf(queue), leaseMs: LEASE_MS, backoffMs: BACKOFF_MS, onFailure: FAILURES },
     ];
   }
 
@@ -71,6 +102,7 @@ export class Workers {
     if (signal.aborted) onAbort();
     else signal.addEventListener("abort", onAbort);
     const ending = endingOf(job);
+    if (data.workMs === REPORTING_MS) void job.progress(run);
     if (data.workMs > 0) await sleep(data.workMs);
     if (isSuccessor(job, queue)) await sleep(LEASE_MS);
     const cancelling = data.cancelled && this.#cancel(queue, id);

@@ -86,16 +86,18 @@ export async function recordStored(fleet: Fleet): Promise<void> {
     sends.flatMap(({ queue, id }) => (id === undefined ? [] : [[keyOf({ queue, id }), { queue, id }]])),
   );
   const reader = await fleet.open();
-  const { names, ...stored } = await eventually("the jobs were not read", 2 * recoveryMs, async () => {
+  const { names, tokens, ...stored } = await eventually("the jobs were not read", 2 * recoveryMs, async () => {
     if (await backend.prepared?.()) throw new Error("a transaction is still prepared");
     return {
       listed: await reader.ask("list", queuesOf(slots.length), ["waiting", "running", "failed", "cancelled", "done"]),
       current: await reader.ask("get", [...ids.values()]),
       names: await reader.ask("witnesses"),
+      tokens: await reader.ask("notices"),
     };
   });
   await reader.kill();
   await fleet.recordWitnesses();
   history.record({ type: "witnesses", place: "keys", names });
+  history.record({ type: "notices", tokens });
   history.record({ type: "stored", ...stored });
 }

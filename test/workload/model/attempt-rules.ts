@@ -2,7 +2,7 @@
 
 import type { StoredError, StoredJob } from "./history.js";
 import { finalRunOf, groupBy, isExpiry, type Job, type Model, pidOf, type Run, runOf } from "./model.js";
-import { isPrivate, policyOf } from "./queues.js";
+import { isPrivate, LEASE_MS, policyOf, REPORTING_MS } from "./queues.js";
 import type { Rules } from "./rule.js";
 
 export const ATTEMPT_RULES: Rules = {
@@ -59,6 +59,30 @@ export const ATTEMPT_RULES: Rules = {
     }
   },
 
+  *"failure-notice"(model) {
+    for (const { tokens } of model.all("notices")) {
+      const notices = groupBy(tokens, String);
+      for (const job of model.jobs) {
+        const count = notices.get(job.token)?.length ?? 0;
+        const state = job.stored?.state;
+        // A dead letter can be cancelled or replaced later.
+        const most = model.changes("retry", job).length + Number(state !== "done" && state !== "waiting");
+        if (count > most || (state === "failed" && count === 0))
+          yield [`job ${job.token} is ${state}, and has ${count} notices`, job];
+      }
+    }
+  },
+
+  *progress(model) {
+    const current = new Map(model.all("stored").flatMap(({ current }) => current.map((job) => [job.token, job])));
+    for (const job of model.jobs) {
+      const [final, stored] = [finalRunOf(job), current.get(job.token)];
+      if (!final || !stored || job.workMs !== REPORTING_MS || stored.progress === final.run) continue;
+      if (stored.progress !== undefined || !model.isDisturbed({ from: final.at, to: final.endedAt + LEASE_MS }))
+        yield [`run ${final.run} has completed job ${job.token}, whose progress is ${stored.progress}`, job];
+    }
+  },
+
   *"unused-attempt"(model) {
     for (const { job, error, run } of needlessExpiries(model)) {
       if (!run) yield [`job ${job.token} has used attempt ${error.attempt} without running, in a living worker`, job];
@@ -94,8 +118,7 @@ export const ATTEMPT_RULES: Rules = {
       }
       for (const { attempt, ending } of counted) {
         const hasExpired = errors.some((error) => error.attempt === attempt && isExpiry(error));
-        const isLast =
-          attempt >= policyOf(job.queue).maxAttempts || (!hasExpired && (ending === "return" || ending === "fail"));
+        const isLast = attempt >= maxAttemptsOf(job) || (!hasExpired && (ending === "return" || ending === "fail"));
         if (isLast && job.runs.some((run) => run.attempt > attempt))
           yield [`job ${job.token} has run again, although attempt ${attempt} had to be its last`, job];
       }
@@ -108,7 +131,11 @@ function isExplained(model: Model, job: Job, { state, attempt }: StoredJob): boo
   if (state === "done") return ["return", "commit"].includes(finalRunOf(job)?.ending ?? "");
   if (state === "cancelled") return !model.isAlone(job) || model.changes("cancel", job).length > 0;
   if (state !== "failed") return true;
-  return attempt >= policyOf(job.queue).maxAttempts || job.runs.some(({ ending }) => ending === "fail");
+  return attempt >= maxAttemptsOf(job) || job.runs.some(({ ending }) => ending === "fail");
+}
+
+function maxAttemptsOf({ queue, maxAttempts }: Job): number {
+  return maxAttempts ?? policyOf(queue).maxAttempts;
 }
 
 function hasSucceeded({ ending, endedAt }: Run, { at }: StoredError): boolean {

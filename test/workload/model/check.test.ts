@@ -3,6 +3,7 @@
 import t from "tap";
 import { check, historyOf, RULES } from "./check.js";
 import type { Answer, Call, Ending, Event, Fact, Outcome, Send, StoredError, StoredJob } from "./history.js";
+import { REPORTING_MS } from "./queues.js";
 
 const PID = 1;
 
@@ -40,10 +41,19 @@ class Story {
     });
   }
 
-  send(token: string, options: Partial<Send> = {}, outcome?: Outcome, hasWitness = false): this {
+  draft(token: string, options: Partial<Send> = {}): Send {
     const send: Send = { kind: "send", queue: this.#queue, token, behavior: "return", workMs: 0, ...options };
     this.#jobs.set(token, { id: token, ...send, state: "waiting", attempt: 0, errors: [] });
-    return this.call({ name: token, requests: [send], hasWitness }, outcome);
+    return send;
+  }
+
+  send(token: string, options: Partial<Send> = {}, outcome?: Outcome, hasWitness = false): this {
+    return this.call({ name: token, requests: [this.draft(token, options)], hasWitness }, outcome);
+  }
+
+  report(token: string, progress: string): this {
+    this.#job(token).progress = progress;
+    return this;
   }
 
   ask(kind: "cancel" | "retry" | "get", answer: Answer): this {
@@ -95,6 +105,7 @@ class Story {
 }
 
 const [ID, REPLACE, GROUP] = [{ id: "x" }, { id: "x", replace: true }, { group: "g" }];
+const REUSED = { id: "x", deduplicateMs: 0 } as const;
 const OUTAGE: Fact = { type: "fault", fault: "outage" };
 const KILL: Fact = { type: "stopped", target: PID };
 const NOTHING: Fact = { type: "logged", text: "" };
@@ -275,6 +286,45 @@ rejects(
       .completeAll(isBad ? "ba" : "ab", false),
   "private-0",
 );
+rejects("state", "a dead letter before the job's own limit", (s, isBad) =>
+  s
+    .send("a", { maxAttempts: isBad ? 2 : 1 })
+    .start("a")
+    .end("a1", "throw")
+    .store("a", "failed"),
+);
+rejects("failure-notice", "a dead letter without a notice", (s, isBad) =>
+  s
+    .send("a")
+    .start("a")
+    .end("a1", "fail")
+    .store("a", "failed")
+    .add({ type: "notices", tokens: isBad ? [] : ["a"] }),
+);
+rejects("progress", "the progress of another run", (s, isBad) =>
+  s
+    .send("a", { workMs: REPORTING_MS })
+    .report("a", isBad ? "a0" : "a1")
+    .complete("a"),
+);
+rejects("pause", "a claim during a pause", (s, isBad) =>
+  s
+    .send("a")
+    .complete("a")
+    .add({ type: "paused", queue: "plain", from: isBad ? 500 : 700 }),
+);
+rejects("health", "a false alarm", (s, isBad) => s.add(isBad ? NOTHING : OUTAGE).add({ type: "unhealthy", why: "" }));
+rejects("partial-batch", "half of a batch with an unknown outcome", (s, isBad) => {
+  s.call({ operation: "send-many", requests: [s.draft("a"), s.draft("b")] }, "unknown").store("a");
+  if (!isBad) s.store("b");
+});
+rejects("reused-id", "a second job while the first one waits", (s, isBad) =>
+  s.send("a", REUSED)[isBad ? "store" : "complete"]("a").send("b", REUSED).store("b"),
+);
+rejects("reused-id", "a dropped send long after the end", (s, isBad) => {
+  s.stepMs = 900;
+  s.send("a", REUSED)[isBad ? "complete" : "store"]("a").send("b", REUSED);
+});
 rejects("liveness", "a missed deadline", (s, isBad) =>
   s.add(isBad ? { type: "overdue", what: "", tokens: [] } : NOTHING),
 );

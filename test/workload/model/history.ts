@@ -18,6 +18,9 @@ export type Send = {
   group?: string;
   priority?: number;
   delayMs?: number;
+  maxAttempts?: number;
+  /** All sends of such an id have this option, and no other call uses the id. */
+  deduplicateMs?: 0;
   /** The application cancels the running job just before its handler ends, or at the same time. */
   cancelled?: "before" | "racing";
   savepoint?: "released" | "undone";
@@ -52,6 +55,8 @@ export type StoredJob = {
   attempt: number;
   errors: StoredError[];
   result?: unknown;
+  progress?: unknown;
+  finishedAt?: number;
   group?: string;
   startedAt?: number;
 };
@@ -70,6 +75,11 @@ export type Fact =
   | { type: "stopped"; target: number }
   | { type: "crashed"; target: number; stderr: string }
   | { type: "sessions"; counts: Record<string, number>; allowed: number }
+  /** `pause` had resolved at `from`, and `resume` is called next. */
+  | { type: "paused"; queue: string; from: number }
+  | { type: "unhealthy"; why: string }
+  /** The token in each notice that `onFailure` has sent. */
+  | { type: "notices"; tokens: string[] }
   | { type: "overdue"; what: string; tokens: string[] }
   /** `listed` comes from `list`. `current` has the result of `get` for each id that the application has chosen. */
   | { type: "stored"; listed: StoredJob[]; current: StoredJob[] }

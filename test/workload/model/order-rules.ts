@@ -1,7 +1,7 @@
 /** When jobs run: groups, priorities, delays and limits. A handler can outlive its lease, so it counts only while it holds the lease. */
 
 import { finalRunOf, groupBy, type Job, type Model, NEVER, precedes, runOf, type Span } from "./model.js";
-import { BACKOFF_MS, isPrivate, policyOf } from "./queues.js";
+import { BACKOFF_MS, isPrivate, policyOf, RECOVERY_MS } from "./queues.js";
 import type { Finding, Rules } from "./rule.js";
 
 /** Stored times are rounded to milliseconds. */
@@ -52,6 +52,18 @@ export const ORDER_RULES: Rules = {
         return [...claims].map((from) => ({ token, from, to: from + rateLimit.perMs - ROUNDING_MS }));
       });
       yield* overlaps(`one window of the rate limit of queue ${queue}`, windows, rateLimit.max);
+    }
+  },
+
+  *pause(model) {
+    for (const { queue, from, at } of model.all("paused")) {
+      // The `resume` of a process that was killed can still take effect.
+      if (model.all("stopped").some((stop) => stop.at < at && from < stop.at + RECOVERY_MS)) continue;
+      const claimed = model.stored.find(
+        ({ startedAt = 0, ...job }) =>
+          job.queue === queue && startedAt > from + ROUNDING_MS && startedAt < at - ROUNDING_MS,
+      );
+      if (claimed) yield [`job ${claimed.token} was claimed while queue ${queue} was paused`, claimed];
     }
   },
 

@@ -1,6 +1,7 @@
 /** What must hold for each process: it stays alive, makes progress, and keeps its sessions on the server within bounds. */
 
 import { sendsOf } from "./model.js";
+import { RECOVERY_MS } from "./queues.js";
 import type { Rules } from "./rule.js";
 
 /** A session outlives its socket for a moment, so only an excess in this many consecutive samples counts. */
@@ -21,6 +22,13 @@ export const PROCESS_RULES: Rules = {
     for (const { name, code = "", error } of model.all("returned")) {
       const sends = sendsOf(model.calls.get(name) ?? { requests: [] });
       if (WRONG_CODES.includes(code)) yield [`call ${name} has failed with the code ${code}: ${error}`, ...sends];
+    }
+  },
+
+  *health(model) {
+    for (const { at, why } of model.all("unhealthy")) {
+      if (!model.isDisturbed({ from: at - RECOVERY_MS, to: at }))
+        yield [`a worker was unhealthy without a cause: ${why}`];
     }
   },
 

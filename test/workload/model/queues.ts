@@ -17,6 +17,13 @@ export const DRAINED = "drained";
 /** Every process works on these queues. The handlers of `quick` return at once, so that its workers claim ahead. */
 export const SHARED = ["plain", "quick", "limited", "rated"];
 
+/** The first process pauses and resumes this queue again and again. */
+export const PAUSED = "quick";
+/** The `onFailure` of all workers. It has no worker itself. */
+export const FAILURES = "failures";
+/** A handler that works this long reports the name of its run as its progress. */
+export const REPORTING_MS = 200;
+
 const POLICIES: Record<string, Policy> = {
   plain: { concurrency: 4, maxAttempts: 3 },
   quick: { concurrency: 4, maxAttempts: 5 },

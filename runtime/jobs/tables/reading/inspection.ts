@@ -4,13 +4,14 @@ import { AyesError } from "../../../api/errors.js";
 import type { JobCounts, JobState } from "../../../api/jobs.js";
 import type { Row } from "../../../participants/database/adapter.js";
 import { type Fragment, listOf, q, trusted } from "../../../participants/database/fragment.js";
-import { ADDED_COLUMNS, JOBS_TABLE, OWNER, STAGE } from "../../../participants/database/jobs/layout.js";
+import { JOBS_TABLE, OWNER, STAGE } from "../../../participants/database/jobs/layout.js";
 import type { Script } from "../../../participants/database/jobs/script.js";
 import {
   columns,
   encodedIn,
   inOrderOf,
   inStage,
+  maxAttemptsOf,
   numberIn,
   numbersWithin,
   type Sql,
@@ -134,7 +135,9 @@ function* fetching(
 function recordColumns(sql: Sql, isSummary = false): Fragment {
   const texts = [
     ...(["id", "group_name", "errors"] as const).map(sql.storedText),
-    ...ADDED_COLUMNS.map((column) => selectAdded(sql, column)),
+    selectAdded(sql, "worker"),
+    selectAdded(sql, "traceparent"),
+    maxAttemptsOf(sql),
   ];
   const values = [...selectEncoded(sql, "data"), ...selectEncoded(sql, "result")].map((value) =>
     isSummary ? null : value,
@@ -158,7 +161,8 @@ function leaseColumns({ leases, mayReadLeases }: Sql): Fragment[] {
 }
 
 function recordIn(sql: Sql, row: Row): JobRecord {
-  const [, queue, state, attempt, priority, crashes, id, group, errors, worker, traceparent, ...values] = row;
+  const [, queue, state, attempt, priority, crashes, id, group, errors, worker, traceparent, maxAttempts, ...values] =
+    row;
   const [data, dataHex, result, resultHex, ...times] = values;
   const [sentAt = 0, dueAt = 0, startedAt, finishedAt, keptUntil, deduplicatesUntil, leasedUntil, renewedUntil = 0] =
     times.map(numberIn);
@@ -180,7 +184,12 @@ function recordIn(sql: Sql, row: Row): JobRecord {
     keptUntil,
     deduplicatesUntil,
     ...(crashes !== null && { mayBeReplacement: true }),
-    ...compact({ worker: textIn(worker), traceparent: textIn(traceparent), leaseExpiresAt }),
+    ...compact({
+      worker: textIn(worker),
+      traceparent: textIn(traceparent),
+      maxAttempts: numberIn(maxAttempts),
+      leaseExpiresAt,
+    }),
   };
 }
 

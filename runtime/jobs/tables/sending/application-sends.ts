@@ -6,13 +6,13 @@ import type { ApplicationTransaction } from "../../../participants/database/conn
 import { DECISIONS_TABLE } from "../../../participants/database/decision-rows.js";
 import { q, trusted } from "../../../participants/database/fragment.js";
 import type { Creation } from "../../../participants/database/jobs/job-tables.js";
-import { missingColumns } from "../../../participants/database/jobs/layout.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
-import { columns, flag, sqlOf } from "../../../participants/database/jobs/sql.js";
+import { columns, flag, noteColumns, sqlOf } from "../../../participants/database/jobs/sql.js";
 import type { NewJob } from "../../job-store.js";
+import { requiringColumns } from "../added-columns.js";
 import type { JobDatabase, JobHome } from "../job-database.js";
 import { heldByKeys } from "../key-jobs.js";
-import { batchesOf, insertStatements } from "./inserts.js";
+import { batchesOf, insertSteps } from "./inserts.js";
 
 /** How long a send waits for another connection, which the application's transaction may keep from it. */
 const OTHER_CONNECTION_MS = 5000;
@@ -29,17 +29,17 @@ export class ApplicationSends {
     this.#database = database;
   }
 
-  send(given: unknown, job: NewJob): Promise<void> | undefined {
+  send(given: unknown, jobs: readonly NewJob[]): Promise<void> | undefined {
     const { home } = this.#database;
     const transaction = (home ?? this.#database.expected).adapter.connections.transactionOf(given);
-    return home ? this.#insert(transaction, job, home) : this.#sendFirst(transaction, job);
+    return home ? this.#insert(transaction, jobs, home) : this.#sendFirst(transaction, jobs);
   }
 
-  #sendFirst(transaction: ApplicationTransaction, job: NewJob): Promise<void> | undefined {
+  #sendFirst(transaction: ApplicationTransaction, jobs: readonly NewJob[]): Promise<void> | undefined {
     const { member, adapter } = this.#database.expected;
     const create = (creation: Creation) => {
       const sql = sqlOf(adapter.keys.dialect, adapter.jobs.dialect, creation.place);
-      return this.#insert(transaction, job, { member, adapter, sql, place: creation.place }, creation);
+      return this.#insert(transaction, jobs, { member, adapter, sql, place: creation.place }, creation);
     };
     const opening = this.#database.open();
     // Only a send that waits for the tables reports this failure. The next use meets it again.
@@ -52,13 +52,13 @@ export class ApplicationSends {
         Promise.resolve(creation).then<Creation | JobHome>((own) => own ?? opening),
       );
       if (found === TIMED_OUT) throw notReady(member.label);
-      await ("statements" in found ? create(found) : this.#insert(transaction, job, found));
+      await ("statements" in found ? create(found) : this.#insert(transaction, jobs, found));
     })();
   }
 
   #insert(
     transaction: ApplicationTransaction,
-    job: NewJob,
+    jobs: readonly NewJob[],
     home: JobHome,
     creation?: Creation,
   ): Promise<void> | undefined {
@@ -67,7 +67,7 @@ export class ApplicationSends {
     const hasKeyIds = (): boolean => (creation ? this.#database.expected.hasKeyTables : this.#database.hasKeyIds);
     let sent: Promise<boolean> | boolean = false;
     try {
-      sent = runScript(inserting([job], { home, scope, hasKeyIds, ...(creation && { creation }) }), (texts) =>
+      sent = runScript(inserting(jobs, { home, scope, hasKeyIds, ...(creation && { creation }) }), (texts) =>
         transaction.ask(texts),
       );
     } catch (error) {
@@ -76,20 +76,25 @@ export class ApplicationSends {
     if (sent === true) return undefined;
     if (sent === false) throw elsewhere(member.label);
     return sent.then(
-      (isSent) => (isSent ? undefined : this.#retry(transaction, job, home, scope)),
+      (isSent) => (isSent ? undefined : this.#retry(transaction, jobs, home, scope)),
       (error: unknown) => refuse(home, error),
     );
   }
 
   /** Tests empty all tables, and then another process may give the decision log a new scope. */
-  async #retry(transaction: ApplicationTransaction, job: NewJob, home: JobHome, stale: string): Promise<void> {
+  async #retry(
+    transaction: ApplicationTransaction,
+    jobs: readonly NewJob[],
+    home: JobHome,
+    stale: string,
+  ): Promise<void> {
     const { member, adapter } = home;
     const scope = adapter.jobs.isLocal
       ? undefined
       : await within(OTHER_CONNECTION_MS, adapter.formerScope()).catch(() => undefined);
     if (typeof scope !== "string" || scope === stale) throw elsewhere(member.label);
     this.#newScope = { replaces: member.scope, scope };
-    await this.#insert(transaction, job, home);
+    await this.#insert(transaction, jobs, home);
   }
 }
 
@@ -101,12 +106,11 @@ function* inserting(all: readonly NewJob[], { home, scope, hasKeyIds, creation }
   const duplicates = yield* heldByKeys(sql, all, hasKeyIds);
   const jobs = all.filter((job) => !duplicates.has(job));
   // The statements leave a table of an earlier release as it is.
-  if (creation)
-    sql.hasAddedColumns =
-      missingColumns(yield [...creation.statements.map(trusted), sql.listColumns(place)]).length === 0;
+  if (creation) noteColumns(sql, yield [...creation.statements.map(trusted), sql.listColumns(place)]);
+  yield* requiringColumns(home, jobs);
   const [first = []] = insert ? batchesOf(jobs) : [];
   if (insert && !(yield* insert.inScope(first, scope))) return false;
-  if (first.length < jobs.length) yield insertStatements(home, jobs.slice(first.length), sql.guardedZero);
+  for (const step of insertSteps(home, jobs.slice(first.length), sql.guardedZero)) yield step;
   return true;
 }
 

@@ -28,18 +28,45 @@ import {
 import type { JobRecord, NewJob } from "../../job-store.js";
 import { delayKindOf } from "../../job-store.js";
 import type { JobHome } from "../added-columns.js";
-import { errorColumns } from "../endings.js";
+import { errorColumns } from "../error-columns.js";
 
 /** The most rows of one statement, and the most data unless a single job has more. */
 const MAX_ROWS = 500;
-const MAX_BYTES = 8 * 2 ** 20;
+const MAX_BYTES = 2 * 2 ** 20;
+/** A batch with more runs is inserted as a whole. That takes more locks in MariaDB and MySQL. */
+const MAX_RUNS = 8;
 
-/** In a transaction of the application, `zero` is the dialect's `guardedZero`. */
-export function insertStatements({ sql, adapter }: JobHome, jobs: readonly NewJob[], zero: Term = 0): Fragment[] {
+export function insertStatements(home: JobHome, jobs: readonly NewJob[]): Fragment[] {
+  return [...insertSteps(home, jobs)].flat();
+}
+
+/** The statements of a step fit into one message. In a transaction of the application, `zero` is the dialect's `guardedZero`. */
+export function* insertSteps(
+  { sql, adapter }: JobHome,
+  jobs: readonly NewJob[],
+  zero: Term = 0,
+): Generator<Fragment[]> {
   const { insert } = adapter.jobs;
-  return batchesOf(jobs).flatMap((batch) =>
-    insert && !batch[0]?.replace ? [insert.inCommit(batch)] : runsOf(batch).flatMap((run) => upserts(sql, run, zero)),
+  for (const batch of batchesOf(jobs)) {
+    if (insert && !batch[0]?.replace) yield [insert.inCommit(batch)];
+    else yield* upsertSteps(sql, batch, zero);
+  }
+}
+
+function* upsertSteps(sql: Sql, batch: readonly NewJob[], zero: Term): Generator<Fragment[]> {
+  const runs = runsOf(batch);
+  if (runs.length <= MAX_RUNS || batch[0]?.replace) {
+    yield runs.flatMap((run) => upserts(sql, run, zero));
+    return;
+  }
+  // Once the expired ids are free, a single insert keeps the order of the jobs.
+  const named = batch.filter(({ isNamed }) => isNamed);
+  yield [...groupBy(named, ({ queue }) => queue)].map(
+    ([queue, some]) => q`update ${sql.jobs} ${sql.using("id")} set reserved = null
+      where id ${sql.among(some.map(({ id }) => id))} and queue = ${sql.value(queue)} and reserved = ${OWNER} and ${isFree(sql)}`,
   );
+  const rows = batch.map((job) => rowOf(sql, job, zero));
+  yield [q`${tableOf(sql, rows).insert} ${sql.onConflict(trusted(INDEXED.id))}`];
 }
 
 /** Either all jobs of a batch replace others, or none does. */
@@ -105,13 +132,21 @@ function rowOf(sql: Sql, job: NewJob, zero: Term): Assignments {
     ...placeOf(job.priority, now, dueAt ?? (job.group !== undefined || job.replace ? now : undefined)),
     reserved: OWNER,
     turn: job.group === undefined ? null : TURN.sent,
-    deduplicates_until: job.isNamed ? q`${now} + ${DEDUPLICATION_MS}` : null,
+    deduplicates_until: job.isNamed ? q`${now} + ${sql.value(job.deduplicateMs ?? DEDUPLICATION_MS)}` : null,
   };
 }
 
-function sharedColumns(sql: Sql, { queue, id, priority, group, data }: NewJob | JobRecord): Assignments {
+function sharedColumns(sql: Sql, { queue, id, priority, group, data, maxAttempts }: NewJob | JobRecord): Assignments {
   const [text, bytes] = cellsOf(data);
-  return assignValues(sql, { queue, id, priority, group_name: group, data: text, data_bytes: bytes });
+  return assignValues(sql, {
+    queue,
+    id,
+    priority,
+    group_name: group,
+    data: text,
+    data_bytes: bytes,
+    ...(sql.hasMaxAttempts && { max_attempts: maxAttempts }),
+  });
 }
 
 /** The place of a waiting job in the index. It is ready unless a claim must settle it at `pendingAt`. */
@@ -135,10 +170,14 @@ function stored(column: JobColumn): Fragment {
   return trusted(`${JOBS_TABLE}.${column}`);
 }
 
-/** Frees an id whose day has passed, because the clean-up may not have run. */
+/** Whether a stored job no longer needs its id. */
+function isFree(sql: Sql): Fragment {
+  return q`${trusted(JOBS_TABLE)}.${IS_FINISHED} and ${stored("lease")} is null and coalesce(${stored("deduplicates_until")}, 0) <= ${sql.now}`;
+}
+
+/** Frees an id whose `deduplicateMs` has passed, because the clean-up may not have run. */
 function retiring(sql: Sql): Assignments {
-  const isOver = q`${trusted(JOBS_TABLE)}.${IS_FINISHED} and ${stored("lease")} is null and coalesce(${stored("deduplicates_until")}, 0) <= ${sql.now}`;
-  return { reserved: q`case when ${isOver} then null else ${OWNER} end` };
+  return { reserved: q`case when ${isFree(sql)} then null else ${OWNER} end` };
 }
 
 /** Updates a waiting or failed job in place, and retires any other. */
@@ -157,6 +196,7 @@ function replacing(sql: Sql): Assignments {
     "sort_at",
     "deduplicates_until",
     ...(sql.hasAddedColumns ? ["traceparent" as const] : []),
+    ...(sql.hasMaxAttempts ? ["max_attempts" as const] : []),
   ];
   const cleared: JobColumn[] = [
     "suspect",

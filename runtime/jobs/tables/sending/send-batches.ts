@@ -21,9 +21,9 @@ export class SendBatches {
   }
 
   /** A job with a chosen id commits alone, because it may have to wait for an open transaction that has sent the same id. */
-  send(job: NewJob): Promise<FunctionResult<void>> {
+  send(job: NewJob, isAlone: boolean): Promise<FunctionResult<void>> {
     const change = { kind: "send", job } as const;
-    if (job.isNamed) return this.#commit([change]);
+    if (job.isNamed || isAlone) return this.#commit([change]);
     const batch = this.#open ?? this.#begin();
     batch.changes.push(change);
     batch.bytes += job.data.length;

@@ -46,6 +46,10 @@ export class Subscriptions {
     this.notifications = new Notifications(database, (event, queue) => this.report(event, queue), health);
   }
 
+  get failure(): LoopHealth["failure"] {
+    return this.#health.failure;
+  }
+
   add(queue: string, given: QueueListener): () => void {
     // The same listener may subscribe twice.
     const listener = { ...given };

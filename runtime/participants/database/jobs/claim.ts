@@ -13,6 +13,8 @@ import {
   INDEX_ORDER,
   inOrderOf,
   inStage,
+  maxAttemptsOf,
+  numberIn,
   numbersWithin,
   type Sql,
   selectAdded,
@@ -42,8 +44,9 @@ export function nextPending(sql: Sql, queue: string): Fragment {
   return q`(select sort_at ${inStage(sql, STAGE.pending, queue)} ${INDEX_ORDER} limit 1)`;
 }
 
-function readyIn(sql: Sql, { queue, allowsSuspects }: Wanted): Fragment {
-  return q`${inStage(sql, STAGE.ready, queue)} ${allowsSuspects ? q`` : q`and suspect is null`} ${INDEX_ORDER}`;
+function readyIn(sql: Sql, { queue, allowsSuspects, pauseKey }: Wanted): Fragment {
+  const isOpen = q`(select 1 from ${sql.keys} where encoded = ${sql.value(pauseKey)}) is null`;
+  return q`${inStage(sql, STAGE.ready, queue)} and ${isOpen} ${allowsSuspects ? q`` : q`and suspect is null`} ${INDEX_ORDER}`;
 }
 
 function* probing(sql: Sql, wanted: Wanted): Script<Omit<Taken, "jobs"> & { now: number }> {
@@ -54,11 +57,12 @@ function* probing(sql: Sql, wanted: Wanted): Script<Omit<Taken, "jobs"> & { now:
 }
 
 function* leasing(sql: Sql, wanted: Wanted, now: number): Script<TakenJob[]> {
-  const { limit, bytes, lease, leaseMs, worker } = wanted;
+  const { limit, bytes, lease, leaseMs, worker, minAttempts = 0 } = wanted;
   const found = yield [
-    q`select ${columns("number", sizeOf(sql, "data"), flag(HAS_HISTORY))} ${readyIn(sql, wanted)} limit ${limit} ${sql.skipLocked}`,
+    q`select ${columns("number", sizeOf(sql, "data"), flag(HAS_HISTORY), maxAttemptsOf(sql, "j"))} ${readyIn(sql, wanted)} limit ${limit} ${sql.skipLocked}`,
   ];
-  const numbers = numbersWithin(found, bytes);
+  const end = found.findIndex(([, , , maxAttempts]) => Number(maxAttempts ?? minAttempts) < minAttempts);
+  const numbers = numbersWithin(end < 0 ? found : found.slice(0, end), bytes);
   if (numbers.length === 0) return [];
   const rows = yield [
     update(sql, numbers, {
@@ -71,18 +75,19 @@ function* leasing(sql: Sql, wanted: Wanted, now: number): Script<TakenJob[]> {
       sort_at: now + leaseMs,
       ...assignAdded(sql, { worker }),
     }),
-    q`select ${columns("number", sql.storedText("id"), "attempt", "crashes", "suspect", "turn", "sent_at", "due_at", ...selectEncoded(sql, "data"), selectAdded(sql, "traceparent"))}
+    q`select ${columns("number", sql.storedText("id"), "attempt", "crashes", "suspect", "turn", "sent_at", "due_at", ...selectEncoded(sql, "data"), selectAdded(sql, "traceparent"), maxAttemptsOf(sql))}
       ${withNumbers(sql, numbers)}`,
   ];
   return inOrderOf(numbers, rows).map((row, index) => takenJob(sql, row, now, Number(found[index]?.[2]) === 1));
 }
 
 export function takenJob(sql: Sql, row: Row, startedAt: number, hasHistory: boolean): TakenJob {
-  const [number, id, attempt, crashes, suspect, turn, sentAt, dueAt, text, hex, traceparent] = row;
+  const [number, id, attempt, crashes, suspect, turn, sentAt, dueAt, text, hex, traceparent, maxAttempts] = row;
   return {
     number: Number(number),
     id: sql.idIn(id),
     attempt: Number(attempt),
+    maxAttempts: numberIn(maxAttempts),
     crashes: Number(crashes),
     isSuspect: suspect !== null,
     hasGroup: turn !== null,

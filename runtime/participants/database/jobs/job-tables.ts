@@ -80,6 +80,10 @@ export type Wanted = {
   lease: number;
   leaseMs: number;
   allowsSuspects: boolean;
+  /** The claim ends before the first job that has a lower `max_attempts`. */
+  minAttempts?: number | undefined;
+  /** Nothing is claimed while this key exists. */
+  pauseKey: Uint8Array;
   worker: string;
   /** When the caller has settled the queue under its lock. Without it, nothing is claimed while a pending row is due. */
   settledAt?: number;
@@ -89,6 +93,7 @@ export type TakenJob = {
   number: number;
   id: string;
   attempt: number;
+  maxAttempts: number | undefined;
   crashes: number;
   isSuspect: boolean;
   hasGroup: boolean;
@@ -117,5 +122,7 @@ export type Insertion = {
   group: string | undefined;
   delayMs: number | undefined;
   at: number | undefined;
+  deduplicateMs?: number | undefined;
+  maxAttempts?: number | undefined;
   traceparent?: string | undefined;
 };

@@ -27,10 +27,15 @@ export const JOB_TABLES: readonly string[] = [JOBS_TABLE, LEASES_TABLE, QUEUES_T
 export const JOBS_LAYOUT = 2;
 
 /**
- * The first tables of version 2 lack these columns of `ayes_jobs`. They are nullable, so releases that do not know them keep working, and
+ * Older tables of version 2 lack some of these columns of `ayes_jobs`. They are nullable, so releases that do not know them keep working, and
  * the version stays the same. `worker` is the process of the latest claim, and `traceparent` the context of the span that sent the job.
  */
-export const ADDED_COLUMNS = ["worker", "traceparent"] as const;
+export const ADDED_COLUMNS = ["worker", "traceparent", "max_attempts"] as const;
+
+/** The name and the type of an added column. `text` is the database's type for texts. */
+export function addedColumn(name: string, text = "text"): string {
+  return `${name} ${name === "max_attempts" ? "integer" : text}`;
+}
 
 export type JobColumn =
   | ("number" | "queue" | "id" | "state" | "attempt" | "priority" | "group_name" | "error" | "errors")
@@ -92,7 +97,8 @@ export function columnsWith(types: ColumnTypes): Record<"jobs" | "leases" | "que
       sent_at bigint not null, due_at bigint not null, started_at bigint, finished_at bigint,
       stage smallint not null, sort_rank bigint not null, sort_at bigint not null, reserved smallint, turn smallint,
       lease bigint, crashes integer, suspect smallint, kept_until bigint, deduplicates_until bigint,
-      worker ${text}, traceparent ${text}`,
+      worker ${text}, traceparent ${text},
+      max_attempts integer`,
     leases: "number bigint not null, lease bigint not null, expires_at bigint not null, primary key (number, lease)",
     queues: `queue ${queue} not null primary key, claims ${text}`,
     migrations: "version integer not null primary key",

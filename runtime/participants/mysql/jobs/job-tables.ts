@@ -6,14 +6,14 @@ import { type Fragment, listOf, q, trusted } from "../../database/fragment.js";
 import { selectThenLease } from "../../database/jobs/claim.js";
 import { type JobDialect, valuesWith } from "../../database/jobs/dialect.js";
 import { type JobTables, type ReadAccess, TRANSACTION_MS } from "../../database/jobs/job-tables.js";
-import { JOB_TABLES, JOBS_TABLE } from "../../database/jobs/layout.js";
+import { JOB_TABLES, JOBS_TABLE, missingColumns } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
 import { reasonIn } from "../../error-causes.js";
 import { type Connection, limit, ON_PRIMARY, type Server, unlimit } from "../connection.js";
 import { DIALECT, NOW } from "../dialect.js";
 import { numberOf, SERVER_ERRORS } from "../errors.js";
 import { mayBeMissing } from "../schema.js";
-import { addColumnsIn, jobTablesIn, listColumnsIn } from "./schema.js";
+import { addColumnIn, jobTablesIn, listColumnsIn } from "./schema.js";
 
 const SYNTAX_ERROR = 1064;
 const DUPLICATE_COLUMN = 1060;
@@ -152,9 +152,11 @@ export class MysqlJobs implements JobTables {
 /** While ALTER TABLE waits for its lock, all other users of the table wait behind it. A failure closes the connection with its setting. */
 export async function addColumns(connection: Connection, place: string): Promise<void> {
   await connection.send(["rollback", ON_PRIMARY, "set @ayes_lock_wait = @@lock_wait_timeout, lock_wait_timeout = 1"]);
-  await connection.ask(addColumnsIn(place)).catch((error: unknown) => {
-    // Another process was faster.
-    if (numberOf(error) !== DUPLICATE_COLUMN) throw error;
-  });
+  for (const column of missingColumns(await connection.ask(listColumnsIn(place)))) {
+    await connection.ask(addColumnIn(place, column)).catch((error: unknown) => {
+      // Another process was faster.
+      if (numberOf(error) !== DUPLICATE_COLUMN) throw error;
+    });
+  }
   await connection.send(["set lock_wait_timeout = @ayes_lock_wait", "commit"]);
 }

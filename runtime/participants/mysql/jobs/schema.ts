@@ -2,6 +2,7 @@
 
 import {
   ADDED_COLUMNS,
+  addedColumn,
   columnsWith,
   INDEXED,
   JOBS_LAYOUT,
@@ -39,17 +40,16 @@ export function listColumnsIn(place: string): string {
   return `show columns from ${place}${JOBS_TABLE}`;
 }
 
-/** Both servers add the columns without copying the table. It fails if the columns exist, because MySQL lacks `if not exists`. */
-export function addColumnsIn(place: string): string {
-  return `alter table ${place}${JOBS_TABLE} ${ADDED_COLUMNS.map((column) => `add column ${column} ${TEXT}`).join(", ")}`;
+/** Both servers add a column without copying the table. It fails if the column exists, because MySQL lacks `if not exists`. */
+export function addColumnIn(place: string, column: string): string {
+  return `alter table ${place}${JOBS_TABLE} add column ${addedColumn(column, TEXT)}`;
 }
 
 /** The same for a script, which must be safe to run again. */
-export const ADD_MISSING_COLUMNS: readonly string[] = [
+export const ADD_MISSING_COLUMNS: readonly string[] = ADDED_COLUMNS.flatMap((column) => [
   `set @ayes_statement = if(exists (select 1 from information_schema.columns
-    where table_schema = database() and table_name = '${JOBS_TABLE}' and column_name = '${ADDED_COLUMNS[0]}'),
-    'do 0', '${addColumnsIn("")}')`,
+    where table_schema = database() and table_name = '${JOBS_TABLE}' and column_name = '${column}'), 'do 0', '${addColumnIn("", column)}')`,
   "prepare ayes_statement from @ayes_statement",
   "execute ayes_statement",
   "deallocate prepare ayes_statement",
-];
+]);

@@ -5,7 +5,7 @@ import { isDue, takenJob } from "../../database/jobs/claim.js";
 import type { Taken, Wanted } from "../../database/jobs/job-tables.js";
 import { HAS_HISTORY, STAGE } from "../../database/jobs/layout.js";
 import type { Script } from "../../database/jobs/script.js";
-import { INDEX_ORDER, numberIn, type Sql } from "../../database/jobs/sql.js";
+import { INDEX_ORDER, maxAttemptsOf, numberIn, type Sql } from "../../database/jobs/sql.js";
 import { NOW } from "../dialect.js";
 import { type Position, ScanCursor } from "./scan-cursor.js";
 import type { Invoke, StoredQuery } from "./stored-query.js";
@@ -22,6 +22,8 @@ const PARAMETERS = {
   lease_ms: "bigint",
   new_worker: "text",
   allows_suspects: "boolean",
+  min_attempts: "bigint",
+  pause_key: "bytea",
   settled_at: "bigint",
   ranges: "jsonb",
 };
@@ -34,42 +36,47 @@ export const CLAIM: StoredQuery<keyof typeof PARAMETERS> = {
   prefix: "ayes_claim_",
   parameters: PARAMETERS,
   columns: `number bigint, id text, attempt integer, crashes integer, suspect smallint, turn smallint, sent bigint, due bigint, data text,
-    bytes text, traceparent text, priority integer, history integer, started bigint, pending bigint, more integer, micros bigint`,
-  text: ({ jobs, hasAddedColumns }, given) => {
+    bytes text, traceparent text, max_attempts integer, priority integer, history integer, started bigint, pending bigint, more integer, micros bigint,
+    paused integer`,
+  text: (table, given) => {
+    const { jobs, keys, hasAddedColumns } = table;
     const ready = q`from ${jobs} where stage = ${STAGE.ready} and queue = ${given.job_queue} and (${given.allows_suspects} or suspect is null)`;
     return q`
   with clock as (
     select coalesce(${given.settled_at}, ${trusted(NOW)}) as started,
       (select sort_at from ${jobs} where stage = ${STAGE.pending} and queue = ${given.job_queue} ${INDEX_ORDER} limit 1) as pending,
+      (select 1 from ${keys} where encoded = ${given.pause_key}) as paused,
       clock_timestamp() as began
   ), picked as (
     select ready.* from jsonb_to_recordset(${given.ranges}) part (rank bigint, due bigint, first bigint, next bigint), lateral (
-      select ctid as place, coalesce(octet_length(data), octet_length(data_bytes), 0) as size, ${HAS_HISTORY}::integer as history
+      select ctid as place, coalesce(octet_length(data), octet_length(data_bytes), 0) as size, ${HAS_HISTORY}::integer as history,
+        coalesce(${maxAttemptsOf(table)} < ${given.min_attempts}, false) as is_excluded
       ${ready}
         and (sort_rank, sort_at, number) >= (part.rank, part.due, part.first) and sort_rank < part.next
       ${INDEX_ORDER} for update skip locked) ready
-    where (select ${given.settled_at} is not null or pending is null or pending > started from clock)
+    where (select paused is null and (${given.settled_at} is not null or pending is null or pending > started) from clock)
     limit ${given.wanted}
   ), scan as (
-    select started, pending, (date_part('epoch', clock_timestamp() - began) * 1000000)::bigint as micros
+    select started, pending, paused, (date_part('epoch', clock_timestamp() - began) * 1000000)::bigint as micros
     from clock where (select count(*) from picked) >= 0
   ), leased as (
     update ${jobs} j set state = 'running', attempt = attempt + 1, started_at = (select started from scan), lease = ${given.new_lease},
       stage = ${STAGE.leased}, sort_rank = 0, sort_at = (select started from scan) + ${given.lease_ms}${hasAddedColumns ? q`, worker = ${given.new_worker}` : q``}
-    from (select place, history, sum(size) over (rows unbounded preceding) - size as bytes_before from picked) p
-    where j.ctid = place and bytes_before < ${given.room_bytes}
+    from (select place, history, sum(size) over (rows unbounded preceding) - size as bytes_before,
+      bool_or(is_excluded) over (rows unbounded preceding) as is_cut from picked) p
+    where j.ctid = place and bytes_before < ${given.room_bytes} and not is_cut
     returning j.number, id, attempt, crashes, suspect, turn, sent_at as sent, due_at as due, data, encode(data_bytes, 'hex') as bytes,
-      ${hasAddedColumns ? q`traceparent` : q`null::text as traceparent`}, priority, history
+      ${hasAddedColumns ? q`traceparent` : q`null::text as traceparent`}, ${maxAttemptsOf(table, "j")} as max_attempts, priority, history
   )
   select leased.*, started, pending,
     (select 1 where jsonb_array_length(${given.ranges}) > 1
-      or exists (select ${ready} ${INDEX_ORDER} offset (select count(*) from leased))) as more, micros
+      or exists (select ${ready} ${INDEX_ORDER} offset (select count(*) from leased))) as more, micros, paused
   from scan left join leased on true`;
   },
 };
 
 /** The positions of the columns that follow those of `takenJob`. */
-const [PRIORITY, HISTORY, SUMMARY] = [-6, -5, -4];
+const [PRIORITY, HISTORY, SUMMARY] = [-7, -6, -5];
 
 export class PostgresClaims {
   readonly #invoke: Invoke;
@@ -93,11 +100,14 @@ export class PostgresClaims {
         lease_ms: sql.value(wanted.leaseMs),
         new_worker: sql.value(wanted.worker),
         allows_suspects: wanted.allowsSuspects ? q`true` : q`false`,
+        min_attempts: sql.value(wanted.minAttempts),
+        pause_key: sql.value(wanted.pauseKey),
         settled_at: sql.value(settledAt),
         ranges: rangesFrom(starts ?? []),
       }),
     ];
-    const [now = 0, pendingAt, more, micros = 0] = (rows[0] ?? []).slice(SUMMARY).map(numberIn);
+    const [now = 0, pendingAt, more, micros = 0, paused] = (rows[0] ?? []).slice(SUMMARY).map(numberIn);
+    if (paused) return { jobs: [], pendingMs: undefined, isLeft: false };
     const pendingMs = pendingAt === undefined ? undefined : pendingAt - now;
     const jobs = rows
       .filter(([number]) => number !== null)
@@ -111,7 +121,7 @@ export class PostgresClaims {
       const mayBeCut = jobs.length === limit || 3 * jobs.reduce((sum, { data }) => sum + data.length, 0) >= bytes;
       cursor.advance(
         jobs.map(({ rank, dueAt, number }) => ({ rank, dueAt, number })),
-        !mayBeCut,
+        !mayBeCut && wanted.minAttempts === undefined,
         now,
       );
     }

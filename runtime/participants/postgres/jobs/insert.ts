@@ -26,7 +26,7 @@ const ATTEMPTS = 4;
 export function insertFunctionIn(place: string): StoredFunction {
   const server = "concat(date_part('epoch', pg_postmaster_start_time()), ' ', current_database())";
   const source = `jsonb_to_recordset(jobs) job (ordinal integer, queue text, id text, data text, data_bytes bytea, priority integer,
-        group_name text, delay_ms bigint, at_ms bigint, deduplicate_ms bigint, traceparent text)`;
+        group_name text, delay_ms bigint, at_ms bigint, deduplicate_ms bigint, traceparent text, max_attempts integer)`;
   return internalFunction(place + INSERT_FUNCTION, {
     parameters: ["jobs jsonb", "has_ids boolean", "own_scope text", "server text"],
     returns: "text",
@@ -42,7 +42,7 @@ begin
     end if;
     server := case when scope is null then '' else ${server} end;
   end if;
-${insertionIn(place, source, "data, data_bytes, traceparent")}
+${insertionIn(place, source, "data, data_bytes, traceparent, max_attempts")}
   return server;
 end`,
   });
@@ -85,7 +85,8 @@ export class PostgresInserts implements StoredInsert {
         group_name: job.group,
         delay_ms: job.delayMs,
         at_ms: job.at,
-        deduplicate_ms: job.isNamed ? DEDUPLICATION_MS : undefined,
+        deduplicate_ms: job.isNamed ? (job.deduplicateMs ?? DEDUPLICATION_MS) : undefined,
+        max_attempts: job.maxAttempts,
         traceparent: job.traceparent,
       };
     });

@@ -2,6 +2,7 @@
 
 import {
   ADDED_COLUMNS,
+  addedColumn,
   columnsWith,
   INDEXED,
   JOBS_LAYOUT,
@@ -54,7 +55,7 @@ export function jobTablesIn(place: string): string[] {
 
 /** It changes only the catalog, but needs an exclusive lock on the table for a moment. */
 export function addColumnsIn(place: string): string {
-  return `alter table ${place}${JOBS_TABLE} ${ADDED_COLUMNS.map((column) => `add column if not exists ${column} text`).join(", ")}`;
+  return `alter table ${place}${JOBS_TABLE} ${ADDED_COLUMNS.map((column) => `add column if not exists ${addedColumn(column)}`).join(", ")}`;
 }
 
 export function listColumnsIn(place: string): string {

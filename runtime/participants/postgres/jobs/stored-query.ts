@@ -6,6 +6,7 @@
 import { type Fragment, listOf, q, trusted } from "../../database/fragment.js";
 import { JOBS_TABLE } from "../../database/jobs/layout.js";
 import type { Sql } from "../../database/jobs/sql.js";
+import { KEYS_TABLE } from "../../database/key-tables.js";
 import type { Settings } from "../connection.js";
 import { internalFunction, type StoredFunction } from "./stored-function.js";
 
@@ -24,7 +25,7 @@ export const CACHED_PLANS: readonly string[] = [
   "plan_cache_mode = force_generic_plan",
 ];
 
-type Table = Pick<Sql, "jobs" | "hasAddedColumns">;
+type Table = Pick<Sql, "jobs" | "keys" | "hasAddedColumns" | "hasMaxAttempts">;
 
 export type StoredQuery<Name extends string> = {
   /** How the name of the function begins. */
@@ -45,7 +46,15 @@ export type Invoke = <Name extends string>(
 
 export function functionFor(place: string, { prefix, parameters, columns, text }: StoredQuery<string>): StoredFunction {
   const names = Object.fromEntries(Object.keys(parameters).map((name) => [name, trusted(name)]));
-  const query = text({ jobs: trusted(place + JOBS_TABLE), hasAddedColumns: true }, names);
+  const query = text(
+    {
+      jobs: trusted(place + JOBS_TABLE),
+      keys: trusted(place + KEYS_TABLE),
+      hasAddedColumns: true,
+      hasMaxAttempts: true,
+    },
+    names,
+  );
   return internalFunction(place + prefix, {
     parameters: Object.entries(parameters).map((parameter) => parameter.join(" ")),
     returns: `table (${columns})`,

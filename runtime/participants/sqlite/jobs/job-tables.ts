@@ -5,7 +5,7 @@ import { type Fragment, listOf, parameter, q, trusted } from "../../database/fra
 import { selectThenLease } from "../../database/jobs/claim.js";
 import { type JobDialect, STANDARD_SQL, valuesWith } from "../../database/jobs/dialect.js";
 import type { Creation, JobTables } from "../../database/jobs/job-tables.js";
-import { JOB_TABLES, JOBS_TABLE, missingColumns } from "../../database/jobs/layout.js";
+import { addedColumn, JOB_TABLES, JOBS_TABLE, missingColumns } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
 import { MAIN_FILE, rowsOf, type SqliteFile } from "../connection.js";
 import { NOW } from "../dialect.js";
@@ -76,6 +76,6 @@ export class SqliteJobs implements JobTables {
 /** Returns the columns that it has added. A script cannot do this, because SQLite has no conditional ALTER TABLE. */
 export function addColumns(db: SqliteDatabase): string[] {
   const missing = missingColumns(rowsOf(db, [LIST_COLUMNS]));
-  for (const column of missing) db.exec(`alter table ${PLACE}${JOBS_TABLE} add column ${column} text`);
+  for (const column of missing) db.exec(`alter table ${PLACE}${JOBS_TABLE} add column ${addedColumn(column)}`);
   return missing;
 }

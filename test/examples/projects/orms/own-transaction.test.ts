@@ -61,6 +61,7 @@ async function checkSends(library: Library): Promise<void> {
   await checkParallelSends(library, scene);
   await checkOvertakingRollback(library, scene);
   await checkNestedSends(scene);
+  await checkBatches(library, scene);
 }
 
 type Scene = Awaited<ReturnType<typeof appOn>>;
@@ -75,6 +76,17 @@ async function checkParallelSends(library: Library, { mails, drained }: Scene): 
     await Promise.all([...sends, others()]);
   });
   expect(await drained()).toEqual({ first: "new", second: "new", third: "new" });
+}
+
+/** The batch needs more than one statement. */
+async function checkBatches(library: Library, { app }: Scene): Promise<void> {
+  const queue = app.queue<number>("batches");
+  const jobs = Array.from({ length: 520 }, (_, data) => ({ data, id: `n${data % 519}`, group: "g", maxAttempts: 2 }));
+  const send = ({ handle }: Tx) => queue.sendMany(jobs, { transaction: handle });
+  await expect(library.transaction((tx) => send(tx).then(() => Promise.reject(UNDO)))).rejects.toBe(UNDO);
+  expect(await queue.counts()).toMatchObject({ waiting: 0 });
+  await library.transaction(send);
+  expect(await queue.counts()).toMatchObject({ waiting: 519 });
 }
 
 type Nest = (work: (inner: object) => unknown) => unknown;

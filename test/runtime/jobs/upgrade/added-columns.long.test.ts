@@ -1,4 +1,4 @@
-/** The upgrade of a job table that lacks the columns `worker` and `traceparent`. */
+/** The upgrade of a job table that lacks some of the added columns. */
 
 import t, { type Test } from "tap";
 import type { Stores } from "../../../../runtime/api/participants.js";
@@ -13,8 +13,8 @@ import { temporaryFolder } from "../../../storage/folder.js";
 import { begin } from "../tables/scene.js";
 import { takeWarning } from "../warnings.js";
 
-const DROPS = ["worker", "traceparent"].map((column) => `alter table ayes_jobs drop column ${column}`);
-const ADDED = ["ayes_jobs.traceparent", "ayes_jobs.worker"];
+const DROPS = ["worker", "traceparent", "max_attempts"].map((column) => `alter table ayes_jobs drop column ${column}`);
+const ADDED = ["ayes_jobs.max_attempts", "ayes_jobs.traceparent", "ayes_jobs.worker"];
 
 /** Leaves the waiting job "old" in a table without the columns. */
 async function install(stores: Stores, run: (statement: string) => unknown): Promise<void> {
@@ -83,6 +83,20 @@ for (const kind of KINDS) {
     t.match(await start(t, stores()), [false, [/tries again/]], "a transaction that locks the table stops no job");
     await blocker.query("commit");
     t.strictSame(await start(t, stores()), [true, []], "the owner adds the columns at startup");
+
+    await database.query("alter table ayes_jobs drop column max_attempts");
+    t.strictSame(await start(t, stores(shop)), [true, []], "the table of the previous release loses nothing");
+    await using sender = await join(stores(shop), { aborts: "throw" });
+    await using worker = await join(stores(shop));
+    const queue = sender.queue("once");
+    const [refused, plain] = [queue.send(1, { maxAttempts: 1 }), queue.send(2)];
+    await t.rejects(refused, { code: "invalid", message: /ayes migrate/ });
+    await plain;
+    t.match(await worker.queue("once").drain((job) => job.progress(1)), { done: 1 });
+    t.match(await layout?.migrate({}), { created: ["ayes_jobs.max_attempts"] });
+    const id = await queue.send(1, { maxAttempts: 1 });
+    await worker.queue("once").drain((job) => job.maxAttempts);
+    t.equal(await queue.result(id), 1, "running processes use the column at once");
   });
 }
 

@@ -29,7 +29,7 @@ async function fill(app: Store, gate: Promise<void>): Promise<string> {
   await queue.drain(() => ({ text: "🍕".repeat(1000) }));
   await send("failed");
   await send("g1", { group: "g" });
-  await queue.drain((job) => job.fail("bad address"));
+  await queue.drain((job) => job.progress(50).then(() => job.fail("bad address")));
   await send("retrying");
   await queue.drain(() => Promise.reject(new Error("it broke")), { backoffMs: HOUR_MS });
   for (const id of ["running", "replaced"]) await send(id);
@@ -41,9 +41,10 @@ async function fill(app: Store, gate: Promise<void>): Promise<string> {
   await send("cancelled");
   await queue.cancel("cancelled");
   await send("delayed", { delayMs: HOUR_MS, priority: -2 });
-  await send("urgent", { priority: 7 });
+  await send("urgent", { priority: 7, maxAttempts: 3, deduplicateMs: 0 });
   await queue.send(new Uint8Array([0, 255]), { id: "bytes" });
   await queue.schedule("0 0 1 1 *", { name: "yearly" });
+  await queue.pause();
   const sent = await queue.send("plain");
   return sent.outcome === "committed" ? sent.value : "";
 }
@@ -62,10 +63,15 @@ async function run(t: Test, app: Store): Promise<void> {
   const queue = app.queue("mails");
   const seen: string[] = [];
   const drain = () =>
-    queue.drain(({ id, data }) => void seen.push(typeof data === "string" ? data : id), { concurrency: 1 });
+    queue.drain(({ id, data, maxAttempts }) => seen.push(typeof data === "string" ? data : id) && maxAttempts, {
+      concurrency: 1,
+    });
+  t.match(await drain(), { done: 0 }, "the queue is still paused");
+  await queue.resume();
   await drain();
+  t.equal(await queue.result("urgent"), 3);
   t.strictSame([seen[0], ...seen.splice(0).slice(1).sort()], ["urgent", "bytes", "plain", "replacement", "running"]);
-  t.match(await queue.get("g1"), { state: "failed", attempt: 1, errors: [{ error: /bad address/ }] });
+  t.match(await queue.get("g1"), { state: "failed", progress: 50, attempt: 1, errors: [{ error: /bad address/ }] });
   await queue.send("g4", { group: "g" });
   await queue.retry("g1");
   await drain();

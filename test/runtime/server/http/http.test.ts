@@ -197,6 +197,7 @@ t.test("status, pages and methods", async (t) => {
     "/v1/nodes/{id}/restart",
     "/v1/nodes/{id}/resume",
     "/v1/nodes/{id}/validator",
+    "/v1/progress/{ticket}",
     "/v1/queues",
     "/v1/recording",
     "/v1/results/{queue}",

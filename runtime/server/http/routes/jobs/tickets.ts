@@ -4,7 +4,7 @@ import { z } from "@hono/zod-openapi";
 import { AyesError } from "../../../../api/errors.js";
 import { LIMITS } from "../../../../api/limits.js";
 import { jobBody } from "../../../../jobs/inspection.js";
-import { failTicket, finishTicket, postponeTicket, takeTickets } from "../../../../jobs/tickets.js";
+import { failTicket, finishTicket, postponeTicket, reportProgress, takeTickets } from "../../../../jobs/tickets.js";
 import { mustBe } from "../../../../validation/expectations.js";
 import { ok } from "../../protocol/answers.js";
 import { BODY_BYTES } from "../../protocol/body.js";
@@ -29,6 +29,9 @@ const Take = z
       .object({ max: Positive, perMs: Positive })
       .optional()
       .describe("Allows `max` claims in any window of `perMs`, among all workers of the queue that have a rate limit."),
+    onFailure: Queue.optional().describe(
+      "The queue that is notified when one of these tickets, or an expired lease, dead-letters a job.",
+    ),
   })
   .openapi("TakeJobs");
 const Ticket = z.string().describe("The ticket that was returned when the job was claimed.");
@@ -37,6 +40,7 @@ const Claimed = z.object({
   ticket: Ticket,
   id: JobId,
   attempt: Positive,
+  maxAttempts: Positive,
   data: Json.optional(),
   bytes: Bytes.optional(),
   undoing: Undoing.optional(),
@@ -112,6 +116,21 @@ export const ticketRoutes: readonly Route[] = [
       await finishTicket(cluster, ticket, { result: valueIn(body, "result", "resultBytes"), keepMs: body.keepMs });
       return ok({ done: ticket });
     },
+  },
+  {
+    operationId: "reportJobProgress",
+    method: "put",
+    path: "/v1/progress/{ticket}",
+    summary: "Report the progress of a claimed job",
+    request: {
+      params: TicketPath,
+      body: json(z.object({ progress: Json }), "The progress. It does not extend the lease."),
+    },
+    responses: { 200: json(z.object({ reported: Ticket }), "The progress is stored."), ...REFUSED, ...LARGE },
+    answer: fromBody(["progress"], async ({ progress }, { cluster }, ticket) => {
+      await reportProgress(cluster, ticket, progress);
+      return { reported: ticket };
+    }),
   },
   {
     operationId: "failJob",

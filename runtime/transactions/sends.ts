@@ -1,0 +1,136 @@
+/** Implements `send` and `sendMany`: checks all jobs, and then writes them in a commit of their own or in the application's transaction. */
+
+import { AyesError } from "../api/errors.js";
+import type { SendManyOptions, SendOptions } from "../api/jobs.js";
+import { LIMITS } from "../api/limits.js";
+import type { FunctionResult } from "../api/transactions.js";
+import { handled } from "../async/handled-promises.js";
+import { requireOutside } from "../async/nesting.js";
+import { draftOf } from "../jobs/job-draft.js";
+import type { NewJob } from "../jobs/job-store.js";
+import type { Jobs } from "../jobs/jobs.js";
+import { startSend } from "../jobs/observability/spans.js";
+import { checkNewJob, type NamedQueue, namedQueue, requireValidData } from "../jobs/validation.js";
+import { isSynchronous } from "../participants/database/application-transaction.js";
+import { grouped, inUnits } from "../support/text.js";
+import { mustBe } from "../validation/expectations.js";
+import { requireObject } from "../validation/transactions.js";
+
+/** The default deadline of a transaction is too short for the largest batch on a busy database. */
+const BATCH_DEADLINE_MS = 30_000;
+
+/** `validations` are those of an asynchronous schema. `value` is what the call resolves with. */
+type Batch<T> = { sent: NewJob[]; validations: Promise<unknown>[]; value: T };
+
+/** `queue` is a queue or its name. */
+export function send(
+  jobs: Jobs,
+  queue: unknown,
+  data: unknown,
+  options?: SendOptions,
+): Promise<FunctionResult<string>> {
+  return sendChecked(jobs, options?.transaction, () => {
+    const named = namedQueue(queue);
+    const validation = requireValidData(named, data);
+    const job = checkNewJob(named.name, data, options);
+    return { sent: [job], validations: validation ? [validation] : [], value: job.id };
+  });
+}
+
+export function sendMany(
+  jobs: Jobs,
+  queue: NamedQueue,
+  given: unknown,
+  options: SendManyOptions = {},
+): Promise<FunctionResult<string[]>> {
+  return sendChecked(jobs, options?.transaction, () => {
+    requireObject(options, "the options of sendMany", ["transaction"]);
+    return checkBatch(queue, given);
+  });
+}
+
+function checkBatch(queue: NamedQueue, given: unknown): Batch<string[]> {
+  if (!Array.isArray(given)) throw mustBe("the jobs of sendMany", "an array of { data, ...options }", given);
+  if (given.length > LIMITS.sentJobs) throw tooLarge(`${grouped(LIMITS.sentJobs)} jobs`);
+  const validations: Promise<unknown>[] = [];
+  let bytes = 0;
+  const sent = Array.from(given, (entry: unknown, index) => {
+    try {
+      const { data, transaction, ...options } = requireObject(entry, "the job");
+      if (transaction !== undefined)
+        throw new AyesError("invalid", "the option transaction belongs in the second argument");
+      if (!("data" in Object(entry))) throw new AyesError("invalid", "the job lacks the field data");
+      const validation = requireValidData(queue, data);
+      if (validation) validations.push(handled(validation.catch((error: unknown) => refuseAt(index, error))));
+      const job = checkNewJob(queue.name, data, options);
+      bytes += Buffer.byteLength(job.data);
+      if (bytes > LIMITS.sentBytes) throw tooLarge(`${inUnits(LIMITS.sentBytes)} of data`);
+      return job;
+    } catch (error) {
+      return refuseAt(index, error);
+    }
+  });
+  return { sent, validations, value: sent.map(({ id }) => id) };
+}
+
+function refuseAt(index: number, error: unknown): never {
+  if (!(error instanceof AyesError)) throw error;
+  const { code, detail, ...about } = error.why;
+  throw new AyesError(code, `sendMany sent no job, because of the job at index ${index}: ${detail}`, about);
+}
+
+function tooLarge(limit: string): AyesError {
+  return new AyesError("too-large", `one call of sendMany takes at most ${limit}. Nothing was written`, {
+    next: "send the jobs in several calls",
+  });
+}
+
+/**
+ * The callback of a synchronous SQLite transaction cannot await, and commits unless it throws. So there the jobs are inserted before
+ * this returns, and an error is thrown instead of being returned in a promise.
+ */
+function sendChecked<T>(
+  jobs: Jobs,
+  transaction: object | undefined,
+  check: () => Batch<T>,
+): Promise<FunctionResult<T>> {
+  try {
+    if (transaction === undefined) requireOutside();
+    const batch = check();
+    if (batch.validations.length === 0) return write(jobs, batch, transaction);
+    if (isSynchronous(transaction)) {
+      const detail = `the schema of queue ${batch.sent[0]?.queue} validates asynchronously, but this SQLite transaction is synchronous`;
+      throw new AyesError("invalid", detail, { next: "use a schema without asynchronous checks, or t.send()" });
+    }
+    return Promise.all(batch.validations).then(() => write(jobs, batch, transaction));
+  } catch (error) {
+    if (isSynchronous(transaction)) throw error;
+    return Promise.reject(error);
+  }
+}
+
+/** The jobs of a batch share one span. */
+function write<T>(jobs: Jobs, { sent, value }: Batch<T>, transaction: object | undefined): Promise<FunctionResult<T>> {
+  const [first] = sent;
+  const inserted = { outcome: "committed", value, attempts: 1 } as const;
+  if (!first) return Promise.resolve(inserted);
+  const { writer } = jobs.store;
+  const insert = (): Promise<FunctionResult<T>> => {
+    if (transaction !== undefined) return Promise.resolve(writer.sendIn(transaction, sent)).then(() => inserted);
+    const ending = sent.length === 1 ? writer.send(first) : commitAll(jobs, sent);
+    return ending.then((ended) => (ended.outcome === "committed" ? { ...ended, value } : { ...ended }));
+  };
+  const span = startSend(first);
+  if (!span) return insert();
+  for (const job of sent) job.traceparent = first.traceparent;
+  return span.around(insert, (ended) => span.endSend(ended));
+}
+
+function commitAll({ keys }: Jobs, sent: readonly NewJob[]): Promise<FunctionResult<void>> {
+  return keys.transaction(
+    (t) => {
+      for (const job of sent) draftOf(t).add({ kind: "send", job });
+    },
+    { deadlineMs: BATCH_DEADLINE_MS },
+  );
+}
