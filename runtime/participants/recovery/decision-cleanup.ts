@@ -41,9 +41,11 @@ export class Forgetting {
     await Promise.all([...this.#over.keys()].map((judge) => this.#forgetOf(judge)));
   }
 
+  /** Commits that end meanwhile wait for the next round. Following them would cost a request for every few commits. */
   async #forgetOf(judge: Judge): Promise<void> {
-    for (let some = this.take(judge); some.length > 0; some = this.take(judge)) {
-      await this.#forget(judge, some).catch(() => undefined);
+    for (let left = this.#over.get(judge)?.size ?? 0; left > 0; left -= FORGET_MOST) {
+      const some = this.take(judge);
+      if (some.length > 0) await this.#forget(judge, some).catch(() => undefined);
     }
   }
 }
