@@ -1,7 +1,7 @@
 /** Sends statements with parameters over a client of `pg` in one round trip. They are unnamed, so a pooler has nothing to keep. */
 
 import { parametersOf, type Statement } from "../../database/fragment.js";
-import { call } from "../../database/library-objects.js";
+import { call, propertyAt } from "../../database/library-objects.js";
 import { argumentsOf, asOneText } from "../dialect.js";
 
 /** What is used of a connection and of a query of `pg`. Cursors and streams are made of the same. */
@@ -23,9 +23,10 @@ export type PgQuery = {
   handleError(...about: unknown[]): void;
 };
 
-/** Undefined for a client that does not speak the protocol itself, such as that of `pg-native`. */
+/** Undefined for `pg-native`, which hides the protocol, and before `pg` 8.2, whose messages overwrite each other in one `writer`. */
 export function queryClassOf(client: object): (new (...given: unknown[]) => PgQuery) | undefined {
-  return Reflect.has(client, "connection") ? Reflect.get(client.constructor, "Query") : undefined;
+  const connection = propertyAt(client, "connection");
+  return connection && !propertyAt(connection, "writer") ? Reflect.get(client.constructor, "Query") : undefined;
 }
 
 /** Resolves like `query` with a text of several statements. After a failure, the server skips the remaining statements. */

@@ -102,6 +102,8 @@ export class PostgresInserts implements StoredInsert {
  * Reading the ids first avoids a conflict with a worker that updates an earlier job. A serializable transaction inserts first, because
  * its read would conflict with all sends of neighboring ids. It reads first only where a second pass could change the order of a group.
  * If an insert adds nothing although no job has the id, its number was taken.
+ *
+ * The queue is compared as an expression, because a plan for an empty table could otherwise choose the index of stages.
  */
 export function insertionIn(place: string, source: string, copied: string): string {
   const jobs = place + JOBS_TABLE;
@@ -120,7 +122,7 @@ export function insertionIn(place: string, source: string, copied: string): stri
       select array_agg(is_over is not false order by ordinal), count(*) filter (where is_over is not false), array_agg(number) filter (where is_over)
         into are_free, missing, expired from ${source}
         left join lateral (select number, ${isOver} as is_over
-          from ${jobs} j where j.id = job.id and j.queue = job.queue and reserved = ${OWNER} limit 1) earlier on true;
+          from ${jobs} j where j.id = job.id and j.queue || '' = job.queue and reserved = ${OWNER} limit 1) earlier on true;
       exit when missing = 0;
       if pass > ${ATTEMPTS} then
         raise unique_violation using message = '${NUMBER_TAKEN}. The job was not sent', hint = ${hint};

@@ -17,7 +17,8 @@ t.test("all instances on one pool share one listener", { skip: NO_POSTGRES }, as
     await server.stop();
   });
   const listeners = async () =>
-    (await admin.query("select 1 from pg_stat_activity where query ~ '^(listen|notify) '")).rowCount;
+    (await admin.query("select 1 from pg_stat_activity where query ~ '^(listen |select 1 as one where pg_notify)'"))
+      .rowCount;
   const shops = [];
   for (let count = 0; count < 5; count += 1) shops.push(await join({ db: postgres(pool) }, { aborts: "throw" }));
   const watches = shops.map((shop) => shop.watch());
