@@ -5,7 +5,7 @@ import { isStoreUrl } from "../../../runtime/engines/urls.js";
 import { jsonLine } from "../../statements/json.js";
 import { counted } from "../../terminal/amounts.js";
 import { type Command, examplesText } from "../../terminal/command.js";
-import { withCluster, withStore } from "../../terminal/engine.js";
+import { printWarning, withCluster, withStore } from "../../terminal/engine.js";
 import { EXIT } from "../../terminal/exit.js";
 import { none, type RemoteFlags, remote } from "../../terminal/options.js";
 import { isFile, isUrl, placeOf } from "../../terminal/place.js";
@@ -89,6 +89,10 @@ async function imported(cluster: Target, file: string, flags: ImportFlags): Prom
   const late = expired > 0 ? `, and skipped ${counted(expired, "expired key")}` : "";
   const said = `imported ${counted(keys, "key")}, ${counted(files, "file")} and ${counted(constraints, "constraint")}`;
   process.stdout.write(`${json ? jsonLine(found) : said + late}\n`);
+  if (importer.isEmpty)
+    printWarning(
+      `${stream ? file : "the input"} is empty: it has no records. If it comes from an export, check that the export has succeeded`,
+    );
   if (importer.isCut && !quiet)
     process.stderr.write("the input is from a scan that stopped at its limit. Use `ayes export` to get all keys\n");
   return EXIT.done;

@@ -31,6 +31,8 @@ export class Importer {
   readonly imported: Imported = { lines: 0, keys: 0, files: 0, constraints: 0, expired: 0 };
   /** Whether the imported scan was cut off at its limit. */
   isCut = false;
+  /** Whether the input had no record, and not even the first line of an export. */
+  isEmpty = true;
   readonly #cluster: Target;
   readonly #most: typeof OF_CLUSTER;
   readonly #skipped: number;
@@ -58,6 +60,7 @@ export class Importer {
       for (let next = await objects.next(); !next.done; next = await objects.next()) {
         const found = next.value;
         this.#number = found.number;
+        this.isEmpty &&= found.text?.trim() === "";
         if (found.number <= this.#skipped || found.text?.trim() === "") continue;
         // More than one object may end in a line.
         this.#done = Math.min(this.#done, found.number - 1);

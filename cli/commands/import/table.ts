@@ -4,6 +4,7 @@ import { type Line, lines } from "../../../runtime/encoding/text/decoding.js";
 import { didYouMean } from "../../../runtime/encoding/text/nearest.js";
 import { causeIn, Unreadable } from "../../../runtime/encoding/text/unreadable.js";
 import { tryOr } from "../../../runtime/support/thrown-values.js";
+import { printWarning } from "../../terminal/engine.js";
 import { Problem } from "../../terminal/problem.js";
 import { fieldsIn, SEPARATORS } from "../csv.js";
 import { type Types, typed } from "./field-types.js";
@@ -20,6 +21,8 @@ type WholeRow = Extract<RowText, { text: string }>;
 const HEAD_ROWS = 20;
 /** The longest row. A longer one has a quote too many or too few. */
 const ROW_MOST = 4 * 1024 * 1024;
+/** What spreadsheets write in front of their sums. */
+const TOTAL = /^(?:(?:grand |sub-?)?totals?|totale|totaal|sum|summe|gesamt(?:summe|ergebnis)?)\s*:?$/i;
 
 /** Throws a `Problem` for a table without a header. */
 export async function* recordsOfTable(
@@ -29,12 +32,22 @@ export async function* recordsOfTable(
 ): AsyncGenerator<FoundRecord> {
   const rows = rowsIn(source);
   const { header, below } = await headerOf(rows, names, types);
+  let last: FoundRecord | undefined;
   for (const source of [below, rows]) {
     for await (const row of source) {
-      if (row.flaw === undefined) yield* header.read(row);
-      else yield row;
+      for (last of row.flaw === undefined ? header.read(row) : [row]) yield last;
     }
   }
+  if (last && last.flaw === undefined) warnIfTotal(last.begun, last.record);
+}
+
+/** "Total" can be the name of a real record, so the row is imported. */
+function warnIfTotal(line: number, record: Fields): void {
+  const label = Object.values(record).find((value) => typeof value === "string" && TOTAL.test(value.trim()));
+  if (label === undefined) return;
+  printWarning(
+    `line ${line}: the last row, ${JSON.stringify(label)}, looks like a sum, but is imported as a record. If it is a sum, delete its key`,
+  );
 }
 
 /** `below` holds the rows after the header that the search has already read. */

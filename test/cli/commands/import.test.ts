@@ -1,11 +1,15 @@
 /** What `ayes import` takes besides lines of an export, and what it says of files that it does not take. */
 
+import { writeFileSync } from "node:fs";
 import t from "tap";
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { type FoundObject, objectsIn } from "../../../cli/commands/import/objects.js";
 import { jsonLine } from "../../../cli/statements/json.js";
 import { jsonLines } from "../../../cli/statements/reply.js";
 import { open } from "../../../runtime/client.js";
+import { serve } from "../../../runtime/server/http/server.js";
+import { temporaryFolder } from "../../storage/folder.js";
+import { runAyes } from "../ayes.js";
 
 const cluster = await open({ temporary: true, replicas: 1 });
 t.teardown(() => cluster.close());
@@ -117,4 +121,20 @@ t.test("of an endless array one object is read after the other", async (t) => {
   for await (const object of objectsIn(endless())) if (found.push(object) === 3) break;
   t.match(found, [{ number: 1, text: ANN }, { text: ANN }, { text: ANN }]);
   t.ok(read < 5, `${read} objects were read`);
+});
+
+t.test("an empty file and a final row with a sum are imported with a warning", async (t) => {
+  const folder = temporaryFolder(t);
+  const server = await serve(cluster, { port: 0, chaos: false });
+  t.teardown(() => server.close());
+  const run = (text: string, ...flags: string[]) => {
+    writeFileSync(`${folder}/input`, text);
+    return runAyes(folder, ["import", server.url, "input", ...flags]);
+  };
+  t.match(await run("\n"), { code: 0, err: /input is empty/ });
+  t.match(await run("sku,count\na,1\nTotal,1\n,\n", "--key", "{sku}"), {
+    code: 0,
+    err: /line 3: the last row, "Total"/,
+  });
+  t.match(await run("sku,count\nTotal,1\nTotal Recall,1\n", "--key", "{sku}"), { code: 0, err: /^$/ });
 });
