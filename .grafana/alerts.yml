@@ -85,8 +85,24 @@ groups:
             A saga whose compensation has begun cannot be retried. When it is listed as compensated, clear it with
             `ayes jobs cancel {{ $labels.queue }} ID`.
 
+      - alert: AyesJobsBlocked
+        expr: max without (instance) (ayes_jobs_blocked) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} jobs in queue {{ $labels.queue }} are blocked by a dead-lettered job of their group."
+          action: "Run `ayes jobs list {{ $labels.queue }}` to see which job blocks them. Retry, cancel or remove that job."
+
+      - alert: AyesQueuePaused
+        expr: max without (instance) (ayes_jobs_paused) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "Queue {{ $labels.queue }} has been paused for an hour."
+          action: "If the reason has passed, run `ayes jobs resume {{ $labels.queue }}`."
+
       - alert: AyesJobsWait
-        expr: max without (instance) (ayes_jobs_oldest_seconds) > 600
+        expr: max without (instance) (ayes_jobs_oldest_seconds) > 600 unless max without (instance) (ayes_jobs_paused) > 0
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -8,7 +8,10 @@ export type Tone = "good" | "warn" | "bad" | "accent" | "faint";
 /** `label` and `detail` read as one phrase, such as "lease expired" and "at 08:04:52". */
 export type Status = { label: string; detail: string; tone: Tone };
 
-type Described = Pick<JobInfo, "state" | "attempt" | "dueAt" | "leaseExpiresAt" | "waitingFor" | "compensation">;
+type Described = Pick<
+  JobInfo,
+  "state" | "attempt" | "dueAt" | "leaseExpiresAt" | "waitingFor" | "compensation" | "blockedBy"
+>;
 type TimeText = (at: number) => string;
 
 const COMPENSATION: Readonly<Record<NonNullable<SagaInfo["compensation"]>, string>> = {
@@ -27,6 +30,7 @@ export const STEP_KINDS: Readonly<Record<StepInfo["kind"], string>> = {
 
 export function statusOf(job: Described, now: number, timeText: TimeText): Status {
   const { state, leaseExpiresAt, compensation } = job;
+  if (job.blockedBy !== undefined) return { label: "blocked", detail: `by job ${job.blockedBy}`, tone: "bad" };
   if (state === "waiting") return waitingStatusOf(job, now, timeText);
   if (state === "running") {
     if (!hasExpiredLease(job, now)) return { label: state, detail: "", tone: "accent" };

@@ -271,6 +271,8 @@ export type JobInfo<T = Value, Result = Value> = SagaInfo & {
   errors: JobError[];
   priority: number;
   group?: string;
+  /** The id of the dead-lettered job of its group that this waiting job cannot pass. */
+  blockedBy?: string;
   sentAt: number;
   /** When the job is or was due, if it was delayed or retried. */
   dueAt?: number;

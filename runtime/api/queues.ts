@@ -19,10 +19,19 @@ import type { QueueInput, Sendable, Stored, Value } from "./operations.js";
 import type { NotifyOptions } from "./sagas.js";
 import type { FunctionResult } from "./transactions.js";
 
-/** Selects jobs for `queue.list()`. */
-export type JobQuery = {
-  /** Default: all states, in the order failed, running, waiting, cancelled, done. */
-  state?: JobState | undefined;
+/** Selects the jobs that match all given fields. A bulk action refuses a field that is undefined, because it would select too much. */
+export type JobFilter = {
+  /** `ready`, `delayed` and `retrying` select the waiting jobs that `counts()` reports under these names. */
+  state?: JobState | "ready" | "delayed" | "retrying";
+  group?: string;
+  /** A part of the text of the latest error. It is case-sensitive, and has no wildcards. */
+  error?: string;
+  /** A cause of failures, exactly as the dashboard shows it. */
+  cause?: string;
+};
+
+/** Selects jobs for `queue.list()`. Without a state, they come in the order failed, running, waiting, cancelled, done. */
+export type JobQuery = { [Field in keyof JobFilter]?: JobFilter[Field] | undefined } & {
   /** The most jobs to return: 1 to 10,000. Default: 100. */
   limit?: number | undefined;
   /** The number of jobs to skip. It requires `state`. Default: 0. */
@@ -110,6 +119,19 @@ export interface Queue<
   cancel(id: string): Promise<boolean>;
   /** Runs a failed (dead-lettered) job again, from its first attempt. Resolves with false if there is none, or if its compensation has begun. */
   retry(id: string): Promise<boolean>;
+  /** Deletes a job in any state with its data, and resolves with whether there was one. An unfinished job is cancelled first. */
+  remove(id: string): Promise<boolean>;
+  /**
+   * Retries the failed jobs that match, and resolves with their number. Like the other bulk actions, it commits in batches, leaves out
+   * jobs that are sent meanwhile, and can be repeated after an interruption.
+   */
+  retryAll(filter?: JobFilter): Promise<number>;
+  /** Makes the delayed and retrying jobs that match due now, and resolves with their number. */
+  runAll(filter?: JobFilter): Promise<number>;
+  /** Cancels the waiting, running and failed jobs that match, and resolves with their number. */
+  cancelAll(filter?: JobFilter): Promise<number>;
+  /** Removes the jobs that match, and resolves with their number. Without a filter, it removes the jobs of all states. */
+  removeAll(filter?: JobFilter): Promise<number>;
   /**
    * Sends a job the event that `job.waitFor(name)` waits for, now or later. The default value is null. Resolves with false if the job has
    * ended, if its wait of this name has ended, or if an event of this name is waiting already.

@@ -10,33 +10,38 @@ import { decodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { checkChoice } from "../validation/expectations.js";
 import { checkInteger } from "../validation/numbers.js";
-import {
-  type JobPage,
-  type JobRecord,
-  type JobStore,
-  type QueueStatus,
-  WAITING_KINDS,
-  type WaitingKind,
-} from "./job-store.js";
+import { type JobPage, type JobRecord, type JobStore, type QueueStatus, WAITING_KINDS } from "./job-store.js";
 import { type Jobs, jobsIn } from "./jobs.js";
 import { traceIdIn } from "./observability/spans.js";
 import { resultIn } from "./outcomes.js";
+import { progressOf } from "./progress.js";
 import { NO_STATUS, withSchedules } from "./queue-status.js";
 import { sagasOf } from "./sagas/inspection.js";
 import { readSchedules, type StoredSchedule } from "./schedule-keys.js";
-import { checkJobId, checkJobQuery, checkQueue, JOB_STATES } from "./validation.js";
+import { checkFilter, type GivenFilter } from "./selection/filter.js";
+import { identityOf, listJobs } from "./selection/listing.js";
+import { checkJobId, checkQueue, JOB_STATES } from "./validation.js";
 
 export type { QueueStatus } from "./job-store.js";
 
 /** A line of a listing. */
-export type JobStatus = Pick<JobInfo, "id" | "attempt" | "sentAt" | "dueAt" | "group" | "error" | "leaseExpiresAt"> &
+export type JobStatus = Pick<
+  JobInfo,
+  "id" | "attempt" | "sentAt" | "dueAt" | "group" | "error" | "leaseExpiresAt" | "blockedBy"
+> &
   Pick<SagaInfo, "waitingFor" | "compensation"> &
   Partial<Pick<ScheduleStatus, "pattern" | "timeZone">> & { state: JobState | "scheduled"; data?: Value };
 
 export type ScheduleStatus = { queue: string; name?: string; pattern: string; timeZone: string; dueAt: number };
 
 /** The parameters of a listing, not yet validated. `state` is the state of a job, a kind of waiting, or `all`. */
-export type Selection = { state?: unknown; limit?: unknown; offset?: unknown; withData?: boolean | undefined };
+export type Selection = GivenFilter & {
+  limit?: unknown;
+  offset?: unknown;
+  withData?: boolean | undefined;
+  /** For pages that poll: each job has `preview` instead of its data and result, and only its latest error. New dead letters come first. */
+  isBrief?: boolean;
+};
 
 type JobValues = { id: string; data?: Value; result?: Value | undefined; undoing?: Undoing };
 type Inspected = Pick<Store, "queue">;
@@ -49,7 +54,7 @@ const SCHEDULE_ID = "-";
 
 /** `withSteps` costs a read for each saga, so listings leave the steps out. */
 export async function infosOf(jobs: Jobs, records: readonly JobRecord[], withSteps: boolean): Promise<JobInfo[]> {
-  const sagas = await sagasOf(jobs, records, withSteps);
+  const sagas = await contextsOf(jobs, records, withSteps);
   return records.map((record, index) => ({ ...infoOf(record), ...sagas[index] }));
 }
 
@@ -58,36 +63,27 @@ function infoOf(job: JobRecord): JobInfo {
   const errors = job.errors.map((error) => ({ ...error }));
   const result = resultIn(job.result);
   const optional = compact({ ...result, error: errors.at(-1)?.error, group, dueAt, startedAt, finishedAt });
-  const { worker, leaseExpiresAt, txn } = job;
-  const origin = compact({ worker, leaseExpiresAt, txn, traceId: traceIdIn(job.traceparent) });
+  const { worker, leaseExpiresAt, txn, maxAttempts } = job;
+  const origin = compact({ worker, leaseExpiresAt, txn, maxAttempts, traceId: traceIdIn(job.traceparent) });
   return { id, queue, state, attempt, data: decodeValue(job.data), errors, priority, sentAt, ...optional, ...origin };
 }
 
-export async function listJobs(
-  store: JobStore,
-  queue: string,
-  query: unknown,
-  only?: WaitingKind,
-): Promise<JobRecord[]> {
-  const { states, limit, offset } = checkJobQuery(query);
-  const found = new Map<string, JobRecord>();
-  for (const state of states) {
-    if (found.size === limit) break;
-    // A job that changes its state between two requests is listed once.
-    for (const job of await store.reader.list(queue, state, {
-      limit: limit - found.size,
-      offset,
-      ...compact({ only }),
-    })) {
-      found.set(identityOf(job), job);
-    }
-  }
-  return [...found.values()];
-}
-
-/** A job and its replacement have the same id. */
-function identityOf({ sentAt, id }: JobRecord): string {
-  return `${sentAt} ${id}`;
+/** What the records of one queue do not say themselves: their sagas, their progress, and the dead letters that block them. */
+async function contextsOf(
+  jobs: Jobs,
+  records: readonly JobRecord[],
+  withSteps: boolean,
+): Promise<(SagaInfo & Pick<JobInfo, "blockedBy" | "progress">)[]> {
+  const groups = new Set(
+    records.flatMap(({ state, group }) => (state === "waiting" && group !== undefined ? group : [])),
+  );
+  const blockers =
+    records[0] && groups.size > 0 ? await jobs.store.reader.blockers(records[0].queue, [...groups]) : undefined;
+  const [sagas, progress] = await Promise.all([sagasOf(jobs, records, withSteps), progressOf(jobs.keys, records)]);
+  return records.map(({ id, state, group = "" }, index) => {
+    const blockedBy = state === "waiting" ? blockers?.get(group) : undefined;
+    return { ...sagas[index], ...progress[index], ...(blockedBy !== id && compact({ blockedBy })) };
+  });
 }
 
 /** The queues that have unfinished jobs or a schedule. */
@@ -100,17 +96,25 @@ export async function queuesOf(inspected: Inspected): Promise<QueueStatus[]> {
 export async function listing(
   inspected: Inspected,
   queue: unknown,
-  { state, limit = DEFAULT_ENTRIES, offset = 0, withData }: Selection,
+  { state, limit = DEFAULT_ENTRIES, offset = 0, withData, isBrief = false, ...filter }: Selection,
 ): Promise<JobStatus[] | JobInfo[]> {
   const only = WAITING_KINDS.find((kind) => kind === state);
   const states = statesOf(only ? "waiting" : state);
   if (offset !== 0 && states.length > 1) {
     throw new AyesError("invalid", "an offset requires a single state, because jobs are listed state by state");
   }
-  if (state === undefined) return jobsOf(inspected, queue, limit, withData);
-  const query = { state: states.length > 1 ? undefined : states[0], limit, offset };
+  if (state === undefined && !isBrief && !checkFilter(filter).matcher) return jobsOf(inspected, queue, limit, withData);
+  const query = { ...filter, state: states.length > 1 ? undefined : state, limit, offset };
   const jobs = jobsIn(inspected);
-  return infosOf(jobs, await listJobs(jobs.store, checkQueue(queue), query, only), false);
+  const form = { isSummary: isBrief || withData === false, withPreview: isBrief, newestFailedFirst: isBrief };
+  const records = await listJobs(jobs.store.reader, checkQueue(queue), query, form);
+  const infos = await infosOf(jobs, records, false);
+  if (!isBrief) return infos;
+  return infos.map(({ data: _, errors, ...info }, index) => ({
+    ...info,
+    errors: errors.slice(-1),
+    preview: records[index]?.preview,
+  }));
 }
 
 /** Finished jobs are included only on request. */
@@ -153,7 +157,7 @@ export async function jobsOf(
     groups.add(job.group);
   }
   unblocked.sort((one, other) => other.priority - one.priority || one.sentAt - other.sentAt);
-  const sagas = await sagasOf({ store, keys }, jobs, false);
+  const sagas = await contextsOf(jobsIn(inspected), jobs, false);
   const sagaOf = new Map(jobs.map((job, index) => [job, sagas[index]]));
   const lineOf = (job: JobRecord): JobStatus => ({ ...statusOf(job, withData), ...sagaOf.get(job) });
   const upcoming = [...unblocked.map(lineOf), ...schedules.map(scheduleStatusOf)];
@@ -178,7 +182,7 @@ export async function jobOf(
   const [name, wanted, states] = [checkQueue(queue), checkJobId(id), statesOf(state)];
   const [job] = await jobsIn(inspected).store.reader.get(name, [wanted]);
   if (!job || !states.includes(job.state)) throw missing(name, wanted, states, job, inQuery);
-  const [saga] = await sagasOf(jobsIn(inspected), [job], true);
+  const [saga] = await contextsOf(jobsIn(inspected), [job], true);
   return { ...(state === undefined ? { ...statusOf(job, false), data: decodeValue(job.data) } : infoOf(job)), ...saga };
 }
 
@@ -236,10 +240,11 @@ export async function awaitResult(
 
 /** Retries one failed job, or all failed jobs of a queue, from the first attempt. Resolves with their number. */
 export async function retry(inspected: Inspected, queue: unknown, id?: unknown): Promise<number> {
-  const [name, wanted] = [checkQueue(queue), id === undefined ? undefined : checkJobId(id)];
+  if (id === undefined) return inspected.queue(checkQueue(queue)).retryAll();
+  const [name, wanted] = [checkQueue(queue), checkJobId(id)];
   const { store } = jobsIn(inspected);
   const count = await jobsIn(inspected).sagas.retry(name, wanted);
-  if (count > 0 || wanted === undefined) return count;
+  if (count > 0) return count;
   const [job] = await store.reader.get(name, [wanted]);
   if (job?.state !== "failed") throw missing(name, wanted, ["failed"], job);
   throw new AyesError(

@@ -12,6 +12,7 @@ import type { JobCounts, JobError, JobState, RateLimit } from "../api/jobs.js";
 import type { SagaInfo } from "../api/sagas.js";
 import type { KeyOperation, Store, StoreTransaction } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
+import type { BulkChange, JobMatcher, JobScan, JobSummary, SummaryPage } from "./selection/summary.js";
 
 export interface JobStore {
   readonly writer: JobWriter;
@@ -60,6 +61,15 @@ export interface JobReader {
   get(queue: string, ids: readonly string[]): Promise<(JobRecord | undefined)[]>;
   /** Waiting jobs come roughly in the order of their claims, and done or cancelled jobs roughly newest first. */
   list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]>;
+  /**
+   * All jobs of a state in pages that are not empty, roughly newest first. The later jobs of a group come before its first one. The pages
+   * share no snapshot, so a job that changes meanwhile can be missed or returned twice.
+   */
+  scan(queue: string, state: JobState, scan: JobScan): AsyncIterable<SummaryPage>;
+  /** By group, the id of the dead-lettered job that blocks it. */
+  blockers(queue: string, groups: readonly string[]): Promise<Map<string, string>>;
+  /** By queue, the number of running jobs whose lease has expired. */
+  expiredLeases(): Promise<Map<string, number>>;
   counts(queue: string): Promise<JobCounts>;
   /** All queues that have waiting, running or failed jobs, sorted by name. The cost does not grow with the finished jobs. */
   queues(): Promise<QueueStatus[]>;
@@ -88,8 +98,10 @@ export interface JobWriter {
 
   /** Like the change `cancel` with a `keepMs` of zero, and also forgets a done or cancelled job. The id still deduplicates. */
   remove(queue: string, id: string): Promise<boolean>;
-  /** Makes a failed job due, or all failed jobs of the queue, with their attempts reset to zero. Resolves with their number. */
-  retry(queue: string, id?: string): Promise<number>;
+  /** Makes a failed job due, with its attempts reset to zero. Resolves with 1, or with 0 if there is none. */
+  retry(queue: string, id: string): Promise<number>;
+  /** Changes those of the jobs that are as the scan has found them, and resolves with their number. No job is running. */
+  changeMany(change: BulkChange): Promise<number>;
 
   /** Rejects if this job is in a table that the role may only read. A change by id passes over such a job without an error. */
   requireChangeable?(queue: string, id: string): Promise<void>;
@@ -121,12 +133,13 @@ export type JobTransaction = Pick<StoreTransaction, "get" | "read" | "scan" | "p
 
 /**
  * Changes apply in their order. An ending and `hold` abort the transaction with `declined` and `LEASE_LOST` unless the job is still running
- * under its lease. `onChange` is called before the commit if there is a job to change.
+ * under its lease. `onChange` is called before the commit if there is a job to change. A cancellation aborts with
+ * `declined` and `JOB_CHANGED` if its job differs from `expected`.
  */
 export type JobChange =
   | { kind: "send"; job: NewJob }
   /** Cancels the waiting, running or failed job with this id, and its replacement. A running job keeps its lease until it is finished. */
-  | { kind: "cancel"; queue: string; id: string; keepMs: number; onChange?: () => void }
+  | { kind: "cancel"; queue: string; id: string; keepMs: number; onChange?: () => void; expected?: JobSummary }
   /** Makes a waiting job due that is delayed. */
   | { kind: "wake"; queue: string; id: string; onChange?: () => void }
   | { kind: "hold"; job: ClaimedJob }
@@ -265,7 +278,17 @@ export type QueueListener = {
 };
 
 /** With `isSummary`, a store need not read the data and the results, and may return null in their place. `only` selects waiting jobs. */
-export type JobPage = { limit: number; offset: number; isSummary?: boolean; only?: WaitingKind };
+export type JobPage = {
+  limit: number;
+  offset: number;
+  isSummary?: boolean;
+  only?: WaitingKind | undefined;
+  matcher?: JobMatcher | undefined;
+  /** Adds `preview` to a summary. */
+  withPreview?: boolean;
+  /** In keys, this reverses the order of the ids. */
+  newestFailedFirst?: boolean;
+};
 
 /** The parts of the waiting jobs, as `JobCounts` defines them. */
 export const WAITING_KINDS = ["ready", "delayed", "retrying"] as const;
@@ -290,6 +313,8 @@ export type JobRecord = {
   group?: string | undefined;
   data: Encoded;
   result?: Encoded | undefined;
+  /** The start of the data as text. */
+  preview?: string | undefined;
   /** The failed attempts, oldest first. */
   errors: readonly JobError[];
   sentAt: number;
@@ -318,7 +343,13 @@ export type QueueStatus = {
 };
 
 /** A queue as the dashboard and the metrics show it. `waiting` is the sum of `ready`, `delayed` and `retrying`. */
-export type QueueStats = QueueStatus & Pick<JobCounts, "ready" | "delayed" | "retrying"> & { recent: RecentJobs };
+export type QueueStats = QueueStatus &
+  Pick<JobCounts, "ready" | "delayed" | "retrying"> & {
+    recent: RecentJobs;
+    pausedAt?: number;
+    /** The ready jobs whose group has a dead letter, if there are any. `by` is the id of one such dead letter. */
+    blocked?: { count: number; groups: number; oldestMs: number; by: string };
+  };
 
 /** Describes the jobs that were completed in the last five minutes, from the newest 1,000 that are still kept. */
 export type RecentJobs = {

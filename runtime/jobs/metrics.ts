@@ -23,6 +23,14 @@ export const JOB_METRICS: readonly Metric<readonly QueueStats[]>[] = [
     "Dead-lettered jobs of a queue: they have used all their attempts.",
     ({ failed }) => failed,
   ),
+  gauge("ayes_jobs_paused", "1 while a queue is paused, otherwise 0.", ({ pausedAt }) =>
+    Number(pausedAt !== undefined),
+  ),
+  gauge(
+    "ayes_jobs_blocked",
+    "Ready jobs that cannot run, because an earlier job of their group is dead-lettered.",
+    ({ blocked }) => blocked?.count ?? 0,
+  ),
   gauge(
     "ayes_jobs_oldest_seconds",
     "How long the oldest ready job of a queue has been waiting for a worker.",

@@ -4,9 +4,12 @@ import type { Store } from "../api/store.js";
 import type { QueueStats, QueueStatus, RecentJobs } from "./job-store.js";
 import { readSchedules } from "./schedule-keys.js";
 
-/** How many of the newest done jobs of a queue are examined. */
-export const SAMPLE_SIZE = 1000;
-const WINDOW_MS = 5 * 60_000;
+export const RECENT_MS: number = 5 * 60_000;
+
+/** How many of the newest done jobs of each queue are examined. Many queues share 20,000 rows. */
+export function sampleSizeFor(queues: number): number {
+  return Math.max(20, Math.min(1000, Math.floor(20_000 / queues)));
+}
 
 export const NO_STATUS: Omit<QueueStatus, "queue"> = { waiting: 0, running: 0, failed: 0, oldestMs: 0 };
 export const NO_STATS: Omit<QueueStats, "queue"> = {
@@ -20,12 +23,12 @@ export const NO_STATS: Omit<QueueStats, "queue"> = {
 /** A done job. `ageMs` is the time since it finished. */
 export type DoneSample = { ageMs: number; keepMs: number; waitMs: number; runMs: number };
 
-export function recentOf(newest: readonly DoneSample[]): RecentJobs {
+export function recentOf(newest: readonly DoneSample[], sampleSize: number): RecentJobs {
   // Jobs that are older than their `keepMs` have been deleted, so the rate is that of a shorter time.
-  const keptMs = Math.min(WINDOW_MS, Math.max(0, ...newest.map(({ keepMs }) => keepMs)));
+  const keptMs = Math.min(RECENT_MS, Math.max(0, ...newest.map(({ keepMs }) => keepMs)));
   const recent = newest.filter(({ ageMs }) => ageMs < keptMs);
   if (recent.length === 0) return { donePerMinute: 0 };
-  const windowMs = recent.length < SAMPLE_SIZE ? keptMs : Math.max(1, ...recent.map(({ ageMs }) => ageMs));
+  const windowMs = recent.length < sampleSize ? keptMs : Math.max(1, ...recent.map(({ ageMs }) => ageMs));
   return {
     donePerMinute: (recent.length * 60_000) / windowMs,
     waitMs: medianOf(recent.map(({ waitMs }) => waitMs)),

@@ -5,7 +5,7 @@ import { Outages } from "../diagnostics/outages.js";
 import { printable, warn } from "../diagnostics/warnings.js";
 import { compact } from "../support/defined-properties.js";
 import type { ClaimedJob, Ending } from "./job-store.js";
-import type { AttemptMeter } from "./observability/attempt-meter.js";
+import type { AttemptMeter, AttemptOutcome } from "./observability/attempt-meter.js";
 
 type Reported = { queue: string; id: string; attempt?: number };
 
@@ -25,12 +25,13 @@ export class JobReports {
       ? fateAfter(retryMs)
       : "stays claimed until its lease expires, because the failure could not be recorded";
     const says = `${nameOf(job)} failed on attempt ${job.attempt} and ${fate}: ${error}`;
-    this.#report(crash ? "job-lease-expired" : "job-failed", says, job);
+    const outcome = !isRecorded ? "discarded" : retryMs === undefined ? "dead-letter" : "retry";
+    this.#report(crash ? "job-lease-expired" : "job-failed", says, job, outcome);
   }
 
   failedAfterCommit(job: ClaimedJob, error: string): void {
     const says = `${nameOf(job)} was completed by job.transaction(), but its handler failed afterwards: ${error}`;
-    this.#report("job-failed", says, job);
+    this.#report("job-failed", says, job, "done");
   }
 
   lostLease(job: ClaimedJob): void {
@@ -77,9 +78,9 @@ export class JobReports {
   }
 
   /** The process warning is emitted with a `log` too, because released applications listen for it. */
-  #report(event: string, says: string, job?: Reported): void {
+  #report(event: string, says: string, job?: Reported, outcome?: AttemptOutcome): void {
     warn("AYES_JOB", says);
-    const about = job && { queue: job.queue, job: job.id, ...compact({ attempt: job.attempt }) };
+    const about = job && { queue: job.queue, job: job.id, ...compact({ attempt: job.attempt, outcome }) };
     this.#log?.({ level: "warn", event, says: printable(says), ...about });
   }
 }

@@ -22,6 +22,7 @@ import { type Adopted, type JobClaimer, type JobLeases, type JobWriter, needsLea
 import { KeyJobStore } from "./keys/key-job-store.js";
 import { generatedAt } from "./keys/layout.js";
 import { isKeyJob } from "./keys/rows.js";
+import type { BulkChange } from "./selection/summary.js";
 import type { JobCommits } from "./tables/commits.js";
 import type { JobDatabase } from "./tables/job-database.js";
 import { TableJobStore } from "./tables/table-job-store.js";
@@ -194,10 +195,18 @@ export class SqlJobStore implements JobStore, JobWriter, JobLeases {
     return (await this.#table.remove(queue, id)) || inKeys;
   }
 
-  async retry(queue: string, id?: string): Promise<number> {
+  async retry(queue: string, id: string): Promise<number> {
     const inKeys = (await this.reader.hasKeysOf(queue)) ? await this.#keys.retry(queue, id) : 0;
     if (inKeys > 0) this.#adoption.note(queue);
     return inKeys + (await this.#table.retry(queue, id));
+  }
+
+  /** The jobs come from one page of a scan, so they are in the same store. */
+  async changeMany(change: BulkChange): Promise<number> {
+    if (typeof change.jobs[0]?.locator === "number") return this.#table.changeMany(change);
+    const count = await this.#keys.changeMany(change);
+    this.#adoption.note(change.queue);
+    return count;
   }
 
   requireChangeable(queue: string, id: string): Promise<void> {

@@ -3,20 +3,20 @@
 import type { Schema } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
 import type { CloseOptions, JobHandler, JobState, RateLimit } from "../api/jobs.js";
-import { DEFAULT_ENTRIES, LIMITS } from "../api/limits.js";
+import { LIMITS } from "../api/limits.js";
 import type { Value } from "../api/operations.js";
 import type { Store } from "../api/store.js";
 import { handled } from "../async/handled-promises.js";
 import { newId } from "../encoding/ids.js";
 import { decodePayload, encodePayload, withTags } from "../encoding/payloads.js";
 import { describe } from "../support/json-shape.js";
-import { checkChoice, mustBe } from "../validation/expectations.js";
+import { mustBe } from "../validation/expectations.js";
 import { checkName } from "../validation/names.js";
 import { checkInteger } from "../validation/numbers.js";
 import { warnOfOptions } from "../validation/options.js";
 import { parsedBy } from "../validation/schemas.js";
 import { checkId, requireFields, requireObject } from "../validation/transactions.js";
-import type { JobPage, NewJob } from "./job-store.js";
+import type { NewJob } from "./job-store.js";
 import { checkBackoff, DAY_MS, DEFAULT_POLICY, type Policy } from "./policy.js";
 
 /** No `Date` can show a later time. */
@@ -230,7 +230,7 @@ function checkRateLimit(rateLimit: unknown): RateLimit {
 }
 
 /** `ids.map(queue.cancel)` passes an index, so only an object counts as options. */
-export function requireNoOptions(call: "cancel" | "retry", options: unknown): void {
+export function requireNoOptions(call: string, options: unknown): void {
   if (typeof options !== "object" || Object.values(options ?? {}).every((value) => value === undefined)) return;
   const detail = `queue.${call}() takes no options, and cannot be part of your own transaction. The job was not changed`;
   const next =
@@ -246,20 +246,4 @@ export function checkClose(options: unknown): number | undefined {
     warnOfOptions("close", Object(options), { deadlineMs: "checked" });
   const { deadlineMs } = Object(options) as CloseOptions;
   return deadlineMs === undefined ? undefined : checkInteger(deadlineMs, "deadlineMs", 0, DAY_MS);
-}
-
-export function checkJobQuery(query: unknown = {}): JobPage & { states: readonly JobState[] } {
-  const {
-    state,
-    limit = DEFAULT_ENTRIES,
-    offset = 0,
-  } = requireObject(query, "the query", ["state", "limit", "offset"]);
-  if (state === undefined && offset !== 0) {
-    throw new AyesError("invalid", "offset requires the option state, because jobs are listed state by state");
-  }
-  return {
-    states: state === undefined ? JOB_STATES : [checkChoice(state, JOB_STATES, "state")],
-    limit: checkInteger(limit, "limit", 1, LIMITS.pageEntries),
-    offset: checkInteger(offset, "offset", 0, Number.MAX_SAFE_INTEGER),
-  };
 }

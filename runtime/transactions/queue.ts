@@ -8,13 +8,15 @@ import type { Store } from "../api/store.js";
 import type { FunctionResult } from "../api/transactions.js";
 import { requireOutside } from "../async/nesting.js";
 import { withoutTags } from "../encoding/payloads.js";
-import { infosOf, listJobs } from "../jobs/inspection.js";
+import { BulkRun } from "../jobs/bulk-actions.js";
+import { infosOf } from "../jobs/inspection.js";
 import type { Jobs } from "../jobs/jobs.js";
 import { pause, resume } from "../jobs/pausing.js";
 import { DAY_MS, DEFAULT_RESULT_MS } from "../jobs/policy.js";
-import { progressOf } from "../jobs/progress.js";
 import { eventJob } from "../jobs/sagas/layout.js";
 import { checkEvent } from "../jobs/sagas/validation.js";
+import { listJobs } from "../jobs/selection/listing.js";
+import type { BulkAction } from "../jobs/selection/summary.js";
 import {
   checkDrain,
   checkJobId,
@@ -83,15 +85,12 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
   async get(id: string): Promise<JobInfo<T, ResultOf<Returned>> | undefined> {
     const [job] = await this.#jobs.store.reader.get(this.name, [checkJobId(id)]);
     if (!job) return undefined;
-    const [[info], [progress]] = await Promise.all([
-      infosOf(this.#jobs, [job], true),
-      progressOf(this.#jobs.keys, [job]),
-    ]);
-    return info && this.#parsed({ ...info, ...progress });
+    const [info] = await infosOf(this.#jobs, [job], true);
+    return info && this.#parsed(info);
   }
 
   async list(query?: unknown): Promise<JobInfo<T, ResultOf<Returned>>[]> {
-    const jobs = await listJobs(this.#jobs.store, this.name, query);
+    const jobs = await listJobs(this.#jobs.store.reader, this.name, query);
     return Promise.all((await infosOf(this.#jobs, jobs, false)).map((info) => this.#parsed(info)));
   }
 
@@ -122,6 +121,36 @@ export class JobQueue<T, Input, Run, Returned> implements StoreQueue<T, Input, R
     requireNoOptions("retry", options);
     requireOutside();
     return (await this.#jobs.sagas.retry(this.name, checkJobId(id))) > 0;
+  }
+
+  async remove(id: string, options?: unknown): Promise<boolean> {
+    requireNoOptions("remove", options);
+    requireOutside();
+    return this.#jobs.sagas.remove(this.name, checkJobId(id));
+  }
+
+  retryAll(filter?: unknown, options?: unknown): Promise<number> {
+    return this.#changeAll("retry", filter, options);
+  }
+
+  runAll(filter?: unknown, options?: unknown): Promise<number> {
+    return this.#changeAll("run", filter, options);
+  }
+
+  cancelAll(filter?: unknown, options?: unknown): Promise<number> {
+    return this.#changeAll("cancel", filter, options);
+  }
+
+  removeAll(filter?: unknown, options?: unknown): Promise<number> {
+    return this.#changeAll("remove", filter, options);
+  }
+
+  async #changeAll(action: BulkAction, filter: unknown, options: unknown): Promise<number> {
+    requireNoOptions(`${action}All`, options);
+    requireOutside();
+    const bulk = new BulkRun(this.#jobs, this.name, action, filter);
+    await bulk.run();
+    return bulk.changed;
   }
 
   /** Like `send`, it inserts or throws before it returns if the application's transaction is synchronous. */

@@ -1,10 +1,6 @@
 /** The dashboard of an application on `join`, behind its login: the first page, keys, and the read-only mode. */
 
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { hostname } from "node:os";
-import { Readable } from "node:stream";
 import t from "tap";
 import { type DashboardHandler, join, open, sqlite } from "../../runtime/client.js";
 import type { QueueOverview } from "../../runtime/jobs/overview.js";
@@ -13,6 +9,7 @@ import { DECLINED, fillShop } from "../runtime/server/http/dashboard/shop.js";
 import { NO_SQLITE, openSqlite } from "../servers/sqlite-file.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { browserFor, Visit } from "./browser.js";
+import { serveMounted } from "./mounting.js";
 
 const browser = NO_SQLITE ? void t.pass("no SQLite", { skip: NO_SQLITE }) : await browserFor(t);
 if (browser) {
@@ -25,24 +22,8 @@ if (browser) {
     cluster: cluster.dashboard({ base: "/cluster" }),
   };
   let isSignedIn = true;
-  const server = createServer(async (incoming, outgoing) => {
-    const { url = "", method = "GET" } = incoming;
-    const handler = handlers[url.split("/")[1] ?? ""];
-    if (!handler) return void outgoing.writeHead(200, { "content-type": "text/html" }).end("<h1>Login</h1>");
-    if (!isSignedIn) return void outgoing.writeHead(302, { location: "/login" }).end();
-    const body = method === "GET" ? null : Buffer.concat(await incoming.toArray());
-    const headers = incoming.headers as Record<string, string>;
-    const response = await handler(new Request(`http://internal.test${url}`, { method, headers, body }));
-    outgoing.writeHead(response.status, Object.fromEntries(response.headers));
-    const stream = Readable.from(response.body ?? []);
-    stream.pipe(outgoing).once("close", () => stream.destroy());
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  t.teardown(async () => {
-    server.close().closeAllConnections();
-    await Promise.all([app.close(), cluster.close()]);
-  });
-  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  t.teardown(() => Promise.all([app.close(), cluster.close()]));
+  const origin = await serveMounted(t, handlers, () => isSignedIn);
   const visit = await Visit.beginAt(browser, origin, 1280);
   const { page } = visit;
   const missing: string[] = [];

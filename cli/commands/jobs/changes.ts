@@ -4,14 +4,16 @@ import { InvalidArgumentError } from "commander";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { DEFAULT_ENTRIES } from "../../../runtime/api/limits.js";
 import type { Value } from "../../../runtime/api/operations.js";
+import type { JobStatus } from "../../../runtime/jobs/inspection.js";
 import { valueIn } from "../../statements/parsing/arguments.js";
 import { counted } from "../../terminal/amounts.js";
 import { printWarning } from "../../terminal/engine.js";
 import { Problem } from "../../terminal/problem.js";
 import { fileReader, load } from "../../terminal/values.js";
+import { bulkOptions, changeAll, isBulk } from "./bulk.js";
 import { timeText } from "./output.js";
 import { warnIfUnknown } from "./queue-names.js";
-import { duration, inspection, type Queues, STATES, type Subcommand, tokenOf } from "./subcommand.js";
+import { duration, inspection, type JobFlags, type Queues, type Subcommand, tokenOf } from "./subcommand.js";
 
 const DATA =
   "DATA is JSON or plain text, @FILE for the content of a file, or @- for standard input. Its default is null.";
@@ -25,6 +27,8 @@ const send: Subcommand = {
   options: (command) =>
     command
       .option("--id <id>", "an idempotency key: the same id creates no second job within a day")
+      .option("--deduplicate <time>", "with --id: how long the id stays taken (default: 1d)", duration)
+      .option("--max-attempts <n>", "override the worker's maxAttempts for this job", integer)
       .option("--delay <time>", "run the job no earlier than after this time, such as 30s, 10m or 1d", duration)
       .option("--at <time>", "run the job no earlier than this time, such as 2030-01-31T09:00Z", instant)
       .option("--group <key>", "jobs in the same group run one at a time, in order")
@@ -36,12 +40,19 @@ const send: Subcommand = {
     "ayes jobs send reindex --id products --replace --delay 30s",
   ],
   creates: true,
-  async run(store, [queue = "", data], { id, delay, at, group, priority, replace }) {
+  async run(store, [queue = "", data], { id, delay, at, group, priority, replace, deduplicate, maxAttempts }) {
     if (delay !== undefined && at !== undefined) throw new Problem("--delay and --at cannot be used together");
     if (replace && id === undefined) throw new Problem("--replace requires --id, which names the job to replace");
-    const sent = await store
-      .queue(queue)
-      .send(await dataOf(data), { id, delayMs: delay, at, group, priority, replace });
+    const sent = await store.queue(queue).send(await dataOf(data), {
+      id,
+      delayMs: delay,
+      at,
+      group,
+      priority,
+      replace,
+      deduplicateMs: deduplicate,
+      maxAttempts,
+    });
     if (sent.outcome !== "committed") throw AyesError.ofResult(sent);
     return { kind: "done", text: sent.value, facts: { outcome: sent.outcome, txn: sent.txn, id: sent.value } };
   },
@@ -52,9 +63,11 @@ const cancel: Subcommand = {
   about:
     "The signal of a running job is aborted, and its job.transaction() can no longer commit. The job is kept for a day " +
     "in the state cancelled.",
-  words: ["QUEUE", "ID"],
-  examples: ["ayes jobs cancel mails order-7"],
-  async run(store, [queue, id]) {
+  words: ["QUEUE", "[ID]"],
+  options: bulkOptions,
+  examples: ["ayes jobs cancel mails order-7", "ayes jobs cancel mails --group tenant-7"],
+  async run(store, [queue = "", id], flags) {
+    if (isBulk("cancel", id, flags)) return changeAll(store, queue, "cancel", flags);
     await (await inspection()).cancel(store, queue, id);
     return { kind: "done", text: `job ${id} was cancelled`, facts: { cancelled: id } };
   },
@@ -64,10 +77,15 @@ const retry: Subcommand = {
   summary: "retry a failed job, or all failed jobs in a queue",
   about: "Each job starts again from its first attempt. A saga whose compensation has begun cannot be retried.",
   words: ["QUEUE", "[ID]"],
-  examples: ["ayes jobs retry mails order-7", "ayes jobs retry mails"],
-  async run(store, [queue = "", id]) {
+  options: bulkOptions,
+  examples: ["ayes jobs retry mails order-7", "ayes jobs retry mails", "ayes jobs retry mails --error 'status 503'"],
+  async run(store, [queue = "", id], flags) {
+    if (isBulk("retry", id, flags)) {
+      const reply = await changeAll(store, queue, "retry", flags);
+      await explainRetries(store, queue, flags);
+      return reply;
+    }
     const count = await (await inspection()).retry(store, queue, id);
-    if (id === undefined) await explainRetries(store, queue, count);
     return { kind: "done", text: `${counted(count, "job")} will be retried`, facts: { retried: count } };
   },
 };
@@ -76,9 +94,11 @@ const run: Subcommand = {
   summary: "run a delayed or retrying job now",
   about:
     "It skips the rest of the job's delay or backoff. A suspended saga replays, and skips no wait that its handler still has.",
-  words: ["QUEUE", "ID"],
-  examples: ["ayes jobs run mails order-7"],
-  async run(store, [queue, id]) {
+  words: ["QUEUE", "[ID]"],
+  options: bulkOptions,
+  examples: ["ayes jobs run mails order-7", "ayes jobs run mails --all --state retrying"],
+  async run(store, [queue = "", id], flags) {
+    if (isBulk("run", id, flags)) return changeAll(store, queue, "run", flags);
     await (await inspection()).runNow(store, queue, id);
     return { kind: "done", text: `job ${id} is due now`, facts: { due: id } };
   },
@@ -98,15 +118,45 @@ const notify: Subcommand = {
 const remove: Subcommand = {
   summary: "delete a job without keeping a record",
   about:
-    "It removes a waiting, running or failed job. A done or cancelled job is removed only with --state. The ID - stands " +
+    "It removes a waiting, running or failed job. A done or cancelled job is removed only with --state. Without an ID, it removes the " +
+    "matching jobs of all states. The ID - stands " +
     "for the queue's unnamed schedule.",
-  words: ["QUEUE", "ID"],
-  options: (command) => command.choice("--state <state>", "the state in which to look for the job", STATES),
-  examples: ["ayes jobs remove mails order-7", "ayes jobs remove mails order-7 --state done"],
-  async run(store, [queue, id], { state }) {
-    const removed = await (await inspection()).remove(store, queue, id, state, asFlag);
+  words: ["QUEUE", "[ID]"],
+  options: bulkOptions,
+  examples: [
+    "ayes jobs remove mails order-7",
+    "ayes jobs remove mails order-7 --state done",
+    "ayes jobs remove mails --state failed --error 'no such address'",
+  ],
+  async run(store, [queue = "", id], flags) {
+    if (isBulk("remove", id, flags)) return changeAll(store, queue, "remove", flags);
+    const removed = await (await inspection()).remove(store, queue, id, flags.state, asFlag);
     const text = `${removed === "job" ? `job ${id}` : "the schedule"} was removed`;
     return { kind: "done", text, facts: { removed: id } };
+  },
+};
+
+const pause: Subcommand = {
+  summary: "stop all workers from claiming the jobs of a queue",
+  about: "Running jobs finish, and jobs can still be sent. The queue stays paused until `ayes jobs resume`.",
+  words: ["QUEUE"],
+  examples: ["ayes jobs pause mails"],
+  async run(store, [queue = ""]) {
+    await warnIfUnknown(store, queue);
+    await store.queue(queue).pause();
+    return { kind: "done", text: `queue ${queue} is paused`, facts: { paused: queue } };
+  },
+};
+
+const resume: Subcommand = {
+  summary: "resume a paused queue",
+  about: "It does nothing if the queue is not paused.",
+  words: ["QUEUE"],
+  examples: ["ayes jobs resume mails"],
+  async run(store, [queue = ""]) {
+    await warnIfUnknown(store, queue);
+    await store.queue(queue).resume();
+    return { kind: "done", text: `queue ${queue} is resumed`, facts: { resumed: queue } };
   },
 };
 
@@ -149,15 +199,21 @@ export const CHANGES: Readonly<Record<string, Subcommand>> = {
   run,
   notify,
   remove,
+  pause,
+  resume,
   schedule,
   unschedule,
 };
 
-/** A retry of all failed jobs leaves out some sagas, and finds nothing in a mistyped queue. Its count alone would hide both. */
-async function explainRetries(store: Queues, queue: string, count: number): Promise<void> {
-  if (count === 0) await warnIfUnknown(store, queue);
-  const unfinished = await (await inspection()).jobsOf(store, queue, DEFAULT_ENTRIES);
-  const left = unfinished.filter(({ compensation }) => compensation !== undefined).length;
+/** A retry of all failed jobs leaves out some sagas, which its count alone would hide. */
+async function explainRetries(store: Queues, queue: string, { group, error }: JobFlags): Promise<void> {
+  const failed: JobStatus[] = await (await inspection()).listing(store, queue, {
+    state: "failed",
+    group,
+    error,
+    withData: false,
+  });
+  const left = failed.filter(({ compensation }) => compensation !== undefined).length;
   if (left === 0) return;
   const subject = `${left === DEFAULT_ENTRIES ? "at least " : ""}${counted(left, "failed job")}`;
   printWarning(`${subject} cannot be retried, because the compensation has begun. See \`ayes jobs list ${queue}\``);

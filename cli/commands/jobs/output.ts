@@ -119,6 +119,7 @@ export function jobText(view: View, job: JobInfo): string {
     ["trace", job.traceId],
     ["undoes", job.undoing && undoingText(job.undoing)],
     ["parent", job.parent && `job ${job.parent.id} of queue ${job.parent.queue}`],
+    ["progress", job.progress === undefined ? undefined : readable(job.progress)],
     ["data", readable(job.data)],
     ["result", job.result === undefined ? job.resultError && `not stored: ${job.resultError}` : readable(job.result)],
     ...(job.steps ?? []).map((step) => ["step", stepText(step)] as const),

@@ -9,7 +9,15 @@ import { count, none } from "../../terminal/options.js";
 import { Problem } from "../../terminal/problem.js";
 import { countsText, jobsText, jobText, queuesText, schedulesText } from "./output.js";
 import { warnIfUnknown } from "./queue-names.js";
-import { duration, inspection, overview, type Queues, STATES, type Subcommand } from "./subcommand.js";
+import {
+  duration,
+  filterOptions,
+  inspection,
+  LISTED_STATES,
+  overview,
+  type Queues,
+  type Subcommand,
+} from "./subcommand.js";
 
 const DAY_MS = 86_400_000;
 
@@ -21,22 +29,28 @@ const list: Subcommand = {
     "schedules. --json has the data of each job. Done and cancelled jobs appear only with --state, which also adds results and errors to --json.",
   words: ["[QUEUE]"],
   options: (command) =>
-    command
-      .choice("--state <state>", "list the jobs in this state", [...STATES, "ready", "delayed", "retrying"])
+    filterOptions(command)
+      .choice("--state <state>", "list the jobs in this state", LISTED_STATES)
       .option("--limit <n>", `the most jobs to list (default: ${DEFAULT_ENTRIES})`, count)
       .option("--offset <n>", "skip this many jobs. It requires a single --state", none),
   examples: ["ayes jobs list mails", "ayes jobs list mails --state done --limit 20 --offset 20"],
-  async run(store, [queue], { state, limit, offset, json }, view) {
+  async run(store, [queue], { state: given, group, error, limit, offset, json = false }, view) {
+    const state = given ?? ((group ?? error) === undefined ? undefined : "all");
     const { jobBody } = await inspection();
     if (queue !== undefined) {
-      const jobs = await listWithData(store, queue, { state, limit, offset, withData: json });
+      const jobs = await listWithData(store, queue, { state, group, error, limit, offset, withData: json });
       if (jobs.length === 0) await warnIfUnknown(store, queue);
       return { kind: "table", text: jobsText(view, jobs, state), facts: { jobs: jobs.map(jobBody) } };
     }
     if ((state ?? limit ?? offset) !== undefined) {
-      throw new Problem("--state, --limit and --offset select jobs, so they require a queue: ayes jobs list QUEUE");
+      throw new Problem(
+        "--group, --error, --state, --limit and --offset select jobs, so they require a queue: ayes jobs list QUEUE",
+      );
     }
     const queues = await (await overview()).activeQueuesOf(store);
+    const paused = queues.filter(({ pausedAt }) => pausedAt !== undefined).map((one) => one.queue);
+    if (paused.length > 0 && !json)
+      printWarning(`paused: ${paused.join(", ")}. Resume with \`ayes jobs resume QUEUE\``);
     return { kind: "table", text: queuesText(view, queues), facts: { queues } };
   },
 };

@@ -21,6 +21,12 @@ export type JobFlags = RemoteFlags & {
   at?: number;
   group?: string;
   priority?: number;
+  error?: string;
+  all?: boolean;
+  dryRun?: boolean;
+  yes?: boolean;
+  deduplicate?: number;
+  maxAttempts?: number;
   replace?: boolean;
   name?: string;
   timeZone?: string;
@@ -39,7 +45,23 @@ export type Subcommand = {
   run(store: Queues, words: readonly string[], flags: JobFlags, view: View): Promise<Reply>;
 };
 
-export const STATES: readonly string[] = ["waiting", "running", "failed", "done", "cancelled", "all"];
+export const LISTED_STATES: readonly string[] = [
+  "waiting",
+  "running",
+  "failed",
+  "done",
+  "cancelled",
+  "all",
+  "ready",
+  "delayed",
+  "retrying",
+];
+
+export function filterOptions(command: Command): Command {
+  return command
+    .option("--group <key>", "only jobs of this group")
+    .option("--error <text>", "only jobs whose latest error contains this text");
+}
 
 /** Loads the code of jobs only when a subcommand runs, so that help starts fast. */
 export function inspection(): Promise<typeof import("../../../runtime/jobs/inspection.js")> {

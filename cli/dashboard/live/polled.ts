@@ -3,10 +3,17 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Refusal } from "./ask.js";
 
-type Polled<Answer> = { answer: Answer | undefined; problem: Refusal | undefined; again(): void };
+export type Polled<Answer> = { answer: Answer | undefined; problem: Refusal | undefined; again(): void };
 
-/** Calls `asked` at once, whenever `about` changes, and every `everyMs`. */
-export function usePolled<Answer>(asked: () => Promise<Answer>, about: string, everyMs: number): Polled<Answer> {
+const MAX_REST_MS = 20_000;
+
+/** Calls `asked` at once, whenever `about` changes, and every `everyMs`. After a slow call it rests `restFactor` times as long as that took. */
+export function usePolled<Answer>(
+  asked: () => Promise<Answer>,
+  about: string,
+  everyMs: number,
+  restFactor = 0,
+): Polled<Answer> {
   const [answer, setAnswer] = useState<Answer | undefined>(undefined);
   const [problem, setProblem] = useState<Refusal | undefined>(undefined);
   const latest = useRef(asked);
@@ -17,6 +24,7 @@ export function usePolled<Answer>(asked: () => Promise<Answer>, about: string, e
     let over = false;
     const look = async () => {
       clearTimeout(timer);
+      const startedAt = performance.now();
       if (!document.hidden) {
         await latest.current().then(
           (found) => {
@@ -28,7 +36,11 @@ export function usePolled<Answer>(asked: () => Promise<Answer>, about: string, e
         );
       }
       clearTimeout(timer);
-      if (!over) timer = setTimeout(look, everyMs);
+      if (!over)
+        timer = setTimeout(
+          look,
+          Math.max(everyMs, Math.min(MAX_REST_MS, (performance.now() - startedAt) * restFactor)),
+        );
     };
     wake.current = () => void look();
     void look();

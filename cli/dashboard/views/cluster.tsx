@@ -14,7 +14,7 @@ import { Begin } from "./begin.js";
 import { headlinesOf, silentFor } from "./headline.js";
 import { Links } from "./links.js";
 import { Headlines } from "./overview/headlines.js";
-import { DeadLetters, jobHeadlines, useJobHealth } from "./overview/job-health.js";
+import { JobProblems, jobHeadlines, useJobHealth } from "./overview/job-health.js";
 import { Processes } from "./processes.js";
 import { Tours } from "./tours.js";
 
@@ -33,7 +33,7 @@ export function ClusterView() {
   return (
     <section>
       <Headlines headlines={headlines} chaos={status.chaos} />
-      <DeadLetters health={jobs} />
+      <JobProblems health={jobs} />
       <h2>Processes</h2>
       <p class="faint under-head">{summaryOf(status)}</p>
       <Processes status={status} />

@@ -16,6 +16,9 @@ export type Headline = {
   txn?: string;
   /** A node that a restart brings back. */
   restart?: string;
+  /** A queue to pause or resume. */
+  pausing?: { queue: string; isPaused: boolean };
+  link?: { href: string; label: string };
 };
 
 /** Younger ones are simply under way. */

@@ -5,10 +5,10 @@ import type { ScanPage, Snapshot } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
 import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
 import type { KeyAccess, QueueStatus } from "../job-store.js";
-import { delayKindOf } from "../job-store.js";
 import { countOf, entriesOf } from "../key-requests.js";
 import { blockedJobs } from "./inspection.js";
 import { allOf, idIn, type JobRow, type ReplacementRow, rangeOf, SCHEDULE, WAITING_RANGES } from "./layout.js";
+import { kindOf, PAGE_ROWS } from "./summaries.js";
 
 export type Counting = Pick<KeyAccess, "snapshot" | "count">;
 
@@ -92,10 +92,15 @@ export async function jobCounts(keys: KeyAccess, queue: string): Promise<JobCoun
   const now = Date.now();
   const later = { delayed: 0, retrying: 0 };
   const count = (row: JobRow): void => {
-    if ((row.dueAt ?? now) > now) later[delayKindOf(row)] += 1;
+    const kind = kindOf(row, now);
+    if (kind !== "ready") later[kind] += 1;
   };
   for (const parts of [["then"], ["priority", "then"]]) {
-    const range = { ...rangeOf(allOf("waiting", queue, ...parts)), start: allOf("waiting", queue, ...parts, now) };
+    const range = {
+      ...rangeOf(allOf("waiting", queue, ...parts)),
+      start: allOf("waiting", queue, ...parts, now),
+      limit: PAGE_ROWS,
+    };
     for await (const { key, value } of entriesOf<JobRow>(keys, range)) if (idIn(key) !== SCHEDULE) count(value);
   }
   for await (const { row } of blockedJobs(keys, queue)) count(row);

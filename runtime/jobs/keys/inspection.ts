@@ -1,4 +1,4 @@
-/** Reads jobs by id and by state. */
+/** Reads jobs by id, and the rows of a range. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { asAyesError } from "../../api/errors.js";
@@ -6,29 +6,25 @@ import type { JobState } from "../../api/jobs.js";
 import type { Check } from "../../api/operations.js";
 import type { ReadResult } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
-import type { JobPage, JobRecord, KeyAccess, WaitingKind } from "../job-store.js";
-import { delayKindOf } from "../job-store.js";
+import type { JobRecord, KeyAccess } from "../job-store.js";
 import { chunksOf, entriesOf, type KeyReader, readAll, readEncoded } from "../key-requests.js";
-import { type FinishedRow, finishedRecord } from "./history.js";
+import { finishedRecord } from "./history.js";
 import {
   allOf,
   dataKey,
-  type FinishedState,
   idIn,
   type JobRow,
   type KeyRange,
   type Placed,
   type RunningRow,
-  rangeOf,
   renewalKey,
   replacementDataKey,
   SCHEDULE,
-  WAITING_RANGES,
   withSender,
 } from "./layout.js";
 import { JobLookup, keysOfId } from "./lookup.js";
-import { byUrgency } from "./polling.js";
 import { inlineData, recordOf } from "./rows.js";
+import { PAGE_ROWS } from "./summaries.js";
 
 /** The ids whose keys share the first read. A read returns up to 32 MiB, and the data of a job has up to 1 MiB. */
 const IDS_PER_READ = 24;
@@ -151,63 +147,6 @@ async function renewalsOf(reader: KeyReader, jobs: readonly ListedJob[]): Promis
   return new Map(read.map(({ value = 0 }, index) => [names[index], Number(value)]));
 }
 
-export async function listJobs(
-  keys: KeyAccess,
-  queue: string,
-  state: JobState,
-  { limit, offset, isSummary, only }: JobPage,
-): Promise<JobRecord[]> {
-  const count = offset + limit;
-  if (state === "done" || state === "cancelled") return listFinished(keys, queue, state, { limit, offset });
-  const jobs = await (state === "waiting"
-    ? firstWaiting(keys, queue, count, only)
-    : take(rowsUnder(keys, allOf(state, queue), count), count));
-  return recordsOf(keys, queue, state, jobs.slice(offset, count), isSummary);
-}
-
-async function listFinished(
-  keys: KeyAccess,
-  queue: string,
-  state: FinishedState,
-  { limit, offset }: JobPage,
-): Promise<JobRecord[]> {
-  const scan = { prefix: allOf(state, queue), reverse: true, limit: pageSize(offset + limit) };
-  const entries = (await take(entriesOf<FinishedRow>(keys, scan), offset + limit)).slice(offset);
-  const records: (JobRecord | undefined)[] = [];
-  await eachOf([...entries.entries()], CONCURRENCY, async ([index, { key, value }]) => {
-    records[index] = await finishedRecord(keys, queue, { state, serial: idIn(key), finished: value });
-  });
-  return records.filter((record) => record !== undefined);
-}
-
-/** Due jobs come first, then delayed jobs, and then the jobs that wait for other jobs. */
-async function firstWaiting(keys: KeyAccess, queue: string, count: number, only?: WaitingKind): Promise<ListedJob[]> {
-  const now = Date.now();
-  const isSelected = ({ row }: ListedJob): boolean =>
-    only === undefined || only === ((row.dueAt ?? now) <= now ? "ready" : delayKindOf(row));
-  const found = await Promise.all(
-    rangesOf(queue, only, now).map((range) =>
-      take(rowsUnder(keys, range, only === "retrying" ? undefined : count), count, isSelected),
-    ),
-  );
-  const dueIn = ({ row: { dueAt = now } }: ListedJob): number => Math.max(0, dueAt - now);
-  const jobs = found.flat().sort((left, right) => dueIn(left) - dueIn(right) || byUrgency(left, right));
-  return jobs.length >= count
-    ? jobs
-    : [...jobs, ...(await take(blockedJobs(keys, queue), count - jobs.length, isSelected))];
-}
-
-/** The ranges that can hold the selected jobs. Those of delayed jobs sort by due time, so they are cut at the present. */
-function rangesOf(queue: string, only: WaitingKind | undefined, now: number): KeyRange[] {
-  return WAITING_RANGES.flatMap((parts) => {
-    const whole = rangeOf(allOf("waiting", queue, ...parts));
-    if (only === undefined) return whole;
-    if (parts.at(-1) === "now") return only === "ready" ? whole : [];
-    const future = allOf("waiting", queue, ...parts, now + 1);
-    return only === "ready" ? { ...whole, end: future } : { ...whole, start: future };
-  });
-}
-
 /** The jobs that wait for earlier jobs of their group, or for the lease of the job that they replace. */
 export async function* blockedJobs(keys: Pick<KeyAccess, "snapshot">, queue: string): AsyncGenerator<ListedJob> {
   let group: string | undefined;
@@ -223,7 +162,7 @@ export async function* blockedJobs(keys: Pick<KeyAccess, "snapshot">, queue: str
 /** Leaves out the placeholder of the schedule, and cancelled jobs whose lease has not ended yet. */
 export async function* rowsUnder(
   keys: Pick<KeyAccess, "snapshot">,
-  where: string | KeyRange,
+  where: string | (KeyRange & { reverse?: boolean }),
   expected: number = Number.POSITIVE_INFINITY,
 ): AsyncGenerator<ListedJob> {
   const range = typeof where === "string" ? { prefix: where } : where;
@@ -234,7 +173,7 @@ export async function* rowsUnder(
 }
 
 function pageSize(expected: number): number {
-  return Math.min(1000, expected + 1);
+  return Math.min(PAGE_ROWS, expected + 1);
 }
 
 export async function take<T>(

@@ -22,27 +22,29 @@ import type {
   NewJob,
   QueueListener,
 } from "../job-store.js";
-import { chunksOf, commit, entriesOf, scannerOf } from "../key-requests.js";
+import { commit, entriesOf, scannerOf } from "../key-requests.js";
 import { LostClaims } from "../lost-claims.js";
+import type { BulkChange } from "../selection/summary.js";
+import { changeMany } from "./bulk-changes.js";
 import { Claimer } from "./claiming.js";
 import { Completion } from "./completion.js";
 import { jobCounts, queueStatuses } from "./counts.js";
 import { Heartbeats } from "./heartbeat.js";
-import { getJobs, listJobs } from "./inspection.js";
+import { getJobs } from "./inspection.js";
 import { allOf, idIn, type RunningRow, runningKey } from "./layout.js";
 import { LeaseMonitor } from "./lease-expiry.js";
+import { listJobs, scanJobs } from "./listing.js";
 import { JobLookup } from "./lookup.js";
 import { Notifications } from "./notifications.js";
 import { leasedJob } from "./rows.js";
 import { Sender } from "./sending.js";
-import { queueStats } from "./stats.js";
+import { expiredLeases, queueStats } from "./stats.js";
+import { blockersOf } from "./summaries.js";
 import { findUnfinished } from "./transfer.js";
 import { Transitions } from "./transitions.js";
 
 /** The most claims and polls in progress, for all queues together. */
 const POLL_CONCURRENCY = 6;
-/** As many retries fit into a transaction of etcd, with the longest errors. */
-const RETRIES_PER_COMMIT = 4;
 
 type QueueState = { claimer: Claimer; monitor: LeaseMonitor };
 
@@ -54,6 +56,9 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
   readonly reader: JobReader = {
     get: (queue, ids) => getJobs(this.#keys, queue, ids),
     list: (queue, state, page) => listJobs(this.#keys, queue, state, page),
+    scan: (queue, state) => scanJobs(this.#keys, queue, state),
+    blockers: (queue, groups) => blockersOf(this.#keys, queue, groups),
+    expiredLeases: () => expiredLeases(this.#keys),
     counts: (queue) => jobCounts(this.#keys, queue),
     queues: () => queueStatuses(this.#keys),
     stats: () => queueStats(this.#keys),
@@ -150,20 +155,12 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
     return this.#change((transitions) => transitions.cancel(queue, id, 0, true));
   }
 
-  async retry(queue: string, id?: string): Promise<number> {
-    const ids = id === undefined ? [] : [id];
-    if (id === undefined) {
-      for await (const { key } of entriesOf(this.#keys, { prefix: allOf("failed", queue), values: false }))
-        ids.push(idIn(key));
-    }
-    let count = 0;
-    for (const some of chunksOf(ids, RETRIES_PER_COMMIT)) {
-      const retried = await this.#change((transitions) =>
-        Promise.all(some.map((one) => transitions.retry(queue, one))),
-      );
-      count += retried.filter(Boolean).length;
-    }
-    return count;
+  async retry(queue: string, id: string): Promise<number> {
+    return Number(await this.#change((transitions) => transitions.retry(queue, id)));
+  }
+
+  changeMany(change: BulkChange): Promise<number> {
+    return changeMany(this.#keys, change);
   }
 
   /** Whether the queue has waiting, running or failed jobs. The commit does not check it. */

@@ -8,6 +8,8 @@ import { LEASE_LOST } from "../../participants/database/jobs/job-tables.js";
 import { grouped } from "../../support/text.js";
 import { type JobChange, type JobTransaction, type KeyAccess, type NewJob, needsLease } from "../job-store.js";
 import { BATCH_SIZE, isSmall, isTooLarge } from "../key-requests.js";
+import { JOB_CHANGED, type JobSummary } from "../selection/summary.js";
+import { isStill } from "./bulk-changes.js";
 import type { KeyTransaction } from "./groups.js";
 import { dataKey, groupKey, runningKey, sentKey } from "./layout.js";
 import { repeatedSends } from "./repeated-ids.js";
@@ -50,6 +52,8 @@ export class Sender {
     if (contended.length > 0 && t.afterAttempt) await this.#queue.enter(contended, (leave) => t.afterAttempt?.(leave));
     try {
       if (reads.length > 0) await t.read(reads);
+      for (const job of changes.flatMap(expectedKeyJobsOf))
+        if (!(await isStill(t, this.#keys, job))) t.abort(JOB_CHANGED);
       const repeated = await repeatedSends(t, this.#keys, changes);
       for (const change of changes) if (!repeated.has(change)) await apply(t, transitions, change);
     } catch (error) {
@@ -112,6 +116,10 @@ async function apply(t: Writer, transitions: Transitions, change: JobChange): Pr
     default:
       return (await transitions.finish(change)) || t.abort(LEASE_LOST);
   }
+}
+
+function expectedKeyJobsOf(change: JobChange): JobSummary[] {
+  return change.kind === "cancel" && typeof change.expected?.locator === "string" ? [change.expected] : [];
 }
 
 /** The keys that a change is certain to read. One request reads them for all changes. */

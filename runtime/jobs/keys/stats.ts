@@ -3,35 +3,85 @@
 import { LIMITS } from "../../api/limits.js";
 import type { SnapshotScan } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
-import type { QueueStats } from "../job-store.js";
-import { delayKindOf } from "../job-store.js";
+import type { KeyAccess, QueueStats } from "../job-store.js";
 import { countOf, entriesOf } from "../key-requests.js";
-import { type DoneSample, recentOf, SAMPLE_SIZE, sortedByQueue } from "../queue-status.js";
+import { type DoneSample, NO_STATUS, RECENT_MS, recentOf, sampleSizeFor, sortedByQueue } from "../queue-status.js";
 import { CONCURRENCY, type Counting, queuesUnder, statusOf } from "./counts.js";
 import type { FinishedRow } from "./history.js";
 import { blockedJobs, take } from "./inspection.js";
 import { allOf, idIn, type JobRow, rangeOf, SCHEDULE } from "./layout.js";
+import { listJobs } from "./listing.js";
+import { blockersOf, kindOf, PAGE_ROWS } from "./summaries.js";
 
 /** Only a row tells a delay from a retry. Jobs beyond this many count as delayed, or as ready if they wait for their group. */
 const MAX_ROWS = 5000;
+/** A queue counts as idle if none of its newest so many done jobs is recent. */
+const PROBED_ROWS = 20;
+const LEASES_EXAMINED = 100;
 
 export async function queueStats(keys: Counting): Promise<QueueStats[]> {
   const kinds = ["waiting", "running", "failed", "done", "cancelled"];
   const names = await Promise.all(kinds.map((kind) => queuesUnder(keys, kind)));
   const stats: QueueStats[] = [];
-  await eachOf([...new Set(names.flat())], CONCURRENCY, async (queue) => stats.push(await statsOf(keys, queue)));
+  const [unfinished, withDone] = [new Set(names.slice(0, 3).flat()), new Set(names[3])];
+  const size = sampleSizeFor(withDone.size);
+  await eachOf([...new Set(names.flat())], CONCURRENCY, async (queue) => {
+    const status = unfinished.has(queue) ? await statusOf(keys, queue) : { queue, ...NO_STATUS };
+    const later = status.waiting === 0 ? { delayed: 0, retrying: 0 } : await laterJobs(keys, queue);
+    // The reads are not one snapshot, so the sum is made to agree with its parts.
+    const ready = Math.max(0, status.waiting - later.delayed - later.retrying);
+    const recent = recentOf(withDone.has(queue) ? await samplesOf(keys, queue, size) : [], size);
+    const blocked = status.failed > 0 && ready > 0 && (await blockedOf(keys, queue));
+    stats.push({
+      ...status,
+      waiting: ready + later.delayed + later.retrying,
+      ready,
+      ...later,
+      recent,
+      ...(blocked && { blocked }),
+    });
+  });
   return sortedByQueue(stats);
 }
 
-async function statsOf(keys: Counting, queue: string): Promise<QueueStats> {
-  const status = await statusOf(keys, queue);
-  const later = status.waiting === 0 ? { delayed: 0, retrying: 0 } : await laterJobs(keys, queue);
-  const newest = { prefix: allOf("done", queue), reverse: true, limit: SAMPLE_SIZE };
-  const done = await take(entriesOf<FinishedRow>(keys, newest), SAMPLE_SIZE);
-  // The reads are not one snapshot, so the sum is made to agree with its parts.
-  const ready = Math.max(0, status.waiting - later.delayed - later.retrying);
-  const recent = recentOf(done.map(({ value }) => sampleOf(value)));
-  return { ...status, waiting: ready + later.delayed + later.retrying, ready, ...later, recent };
+export async function expiredLeases(keys: KeyAccess): Promise<Map<string, number>> {
+  const counts = new Map<string, number>();
+  await eachOf(await queuesUnder(keys, "running"), CONCURRENCY, async (queue) => {
+    const now = Date.now();
+    const running = await listJobs(keys, queue, "running", { limit: LEASES_EXAMINED, offset: 0, isSummary: true });
+    counts.set(
+      queue,
+      running.filter(({ leaseExpiresAt }) => leaseExpiresAt !== undefined && leaseExpiresAt <= now).length,
+    );
+  });
+  return counts;
+}
+
+async function blockedOf(keys: Counting, queue: string): Promise<QueueStats["blocked"]> {
+  const now = Date.now();
+  const due = (await take(blockedJobs(keys, queue), MAX_ROWS))
+    .map(({ row }) => row)
+    .filter((row) => kindOf(row, now) === "ready");
+  const blockers = await blockersOf(keys, queue, [...new Set(due.flatMap(({ group }) => group ?? []))]);
+  const waits = due
+    .filter(({ group = "" }) => blockers.has(group))
+    .map(({ sentAt, dueAt = 0 }) => now - Math.max(sentAt, dueAt));
+  const [by] = [...blockers.values()].sort();
+  return by === undefined
+    ? undefined
+    : { count: waits.length, groups: blockers.size, oldestMs: Math.max(0, ...waits), by };
+}
+
+async function samplesOf(keys: Counting, queue: string, size: number): Promise<DoneSample[]> {
+  const [first] = (
+    await keys.snapshot({ scans: [{ prefix: allOf("done", queue), reverse: true, limit: PROBED_ROWS }] })
+  ).pages;
+  const samples = (first?.entries ?? []).map(({ value }) => sampleOf(value as FinishedRow));
+  if (!first?.next || samples.length >= size || samples.every(({ ageMs }) => ageMs >= RECENT_MS)) return samples;
+  for await (const { value } of entriesOf<FinishedRow>(keys, { ...first.next, limit: Math.min(PAGE_ROWS, size) })) {
+    if (samples.push(sampleOf(value)) === size) break;
+  }
+  return samples;
 }
 
 function sampleOf({ row: { sentAt, dueAt = 0, startedAt = sentAt }, finishedAt, keptUntil }: FinishedRow): DoneSample {
@@ -43,13 +93,17 @@ async function laterJobs(keys: Counting, queue: string): Promise<{ delayed: numb
   const now = Date.now();
   const later = { delayed: 0, retrying: 0 };
   const count = (row: JobRow): void => {
-    if ((row.dueAt ?? now) > now) later[delayKindOf(row)] += 1;
+    const kind = kindOf(row, now);
+    if (kind !== "ready") later[kind] += 1;
   };
   for (const parts of [["then"], ["priority", "then"]]) {
     const [prefix, start] = [allOf("waiting", queue, ...parts), allOf("waiting", queue, ...parts, now)];
-    const rows = await take(entriesOf<JobRow>(keys, { ...rangeOf(prefix), start }), MAX_ROWS);
-    for (const { key, value } of rows) if (idIn(key) !== SCHEDULE) count(value);
-    if (rows.length === MAX_ROWS) later.delayed += Math.max(0, (await countFrom(keys, prefix, start)) - MAX_ROWS);
+    let rows = 0;
+    for await (const { key, value } of entriesOf<JobRow>(keys, { ...rangeOf(prefix), start, limit: PAGE_ROWS })) {
+      if (idIn(key) !== SCHEDULE) count(value);
+      if (++rows === MAX_ROWS) break;
+    }
+    if (rows === MAX_ROWS) later.delayed += Math.max(0, (await countFrom(keys, prefix, start)) - MAX_ROWS);
   }
   for (const { row } of await take(blockedJobs(keys, queue), MAX_ROWS)) count(row);
   return later;

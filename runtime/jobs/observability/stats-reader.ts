@@ -3,10 +3,12 @@
 import type { Store } from "../../api/store.js";
 import { SingleFlight } from "../../async/single-flight.js";
 import type { QueueStats } from "../job-store.js";
-import { NO_STATS, withSchedules } from "../queue-status.js";
+import { pausedQueues } from "../pausing.js";
+import { NO_STATS, sortedByQueue, withSchedules } from "../queue-status.js";
 
-/** With fewer unfinished jobs than this, each call counts them again. */
+/** With fewer unfinished jobs and fewer queues than this, each call counts them again. */
 const MANY_JOBS = 50_000;
+const MANY_QUEUES = 500;
 /** Otherwise a result is reused for this many times as long as it took, so that counting keeps a connection busy for 2% of the time. */
 const REST_FACTOR = 50;
 const MAX_REST_MS = 60_000;
@@ -17,14 +19,27 @@ export class StatsReader {
   readonly #reading = new SingleFlight<QueueStats[]>();
   #last: QueueStats[] = [];
   #validUntil = 0;
+  #changedAt = 0;
 
   constructor(count: () => Promise<QueueStats[]>, keys: Pick<Store, "snapshot">) {
     this.#count = count;
     this.#keys = keys;
   }
 
+  /** The pauses are always current, and a paused queue is listed even if it has no jobs. */
   async read(): Promise<QueueStats[]> {
-    return performance.now() < this.#validUntil ? this.#last : this.#reading.run(() => this.#refresh());
+    const counting = performance.now() < this.#validUntil ? this.#last : this.#reading.run(() => this.#refresh());
+    const [queues, paused] = await Promise.all([counting, pausedQueues(this.#keys)]);
+    if (paused.size === 0) return queues;
+    const byName = new Map(queues.map((stats) => [stats.queue, stats]));
+    for (const [queue, pausedAt] of paused) byName.set(queue, { queue, ...NO_STATS, ...byName.get(queue), pausedAt });
+    return sortedByQueue(byName.values());
+  }
+
+  /** An operator who has changed many jobs expects to see the effect. */
+  invalidate(): void {
+    this.#validUntil = 0;
+    this.#changedAt = performance.now();
   }
 
   async #refresh(): Promise<QueueStats[]> {
@@ -32,7 +47,8 @@ export class StatsReader {
     this.#last = await withSchedules(this.#count(), this.#keys, NO_STATS);
     const now = performance.now();
     const jobs = this.#last.reduce((sum, { waiting, running, failed }) => sum + waiting + running + failed, 0);
-    if (jobs >= MANY_JOBS) this.#validUntil = now + Math.min(MAX_REST_MS, (now - startedAt) * REST_FACTOR);
+    if ((jobs >= MANY_JOBS || this.#last.length >= MANY_QUEUES) && startedAt > this.#changedAt)
+      this.#validUntil = now + Math.min(MAX_REST_MS, (now - startedAt) * REST_FACTOR);
     return this.#last;
   }
 }

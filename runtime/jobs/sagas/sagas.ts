@@ -12,6 +12,7 @@ import type { ClaimedJob, Ending, JobChange, JobRecord, JobStore, JobTransaction
 import { needsLease } from "../job-store.js";
 import { commit, readAll } from "../key-requests.js";
 import { DEFAULT_POLICY, variantsOf } from "../policy.js";
+import type { BulkChange, JobSummary } from "../selection/summary.js";
 import { type Orphans, reportToParent } from "./children.js";
 import {
   childId,
@@ -29,6 +30,8 @@ import { SagaTransitions } from "./transitions.js";
 
 /** How many sagas of one batch end concurrently. It is below 10, the default size of most connection pools. */
 const CONCURRENCY = 8;
+/** A bulk action can run for minutes, so it leaves most of the pool to the application. */
+const BULK_CONCURRENCY = 4;
 
 /** What an attempt knows about its saga. */
 export type KnownSteps = {
@@ -169,30 +172,57 @@ export class Sagas {
     return wasUnfinished || wasKept;
   }
 
+  async retry(queue: string, id: string): Promise<number> {
+    const [job] = await this.#store.reader.get(queue, [id]);
+    return job?.state === "failed" && (await this.retryable([job])).length > 0
+      ? this.#store.writer.retry(queue, id)
+      : 0;
+  }
+
   /** Leaves out the jobs whose compensation has begun. A job that slips through by a race fails at its first step. */
-  async retry(queue: string, id?: string): Promise<number> {
-    const failed = id === undefined ? await this.#failedIfSagas(queue) : await this.#store.reader.get(queue, [id]);
-    if (!failed) return this.#store.writer.retry(queue);
-    const jobs = failed.filter((job) => job?.state === "failed") as JobRecord[];
-    const heads = await this.#headsOf(jobs);
-    let count = 0;
-    for (const [index, job] of jobs.entries()) {
-      const head = heads[index];
-      if (head?.sentAt !== job.sentAt || head.state === "open") count += await this.#store.writer.retry(queue, job.id);
+  async retryable<Job extends JobName & { sentAt: number }>(jobs: readonly Job[]): Promise<Job[]> {
+    const heads = await this.#headsInQueue(jobs);
+    return jobs.filter(({ sentAt }, index) => heads[index]?.sentAt !== sentAt || heads[index].state === "open");
+  }
+
+  /** A job without a head cannot begin a saga unless it runs, so only the other jobs need a commit each. */
+  async changeMany(change: BulkChange): Promise<number> {
+    const { action, jobs, keepMs } = change;
+    const write = (some: readonly JobSummary[]) =>
+      some.length > 0 ? this.#store.writer.changeMany({ ...change, jobs: some }) : 0;
+    if (action === "retry" || action === "run") return write(action === "retry" ? await this.retryable(jobs) : jobs);
+    const heads = await this.#headsInQueue(jobs);
+    if (!jobs.some(isUnfinished)) {
+      const sagas = jobs.filter(({ sentAt }, index) => heads[index]?.sentAt === sentAt);
+      await eachOf(sagas, BULK_CONCURRENCY, (job) =>
+        commit(this.#keys, (t) => new SagaTransitions(t, this.#keys).forget(job)),
+      );
+      return write(jobs);
     }
+    const single = new Set(
+      jobs.filter(
+        (job, index) => heads[index] || job.state === "running" || job.mayFollowAnother || belongsToSaga(job),
+      ),
+    );
+    let count = await write(jobs.filter((job) => !single.has(job)));
+    await eachOf([...single], BULK_CONCURRENCY, async (job) => {
+      if (await this.#cancelUnchanged(job, keepMs)) count += 1;
+    });
     return count;
   }
 
-  /** All failed jobs, or undefined if the queue has no saga. */
-  async #failedIfSagas(queue: string): Promise<JobRecord[] | undefined> {
-    const failed: JobRecord[] = [];
-    for (let offset = 0; failed.length === offset; offset += LIMITS.pageEntries) {
-      failed.push(
-        ...(await this.#store.reader.list(queue, "failed", { limit: LIMITS.pageEntries, offset, isSummary: true })),
-      );
-      if (offset === 0 && failed.length > 0 && !(await this.#hasSagas(queue))) return undefined;
+  async #cancelUnchanged(expected: JobSummary, keepMs: number): Promise<boolean> {
+    try {
+      return await this.#commitOne({ kind: "cancel", queue: expected.queue, id: expected.id, keepMs, expected });
+    } catch (error) {
+      if (asAyesError(error).code === "declined") return false;
+      throw error;
     }
-    return failed;
+  }
+
+  /** For jobs of one queue. The answer is empty if that queue has no sagas. */
+  async #headsInQueue(jobs: readonly JobName[]): Promise<(Head | undefined)[]> {
+    return jobs[1] && !(await this.#hasSagas(jobs[1].queue)) ? [] : this.#headsOf(jobs);
   }
 
   async #hasSagas(queue: string): Promise<boolean> {
@@ -218,7 +248,7 @@ function requireCancellable(cancelled: readonly JobName[], changes: readonly Job
   });
 }
 
-function isUnfinished(job: JobRecord | undefined): boolean {
+function isUnfinished(job: Pick<JobRecord, "state"> | undefined): boolean {
   return job !== undefined && job.state !== "done" && job.state !== "cancelled";
 }
 

@@ -4,13 +4,15 @@ import { AyesError } from "../../api/errors.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { type Fragment, q } from "../../participants/database/fragment.js";
 import { LEASE_LOST } from "../../participants/database/jobs/job-tables.js";
-import { OWNER, STAGE } from "../../participants/database/jobs/layout.js";
+import { OWNER } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
 import { columns, flag, type Sql, updateId, withIds } from "../../participants/database/jobs/sql.js";
 import { type ClaimedJob, type JobChange, type NewJob, needsLease } from "../job-store.js";
+import { JOB_CHANGED } from "../selection/summary.js";
 import { type JobHome, requiringColumns } from "./added-columns.js";
 import { cancelStatement, completionOf, IS_CANCELLABLE, leaseOf, underLease } from "./endings.js";
 import { heldByKeys } from "./key-jobs.js";
+import { dueNow, lockingUnchanged } from "./operations.js";
 import { adoptStatements, insertStatements } from "./sending/inserts.js";
 
 /** The keys to lock before the inserts draw their numbers. Then the numbers within a group follow the order of the commits. */
@@ -78,11 +80,11 @@ function* byId(sql: Sql, change: JobChange & { kind: "cancel" | "wake" }): Scrip
   const found = yield [
     q`select ${columns(flag(isDelayed))} ${withIds(sql, queue, [id])} and ${IS_CANCELLABLE} ${sql.forUpdate}`,
   ];
+  const expected = change.kind === "cancel" ? change.expected : undefined;
+  if (typeof expected?.locator === "number" && (yield* lockingUnchanged(sql, [expected])).length === 0) {
+    throw new AyesError("declined", JOB_CHANGED);
+  }
   if (found.some(([delayed]) => kind === "cancel" || Number(delayed) === 1)) onChange?.();
   if (change.kind === "cancel") return cancelStatement(sql, queue, id, change.keepMs);
-  const due = updateId(sql, queue, id, {
-    sort_at: q`case when stage = ${STAGE.pending} then ${sql.now} else sort_at end`,
-    due_at: sql.now,
-  });
-  return q`${due} and ${isDelayed}`;
+  return q`${updateId(sql, queue, id, dueNow(sql))} and ${isDelayed}`;
 }

@@ -6,6 +6,7 @@ import { type Fragment, q } from "../../participants/database/fragment.js";
 import { OWNER, STAGE } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
 import { columns, inStage, type Sql, update } from "../../participants/database/jobs/sql.js";
+import { ERASED } from "./endings.js";
 import type { JobDatabase } from "./job-database.js";
 
 const STAGES = [STAGE.done, STAGE.cancelled, STAGE.forgotten];
@@ -95,10 +96,9 @@ function* cleaning(sql: Sql, queue: string): Script<number> {
   const [deleted = [], forgotten = []] = [0, 1].map((kind) =>
     rows.filter((row) => Number(row[1]) === kind).map(([number]) => Number(number)),
   );
-  const emptied = { data: null, data_bytes: null, result: null, result_bytes: null, error: null, errors: null };
   if (deleted.length > 0) yield [sql.deleteFrom(sql.jobs, q`number ${sql.among(deleted)}`)];
   if (forgotten.length > 0)
-    yield [update(sql, forgotten, { ...emptied, stage: STAGE.forgotten, sort_at: q`deduplicates_until` })];
+    yield [update(sql, forgotten, { ...ERASED, stage: STAGE.forgotten, sort_at: q`deduplicates_until` })];
   return rows.length;
 }
 

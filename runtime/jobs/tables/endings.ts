@@ -11,6 +11,7 @@ import type { Completion, Lease } from "../../participants/database/jobs/job-tab
 import { OWNER, REPLACED, STAGE } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
 import {
+  type Assignments,
   cellsOf,
   columns,
   encodedIn,
@@ -236,10 +237,25 @@ export function errorsIn(selected: unknown): JobError[] {
 /** The condition for the jobs that `cancelStatement` changes. */
 export const IS_CANCELLABLE: Fragment = q`reserved in (${OWNER}, ${REPLACED}) and state in ('waiting', 'running', 'failed')`;
 
-/** A running job keeps its lease, and with it its stage and its turn. */
+/** What a row loses when its job is removed or its retention ends. */
+export const ERASED: Assignments = {
+  data: null,
+  data_bytes: null,
+  result: null,
+  result_bytes: null,
+  error: null,
+  errors: null,
+};
+
 export function cancelStatement(sql: Sql, queue: string, id: string, keepMs: number): Fragment {
+  return q`${updateId(sql, queue, id, cancellation(sql, keepMs))} and ${IS_CANCELLABLE}`;
+}
+
+/** A running job keeps its lease, and with it its stage and its turn. */
+export function cancellation(sql: Sql, keepMs: number): Assignments {
   const keptUntil = q`${sql.now} + ${sql.value(keepMs)}`;
-  const cancelling = updateId(sql, queue, id, {
+  return {
+    ...(keepMs === 0 && ERASED),
     stage: q`case when lease is not null then stage when turn is not null then ${STAGE.pending} else ${STAGE.cancelled} end`,
     sort_at: q`case when lease is not null then sort_at when turn is not null then 0 else ${keptUntil} end`,
     sort_rank: 0,
@@ -247,6 +263,5 @@ export function cancelStatement(sql: Sql, queue: string, id: string, keepMs: num
     state: q`'cancelled'`,
     kept_until: keptUntil,
     finished_at: sql.now,
-  });
-  return q`${cancelling} and ${IS_CANCELLABLE}`;
+  };
 }

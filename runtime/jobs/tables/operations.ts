@@ -1,12 +1,26 @@
-/** Removes and retries jobs, each in a transaction of its own. */
+/** Removes one job, or changes a batch of jobs, in a transaction of its own. */
 
 import { type Fragment, q } from "../../participants/database/fragment.js";
 import { STAGE, TURN } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
-import { columns, IS_FINISHED, inStage, type Sql, update, withIds } from "../../participants/database/jobs/sql.js";
-import { cancelStatement, IS_CANCELLABLE } from "./endings.js";
+import {
+  type Assignments,
+  columns,
+  IS_FINISHED,
+  type Sql,
+  update,
+  withIds,
+  withNumbers,
+} from "../../participants/database/jobs/sql.js";
+import { type BulkChange, isUnchanged, type JobSummary } from "../selection/summary.js";
+import { cancellation, cancelStatement, ERASED, IS_CANCELLABLE } from "./endings.js";
+import { isKept, summaryColumns, summaryIn } from "./reading/summaries.js";
 
-const RETRY_BATCH = 1000;
+const FORGOTTEN: Assignments = {
+  ...ERASED,
+  kept_until: 0,
+  sort_at: q`case when stage >= ${STAGE.done} then 0 else sort_at end`,
+};
 /** The factor is a bigint, because the lowest priority has no negative among the integers of 32 bits. */
 const NEGATED_PRIORITY = q`priority * (4294967296 - 4294967297)`;
 
@@ -25,42 +39,48 @@ export function* removing(sql: Sql, queue: string, id: string): Script<boolean> 
   ];
   if (kept.length === 0) return wasUnfinished;
   const numbers = kept.map(([number]) => Number(number));
-  yield [update(sql, numbers, { kept_until: 0, sort_at: q`case when stage >= ${STAGE.done} then 0 else sort_at end` })];
+  yield [update(sql, numbers, FORGOTTEN)];
   return true;
+}
+
+/** Changes those of the jobs that are as they were when they were selected, and returns their number. */
+export function* changingMany(sql: Sql, { action, jobs, keepMs }: BulkChange): Script<number> {
+  const unchanged = yield* lockingUnchanged(sql, jobs);
+  const numbers = unchanged
+    .filter(({ kind }) => action !== "run" || kind !== "ready")
+    .map(({ locator }) => Number(locator));
+  if (numbers.length === 0) return 0;
+  const isFinished = jobs.every(({ state }) => state === "done" || state === "cancelled");
+  if (action === "retry") yield [retryStatement(sql, numbers)];
+  else if (action === "run") yield [update(sql, numbers, dueNow(sql))];
+  else yield [update(sql, numbers, isFinished ? FORGOTTEN : cancellation(sql, keepMs))];
+  return numbers.length;
+}
+
+export function* lockingUnchanged(sql: Sql, jobs: readonly JobSummary[]): Script<JobSummary[]> {
+  const selected = new Map(jobs.map((job) => [Number(job.locator), job]));
+  const rows = yield [
+    q`select ${summaryColumns(sql)} ${withNumbers(sql, [...selected.keys()])} and ${isKept(sql)} order by number ${sql.forUpdate}`,
+  ];
+  return rows
+    .map((row) => summaryIn(sql, row))
+    .filter((current) => {
+      const seen = selected.get(Number(current.locator));
+      return seen?.id === current.id && isUnchanged(seen, current);
+    });
+}
+
+export function dueNow(sql: Sql): Assignments {
+  return { sort_at: q`case when stage = ${STAGE.pending} then ${sql.now} else sort_at end`, due_at: sql.now };
 }
 
 export function* retryingOne(sql: Sql, queue: string, id: string): Script<number> {
   const rows = yield [
     q`select ${columns("number")} ${withIds(sql, queue, [id])} and state = 'failed' ${sql.forUpdate}`,
   ];
-  if (rows.length > 0)
-    yield [
-      retryStatement(
-        sql,
-        rows.map(([number]) => Number(number)),
-      ),
-    ];
-  return rows.length;
-}
-
-/** Retries the next jobs that have failed until `until`, which the first batch sets. So a job that fails again is not retried twice. */
-export function* retryingBatch(
-  sql: Sql,
-  queue: string,
-  until: number | undefined,
-): Script<{ count: number; until: number | undefined }> {
-  const failed = q`${inStage(sql, [STAGE.pending, STAGE.failed], queue)} and state = 'failed' and sort_rank = 0 and sort_at <= ${until === undefined ? sql.now : sql.value(until)}`;
-  const rows = yield [
-    q`select ${columns("number", sql.now)} ${failed} order by stage, queue, sort_rank, sort_at, number limit ${RETRY_BATCH} ${sql.forUpdate}`,
-  ];
-  if (rows.length > 0)
-    yield [
-      retryStatement(
-        sql,
-        rows.map(([number]) => Number(number)),
-      ),
-    ];
-  return { count: rows.length, until: rows.length < RETRY_BATCH ? undefined : (until ?? Number(rows[0]?.[1])) };
+  const numbers = rows.map(([number]) => Number(number));
+  if (numbers.length > 0) yield [retryStatement(sql, numbers)];
+  return numbers.length;
 }
 
 /** A failed job is the head of its group, unless it was adopted from keys while another job was. */

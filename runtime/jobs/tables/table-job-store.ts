@@ -8,6 +8,7 @@ import { groupBy } from "../../participants/database/jobs/sql.js";
 import { needsNotice } from "../failure-notices.js";
 import type { Ending, JobChange, JobStore, JobTransaction, KeyAccess, NewJob, QueueListener } from "../job-store.js";
 import { type JobReader, type JobWriter, needsLease } from "../job-store.js";
+import type { BulkChange } from "../selection/summary.js";
 import { TableClaimer } from "./claims.js";
 import { Cleanup } from "./cleanup.js";
 import type { CommitListener, JobCommits } from "./commits.js";
@@ -15,7 +16,7 @@ import { handingBack, mayUnblock } from "./endings.js";
 import { Finisher } from "./finisher.js";
 import type { JobDatabase } from "./job-database.js";
 import { TableLeases } from "./leases.js";
-import { removing, retryingBatch, retryingOne } from "./operations.js";
+import { changingMany, removing, retryingOne } from "./operations.js";
 import { TableReader } from "./reading/table-reader.js";
 import { Reserve } from "./reserve.js";
 import { ApplicationSends } from "./sending/application-sends.js";
@@ -131,20 +132,19 @@ export class TableJobStore implements JobStore, JobWriter {
     return hasChanged;
   }
 
-  async retry(queue: string, id?: string): Promise<number> {
-    const { database } = this;
+  async retry(queue: string, id: string): Promise<number> {
     if (!(await this.#mayChange(queue, id))) return 0;
-    let total = 0;
-    for (let until: number | undefined, isDone = false; !isDone; isDone = until === undefined) {
-      const batch: { count: number; until?: number | undefined } =
-        id === undefined
-          ? await database.transaction((sql) => retryingBatch(sql, queue, until))
-          : { count: await database.transaction((sql) => retryingOne(sql, queue, id)) };
-      if (batch.count > 0) this.#subscriptions.notifications.announce("ready", queue);
-      total += batch.count;
-      until = batch.until;
-    }
-    return total;
+    const count = await this.database.transaction((sql) => retryingOne(sql, queue, id));
+    if (count > 0) this.#subscriptions.notifications.announce("ready", queue);
+    return count;
+  }
+
+  async changeMany(change: BulkChange): Promise<number> {
+    const { queue, jobs } = change;
+    if (!jobs[0] || !(await this.#mayChange(queue, jobs[0].id))) return 0;
+    const count = await this.database.transaction((sql) => changingMany(sql, change));
+    if (count > 0) this.#noteEnded(queue, true);
+    return count;
   }
 
   async requireChangeable(queue: string, id: string): Promise<void> {
@@ -163,11 +163,9 @@ export class TableJobStore implements JobStore, JobWriter {
   }
 
   /** Resolves with false if there is nothing to change. A role that may only read must not be told that an existing job is missing. */
-  async #mayChange(queue: string, id: string | undefined): Promise<boolean> {
+  async #mayChange(queue: string, id: string): Promise<boolean> {
     if (await this.database.findExisting()) return true;
-    const isThere =
-      id === undefined ? (await this.reader.counts(queue)).failed > 0 : (await this.reader.get(queue, [id]))[0];
-    if (!isThere) return false;
+    if (!(await this.reader.get(queue, [id]))[0]) return false;
     throw new AyesError(
       "invalid",
       "permission denied: this role may only read the table ayes_jobs. Nothing was changed",

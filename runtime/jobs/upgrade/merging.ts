@@ -1,9 +1,11 @@
 /** Combines what the key store and the table store say about their jobs. */
 
 import type { JobCounts, JobState } from "../../api/jobs.js";
+import { compact } from "../../support/defined-properties.js";
 import type { JobPage, JobReader, JobRecord, QueueStats, QueueStatus } from "../job-store.js";
 import type { KeyJobStore } from "../keys/key-job-store.js";
 import { sortedByQueue } from "../queue-status.js";
+import type { JobScan, SummaryPage } from "../selection/summary.js";
 import type { JobDatabase } from "../tables/job-database.js";
 
 /** Jobs only ever move from keys to the table, so a call that reads the keys first cannot miss a job. */
@@ -36,6 +38,23 @@ export class MergedReader implements JobReader {
     const inKeys = (await this.hasKeysOf(queue)) ? await this.#keys.list(queue, state, all) : [];
     if (inKeys.length === 0) return this.#table.list(queue, state, page);
     return joinLists(state, inKeys, await this.#table.list(queue, state, all)).slice(page.offset, all.limit);
+  }
+
+  async *scan(queue: string, state: JobState, scan: JobScan): AsyncGenerator<SummaryPage> {
+    if (await this.hasKeysOf(queue)) yield* this.#keys.scan(queue, state, scan);
+    yield* this.#table.scan(queue, state, scan);
+  }
+
+  async blockers(queue: string, groups: readonly string[]): Promise<Map<string, string>> {
+    const inKeys = (await this.hasKeysOf(queue)) ? await this.#keys.blockers(queue, groups) : [];
+    return new Map([...(await this.#table.blockers(queue, groups)), ...inKeys]);
+  }
+
+  async expiredLeases(): Promise<Map<string, number>> {
+    const counts = await this.#table.expiredLeases();
+    const inKeys = this.#hasKeyTables ? await this.#keys.expiredLeases() : [];
+    for (const [queue, count] of inKeys) counts.set(queue, count + (counts.get(queue) ?? 0));
+    return counts;
   }
 
   async counts(queue: string): Promise<JobCounts> {
@@ -78,12 +97,23 @@ function sumOfQueues(inKeys: readonly QueueStatus[], inTable: readonly QueueStat
 /** The medians are those of the table, if it has any. */
 function sumOfStats(inKeys: readonly QueueStats[], inTable: readonly QueueStats[]): QueueStats[] {
   return merged(inKeys, inTable, (one, other) => ({
+    ...compact({ blocked: sumOfBlocked(one.blocked, other.blocked) }),
     ...sumOfStatus(one, other),
     ready: one.ready + other.ready,
     delayed: one.delayed + other.delayed,
     retrying: one.retrying + other.retrying,
     recent: { ...one.recent, ...other.recent, donePerMinute: one.recent.donePerMinute + other.recent.donePerMinute },
   }));
+}
+
+function sumOfBlocked(one: QueueStats["blocked"], other: QueueStats["blocked"]): QueueStats["blocked"] {
+  if (!one || !other) return one ?? other;
+  return {
+    count: one.count + other.count,
+    groups: one.groups + other.groups,
+    oldestMs: Math.max(one.oldestMs, other.oldestMs),
+    by: one.by,
+  };
 }
 
 function sumOfStatus(one: QueueStatus, other: QueueStatus): QueueStatus {

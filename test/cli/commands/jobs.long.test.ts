@@ -254,4 +254,15 @@ t.test("states, sagas and mistyped queues", async (t) => {
   const [, undo] = /undo: failed, job (\S+) in queue restock/.exec(out) ?? [];
   t.match((await type(`get restock ${undo}`)).out, /^undoes\tstep reserve of job order in queue checkout$/m);
   t.match(await type("retry checkout"), { code: 0, err: /1 failed job cannot be retried, because .* compensation/ });
+
+  for (const group of ["ann", "ann", "bob"]) await app.send("news", null, { group, delayMs: 1e9 });
+  for (const wrong of ["remove news --state waiting", "remove news --all --grup ann", "cancel news x --group ann"])
+    t.match(await type(wrong), { code: 2 }, wrong);
+  t.match(await type("remove news --all --dry-run"), { out: "3 jobs would be removed" });
+  t.match(await type("cancel news --group ann"), { out: "2 jobs were cancelled" });
+  t.same(await factsOf("run news --all"), { count: 1 });
+  await type("pause news");
+  t.match(await type("list"), { err: /paused: news/ });
+  await type("resume news");
+  t.match(await app.queue("news").drain(() => 1), { done: 1 });
 });

@@ -1,19 +1,26 @@
 /** All calls of a job store on one object, as the workers and the queue API make them. */
 
+import { type BulkJobs, BulkRun } from "../../../runtime/jobs/bulk-actions.js";
 import { claimJobs } from "../../../runtime/jobs/claim.js";
 import type { ClaimRequest } from "../../../runtime/jobs/job-store.js";
 import type { Jobs } from "../../../runtime/jobs/jobs.js";
 
 export type FlatStore = ReturnType<typeof flatStore>;
 
-export function flatStore(jobs: Pick<Jobs, "store" | "sagas" | "internal">) {
+export function flatStore(jobs: BulkJobs & Pick<Jobs, "internal">) {
   const { store, sagas } = jobs;
   return {
     ...bound(store, "subscribe", "close"),
     ...bound(store.writer, "send", "sendIn"),
     ...bound(store.leases, "renew", "expired", "leased"),
     ...bound(store.reader, "get", "list", "counts", "queues", "stats"),
-    ...bound(sagas, "finish", "cancel", "wake", "remove", "retry"),
+    ...bound(sagas, "finish", "cancel", "wake", "remove"),
+    retry: async (queue: string, id?: string): Promise<number> => {
+      if (id !== undefined) return sagas.retry(queue, id);
+      const bulk = new BulkRun(jobs, queue, "retry");
+      await bulk.run();
+      return bulk.changed;
+    },
     claim: (request: ClaimRequest) => claimJobs(jobs, request),
   };
 }

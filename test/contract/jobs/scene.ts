@@ -47,7 +47,13 @@ export class Processes {
       const open = (): FlatStore => {
         const store = engine.capabilities.jobStore?.(keys, outages) ?? new KeyJobStore(keys, outages);
         this.#stores.push(store);
-        return flatStore({ store, sagas: new Sagas(store, keys), internal: keys.jobs.internal });
+        return flatStore({
+          store,
+          sagas: new Sagas(store, keys),
+          internal: keys.jobs.internal,
+          stats: keys.jobs.stats,
+          keepMsOf: (queue) => keys.jobs.keepMsOf(queue),
+        });
       };
       return { keys, store: flatStore(keys.jobs), open };
     });

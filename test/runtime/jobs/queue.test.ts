@@ -30,6 +30,8 @@ t.test("failed attempts go to the log", async (t) => {
   await using app = await open({ temporary: true, replicas: 1, log: (entry) => void entries.push(entry) });
   await app.send("mails", 1, { id: "a" });
   await app.queue("mails").drain(() => Promise.reject(new Error("no such address")));
+  await app.queue("mails").runAll();
+  await app.queue("mails").drain((job) => job.fail("giving up"));
   t.match(
     entries.filter(({ event }) => event.startsWith("job")),
     [
@@ -39,8 +41,10 @@ t.test("failed attempts go to the log", async (t) => {
         queue: "mails",
         job: "a",
         attempt: 1,
+        outcome: "retry",
         says: /will be retried.*no such address/,
       },
+      { event: "job-failed", outcome: "dead-letter" },
     ],
   );
   t.match(await takeWarning("job a of queue mails"), /no such address/);

@@ -5,6 +5,7 @@ import type { Answer, Call, Request, Send } from "../model/history.js";
 import { sendsOf } from "../model/model.js";
 import { SHARED } from "../model/queues.js";
 import { type Application, type Data, dataOf, optionsOf, RolledBack, witnessStatement } from "./application.js";
+import { changeGroup, sweep } from "./bulk-operations.js";
 import { type Database, SCHEMA } from "./libraries.js";
 import type { Requests } from "./requests.js";
 import type { Workers } from "./workers.js";
@@ -84,6 +85,8 @@ export const OPERATIONS: Record<string, Operation> = {
     draw: (requests) => separately([requests.about("retry", ["fail", "throw"])]),
     perform: (call, { store }) => store.queue(targetOf(call).queue).retry(targetOf(call).id),
   },
+  bulk: { weight: 4, draw: (requests) => separately([requests.aboutGroup()]), perform: changeGroup },
+  sweep: { weight: 1, draw: () => [{ requests: [] }], perform: sweep },
   get: {
     weight: 6,
     draw: (requests) => separately([requests.about("get")]),

@@ -29,6 +29,7 @@ export class Requests {
   readonly #queues: readonly string[];
   readonly #named: Named[] = [];
   #count = 0;
+  readonly #sent: Send[] = [];
 
   constructor(random: Random, queues: readonly string[]) {
     this.random = random;
@@ -65,6 +66,11 @@ export class Requests {
     return { kind, queue, id };
   }
 
+  aboutGroup(): Request {
+    const { queue = "plain", group = "none" } = this.#sent.findLast((send) => send.group) ?? {};
+    return { kind: "bulk", action: this.random.pick(["cancel", "retry", "retry", "run"] as const), queue, group };
+  }
+
   #recent(sends: readonly Named[], count: number): { queue: string; id: string } {
     const { queue, id } = sends.length > 0 ? this.random.pick(sends.slice(-count)) : { queue: "plain", id: "first" };
     return { queue, id };
@@ -89,6 +95,7 @@ export class Requests {
       send.queue !== DRAINED &&
       random.chance(send.queue === "plain" ? 0.15 : 0.02);
     send.workMs = isLong ? 1.7 * LEASE_MS : random.pick([0, 20, 200, 600]);
+    this.#sent.push(send);
     return send;
   }
 }

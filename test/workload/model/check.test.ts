@@ -1,6 +1,7 @@
 /** Each rule of the model accepts a correct history, and rejects that history after one change. */
 
 import t from "tap";
+import { SWEPT } from "./bulk-rules.js";
 import { check, historyOf, RULES } from "./check.js";
 import type { Answer, Call, Ending, Event, Fact, Outcome, Send, StoredError, StoredJob } from "./history.js";
 import { REPORTING_MS } from "./queues.js";
@@ -325,6 +326,15 @@ rejects("reused-id", "a dropped send long after the end", (s, isBad) => {
   s.stepMs = 900;
   s.send("a", REUSED)[isBad ? "complete" : "store"]("a").send("b", REUSED);
 });
+rejects("bulk", "a wrong count", (s, isBad) =>
+  s.call({ operation: "sweep" }, "committed", JSON.stringify({ ...SWEPT, left: Number(isBad) })),
+);
+rejects("state", "a bulk action that cancels another group", (s, isBad) =>
+  s
+    .send("a", { group: isBad ? "other" : "g" })
+    .call({ requests: [{ kind: "bulk", action: "cancel", queue: "plain", group: "g" }] })
+    .store("a", "cancelled"),
+);
 rejects("liveness", "a missed deadline", (s, isBad) =>
   s.add(isBad ? { type: "overdue", what: "", tokens: [] } : NOTHING),
 );

@@ -25,7 +25,8 @@ export type Send = {
   cancelled?: "before" | "racing";
   savepoint?: "released" | "undone";
 };
-export type Request = Send | { kind: "cancel" | "retry" | "get" | "close"; queue: string; id?: string };
+export type Bulk = { kind: "bulk"; action: "cancel" | "retry" | "run"; queue: string; group: string; id?: never };
+export type Request = Send | Bulk | { kind: "cancel" | "retry" | "get" | "close"; queue: string; id?: string };
 
 /** One call of the application. Its requests take effect together or not at all. */
 export type Call = {

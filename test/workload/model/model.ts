@@ -1,6 +1,18 @@
 /** Derives from a history what is certain about each call and each job. The rules judge only what is certain. */
 
-import type { Answer, Call, Ending, Event, EventOf, Outcome, Send, StoredError, StoredJob } from "./history.js";
+import type {
+  Answer,
+  Bulk,
+  Call,
+  Ending,
+  Event,
+  EventOf,
+  Outcome,
+  Request,
+  Send,
+  StoredError,
+  StoredJob,
+} from "./history.js";
 import { LEASE_MS, RECOVERY_MS } from "./queues.js";
 
 export const NEVER = Number.POSITIVE_INFINITY;
@@ -49,15 +61,17 @@ export class Model {
     return this.all("stored").flatMap(({ listed, current }) => [...listed, ...current]);
   }
 
-  /** The calls that may have cancelled or retried the job. */
-  changes(kind: "cancel" | "retry", job: Job): TimedCall[] {
-    if (job.id === undefined) return [];
+  /** The calls that may have cancelled the job, retried it or made it due. A replacement can inherit the group of another send. */
+  changes(kind: Bulk["action"], job: Job): TimedCall[] {
+    const groups = this.families.get(keyOf(job))?.map(({ group }) => group) ?? [];
+    if (job.id === undefined && job.group === undefined) return [];
+    const concerns = (request: Request): boolean =>
+      request.kind === "bulk"
+        ? request.action === kind && request.queue === job.queue && groups.includes(request.group)
+        : request.kind === kind && keyOf(request) === keyOf(job);
     return [...this.calls.values()].filter(
       ({ requests, outcome, answer, to }) =>
-        outcome !== "aborted" &&
-        answer !== false &&
-        to >= job.call.from &&
-        requests.some((request) => request.kind === kind && keyOf(request) === keyOf(job)),
+        outcome !== "aborted" && answer !== false && to >= job.call.from && requests.some(concerns),
     );
   }
 

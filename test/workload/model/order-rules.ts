@@ -68,7 +68,7 @@ export const ORDER_RULES: Rules = {
   },
 
   *delay(model) {
-    for (const job of model.jobs) {
+    for (const job of model.jobs.filter((one) => model.changes("run", one).length === 0)) {
       const { runs, call, delayMs = 0, stored } = job;
       if (runs.some(({ at }) => at < call.from + delayMs - ROUNDING_MS))
         yield [`job ${job.token} has run before it was due`, job];

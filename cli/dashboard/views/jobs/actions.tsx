@@ -20,7 +20,7 @@ type Action = {
   run(job: ShownJob): Promise<unknown>;
 };
 
-const RETRY: Action = {
+export const RETRY: Action = {
   label: "Retry",
   yes: "Retry",
   question: (subject) => `Retry ${subject}?`,
@@ -29,7 +29,7 @@ const RETRY: Action = {
   run: ({ queue, id }) => tell("v1/retries", "jobs", { queue, id }),
 };
 
-const RUN_NOW: Action = {
+export const RUN_NOW: Action = {
   label: "Run now",
   yes: "Run now",
   question: (subject) => `Run ${subject} now?`,
@@ -38,7 +38,7 @@ const RUN_NOW: Action = {
   run: ({ queue, id }) => tell("v1/runs", "jobs", { queue, id }),
 };
 
-const CANCEL: Action = {
+export const CANCEL: Action = {
   label: "Cancel",
   yes: "Yes, cancel",
   no: (count) => (count === 1 ? "Keep the job" : "Keep the jobs"),
@@ -50,12 +50,12 @@ const CANCEL: Action = {
   run: ({ queue, id }) => tell("v1/cancellations", "jobs", { queue, id }),
 };
 
-const REMOVE: Action = {
+export const REMOVE: Action = {
   label: "Remove",
   yes: "Remove",
   question: (subject) => `Remove ${subject}?`,
   explanation:
-    "The job is deleted with its data and its history. If it is an unfinished saga, its compensations run. If it is a compensation, its step is not undone.",
+    "A removed job is deleted with its data and its history. If it is an unfinished saga, its compensations run. If it is a compensation, its step is not undone.",
   applies: () => true,
   run: ({ queue, id, state }) => tell(`v1/jobs/${part(queue)}?id=${part(id)}&state=${state}`, "jobs", {}, "DELETE"),
 };
@@ -133,15 +133,6 @@ function askTo(action: Action, jobs: readonly ShownJob[], changed: () => void, d
   const subject = jobs.length === 1 ? `job ${visible(jobs[0]?.id ?? "")}` : many(jobs.length, "job");
   const no = action.no?.(jobs.length);
   confirm({ title: action.question(subject), body: <p>{action.explanation}</p>, yes: action.yes, no, act });
-}
-
-export function askToRetryAll(queue: string, changed: () => void): void {
-  confirm({
-    title: `Retry all failed jobs of ${queue}?`,
-    body: <p>{RETRY.explanation} Sagas whose compensation has begun are left out.</p>,
-    yes: "Retry",
-    act: () => tell("v1/retries", "jobs", { queue }).then(changed),
-  });
 }
 
 export function askToUnschedule({ queue, name }: ScheduleStatus, changed: () => void): void {

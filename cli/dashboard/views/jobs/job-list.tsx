@@ -1,33 +1,36 @@
 /** One page of a queue's jobs, of which any can be selected and then retried, run or cancelled. */
 
 import { useState } from "preact/hooks";
-import { usePolled } from "../../live/polled.js";
+import type { JobFilter } from "../../../../runtime/api/queues.js";
 import { countText } from "../../parts/amounts.js";
 import { Cell } from "../../parts/cell.js";
-import { valueText } from "../../parts/key.js";
 import { hrefOf } from "../../parts/route.js";
 import { Scroller } from "../../parts/scroller.js";
 import { Alert, Text } from "../../parts/text.js";
-import { askToRetryAll, JobButtons, mayChangeJobs, SelectionButtons } from "./actions.js";
+import { JobButtons, mayChangeJobs, SelectionButtons } from "./actions.js";
 import { firstLine, jobStatusOf, StatusMark, Time } from "./labels.js";
-import { type JobListing, jobHref, POLL_MS, readJobs, type ShownJob } from "./requests.js";
+import type { Matching } from "./matching.js";
+import { BulkButtons } from "./queue-actions.js";
+import { type JobListing, jobHref, noteChange, readJobs, type ShownJob, useJobPoll } from "./requests.js";
 import { attemptsOf } from "./timeline-entries.js";
 
 const PAGE_SIZE = 25;
 
-type Place = { queue: string; filter: string; page: number };
-type ListProps = { place: Place; total: number | undefined; hasFailed: boolean; changed(): void };
+type Place = { queue: string; filter: NonNullable<JobFilter["state"]> | "all"; matching: Matching; page: number };
+type ListProps = { place: Place; total: number | undefined };
 type Selection = { ids: ReadonlySet<string>; set(ids: readonly string[], isSelected: boolean): void };
 
-export function JobList({ place, total, hasFailed, changed }: ListProps) {
-  const { queue, filter, page } = place;
-  const query = { state: filter, limit: String(PAGE_SIZE), offset: String((page - 1) * PAGE_SIZE) };
-  const { answer, problem, again } = usePolled(() => readJobs(queue, query), queue, POLL_MS);
-  const selection = useSelection();
-  const refresh = (): void => {
-    again();
-    changed();
+export function JobList({ place, total }: ListProps) {
+  const { queue, filter, matching, page } = place;
+  const query = {
+    ...matching,
+    state: filter,
+    view: "brief",
+    limit: String(PAGE_SIZE),
+    offset: String((page - 1) * PAGE_SIZE),
   };
+  const { answer, problem } = useJobPoll(() => readJobs(queue, query), queue);
+  const selection = useSelection();
   if (!answer) return problem ? <Alert>{problem.text}</Alert> : <p class="empty">Loading…</p>;
   const { jobs, now } = answer;
   // An action applies only to jobs that are still on the page.
@@ -41,26 +44,23 @@ export function JobList({ place, total, hasFailed, changed }: ListProps) {
             <Checkbox label="Select all" ids={jobs.map(({ id }) => id)} selection={selection} />
             {selected.length === 0 ? "Select all" : `${selected.length} selected`}
           </span>
-          <SelectionButtons jobs={selected} now={now} changed={refresh} done={(id) => selection.set([id], false)} />
-          {hasFailed && (filter === "all" || filter === "failed") && (
-            <button type="button" onClick={() => askToRetryAll(queue, refresh)}>
-              Retry all failed jobs
-            </button>
-          )}
+          <SelectionButtons jobs={selected} now={now} changed={noteChange} done={(id) => selection.set([id], false)} />
+          {filter !== "all" && <BulkButtons queue={queue} filter={{ state: filter, ...matching }} />}
         </div>
       )}
       {jobs.length === 0 ? (
         <p class="empty">{emptyText(place)}</p>
       ) : (
-        <JobTable listing={answer} selection={selection} changed={refresh} />
+        <JobTable listing={answer} selection={selection} changed={noteChange} />
       )}
       <Pager place={place} shown={jobs.length} total={total} />
     </>
   );
 }
 
-function emptyText({ filter, page }: Place): string {
+function emptyText({ filter, matching, page }: Place): string {
   if (page > 1) return "There are no further jobs.";
+  if (Object.keys(matching).length > 0) return "No jobs match this filter.";
   return filter === "all" ? "This queue has no jobs." : `This queue has no ${filter} jobs.`;
 }
 
@@ -112,7 +112,7 @@ function JobTable({ listing: { jobs, now }, selection, changed }: TableProps) {
 }
 
 function JobRow({ job, now, selection, changed }: Omit<TableProps, "listing"> & { job: ShownJob; now: number }) {
-  const { id, state, group, error, data, bytes } = job;
+  const { id, state, group, error, preview = "" } = job;
   return (
     <tr data-job={id}>
       <th scope="row">
@@ -128,6 +128,11 @@ function JobRow({ job, now, selection, changed }: Omit<TableProps, "listing"> & 
       </th>
       <Cell name="State">
         <StatusMark status={jobStatusOf(job, now)} />
+        {state === "running" && job.progress !== undefined && (
+          <span class="why faint">
+            progress <Text most={80}>{JSON.stringify(job.progress)}</Text>
+          </span>
+        )}
         {error !== undefined && state !== "done" && (
           <span class="why faint">
             <Text most={120}>{firstLine(error)}</Text>
@@ -135,7 +140,7 @@ function JobRow({ job, now, selection, changed }: Omit<TableProps, "listing"> & 
         )}
       </Cell>
       <Cell name="Data">
-        <Text most={80}>{valueText(bytes === undefined ? { value: data } : { bytes })}</Text>
+        <Text most={80}>{preview}</Text>
       </Cell>
       <Cell name="Attempts">{countText(attemptsOf(job))}</Cell>
       <Cell name="Sent">
@@ -151,14 +156,14 @@ function JobRow({ job, now, selection, changed }: Omit<TableProps, "listing"> & 
 }
 
 /** Jobs are listed state by state, so only a single state has further pages. */
-function Pager({ place, shown, total = 0 }: { place: Place; shown: number; total: number | undefined }) {
-  const { queue, filter, page } = place;
+function Pager({ place, shown, total }: { place: Place; shown: number; total: number | undefined }) {
+  const { queue, filter, matching, page } = place;
   const skipped = (page - 1) * PAGE_SIZE;
-  const hasMore = shown === PAGE_SIZE && total > skipped + shown;
+  const hasMore = shown === PAGE_SIZE && (total === undefined || total > skipped + shown);
   if (page === 1 && !hasMore) return null;
-  const range = `${countText(skipped + 1)} to ${countText(skipped + shown)} of ${countText(total)}`;
+  const range = `${countText(skipped + 1)} to ${countText(skipped + shown)}${total === undefined ? "" : ` of ${countText(total)}`}`;
   if (filter === "all") return <p class="faint">{range}. Choose a state to see the other jobs.</p>;
-  const href = (number: number): string => hrefOf("jobs", queue, { state: filter, page: String(number) });
+  const href = (number: number): string => hrefOf("jobs", queue, { state: filter, ...matching, page: String(number) });
   return (
     <p class="actions job-pager">
       {page > 1 && <a href={href(page - 1)}>Previous</a>}

@@ -100,6 +100,12 @@ function Notices({ history: { job, now } }: { history: History }) {
           The job is done, but its result could not be stored: <Text most={500}>{resultError}</Text>
         </Notice>
       )}
+      {job.blockedBy !== undefined && (
+        <Notice tone="bad">
+          This job cannot run until <JobLink job={{ queue: job.queue, id: job.blockedBy }}>{job.blockedBy}</JobLink>,
+          the dead-lettered job of its group, is retried, cancelled or removed.
+        </Notice>
+      )}
       {undoing && (
         <Notice tone={job.state === "failed" ? "bad" : "hair"}>
           This job is a compensation. It undoes the step <Text>{undoing.step}</Text> of the saga{" "}
@@ -143,6 +149,7 @@ function Details({ job }: { job: ShownJob }) {
   const shownTxn = txn === undefined ? undefined : <Text>{txn}</Text>;
   const facts: Readonly<Record<string, ComponentChildren>> = {
     Attempts: attemptsOf(job),
+    "Attempt limit": job.maxAttempts,
     Priority: priority,
     Group: group && <Text>{group}</Text>,
     "Sent by": txn && (may("traces") ? <a href={hrefOf("transactions", txn)}>transaction {shownTxn}</a> : shownTxn),
@@ -151,6 +158,7 @@ function Details({ job }: { job: ShownJob }) {
   };
   return (
     <div class="job-details">
+      <Payload title="Progress" value={job.progress} bytes={undefined} />
       <Payload title="Data" value={data} bytes={bytes} />
       <Payload title="Result" value={result} bytes={resultBytes} />
       <Payload title="Result of the step" value={undoing?.result} bytes={undoing?.resultBytes} />

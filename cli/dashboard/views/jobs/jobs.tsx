@@ -75,13 +75,14 @@ function Queues() {
 }
 
 function Queue({ overview }: { overview: QueueOverview }) {
-  const { queue, expiredLeases } = overview;
+  const { queue, expiredLeases, blocked, pausedAt } = overview;
   return (
     <tr data-queue={queue}>
       <th scope="row">
         <a href={queueHref(queue)}>
           <Text>{queue}</Text>
         </a>
+        {pausedAt !== undefined && <span class="why warn">paused</span>}
       </th>
       {STATES.map(({ state, title, tone }) => (
         <Cell key={state} name={title} number>
@@ -92,6 +93,7 @@ function Queue({ overview }: { overview: QueueOverview }) {
               {countText(overview[state])}
             </a>
           )}
+          {state === "ready" && blocked && <span class="why bad">{countText(blocked.count)} blocked</span>}
           {state === "running" && expiredLeases > 0 && (
             <span class="why bad">{many(expiredLeases, "lease")} expired</span>
           )}

@@ -4,19 +4,22 @@ import { useState } from "preact/hooks";
 import type { JobCounts } from "../../../../runtime/api/jobs.js";
 import type { QueueOverview } from "../../../../runtime/jobs/overview.js";
 import { ask, part } from "../../live/ask.js";
-import { usePolled } from "../../live/polled.js";
 import { countText } from "../../parts/amounts.js";
 import { hrefOf, route } from "../../parts/route.js";
 import { Text } from "../../parts/text.js";
+import { ActivityChart, FailureCauses } from "./failures.js";
 import { FindJob } from "./find.js";
 import { JobList } from "./job-list.js";
-import { optionalSpanText, throughputText } from "./labels.js";
-import { POLL_MS, queueHref, readQueues } from "./requests.js";
+import { optionalSpanText, Time, throughputText } from "./labels.js";
+import { MatchingForm, matchingIn } from "./matching.js";
+import { PauseButton } from "./queue-actions.js";
+import { POLL_MS, readActivity, readQueues, useJobPoll } from "./requests.js";
 import { Schedules } from "./schedules.js";
 
 /** Each filter with the explanation that its tab has as a tooltip. */
 const FILTERS = {
   all: "Failed jobs come first, then running, waiting and finished jobs",
+  waiting: "Ready, delayed or retrying",
   ready: "Due, and waiting for a worker or for an earlier job of the same group",
   delayed: "Not due yet. This includes sagas that sleep or wait for an event",
   retrying: "An attempt has failed, and the backoff has not passed yet",
@@ -46,17 +49,53 @@ export function QueueView({ queue }: { queue: string }) {
   const { query } = route.value;
   const filter = (Object.keys(FILTERS) as Filter[]).find((name) => name === query.get("state")) ?? "all";
   const page = filter === "all" ? 1 : Math.max(1, Number.parseInt(query.get("page") ?? "", 10) || 1);
-  const { counts, again } = useCounts(queue);
-  const overview = usePolled(readQueues, queue, POLL_MS).answer?.find((one) => one.queue === queue);
+  const matching = matchingIn(query);
+  const isMatching = Object.keys(matching).length > 0;
+  const counts = useCounts(queue);
+  const overview = useJobPoll(readQueues, queue).answer?.find((one) => one.queue === queue);
   return (
     <section>
       <div class="head">
         <h1>
           <a href={hrefOf("jobs")}>Jobs</a> / <Text>{queue}</Text>
         </h1>
+        {overview?.pausedAt !== undefined && (
+          <p class="warn" role="status">
+            paused since <Time at={overview.pausedAt} />
+          </p>
+        )}
+        {overview && <PauseButton queue={queue} isPaused={overview.pausedAt !== undefined} />}
         <FindJob preferred={queue} />
       </div>
-      {overview && (
+      {overview && !isMatching && <Health overview={overview} />}
+      <nav class="job-filters" aria-label="States">
+        {(Object.keys(FILTERS) as Filter[]).map((name) => (
+          <a
+            key={name}
+            href={hrefOf("jobs", queue, { state: name, ...matching })}
+            title={FILTERS[name]}
+            aria-current={name === filter}
+          >
+            {name} {counts && !isMatching && <b>{countText(countOf(counts, name))}</b>}
+          </a>
+        ))}
+      </nav>
+      <MatchingForm key={JSON.stringify(matching)} queue={queue} state={filter} matching={matching} />
+      <JobList
+        key={route.value.hash}
+        place={{ queue, filter, matching, page }}
+        total={counts && !isMatching ? countOf(counts, filter) : undefined}
+      />
+      <Schedules queue={queue} />
+    </section>
+  );
+}
+
+function Health({ overview }: { overview: QueueOverview }) {
+  const { answer: activity } = useJobPoll(() => readActivity(overview.queue), overview.queue);
+  return (
+    <>
+      <div class="queue-health">
         <ul class="queue-figures">
           {figuresOf(overview).map(({ title, text, meaning }) => (
             <li key={title} class="card" data-figure={title}>
@@ -64,35 +103,21 @@ export function QueueView({ queue }: { queue: string }) {
             </li>
           ))}
         </ul>
-      )}
-      <nav class="job-filters" aria-label="States">
-        {(Object.keys(FILTERS) as Filter[]).map((name) => (
-          <a key={name} href={queueHref(queue, name)} title={FILTERS[name]} aria-current={name === filter}>
-            {name} {counts && <b>{countText(countOf(counts, name))}</b>}
-          </a>
-        ))}
-      </nav>
-      <JobList
-        key={`${filter} ${page}`}
-        place={{ queue, filter, page }}
-        total={counts && countOf(counts, filter)}
-        hasFailed={counts !== undefined && counts.failed > 0}
-        changed={again}
-      />
-      <Schedules queue={queue} />
-    </section>
+        {activity && <ActivityChart activity={activity} />}
+      </div>
+      <FailureCauses overview={overview} />
+    </>
   );
 }
 
-function useCounts(queue: string): { counts: JobCounts | undefined; again(): void } {
+function useCounts(queue: string): JobCounts | undefined {
   const [everyMs, setEveryMs] = useState(POLL_MS);
   const read = async (): Promise<JobCounts> => {
     const counts = await ask<JobCounts>(`v1/counts/${part(queue)}`);
     setEveryMs(countOf(counts, "all") > LARGE_QUEUE ? LARGE_QUEUE_POLL_MS : POLL_MS);
     return counts;
   };
-  const { answer, again } = usePolled(read, queue, everyMs);
-  return { counts: answer, again };
+  return useJobPoll(read, queue, everyMs).answer;
 }
 
 function countOf(counts: JobCounts, filter: Filter): number {

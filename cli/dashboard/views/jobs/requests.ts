@@ -1,14 +1,40 @@
 /** What the pages for jobs read from the HTTP API, and their addresses. */
 
+import { signal } from "@preact/signals";
 import type { JobInfo } from "../../../../runtime/api/jobs.js";
+import type { Activity } from "../../../../runtime/jobs/observability/failures.js";
 import type { QueueOverview } from "../../../../runtime/jobs/overview.js";
 import { ask, part, Refusal } from "../../live/ask.js";
+import { type Polled, usePolled } from "../../live/polled.js";
 import { hrefOf } from "../../parts/route.js";
 
 export const POLL_MS = 2000;
+/** Each kind of request keeps the server busy for about a tenth of the time at most. */
+const REST_FACTOR = 10;
+
+/** Counts the changes that this page has made to queues. */
+export const changes = signal(0);
+
+export function noteChange(): void {
+  changes.value += 1;
+}
+
+/** Polls less often if the answer is expensive, and at once after a change. */
+export function useJobPoll<Answer>(read: () => Promise<Answer>, about: string, everyMs = POLL_MS): Polled<Answer> {
+  return usePolled(read, `${changes.value} ${about}`, everyMs, REST_FACTOR);
+}
+
+export function readActivity(queue: string): Promise<Activity> {
+  return ask<Activity>(`v1/activity/${part(queue)}`);
+}
 
 /** A job as it comes over HTTP, where binary values are base64. */
-export type ShownJob = JobInfo & { bytes?: string; resultBytes?: string; undoing?: { resultBytes?: string } };
+export type ShownJob = JobInfo & {
+  preview?: string;
+  bytes?: string;
+  resultBytes?: string;
+  undoing?: { resultBytes?: string };
+};
 
 /** `now` is the server's time of the read. Leases and due times are judged by it, because the browser's clock may be wrong. */
 export type JobListing = { jobs: ShownJob[]; now: number };

@@ -3,6 +3,7 @@
 import { hrefOf } from "../../parts/route.js";
 import { Text } from "../../parts/text.js";
 import type { Headline } from "../headline.js";
+import { PauseButton } from "../jobs/queue-actions.js";
 import { askToRestart } from "../node-actions.js";
 
 export function Headlines({ headlines, chaos = false }: { headlines: readonly Headline[]; chaos?: boolean }) {
@@ -17,7 +18,7 @@ export function Headlines({ headlines, chaos = false }: { headlines: readonly He
 
 type HeadlinedProps = { headline: Headline; chaos: boolean; Heading: "h1" | "h2" };
 
-function Headlined({ headline: { tone, says, so, txn, restart }, chaos, Heading }: HeadlinedProps) {
+function Headlined({ headline: { tone, says, so, txn, restart, pausing, link }, chaos, Heading }: HeadlinedProps) {
   return (
     <div class={`state ${tone}`} data-tone={tone}>
       <Heading>
@@ -26,8 +27,14 @@ function Headlined({ headline: { tone, says, so, txn, restart }, chaos, Heading 
       <p>
         <Text>{so}</Text>
       </p>
-      {(txn !== undefined || (chaos && restart !== undefined)) && (
+      {(pausing || link || txn !== undefined || (chaos && restart !== undefined)) && (
         <p class="filters">
+          {pausing && <PauseButton {...pausing} />}
+          {link && (
+            <a class="button" href={link.href}>
+              {link.label}
+            </a>
+          )}
           {chaos && restart !== undefined && (
             <button type="button" onClick={() => askToRestart(restart)}>
               Restart {restart}

@@ -6,24 +6,24 @@ import { listed } from "../../../../runtime/support/text.js";
 import { spanText } from "../../../diagram/spans.js";
 import type { Refusal } from "../../live/ask.js";
 import { now } from "../../live/cluster.js";
-import { usePolled } from "../../live/polled.js";
 import { may } from "../../live/session.js";
 import { agoText, countText, many } from "../../parts/amounts.js";
 import { hrefOf } from "../../parts/route.js";
 import { Text } from "../../parts/text.js";
 import type { Headline } from "../headline.js";
 import { firstLine } from "../jobs/labels.js";
-import { jobHref, readJobs, readQueues } from "../jobs/requests.js";
+import { jobHref, readJobs, readQueues, useJobPoll } from "../jobs/requests.js";
+import { blocked, failing, MANY_DEAD_LETTERS, paused, useWatched, type Watched, WatchedQueue } from "./incidents.js";
 
 type FailedJob = Pick<JobInfo, "queue" | "id" | "attempt" | "error" | "compensation"> & { at?: number | undefined };
 /** `failed` has the dead-lettered jobs that were read, with the fully compensated sagas last. */
 type Found = { queues: readonly QueueOverview[]; failed: readonly FailedJob[] };
 type QueueCount = { queue: string; count: number };
-/** Both are undefined until the first response. After a failure, the old counts are dropped. */
-export type JobHealth = { found: Found | undefined; problem: Refusal | undefined };
+/** `found` and `problem` are undefined until the first response. After a failure, the old counts are dropped. */
+export type JobHealth = { found: Found | undefined; problem: Refusal | undefined; watched: readonly Watched[] };
 
 const EVERY_MS = 3000;
-/** How many dead-lettered jobs are named. Each costs the transfer of its data. */
+/** How many dead-lettered jobs are named. */
 const NAMED = 5;
 /** How many dead-lettered jobs of a queue are checked for a finished compensation. */
 const EXAMINED = 100;
@@ -41,14 +41,15 @@ const AFTER_COMPENSATION: Readonly<Record<NonNullable<JobInfo["compensation"]>, 
 export function useJobHealth(): JobHealth {
   // A token with prefixes can see neither metrics nor jobs.
   const isAllowed = may("metrics");
-  const { answer, problem } = usePolled(async () => (isAllowed ? read() : NOTHING), `${isAllowed}`, EVERY_MS);
-  return { found: problem ? undefined : answer, problem };
+  const { answer, problem } = useJobPoll(async () => (isAllowed ? read() : NOTHING), `${isAllowed}`, EVERY_MS);
+  const found = problem ? undefined : answer;
+  return { found, problem, watched: useWatched(found?.queues) };
 }
 
 async function read(): Promise<Found> {
   const queues = await readQueues();
-  const failing = queues.filter(({ failed }) => failed > 0).slice(0, NAMED);
-  const lists = await Promise.all(failing.map((queue) => readFailed(queue, Math.floor(NAMED / failing.length))));
+  const named = queues.filter(({ failed }) => failed > 0).slice(0, NAMED);
+  const lists = await Promise.all(named.map((queue) => readFailed(queue, Math.floor(NAMED / named.length))));
   return {
     queues,
     failed: lists.flat().sort((one, other) => Number(isCompensated(one)) - Number(isCompensated(other))),
@@ -56,7 +57,7 @@ async function read(): Promise<Found> {
 }
 
 async function readFailed({ queue, failed }: QueueOverview, limit: number): Promise<FailedJob[]> {
-  const { jobs } = await readJobs(queue, { state: "failed", limit: String(limit) });
+  const { jobs } = await readJobs(queue, { state: "failed", view: "brief", limit: String(limit) });
   if (jobs.length >= failed || !jobs.some(isCompensated)) {
     return jobs.map((job) => ({ ...job, at: job.finishedAt ?? job.errors.at(-1)?.at }));
   }
@@ -70,10 +71,18 @@ function isCompensated({ compensation }: FailedJob): boolean {
 }
 
 /** Returns a headline for each kind of problem, the most urgent first. The list is empty only if the jobs are known to be well. */
-export function jobHeadlines({ found, problem }: JobHealth): Headline[] {
+export function jobHeadlines({ found, problem, watched }: JobHealth): Headline[] {
   if (problem) return [{ tone: "bad", says: "The jobs cannot be read.", so: problem.text }];
   if (!found) return [{ tone: "unknown", says: "Checking the queues…", so: "Their state appears here in a moment." }];
-  return [deadLettered, abandoned, stalled, compensated].flatMap((check) => check(found) ?? []);
+  const { queues } = found;
+  const headlines = [
+    ...watched.map(failing),
+    blocked(queues),
+    deadLettered(found),
+    paused(queues),
+    ...[abandoned, stalled, compensated].map((check) => check(found)),
+  ];
+  return headlines.filter((headline) => headline !== undefined);
 }
 
 function deadLettered({ queues, failed }: Found): Headline | undefined {
@@ -114,7 +123,9 @@ function abandoned({ queues }: Found): Headline | undefined {
 }
 
 function stalled({ queues }: Found): Headline | undefined {
-  const idle = queues.filter(({ running, oldestMs }) => running === 0 && oldestMs >= STALLED_MS);
+  const idle = queues.filter(
+    ({ running, oldestMs, pausedAt }) => pausedAt === undefined && running === 0 && oldestMs >= STALLED_MS,
+  );
   const [worst, ...others] = idle.toSorted((one, other) => other.oldestMs - one.oldestMs);
   if (!worst) return undefined;
   const says = `A job in ${worst.queue} has been ready for ${spanText(worst.oldestMs)}.`;
@@ -144,10 +155,24 @@ function namesOf(queues: readonly { queue: string }[]): string {
   return listed(rest > 0 ? [...names, many(rest, "more queue")] : names);
 }
 
-export function DeadLetters({ health: { found } }: { health: JobHealth }) {
-  if (!found || found.failed.length === 0) return null;
-  const named = found.failed.slice(0, NAMED);
-  const others = found.queues.reduce((sum, { failed }) => sum + failed, 0) - named.length;
+export function JobProblems({ health }: { health: JobHealth }) {
+  return (
+    <>
+      {health.watched.map((watched) => (
+        <WatchedQueue key={watched.overview.queue} watched={watched} />
+      ))}
+      <DeadLetters health={health} />
+    </>
+  );
+}
+
+/** Leaves out the queues whose dead letters are shown by cause. */
+function DeadLetters({ health: { found, watched } }: { health: JobHealth }) {
+  const isLeft = ({ queue }: { queue: string }): boolean =>
+    !watched.some(({ overview }) => overview.queue === queue && overview.failed > MANY_DEAD_LETTERS);
+  const named = found?.failed.filter(isLeft).slice(0, NAMED) ?? [];
+  if (!found || named.length === 0) return null;
+  const others = found.queues.filter(isLeft).reduce((sum, { failed }) => sum + failed, 0) - named.length;
   return (
     <section class="dead-letters" aria-label="Dead-lettered jobs">
       {named.map((job) => (

@@ -9,7 +9,7 @@ import { countText, many } from "../../parts/amounts.js";
 import { hrefOf } from "../../parts/route.js";
 import { type Headline, problemsOr, silentFor } from "../headline.js";
 import { Headlines } from "./headlines.js";
-import { DeadLetters, type JobHealth, jobHeadlines, useJobHealth } from "./job-health.js";
+import { type JobHealth, JobProblems, jobHeadlines, useJobHealth } from "./job-health.js";
 
 /** Each request makes the application scan its databases for prepared transactions. */
 const DOUBT_EVERY_MS = 10_000;
@@ -23,7 +23,7 @@ export function OverviewView() {
   return (
     <section>
       <Headlines headlines={reachable.value ? known : [silentFor(now.value - heardAt.value)]} />
-      <DeadLetters health={health} />
+      <JobProblems health={health} />
       <Totals health={health} inDoubt={problem ? undefined : doubts?.length} />
     </section>
   );

@@ -1,6 +1,5 @@
 /** Reads jobs and counts them. A done or cancelled job disappears from all answers when its retention ends, before the clean-up runs. */
 
-import { AyesError } from "../../../api/errors.js";
 import type { JobCounts, JobState } from "../../../api/jobs.js";
 import type { Row } from "../../../participants/database/adapter.js";
 import { type Fragment, listOf, q, trusted } from "../../../participants/database/fragment.js";
@@ -24,22 +23,16 @@ import {
 } from "../../../participants/database/jobs/sql.js";
 import { compact } from "../../../support/defined-properties.js";
 import type { JobPage, JobRecord, QueueStatus } from "../../job-store.js";
+import { PREVIEW_CHARACTERS, previewOf, requireRoom } from "../../selection/page-size.js";
+import type { JobMatcher } from "../../selection/summary.js";
 import { errorsIn } from "../endings.js";
 import { forExport, forListing } from "./invalid-data.js";
+import { isKept, kindOf, STAGES, SummaryCursor } from "./summaries.js";
 
 /** The data and results in one answer of the database, and in one page. */
 const FETCH_BYTES = 8 * 2 ** 20;
 const PAGE_BYTES = 256 * 2 ** 20;
 const SNAPSHOT_ROWS = 1000;
-
-/** The stages that a job in each state can have. */
-const STAGES: Readonly<Record<JobState, readonly number[]>> = {
-  waiting: [STAGE.ready, STAGE.pending, STAGE.blocked],
-  running: [STAGE.leased],
-  failed: [STAGE.pending, STAGE.failed],
-  done: [STAGE.pending, STAGE.done],
-  cancelled: [STAGE.pending, STAGE.leased, STAGE.cancelled],
-};
 
 export const NO_JOBS: JobCounts = {
   waiting: 0,
@@ -52,15 +45,6 @@ export const NO_JOBS: JobCounts = {
   retrying: 0,
 };
 
-function isKept(sql: Sql): Fragment {
-  return q`(kept_until is null or kept_until > ${sql.now})`;
-}
-
-/** The field of `JobCounts` that a row counts for. */
-function kindOf(sql: Sql): Fragment {
-  return q`case when state <> 'waiting' then state when due_at <= ${sql.now} then 'ready' when attempt = 0 or error is null then 'delayed' else 'retrying' end`;
-}
-
 export function* getting(sql: Sql, queue: string, ids: readonly string[]): Script<(JobRecord | undefined)[]> {
   if (ids.length === 0) return [];
   const rows = yield sql.onPrimary(
@@ -71,8 +55,59 @@ export function* getting(sql: Sql, queue: string, ids: readonly string[]): Scrip
 }
 
 export function* listing(sql: Sql, queue: string, state: JobState, page: JobPage): Script<JobRecord[]> {
+  const { isSummary, withPreview, matcher } = page;
+  const sized = yield* matcher ? sizingMatches(sql, queue, state, page, matcher) : sizing(sql, queue, state, page);
+  requireRoom(
+    sized.length,
+    sized.reduce((sum, [, size]) => sum + Number(size), 0),
+    PAGE_BYTES,
+  );
+  const { records, numbers } = yield* fetching(
+    sql,
+    sized,
+    q`state = ${sql.value(state)} and ${isKept(sql)}`,
+    isSummary,
+  );
+  if (!withPreview || records.length === 0) return records.map(forListing);
+  const starts = columns("number", sql.startOf("data", PREVIEW_CHARACTERS), sql.size("data_bytes"));
+  const rows = yield sql.onPrimary(q`select ${starts} ${withNumbers(sql, numbers)}`);
+  const previews = new Map(
+    rows.map(([number, text, bytes]) => [Number(number), previewOf(textIn(text) ?? Number(bytes))]),
+  );
+  return records.map((record, index) => ({ ...record, preview: previews.get(numbers[index] ?? 0) }));
+}
+
+function isDescending(state: JobState, { newestFailedFirst = false }: JobPage): boolean {
+  return state === "done" || state === "cancelled" || (state === "failed" && newestFailedFirst);
+}
+
+function* sizingMatches(
+  sql: Sql,
+  queue: string,
+  state: JobState,
+  page: JobPage,
+  matcher: JobMatcher,
+): Script<readonly Row[]> {
   const { limit, offset, isSummary, only } = page;
-  const direction = state === "done" || state === "cancelled" ? q`desc` : q``;
+  const cursor = new SummaryCursor(queue, state, matcher.scan, isDescending(state, page));
+  const numbers: number[] = [];
+  for (let seen = 0; numbers.length < limit; ) {
+    const found = yield* cursor.next(sql);
+    if (!found) break;
+    const matches = found.jobs.filter((job) => (only === undefined || job.kind === only) && matcher.matches(job));
+    numbers.push(
+      ...matches.slice(Math.max(0, offset - seen), offset + limit - seen).map(({ locator }) => Number(locator)),
+    );
+    seen += matches.length;
+  }
+  if (numbers.length === 0) return [];
+  return inOrderOf(numbers, yield sql.onPrimary(q`select ${sizeColumns(sql, isSummary)} ${withNumbers(sql, numbers)}`));
+}
+
+/** Selects the number and the size of each job of a page. */
+function* sizing(sql: Sql, queue: string, state: JobState, page: JobPage): Script<readonly Row[]> {
+  const { limit, offset, isSummary, only } = page;
+  const direction = isDescending(state, page) ? q`desc` : q``;
   const order = listOf(
     [q`stage`, q`queue`, q`sort_rank`, q`sort_at`, q`number`].map((column) => q`${column} ${direction}`),
   );
@@ -80,18 +115,8 @@ export function* listing(sql: Sql, queue: string, state: JobState, page: JobPage
   const stages = STAGES[state].filter((stage) => stage !== STAGE.ready || (only ?? "ready") === "ready");
   const selected = only === undefined ? q`` : q` and (stage = ${STAGE.ready} or ${kindOf(sql)} = ${sql.value(only)})`;
   const where = q`${inStage(sql, stages, queue)} and state = ${sql.value(state)} and ${isKept(sql)}${selected}`;
-  const sized = yield sql.onPrimary(
+  return yield sql.onPrimary(
     q`select ${sizeColumns(sql, isSummary)} ${where} order by ${order} limit ${sql.value(limit)} offset ${sql.value(offset)}`,
-  );
-  if (sized.reduce((sum, [, size]) => sum + Number(size), 0) > PAGE_BYTES) {
-    throw new AyesError(
-      "too-large",
-      `the ${sized.length} jobs of this page have more than ${PAGE_BYTES / 2 ** 20} MiB of data`,
-      { next: "use a lower limit" },
-    );
-  }
-  return (yield* fetching(sql, sized, q`state = ${sql.value(state)} and ${isKept(sql)}`, isSummary)).records.map(
-    forListing,
   );
 }
 
@@ -119,17 +144,21 @@ function* fetching(
   sized: readonly Row[],
   condition: Fragment,
   isSummary = false,
-): Script<{ records: JobRecord[]; last: number | undefined }> {
+): Script<{ records: JobRecord[]; numbers: number[]; last: number | undefined }> {
+  const found: number[] = [];
   const records: JobRecord[] = [];
   for (let rest = sized; rest.length > 0; ) {
     const numbers = numbersWithin(rest, FETCH_BYTES);
     const rows = yield sql.onPrimary(
       q`select ${recordColumns(sql, isSummary)} ${withNumbers(sql, numbers)} and ${condition}`,
     );
-    for (const row of inOrderOf(numbers, rows)) records.push(recordIn(sql, row));
+    for (const row of inOrderOf(numbers, rows)) {
+      records.push(recordIn(sql, row));
+      found.push(Number(row[0]));
+    }
     rest = rest.slice(numbers.length);
   }
-  return { records, last: numberIn(sized.at(-1)?.[0]) };
+  return { records, numbers: found, last: numberIn(sized.at(-1)?.[0]) };
 }
 
 function recordColumns(sql: Sql, isSummary = false): Fragment {

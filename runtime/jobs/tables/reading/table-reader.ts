@@ -4,9 +4,11 @@ import type { JobCounts, JobState } from "../../../api/jobs.js";
 import { runScript, type Script } from "../../../participants/database/jobs/script.js";
 import type { Sql } from "../../../participants/database/jobs/sql.js";
 import type { JobPage, JobReader, JobRecord, QueueStats, QueueStatus } from "../../job-store.js";
+import type { JobScan, SummaryPage } from "../../selection/summary.js";
 import type { JobDatabase } from "../job-database.js";
 import { counting, getting, listing, listingQueues, NO_JOBS } from "./inspection.js";
-import { gatheringStats } from "./stats.js";
+import { countingExpiredLeases, findingBlockers, gatheringStats } from "./stats.js";
+import { SummaryCursor } from "./summaries.js";
 
 export class TableReader implements JobReader {
   readonly #database: JobDatabase;
@@ -21,6 +23,23 @@ export class TableReader implements JobReader {
 
   async list(queue: string, state: JobState, page: JobPage): Promise<JobRecord[]> {
     return (await this.#read((sql) => listing(sql, queue, state, page))) ?? [];
+  }
+
+  async *scan(queue: string, state: JobState, scan: JobScan): AsyncGenerator<SummaryPage> {
+    const cursor = new SummaryCursor(queue, state, scan, true);
+    for (;;) {
+      const page = await this.#read((sql) => cursor.next(sql));
+      if (!page) return;
+      yield page;
+    }
+  }
+
+  async blockers(queue: string, groups: readonly string[]): Promise<Map<string, string>> {
+    return (await this.#read((sql) => findingBlockers(sql, queue, groups))) ?? new Map();
+  }
+
+  async expiredLeases(): Promise<Map<string, number>> {
+    return (await this.#read(countingExpiredLeases)) ?? new Map();
   }
 
   async counts(queue: string): Promise<JobCounts> {

@@ -25,6 +25,10 @@ export type JobDialect = {
   skipLocked: Fragment;
   /** Follows the name of the table where the optimizer might choose another index, and lock more rows. */
   using(index: "primary" | "stage" | "id" | "group"): Fragment;
+  /** A text with the times in the column `errors`, and no other digits. */
+  failureTimes: Fragment;
+  /** Whether GROUP BY skips from group to group in an index. Other databases need a recursive query for that. */
+  hasLooseIndexScan?: true;
   /** Deletes jobs by a condition on their numbers. */
   deleteFrom(table: Fragment, where: Fragment): Fragment;
   /** A statement that must precede the first read in a transaction of the application that is going to write. */

@@ -16,6 +16,8 @@ export type Sql = JobDialect &
     /** Whether the job table is known to have `worker` and `traceparent`, and `max_attempts`. Both can become true at any time. */
     hasAddedColumns: boolean;
     hasMaxAttempts: boolean;
+    /** Like `storedText`, for the first characters. */
+    startOf(column: ColumnName, characters: number): Fragment;
     /** False for a role that may read only the job table. */
     mayReadLeases: boolean;
   };
@@ -37,6 +39,7 @@ export function sqlOf(keys: Dialect, jobs: JobDialect, place: string): Sql {
     ...jobs,
     idIn: keys.idIn,
     storedText: (column) => trusted(keys.storedText(column)),
+    startOf: (column, characters) => trusted(keys.storedText(`substr(${column}, 1, ${characters})`)),
     hex: (column) => trusted(keys.hex(column)),
     size: (column) => trusted(keys.size(column)),
     clock: trusted(keys.now),

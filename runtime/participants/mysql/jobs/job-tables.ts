@@ -39,6 +39,8 @@ const JOB_DIALECT: JobDialect = {
   forUpdate: q`for update`,
   skipLocked: q`for update skip locked`,
   using: (index) => trusted(`force index (${index === "primary" ? index : `${JOBS_TABLE}_${index}`})`),
+  failureTimes: q`case when json_valid(errors) then cast(json_extract(errors, '$[*].at') as char) end`,
+  hasLooseIndexScan: true,
   // Only the form for several tables takes a hint.
   deleteFrom: (table, where) => q`delete ${table} from ${table} force index (primary) where ${where}`,
   // INSERT IGNORE would also ignore other errors.

@@ -27,6 +27,8 @@ export function jobDialectOf(facts: Facts): JobDialect {
     forUpdate: q`for update`,
     skipLocked: q`for update skip locked`,
     using: () => q``,
+    // The JSON functions refuse an escaped NUL. Within a string, the quotes of this pattern would be escaped.
+    failureTimes: q`array_to_string(array(select split_part(left(part, 20), ',', 1) from unnest((string_to_array(errors, '"at":'))[2:]) part), ',')`,
     forEach: (rows, columns) => {
       const [first = []] = rows;
       const records = recordsOf(

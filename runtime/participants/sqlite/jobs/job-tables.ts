@@ -27,6 +27,7 @@ export class SqliteJobs implements JobTables {
     listColumns: () => trusted(LIST_COLUMNS),
     forUpdate: q``,
     skipLocked: q``,
+    failureTimes: q`(select group_concat(json_extract(value, '$.at')) from json_each(errors))`,
     forEach: (rows, columns) => {
       const names = (rows[0] ?? []).map((_, index) => q`v.column${index + 1}`);
       return q`select ${columns(names)} from (values ${listOf(rows.map((row) => q`(${listOf(row.map(VALUES.value))})`))}) v`;

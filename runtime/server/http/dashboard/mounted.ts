@@ -9,7 +9,7 @@ import type { DashboardHandler } from "../../../api/store.js";
 import { EVERYTHING } from "../../../engines/calls/roles.js";
 import { plainApp } from "../app.js";
 import { Pages } from "../pages.js";
-import { type Answer, errorBody, ok, refusal } from "../protocol/answers.js";
+import { type Answer, errorBody, HttpError, ok, refusal } from "../protocol/answers.js";
 import { refusalOfOtherSite, refusalOfPage } from "../protocol/guard.js";
 import { send } from "../route.js";
 import { offerOf, type Shown, storeApp } from "./store-app.js";
@@ -31,11 +31,11 @@ const ASSET_TAG = /<link\b[^>]*>|<script\b[^>]*><\/script>/g;
 /** The application's server counts its own requests, and has its own process metrics. */
 const NO_TRAFFIC = { text: async (): Promise<string> => "" };
 
-const BODY_USED = refusal(
-  500,
-  "the application has already read the body of this request, so nothing was changed",
-  "mount the dashboard before any middleware that parses request bodies",
-);
+const BODY_USED = {
+  code: "invalid",
+  detail: "a body parser of the application has already read the body of this request, so nothing was changed",
+  next: "mount the dashboard before any middleware that parses request bodies, such as express.json()",
+} as const;
 
 /** `base` is percent-encoded, and has no slash at its end. */
 export function mountedDashboard(shown: Shown, base: string): DashboardHandler {
@@ -48,7 +48,7 @@ export function mountedDashboard(shown: Shown, base: string): DashboardHandler {
     const { incoming } = context.env;
     const url = new URL(raw.url);
     const refused = refusalOfPath(url, base) ?? refusalOfOtherSite(incoming, url.host) ?? refusalOfPage(incoming);
-    const answer = refused ?? (raw.bodyUsed ? BODY_USED : undefined);
+    const answer = refused ?? (raw.bodyUsed ? refusal(500, BODY_USED.detail, BODY_USED.next) : undefined);
     return answer ? send(context, answer) : next();
   });
   app.get("/", (context, next) => pages.index(context) ?? next());
@@ -98,6 +98,12 @@ function bindingsOf(request: Request, base: string): HttpBindings {
   return { incoming: Object.assign(body, head) as IncomingMessage, outgoing: new Writable() as ServerResponse };
 }
 
-async function* piecesOf({ body }: Request): AsyncGenerator<Uint8Array> {
-  if (body) yield* body;
+/** Node's adapters turn a body that has been consumed into an empty one, so only the header shows that there was a body. */
+async function* piecesOf({ body, headers }: Request): AsyncGenerator<Uint8Array> {
+  let isMissing = Number(headers.get("content-length")) > 0 || headers.has("transfer-encoding");
+  for await (const piece of body ?? []) {
+    isMissing &&= piece.length === 0;
+    yield piece;
+  }
+  if (isMissing) throw new HttpError(500, BODY_USED);
 }

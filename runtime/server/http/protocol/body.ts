@@ -69,7 +69,7 @@ function gather({ incoming, outgoing }: HttpBindings, most: number): Promise<Buf
       }
     });
     incoming.once("end", () => resolve(gathered.take()));
-    incoming.once("error", () => reject(cutOff()));
+    incoming.once("error", (error) => reject(error instanceof HttpError ? error : cutOff()));
     incoming.once("close", () => reject(cutOff()));
   });
 }

@@ -104,8 +104,8 @@ t.test("keys beyond the rows that are examined count as delayed", async (t) => {
 
 t.test("a full sample gives the rate of the time that it spans", async (t) => {
   const sample = Array.from({ length: 1000 }, (_, n) => ({ ageMs: n + 1, keepMs: HOUR_MS, waitMs: n, runMs: 2 }));
-  t.strictSame(recentOf(sample), { donePerMinute: 60_000, waitMs: 500, runMs: 2 });
-  t.strictSame(recentOf([{ ageMs: HOUR_MS / 2, keepMs: HOUR_MS, waitMs: 1, runMs: 1 }]), { donePerMinute: 0 });
+  t.strictSame(recentOf(sample, 1000), { donePerMinute: 60_000, waitMs: 500, runMs: 2 });
+  t.strictSame(recentOf([{ ageMs: HOUR_MS / 2, keepMs: HOUR_MS, waitMs: 1, runMs: 1 }], 1000), { donePerMinute: 0 });
 });
 
 t.test("with join", { skip: NO_POSTGRES }, async (t) => {

@@ -167,9 +167,12 @@ t.test("status, pages and methods", async (t) => {
   t.match(api, { openapi: "3.1.0", info: { title: "Ayes" } });
   t.strictSame(Object.keys(api.paths as object).sort(), [
     "/metrics",
+    "/v1/activity/{queue}",
     "/v1/backup",
     "/v1/ballots",
+    "/v1/bulk-actions",
     "/v1/cancellations",
+    "/v1/causes/{queue}",
     "/v1/compaction",
     "/v1/constraints",
     "/v1/contents",
@@ -198,6 +201,7 @@ t.test("status, pages and methods", async (t) => {
     "/v1/nodes/{id}/resume",
     "/v1/nodes/{id}/validator",
     "/v1/progress/{ticket}",
+    "/v1/pauses/{queue}",
     "/v1/queues",
     "/v1/recording",
     "/v1/results/{queue}",

@@ -19,15 +19,17 @@ import {
 import { WAITING_KINDS } from "../../../../jobs/job-store.js";
 import { overviewOf } from "../../../../jobs/overview.js";
 import { DEFAULT_RESULT_MS } from "../../../../jobs/policy.js";
+import { FILTER_FIELDS } from "../../../../jobs/selection/filter.js";
 import { MAX_WAIT_MS } from "../../../../jobs/tickets.js";
 import { JOB_STATES } from "../../../../jobs/validation.js";
+import { checkChoice } from "../../../../validation/expectations.js";
 import { checkInteger } from "../../../../validation/numbers.js";
 import { answerToResult, ok } from "../../protocol/answers.js";
 import { BODY_BYTES } from "../../protocol/body.js";
 import { numberOf, queryOf, readObject } from "../../protocol/request.js";
 import { fromBody, fromQuery, type Route } from "../../route.js";
 import { BAD, Bytes, DOWN, Id, Json, json, LARGE, LATE, Limit, Problem, WRITTEN } from "../../schemas.js";
-import { disconnectOf, JobId, Queue, QueuePath, Time, valueIn } from "./requests.js";
+import { disconnectOf, JobId, Matching, Queue, QueuePath, Time, valueIn } from "./requests.js";
 import { Counts, Job, QueueOverview, QueueStatus, Result } from "./schemas.js";
 
 const Sent = z
@@ -41,6 +43,8 @@ const Sent = z
     at: z.int().describe("When the job is due, in milliseconds since the Unix epoch. An alternative to delayMs."),
     group: z.string().describe("Jobs in the same group run one at a time, in order."),
     priority: z.int32().describe("Jobs with a higher priority are claimed first. Default: 0."),
+    deduplicateMs: z.int().min(0).max(LIMITS.ttlMs).describe("How long `id` stays taken. Default: one day."),
+    maxAttempts: z.int().min(1).max(1_000_000).describe("Overrides the setting of the worker."),
     replace: z
       .boolean()
       .describe(
@@ -64,6 +68,14 @@ const Event = z.object({
   bytes: Bytes.optional(),
 });
 const Offset = z.int().min(0).describe("The number of jobs to skip. It requires a single `state`.");
+const View = z
+  .enum(["brief"])
+  .describe(
+    "Returns `preview` instead of the data and the result, and only the latest error. New dead letters come first.",
+  );
+const Listing = z
+  .object({ limit: Limit, id: JobId, state: ListedState, offset: Offset, ...Matching.shape, view: View })
+  .partial();
 const Wait = z.int().min(1).max(MAX_WAIT_MS).describe(`How long to wait. Default: ${DEFAULT_RESULT_MS}.`);
 
 const MISSING = { 404: json(Problem, "The job does not exist, or is in another state.") };
@@ -108,7 +120,7 @@ export const jobRoutes: readonly Route[] = [
       "With `state`, it has everything that is stored about each job, including its data, result and errors.",
     request: {
       params: QueuePath,
-      query: z.object({ limit: Limit, id: JobId, state: ListedState, offset: Offset }).partial(),
+      query: Listing,
     },
     responses: {
       200: json(
@@ -118,13 +130,22 @@ export const jobRoutes: readonly Route[] = [
       ...MISSING,
       ...READ,
     },
-    answer: fromQuery(["limit", "id", "state", "offset"], async ({ limit, id, state, offset }, { cluster }, queue) => {
+    answer: fromQuery(Object.keys(Listing.shape), async ({ limit, id, state, ...paging }, { cluster }, queue) => {
       const time = state === undefined ? {} : { now: Date.now() };
       if (id === undefined) {
-        const jobs = await listing(cluster, queue, { state, limit: numberOf(limit), offset: numberOf(offset) });
+        const { offset, view, ...filter } = paging;
+        const isBrief = view !== undefined && checkChoice(view, View.options, "view") === "brief";
+        const jobs = await listing(cluster, queue, {
+          state,
+          ...filter,
+          isBrief,
+          limit: numberOf(limit),
+          offset: numberOf(offset),
+        });
         return { jobs: jobs.map(jobBody), ...time };
       }
-      if (offset !== undefined) throw new AyesError("invalid", "the parameters id and offset cannot be used together");
+      const [extra] = Object.keys(paging);
+      if (extra) throw new AyesError("invalid", `the parameters id and ${extra} cannot be used together`);
       return { jobs: [jobBody(await jobOf(cluster, queue, id, state))], ...time };
     }),
   },
@@ -205,9 +226,15 @@ export const jobRoutes: readonly Route[] = [
       body: json(z.object({ queue: Queue, id: JobId.optional() }), "The queue. With `id`, only that job is retried."),
     },
     responses: { 200: json(z.object({ retried: z.int() }), "The number of jobs that will be retried."), ...CHANGED },
-    answer: fromBody(["queue", "id"], async ({ queue, id }, { cluster }) => ({
-      retried: await retry(cluster, queue, id),
-    })),
+    async answer(request, { cluster }) {
+      const misplaced = FILTER_FIELDS.find((name) => request.req.query(name) !== undefined);
+      if (misplaced)
+        throw new AyesError("invalid", `this route has no parameter ${misplaced}. Nothing was changed`, {
+          next: "use POST /v1/bulk-actions",
+        });
+      const { queue, id } = await readObject(request, ["queue", "id"]);
+      return ok({ retried: await retry(cluster, queue, id) });
+    },
   },
   {
     operationId: "runJobNow",

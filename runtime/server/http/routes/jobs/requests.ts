@@ -10,6 +10,11 @@ export const Queue = z.string().meta({ description: "The name of a queue.", exam
 export const QueuePath = z.object({ queue: Queue });
 export const JobId = z.string().meta({ description: "The id of a job.", example: "order-7" });
 export const Time = z.number().describe("Milliseconds since the Unix epoch.");
+export const Matching = z.object({
+  group: z.string().min(1).describe("Only the jobs of this group."),
+  error: z.string().min(1).describe("Only the jobs whose latest error contains this text. It is case-sensitive."),
+  cause: z.string().min(1).describe("Only the jobs with this cause, as `/v1/causes/{queue}` reports it."),
+});
 
 /** Reads a value that a body has either as JSON or as base64. */
 export function valueIn(body: Record<string, unknown>, jsonField: string, bytesField: string): Value | undefined {

@@ -68,6 +68,10 @@ const Details = z.object({
   bytes: Bytes,
   queue: Queue,
   priority: z.int(),
+  maxAttempts: z.int().describe("Present if the job was sent with this option."),
+  progress: Json.describe("The latest value that the handler has passed to job.progress()."),
+  preview: z.string().describe("With `view=brief`, the first 200 characters of the data."),
+  blockedBy: JobId.describe("The dead-lettered job of its group that this job cannot pass."),
   errors: z.array(FailedAttempt),
   startedAt: Time,
   worker: Worker,
@@ -112,7 +116,12 @@ export const Counts = z.object({
 
 export const QueueOverview = QueueStatus.extend({
   ...Waiting.shape,
-  expiredLeases: z.int().describe("Running jobs whose lease has expired, among the first 100."),
+  expiredLeases: z.int().describe("Running jobs whose lease has expired."),
+  pausedAt: Time.optional().describe("Since when the queue is paused."),
+  blocked: z
+    .object({ count: z.int(), groups: z.int(), oldestMs: z.number(), by: JobId.describe("One of the dead letters.") })
+    .optional()
+    .describe("The ready jobs whose group has a dead letter."),
   recent: z
     .object({
       donePerMinute: z.number(),

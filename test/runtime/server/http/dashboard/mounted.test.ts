@@ -118,6 +118,8 @@ t.test("bodies and clients that leave", WITH_SQLITE, async (t) => {
   const used = post("/v1/jobs/mails", "{}");
   await used.json();
   t.match(await (await handler(used)).json(), { error: { next: /before any middleware/ } });
+  const emptied = new Request(`${SITE}/v1/retries`, { method: "POST", body: "", headers: { "content-length": "17" } });
+  t.match(await (await handler(emptied)).json(), { error: { message: /body parser/, next: /express\.json/ } });
   await handler(post("/v1/tickets", '{"queue": "mails", "waitMs": 60000}', AbortSignal.abort()));
   await app.send("mails", 1);
   t.match(await app.queue("mails").counts(), { waiting: 1 }, "a client that has left claims nothing");

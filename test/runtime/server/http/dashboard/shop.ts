@@ -49,6 +49,9 @@ export async function checkReads(t: Test, ask: Ask): Promise<void> {
     "/v1/jobs/mails?state=all&id=order-7": { jobs: [{ state: "failed" }] },
     "/v1/jobs/reports?state=delayed": { jobs: [{ id: "later" }] },
     "/v1/queues?job=later": { queues: [{ queue: "reports", delayed: 1, expiredLeases: 0 }] },
+    "/v1/causes/mails": { causes: [{ state: "failed", count: 1 }] },
+    "/v1/activity/mails": { minutes: { length: 30 } },
+    "/v1/jobs/mails?error=elsewhere": { jobs: { length: 0 } },
     "/v1/counts/reports": { delayed: 1 },
     "/v1/schedules": { schedules: [] },
     "/v1/scan?prefix=orders/": { entries: [{ key: "orders/7", value: { total: 70 } }] },
@@ -67,6 +70,8 @@ export async function checkReadOnly(t: Test, ask: Ask, app: Shop): Promise<void>
   t.match(await ask("GET", "/v1/session"), { body: { readOnly: true } });
   const refused = { status: 403, body: { error: { code: "forbidden", message: /read-only/ } } };
   t.match(await ask("POST", "/v1/retries", { queue: "mails" }), refused);
+  t.match(await ask("POST", "/v1/bulk-actions", { queue: "mails", action: "remove" }), refused);
+  t.match(await ask("PUT", "/v1/pauses/mails", {}), refused);
   t.match(await ask("POST", "/v1/tickets", { queue: "mails" }), refused);
   t.match(await ask("DELETE", "/v1/keys/secret"), refused);
   t.match(await app.queue("mails").counts(), { failed: 1 });
@@ -78,6 +83,13 @@ export async function checkWrites(t: Test, ask: Ask, app: Shop): Promise<void> {
   t.match(await app.queue("mails").counts(), { failed: 0, waiting: 2 });
   t.match(await ask("POST", "/v1/runs", { queue: "reports", id: "later" }), { status: 200 });
   t.match(await app.queue("reports").counts(), { ready: 1, delayed: 0 });
+  const bulk = (fields: object, query = "") =>
+    ask("POST", `/v1/bulk-actions${query}`, { queue: "reports", action: "cancel", ...fields });
+  for (const wrong of [{ filter: { grup: "a" } }, { filter: null }, { group: "a" }, { dryRun: "yes" }])
+    t.match(await bulk(wrong), { status: 400 });
+  t.match(await bulk({}, "?group=a"), { status: 400 });
+  for (const dryRun of [true, false]) t.match(await bulk({ dryRun }), { body: { count: 1, isComplete: true } });
+  t.match(await app.queue("reports").counts(), { cancelled: 1 });
   t.match(await ask("PUT", "/v1/keys/orders/8", { total: 80 }), { status: 200 });
   t.match(await app.get("orders/8"), { value: { total: 80 } });
 }
