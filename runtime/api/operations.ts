@@ -78,8 +78,8 @@ export type Sendable<T> = T extends Value | Date | bigint | { toJSON(): unknown 
           : Sendable<T[Name]> | (undefined extends T[Name] ? undefined : never);
       };
 
-/** What a queue of `T` accepts: such a value, or its stored form, which is what a step returns. */
-export type QueueInput<T> = Sendable<T> | Stored<T>;
+/** What a queue of `T` accepts: such a value, or its stored form, which is what a step returns. An untyped queue checks at run time. */
+export type QueueInput<T> = Sendable<T> | Stored<T> | (Value extends T ? object | bigint : never);
 
 /**
  * One write in `transact()`.

@@ -13,7 +13,6 @@ import type {
   PutOptions,
   Result,
   Storable,
-  Stored,
   TransactOptions,
   Value,
 } from "./operations.js";
@@ -119,11 +118,6 @@ export interface Store<Joined = NoStores>
   keys(query: ScanQuery, options?: StoreReadOptions): Promise<KeyPage>;
   /** Returns the first keys that start with `prefix`, in order. `limit` is 1 to 10,000. Default: 100. */
   keys(prefix?: Key, limit?: number): Promise<Key[]>;
-  /** Runs a transaction function at most once for the idempotency key `id`. Every call gets the stored form of its value. */
-  transaction<T>(
-    work: StoreFunction<T, Joined>,
-    options: StoreFunctionOptions & { id: string },
-  ): Promise<FunctionResult<Stored<T>>>;
   /**
    * Runs a transaction function, and commits all of its writes or none: keys, jobs, and the work in every database that
    * it enlists with `t.join()`.
@@ -197,8 +191,6 @@ export interface ThrowingStore<Joined = NoStores>
       | "unschedule"
     >,
     Working<ThrowingRun<Joined>, string, Date, boolean, string[]> {
-  /** Runs a transaction function at most once for the idempotency key `id`. Every call gets the stored form of its value. */
-  transaction<T>(work: StoreFunction<T, Joined>, options: StoreFunctionOptions & { id: string }): Promise<Stored<T>>;
   /**
    * Runs a transaction function, commits all of its writes or none, and resolves with the function's return value.
    * **The function may run several times.** Rejects with an `AyesError` if the transaction did not commit or its

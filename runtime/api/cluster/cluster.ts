@@ -111,11 +111,6 @@ export interface Cluster<Joined = NoStores>
   count(prefix?: Key, options?: ReadOptions): Promise<number>;
   /** Reads keys and ranges from one consistent snapshot. Rejects with `check-failed` if a check in `held` fails. */
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot>;
-  /** Runs a transaction function at most once for the idempotency key `id`. Every call gets the stored form of its value. */
-  transaction<T>(
-    work: TransactionFunction<T, Joined>,
-    options: FunctionOptions & { id: string },
-  ): Promise<FunctionResult<Stored<T>>>;
   /**
    * Runs a transaction function, and commits all of its writes or none. Transactions on keys are strictly serializable,
    * including scans.

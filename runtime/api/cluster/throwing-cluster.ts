@@ -3,7 +3,7 @@
 import type { CollectionName, Schema } from "../collections.js";
 import type { Files } from "../files.js";
 import type { Folders } from "../folders.js";
-import type { Key, PutOptions, Storable, Stored, Value } from "../operations.js";
+import type { Key, PutOptions, Storable, Value } from "../operations.js";
 import type { NoStores } from "../participants.js";
 import type { Working } from "../queues.js";
 import type { ClearQuery } from "../reads.js";
@@ -39,8 +39,6 @@ export interface ThrowingCluster<Joined = NoStores>
   readonly files: Throwing<Files>;
   /** Ordinary folders on the cluster's machine that take part in transactions. */
   readonly folders: Throwing<Folders>;
-  /** Runs a transaction function at most once for the idempotency key `id`. Every call gets the stored form of its value. */
-  transaction<T>(work: TransactionFunction<T, Joined>, options: FunctionOptions & { id: string }): Promise<Stored<T>>;
   /**
    * Runs a transaction function, commits all of its writes or none, and resolves with the function's return value.
    * **The function may run several times.** Rejects with an `AyesError` if the transaction did not commit or its

@@ -5,7 +5,6 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { PATIENCE_MS } from "../../../cli/terminal/polling.js";
-import type { Store } from "../../../runtime/client.js";
 import {
   AyesError,
   type Cluster,
@@ -54,7 +53,7 @@ const loaded = await patiently(() => openStores(places));
 const steps = new StoreSteps(step, strike === "nothing" ? undefined : struck);
 const stores: Stores = Object.fromEntries([...loaded].map(([name, { store }]) => [name, steps.watch(name, store)]));
 const cluster = await patiently(openCluster);
-const group: Store = cluster ?? (await patiently(() => join(stores)));
+const group = cluster ?? (await patiently(() => join(stores)));
 if (seat === undefined) {
   await patiently(async () => {
     const left = await group.doubt.list();
