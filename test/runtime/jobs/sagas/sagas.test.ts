@@ -9,6 +9,7 @@ import { failTicket, finishTicket, takeTickets } from "../../../../runtime/jobs/
 import { DATABASES } from "../joined.js";
 import { everywhere, type Tried } from "../shops.js";
 import { takeWarning } from "../warnings.js";
+import { CHECKOUT_CASES } from "./checkout-cases.js";
 import { Scene } from "./scene.js";
 import { STEP_CASES } from "./step-cases.js";
 import { UNDO_CASES } from "./undo-cases.js";
@@ -16,7 +17,7 @@ import { WAIT_CASES } from "./wait-cases.js";
 
 const allCases: Tried = async (t, programs) => {
   t.jobs = 3;
-  const cases = Object.entries({ ...STEP_CASES, ...UNDO_CASES, ...WAIT_CASES });
+  const cases = Object.entries({ ...STEP_CASES, ...UNDO_CASES, ...WAIT_CASES, ...CHECKOUT_CASES });
   await Promise.all(cases.map(([title, run]) => t.test(title, (t) => run(t, new Scene(programs)))));
 };
 
@@ -39,6 +40,10 @@ t.test("mistakes and limits", async (t) => {
         [job.call("e", none, { deadlineMs: 0 }), /deadlineMs/],
         [job.sleep("f", "1h" as never), /duration/],
         [job.waitFor("g", { timeout: 1 } as never), /timeoutMs/],
+        [job.call("i", none, { retry: { maxAttempts: 0 } }), /maxAttempts/],
+        [job.step("j", none, { pivot: 1 as never }), /pivot/],
+        [job.child("k", queue, null, { id: "x" } as never), /option id/],
+        [job.child("l", typed, "7" as never), /queue typed/],
         [queue.notify("a", ""), /name of an event/],
         [queue.notify("a", "h", 1, { transaction: {} }), /join/],
       ];
