@@ -14,6 +14,7 @@ import { ONE_PHASE_MUTANTS } from "./one-phase.js";
 import { POSITION_MUTANTS } from "./positions.js";
 import { READS } from "./reads.js";
 import { REGISTER_MUTANTS } from "./register.js";
+import { SAGA_MUTANTS } from "./sagas.js";
 import { STORES } from "./stores.js";
 import { THREE_PHASE } from "./three-phase.js";
 
@@ -34,4 +35,5 @@ export const ALL: readonly Mutant[] = [
   ...BY_VOTES_MUTANTS,
   ...ONE_PHASE_MUTANTS,
   ...JOB_MUTANTS,
+  ...SAGA_MUTANTS,
 ];

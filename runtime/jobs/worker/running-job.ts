@@ -195,8 +195,8 @@ export class RunningJob {
   #end(ending: Ending | undefined): void {
     const chosen = this.#chosen ?? ending;
     if (!this.#settle) return;
-    if (this.isCompleted && chosen?.kind === "failed")
-      this.#context.reports.failedAfterCommit(this.claimed, chosen.error);
+    if (this.isCompleted && ending?.kind === "failed")
+      this.#context.reports.failedAfterCommit(this.claimed, ending.error);
     this.#settle(this.isCompleted ? undefined : chosen);
   }
 

@@ -7,6 +7,7 @@ import type { Call, StoredJob } from "../model/history.js";
 import { DRAINED, FAILURES, PAUSED, privateQueue, SHARED } from "../model/queues.js";
 import { Application, type Data, type Settings } from "./application.js";
 import { OPERATIONS } from "./operations.js";
+import { startSagaWorkers, storedSagas } from "./sagas.js";
 import { CLOSE_DEADLINE_MS, Workers } from "./workers.js";
 
 /** Like a web server, the application sheds load when this many batches of calls are waiting. */
@@ -33,6 +34,7 @@ const commands = {
 
   async work(slot: number): Promise<void> {
     for (const queue of [...SHARED, privateQueue(slot)]) workers.start(queue);
+    startSagaWorkers(application);
     if (slot !== 0) return;
     void workers.keepDraining(DRAINED);
     void workers.keepPausing(PAUSED);
@@ -93,6 +95,8 @@ const commands = {
       names.push(...Array(Number(value)).fill(key[1]));
     return names;
   },
+
+  sagas: () => storedSagas(application),
 
   async close(): Promise<void> {
     workers.close();

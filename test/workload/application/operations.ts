@@ -8,6 +8,7 @@ import { type Application, type Data, dataOf, optionsOf, RolledBack, witnessStat
 import { changeGroup, sweep } from "./bulk-operations.js";
 import { type Database, SCHEMA } from "./libraries.js";
 import type { Requests } from "./requests.js";
+import { sendSaga } from "./sagas.js";
 import type { Workers } from "./workers.js";
 
 /** `own-transaction`: the jobs are in the application's only database. `sql`: that database has the function `send`. */
@@ -92,6 +93,13 @@ export const OPERATIONS: Record<string, Operation> = {
     draw: (requests) => separately([requests.about("get")]),
     perform: async (call, { store }) =>
       (await store.queue<Data>(targetOf(call).queue).get(targetOf(call).id))?.data.token ?? null,
+  },
+  saga: {
+    weight: 8,
+    draw: ({ random }) => [
+      { requests: [], sagaEnding: random.pick(["ship", "ship", "fail", "cancel", "cancelled from outside"] as const) },
+    ],
+    perform: sendSaga,
   },
   close: {
     weight: 4,

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Send, StoredJob } from "../model/history.js";
 import { keyOf, sendsOf } from "../model/model.js";
-import { queuesOf } from "../model/queues.js";
+import { queuesOf, SAGA_QUEUES } from "../model/queues.js";
 import type { Fleet } from "./fleet.js";
 import { eventually, Overdue, POLL_MS } from "./patience.js";
 
@@ -69,7 +69,10 @@ export async function awaitEnd(fleet: Fleet): Promise<void> {
 
 /** A dead-lettered job holds up its group for ever. */
 async function runnableJobs(fleet: Fleet): Promise<StoredJob[]> {
-  const jobs = (await fleet.at(0)?.ask("list", queuesOf(fleet.slots.length), ["waiting", "running", "failed"])) ?? [];
+  const jobs =
+    (await fleet
+      .at(0)
+      ?.ask("list", [...queuesOf(fleet.slots.length), ...SAGA_QUEUES], ["waiting", "running", "failed"])) ?? [];
   const failed = jobs.filter(({ state }) => state === "failed");
   const isBlocked = ({ queue, group }: StoredJob): boolean =>
     group !== undefined && failed.some((job) => job.queue === queue && job.group === group);
@@ -86,11 +89,12 @@ export async function recordStored(fleet: Fleet): Promise<void> {
     sends.flatMap(({ queue, id }) => (id === undefined ? [] : [[keyOf({ queue, id }), { queue, id }]])),
   );
   const reader = await fleet.open();
-  const { names, tokens, ...stored } = await eventually("the jobs were not read", 2 * recoveryMs, async () => {
+  const { names, tokens, sagas, ...stored } = await eventually("the jobs were not read", 2 * recoveryMs, async () => {
     if (await backend.prepared?.()) throw new Error("a transaction is still prepared");
     return {
       listed: await reader.ask("list", queuesOf(slots.length), ["waiting", "running", "failed", "cancelled", "done"]),
       current: await reader.ask("get", [...ids.values()]),
+      sagas: await reader.ask("sagas"),
       names: await reader.ask("witnesses"),
       tokens: await reader.ask("notices"),
     };
@@ -99,5 +103,6 @@ export async function recordStored(fleet: Fleet): Promise<void> {
   await fleet.recordWitnesses();
   history.record({ type: "witnesses", place: "keys", names });
   history.record({ type: "notices", tokens });
+  history.record({ type: "sagas", sagas });
   history.record({ type: "stored", ...stored });
 }

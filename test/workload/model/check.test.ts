@@ -338,6 +338,19 @@ rejects("state", "a bulk action that cancels another group", (s, isBad) =>
 rejects("liveness", "a missed deadline", (s, isBad) =>
   s.add(isBad ? { type: "overdue", what: "", tokens: [] } : NOTHING),
 );
+for (const [what, state, good, bad] of [
+  ["two carriers", "done", "reserve,book road,pack,ship", "reserve,book road,book rail,pack,ship"],
+  ["a missing compensation", "cancelled", "reserve,undo reserve", "reserve"],
+] as const) {
+  rejects("saga", what, (s, isBad) =>
+    s
+      .call({ name: "a", sagaEnding: "ship" })
+      .add({ type: "sagas", sagas: [{ id: "a", state, effects: (isBad ? bad : good).split(",") }] }),
+  );
+}
+rejects("idempotency-key", "another key in a retry", (s, isBad) =>
+  s.add({ type: "asked", call: "a", key: "1" }).add({ type: "asked", call: "a", key: isBad ? "2" : "1" }),
+);
 rejects("crash", "an exit without a kill", (s, isBad) =>
   s.add(isBad ? { type: "crashed", target: PID, stderr: "" } : KILL),
 );

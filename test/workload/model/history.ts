@@ -37,6 +37,8 @@ export type Call = {
   hasWitness?: boolean;
   isParallel?: boolean;
   rollsBack?: boolean;
+  /** Is set if the call sends a saga, whose id is the name of the call. */
+  sagaEnding?: "ship" | "fail" | "cancel" | "cancelled from outside";
 };
 
 export type Outcome = "committed" | "aborted" | "unknown";
@@ -62,6 +64,9 @@ export type StoredJob = {
   startedAt?: number;
 };
 
+/** Each effect occurs as often as it has committed. */
+export type StoredSaga = Pick<StoredJob, "id" | "state"> & { effects: string[] };
+
 export type Fact =
   | ({ type: "called" } & Call)
   | { type: "returned"; name: string; outcome: Outcome; answer?: Answer; error?: string; code?: string }
@@ -84,6 +89,9 @@ export type Fact =
   | { type: "overdue"; what: string; tokens: string[] }
   /** `listed` comes from `list`. `current` has the result of `get` for each id that the application has chosen. */
   | { type: "stored"; listed: StoredJob[]; current: StoredJob[] }
+  /** A saga has called another service with this idempotency key. */
+  | { type: "asked"; call: string; key: string }
+  | { type: "sagas"; sagas: StoredSaga[] }
   | { type: "witnesses"; place: string; names: string[] };
 
 export type Event = Fact & { at: number; pid: number };

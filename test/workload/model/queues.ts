@@ -23,6 +23,8 @@ export const PAUSED = "quick";
 export const FAILURES = "failures";
 /** A handler that works this long reports the name of its run as its progress. */
 export const REPORTING_MS = 200;
+/** The queue of the sagas, and the queue of their children and compensations. Only the rules for sagas and liveness apply to them. */
+export const SAGA_QUEUES = ["sagas", "saga-parts"] as const;
 
 const POLICIES: Record<string, Policy> = {
   plain: { concurrency: 4, maxAttempts: 3 },

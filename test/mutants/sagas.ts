@@ -1,0 +1,55 @@
+/** Planted bugs of sagas. The random handlers or the workload must find each of them. */
+
+import type { Mutant } from "./mutants.js";
+
+type Finder = Pick<Mutant, "test" | "workload">;
+
+const RANDOM_HANDLERS: Finder = { test: "test/runtime/jobs/sagas/replay.test.js" };
+
+function workload(rule: string): Finder {
+  return { workload: { setup: "sqlite", faults: [], rules: [rule] } };
+}
+
+function planted(name: string, finder: Finder, file: string, find: string, put: string): Mutant {
+  return { name: `sagas: ${name}`, patches: [{ file: `runtime/jobs/sagas/${file}.js`, find, put }], ...finder };
+}
+
+export const SAGA_MUTANTS: readonly Mutant[] = [
+  planted(
+    "a replay settles steps in the order of the code",
+    RANDOM_HANDLERS,
+    "attempt/journal",
+    "this.order.load(rows);",
+    "",
+  ),
+  planted(
+    "a handled error after the return fails the job",
+    RANDOM_HANDLERS,
+    "attempt/suspension",
+    'this.state = "ending";',
+    'this.state = "ending"; for (const step of this.#open) forgotten.push(step);',
+  ),
+  planted("a replay repeats a final failure", RANDOM_HANDLERS, "attempt/steps", "thrown !== undefined", "false"),
+  planted(
+    "a replay repeats a finished step",
+    workload("saga"),
+    "attempt/steps",
+    "isFinal(reached.row)",
+    'kind !== "step" && isFinal(reached.row)',
+  ),
+  planted("only the newest compensation runs", workload("saga"), "transitions", "!sent.pivot", "false"),
+  planted(
+    "job.cancel compensates nothing",
+    workload("saga"),
+    "sagas",
+    "await sagas.cancel(job, change.keepMs);",
+    'if (change.kind === "cancel") await sagas.cancel(job, change.keepMs);',
+  ),
+  planted(
+    "sagas share their idempotency keys",
+    workload("idempotency-key"),
+    "attempt/journal",
+    "this.#installation, this.run, name",
+    "this.#installation, name",
+  ),
+];
