@@ -114,6 +114,15 @@ async function sagaIsCleared(visit: Visit): Promise<void> {
   await visit.see("[data-tone=good] h1", "All is well");
 }
 
+async function childIsShown(visit: Visit, app: Store): Promise<void> {
+  await app.send("parcels", null, { id: "parcel-1" });
+  await app.queue("parcels").drain((job) => job.child("label", "labels", null));
+  await visit.open("jobs/parcels?job=parcel-1");
+  await visit.see(".job .head", 'waiting for the child "label"');
+  await visit.page.getByRole("link", { name: "label", exact: true }).click();
+  await visit.see(".job-notice", "the child label of the saga parcels / parcel-1");
+}
+
 const browser = await browserFor(t);
 if (browser) {
   t.test("a saga is diagnosed and repaired", { skip: SKIP.PostgreSQL }, async (t) => {
@@ -140,6 +149,7 @@ if (browser) {
     payments.refundsWork = true;
     await compensationIsRetried(visit);
     await sagaIsCleared(visit);
+    await childIsShown(visit, app);
     t.same([(await app.get("stock")).value, payments.charges.size], [8, 0], "all is undone");
     t.same([...visit.wrongs, ...reader.wrongs], []);
   });

@@ -1,6 +1,5 @@
 /** Judges a history by all rules, and describes a violation with the events of the jobs that it concerns. */
 
-import { SAGA_RULES } from "./saga-rules.js";
 import { ATTEMPT_RULES } from "./attempt-rules.js";
 import { BULK_RULES } from "./bulk-rules.js";
 import type { Event, Violation } from "./history.js";
@@ -8,9 +7,17 @@ import { keyOf, Model } from "./model.js";
 import { ORDER_RULES } from "./order-rules.js";
 import { PROCESS_RULES } from "./process-rules.js";
 import type { Rules } from "./rule.js";
+import { SAGA_RULES } from "./saga-rules.js";
 import { SEND_RULES } from "./send-rules.js";
 
-export const RULES: Rules = { ...SEND_RULES, ...ATTEMPT_RULES, ...ORDER_RULES, ...SAGA_RULES, ...BULK_RULES, ...PROCESS_RULES };
+export const RULES: Rules = {
+  ...SEND_RULES,
+  ...ATTEMPT_RULES,
+  ...ORDER_RULES,
+  ...SAGA_RULES,
+  ...BULK_RULES,
+  ...PROCESS_RULES,
+};
 
 export function check(events: readonly Event[]): Violation[] {
   const model = new Model(events);

@@ -7,8 +7,7 @@ import { type Job, open, type Store } from "../../../../runtime/client.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { digest, headKey, runOf, stepKey } from "../../../../runtime/jobs/sagas/layout.js";
 import { takeWarning, warningsWith } from "../warnings.js";
-import { SKIP } from "./checkout-cases.js";
-import { HOUR_MS, Scene } from "./scene.js";
+import { HOUR_MS, Scene, SKIP } from "./scene.js";
 
 const app = await open({ temporary: true, replicas: 1 });
 t.teardown(() => app.close());

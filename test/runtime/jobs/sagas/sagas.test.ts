@@ -9,7 +9,6 @@ import { failTicket, finishTicket, takeTickets } from "../../../../runtime/jobs/
 import { DATABASES } from "../joined.js";
 import { everywhere, type Tried } from "../shops.js";
 import { takeWarning } from "../warnings.js";
-import { CHECKOUT_CASES } from "./checkout-cases.js";
 import { Scene } from "./scene.js";
 import { STEP_CASES } from "./step-cases.js";
 import { UNDO_CASES } from "./undo-cases.js";
@@ -17,7 +16,7 @@ import { WAIT_CASES } from "./wait-cases.js";
 
 const allCases: Tried = async (t, programs) => {
   t.jobs = 3;
-  const cases = Object.entries({ ...STEP_CASES, ...UNDO_CASES, ...WAIT_CASES, ...CHECKOUT_CASES });
+  const cases = Object.entries({ ...STEP_CASES, ...UNDO_CASES, ...WAIT_CASES });
   await Promise.all(cases.map(([title, run]) => t.test(title, (t) => run(t, new Scene(programs)))));
 };
 

@@ -8,6 +8,7 @@ import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { runOf } from "../../../../runtime/jobs/sagas/layout.js";
 
 export const HOUR_MS = 3_600_000;
+export const SKIP = { skipDelays: true, maxAttempts: 1 };
 
 export type Cases = Record<string, (t: Test, scene: Scene) => Promise<void>>;
 

@@ -1,12 +1,13 @@
 /** Cancelling, pivots, retries of single steps, children, skipped delays and payloads, which all depend on the engine. */
 
+import t from "tap";
 import type { AyesError, Job } from "../../../../runtime/client.js";
+import { DATABASES } from "../joined.js";
+import { everywhere, type Tried } from "../shops.js";
 import { takeWarning } from "../warnings.js";
-import { type Cases, HOUR_MS } from "./scene.js";
+import { type Cases, HOUR_MS, Scene, SKIP } from "./scene.js";
 
-export const SKIP = { skipDelays: true, maxAttempts: 1 };
-
-export const CHECKOUT_CASES: Cases = {
+const CASES: Cases = {
   async "job.cancel compensates, frees the group, and spares a replacement"(t, s) {
     for (const id of ["a", "replaced"]) await s.queue.send("declined", { id, group: "g" });
     const drained = await s.queue.drain(async (job) => {
@@ -135,3 +136,10 @@ export const CHECKOUT_CASES: Cases = {
     t.match(await takeWarning(`the result of job b of queue ${s.name} `), /field reply/);
   },
 };
+
+const allCases: Tried = async (t, programs) => {
+  t.jobs = 3;
+  await Promise.all(Object.entries(CASES).map(([title, run]) => t.test(title, (t) => run(t, new Scene(programs)))));
+};
+
+everywhere(t, "checkouts", allCases, DATABASES);
