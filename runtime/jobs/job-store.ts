@@ -66,6 +66,8 @@ export interface JobReader {
    * share no snapshot, so a job that changes meanwhile can be missed or returned twice.
    */
   scan(queue: string, state: JobState, scan: JobScan): AsyncIterable<SummaryPage>;
+  /** The queues in which `get` finds this id. */
+  queuesWith(id: string): Promise<string[]>;
   /** By group, the id of the dead-lettered job that blocks it. */
   blockers(queue: string, groups: readonly string[]): Promise<Map<string, string>>;
   /** By queue, the number of running jobs whose lease has expired. */

@@ -1,7 +1,6 @@
 /** All queues with their statistics, as the dashboard lists them, and the search for a job whose queue is unknown. */
 
 import type { Store } from "../api/store.js";
-import { eachOf } from "../async/each-of.js";
 import type { QueueStats } from "./job-store.js";
 import { jobsIn } from "./jobs.js";
 import { queueStatsOf } from "./observability/queue-stats.js";
@@ -11,20 +10,15 @@ import { checkJobId } from "./validation.js";
 /** `expiredLeases` counts the running jobs whose worker has stopped its heartbeats. */
 export type QueueOverview = QueueStats & { expiredLeases: number };
 
-/** How many queues are read concurrently. It leaves most of the application's pool free. */
-const CONCURRENCY = 4;
-
 /** With `job`, only the queues that have a job with this id, in any state. */
 export async function overviewOf(inspected: Pick<Store, "queue">, job?: unknown): Promise<QueueOverview[]> {
   const { store } = jobsIn(inspected);
   const id = job === undefined ? undefined : checkJobId(job);
   const all = await queueStatsOf(inspected);
-  const found = new Set(id === undefined ? all : []);
-  if (id !== undefined)
-    await eachOf(all, CONCURRENCY, async (stats) => (await store.reader.get(stats.queue, [id]))[0] && found.add(stats));
+  const found = id === undefined ? undefined : new Set(await store.reader.queuesWith(id));
   const expired = all.some(({ running }) => running > 0) ? await store.reader.expiredLeases() : undefined;
   return all
-    .filter((stats) => found.has(stats))
+    .filter(({ queue }) => found?.has(queue) ?? true)
     .map((stats) => ({ ...stats, expiredLeases: expired?.get(stats.queue) ?? 0 }));
 }
 

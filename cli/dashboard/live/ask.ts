@@ -32,10 +32,14 @@ export const isStranger = signal(false);
 export const isSignedOut = signal(false);
 
 /** Reads. `path` begins without a slash. */
-export function ask<Answer>(path: string, query: Record<string, string | undefined> = {}): Promise<Answer> {
+export function ask<Answer>(
+  path: string,
+  query: Record<string, string | undefined> = {},
+  patienceMs = PATIENCE_MS,
+): Promise<Answer> {
   const given = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]]));
   const asked = new URLSearchParams(given as [string, string][]).toString();
-  return send<Answer>(`${path}${asked && `?${asked}`}`, { method: "GET" });
+  return send<Answer>(`${path}${asked && `?${asked}`}`, { method: "GET" }, patienceMs);
 }
 
 /** Changes something; `word` says that it is meant. */

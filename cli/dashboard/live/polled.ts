@@ -5,7 +5,7 @@ import type { Refusal } from "./ask.js";
 
 export type Polled<Answer> = { answer: Answer | undefined; problem: Refusal | undefined; again(): void };
 
-const MAX_REST_MS = 20_000;
+const MAX_REST_MS = 60_000;
 
 /** Calls `asked` at once, whenever `about` changes, and every `everyMs`. After a slow call it rests `restFactor` times as long as that took. */
 export function usePolled<Answer>(

@@ -9,6 +9,13 @@ const STORED = "theme";
 
 export const theme = signal<Theme | undefined>(chosen());
 
+/** A chart is drawn on a canvas, which does not follow the style sheet when the system changes its theme. */
+const systemDark = matchMedia("(prefers-color-scheme: dark)");
+const isSystemDark = signal(systemDark.matches);
+systemDark.addEventListener("change", ({ matches }) => {
+  isSystemDark.value = matches;
+});
+
 /** Keeps the page in its theme. */
 export function applyTheme(): void {
   effect(() => {
@@ -25,7 +32,7 @@ export function switchTheme(): void {
 
 /** The one that is seen. */
 export function shownTheme(): Theme {
-  return theme.value ?? (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light");
+  return theme.value ?? (isSystemDark.value ? "dark" : "light");
 }
 
 function chosen(): Theme | undefined {

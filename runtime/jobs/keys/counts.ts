@@ -6,7 +6,8 @@ import { eachOf } from "../../async/each-of.js";
 import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
 import type { KeyAccess, QueueStatus } from "../job-store.js";
 import { countOf, entriesOf } from "../key-requests.js";
-import { blockedJobs } from "./inspection.js";
+import { JOB_STATES } from "../validation.js";
+import { blockedJobs, getJobs } from "./inspection.js";
 import { allOf, idIn, type JobRow, type ReplacementRow, rangeOf, SCHEDULE, WAITING_RANGES } from "./layout.js";
 import { kindOf, PAGE_ROWS } from "./summaries.js";
 
@@ -21,9 +22,20 @@ export async function queueStatuses(keys: Counting): Promise<QueueStatus[]> {
   const names = await Promise.all(["waiting", "running", "failed"].map((kind) => queuesUnder(keys, kind)));
   const statuses: QueueStatus[] = [];
   await eachOf([...[...new Set(names.flat())].sort().entries()], CONCURRENCY, async ([index, queue]) => {
-    statuses[index] = await statusOf(keys, queue);
+    statuses[index] = (await statusOf(keys, queue)).status;
   });
   return statuses.filter(({ waiting, running, failed }) => waiting + running + failed > 0);
+}
+
+export async function queuesWith(keys: KeyAccess, id: string): Promise<string[]> {
+  const names = await Promise.all(JOB_STATES.map((state) => queuesUnder(keys, state)));
+  const found: string[] = [];
+  await eachOf(
+    [...new Set(names.flat())],
+    CONCURRENCY,
+    async (queue) => (await getJobs(keys, queue, [id]))[0] && found.push(queue),
+  );
+  return found;
 }
 
 /** Skips to the next queue after each page, so the cost does not grow with a backlog. */
@@ -40,7 +52,8 @@ export async function queuesUnder(keys: Counting, kind: string): Promise<string[
   }
 }
 
-export async function statusOf(keys: Counting, queue: string): Promise<QueueStatus> {
+/** `isAllReady` says that no waiting job has a due time or waits for another, which saves the requests that tell waiting jobs apart. */
+export async function statusOf(keys: Counting, queue: string): Promise<{ status: QueueStatus; isAllReady: boolean }> {
   const counted = [
     ...(["waiting", "line", "group", "failed"] as const).map((kind) => allOf(kind, queue)),
     allOf("waiting", queue, "schedule"),
@@ -67,7 +80,11 @@ export async function statusOf(keys: Counting, queue: string): Promise<QueueStat
     .flatMap(({ key, value }) => (idIn(key) === SCHEDULE ? [] : [value as JobRow]));
   const now = Date.now();
   const oldestMs = Math.max(0, ...rows.map(({ sentAt, dueAt }) => now - (dueAt ?? sentAt)));
-  return { queue, waiting: Math.max(0, queued - placeholders + behind), running, failed, oldestMs };
+  const delayed = firsts.filter((_, index) => WAITING_RANGES[index]?.at(-1) === "then");
+  return {
+    status: { queue, waiting: Math.max(0, queued - placeholders + behind), running, failed, oldestMs },
+    isAllReady: behind === 0 && delayed.every(({ entries, next }) => entries.length === 0 && !next),
+  };
 }
 
 async function countRows(
@@ -84,7 +101,13 @@ async function countRows(
 
 /** Reads the rows of all delayed jobs and of all jobs with a group, because only a row tells a delay from a retry. */
 export async function jobCounts(keys: KeyAccess, queue: string): Promise<JobCounts> {
-  const [{ waiting, running, failed }, done, cancelled] = await Promise.all([
+  const [
+    {
+      status: { waiting, running, failed },
+    },
+    done,
+    cancelled,
+  ] = await Promise.all([
     statusOf(keys, queue),
     countOf(keys, allOf("done", queue)),
     countOf(keys, allOf("cancelled", queue)),

@@ -28,7 +28,7 @@ import type { BulkChange } from "../selection/summary.js";
 import { changeMany } from "./bulk-changes.js";
 import { Claimer } from "./claiming.js";
 import { Completion } from "./completion.js";
-import { jobCounts, queueStatuses } from "./counts.js";
+import { jobCounts, queueStatuses, queuesWith } from "./counts.js";
 import { Heartbeats } from "./heartbeat.js";
 import { getJobs } from "./inspection.js";
 import { allOf, idIn, type RunningRow, runningKey } from "./layout.js";
@@ -57,6 +57,7 @@ export class KeyJobStore implements JobStore, JobWriter, JobClaimer, JobLeases {
     get: (queue, ids) => getJobs(this.#keys, queue, ids),
     list: (queue, state, page) => listJobs(this.#keys, queue, state, page),
     scan: (queue, state) => scanJobs(this.#keys, queue, state),
+    queuesWith: (id) => queuesWith(this.#keys, id),
     blockers: (queue, groups) => blockersOf(this.#keys, queue, groups),
     expiredLeases: () => expiredLeases(this.#keys),
     counts: (queue) => jobCounts(this.#keys, queue),

@@ -26,12 +26,14 @@ export async function queueStats(keys: Counting): Promise<QueueStats[]> {
   const [unfinished, withDone] = [new Set(names.slice(0, 3).flat()), new Set(names[3])];
   const size = sampleSizeFor(withDone.size);
   await eachOf([...new Set(names.flat())], CONCURRENCY, async (queue) => {
-    const status = unfinished.has(queue) ? await statusOf(keys, queue) : { queue, ...NO_STATUS };
-    const later = status.waiting === 0 ? { delayed: 0, retrying: 0 } : await laterJobs(keys, queue);
+    const { status, isAllReady } = unfinished.has(queue)
+      ? await statusOf(keys, queue)
+      : { status: { queue, ...NO_STATUS }, isAllReady: true };
+    const later = isAllReady || status.waiting === 0 ? { delayed: 0, retrying: 0 } : await laterJobs(keys, queue);
     // The reads are not one snapshot, so the sum is made to agree with its parts.
     const ready = Math.max(0, status.waiting - later.delayed - later.retrying);
     const recent = recentOf(withDone.has(queue) ? await samplesOf(keys, queue, size) : [], size);
-    const blocked = status.failed > 0 && ready > 0 && (await blockedOf(keys, queue));
+    const blocked = status.failed > 0 && !isAllReady && (await blockedOf(keys, queue));
     stats.push({
       ...status,
       waiting: ready + later.delayed + later.retrying,

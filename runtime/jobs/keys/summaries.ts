@@ -29,7 +29,14 @@ export function summaryOf(queue: string, state: JobState, job: SummarizedRow): J
     errors,
   } = recordOf({ queue, id, row }, state, "null");
   return {
-    ...{ queue, id, state, attempt, sentAt, startedAt, finishedAt, group },
+    queue,
+    id,
+    state,
+    attempt,
+    sentAt,
+    startedAt,
+    finishedAt,
+    group,
     locator: key,
     kind: state === "waiting" ? kindOf(row, Date.now()) : undefined,
     mayFollowAnother: row.isReplacing === true && startedAt === undefined,

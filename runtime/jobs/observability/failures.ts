@@ -27,10 +27,12 @@ export type Activity = {
 const CAUSES_LISTED = 20;
 /** Errors that quote names can all be different. */
 const CAUSES_TRACKED = 10_000;
-/** The time for the scan of one state. The dashboard waits ten seconds for a response. */
-const CAUSES_MS = 4000;
+/** The time for the scan of one state. A backlog of waiting jobs mostly has no errors, so it gets less. */
+const CAUSES_MS = { failed: 15_000, waiting: 3000 };
 const ACTIVITY_MS = 1500;
 const ACTIVITY_JOBS = 20_000;
+/** So many jobs are read however slow the store is. */
+const MIN_JOBS = 1000;
 /** A few old jobs can come out of order, so only a page of this many ends a scan. */
 const MIN_OLD_JOBS = 100;
 const MINUTE_MS = 60_000;
@@ -63,10 +65,10 @@ export async function causesOf(reader: JobReader, queue: string): Promise<Causes
   const found: Causes = { causes: [], others: 0, isPartial: false };
   for (const state of ["failed", "waiting"] as const) {
     const tally = new Tally();
-    const deadline = performance.now() + CAUSES_MS;
+    const budget = new Budget(CAUSES_MS[state]);
     for await (const { jobs } of reader.scan(queue, state, { error: "start", onlyWithError: state === "waiting" })) {
       for (const job of jobs) tally.add(job, state, job.finishedAt ?? job.startedAt ?? job.sentAt);
-      if (await hasTime(deadline)) continue;
+      if (await budget.lastsAfter(jobs)) continue;
       found.isPartial = true;
       break;
     }
@@ -78,10 +80,23 @@ export async function causesOf(reader: JobReader, queue: string): Promise<Causes
   return found;
 }
 
-/** It yields to the event loop, which a synchronous driver would otherwise block for the whole scan. */
-async function hasTime(deadline: number): Promise<boolean> {
-  await setImmediate();
-  return performance.now() < deadline;
+/** Limits the scan of one state. */
+class Budget {
+  readonly #deadline: number;
+  readonly #maxJobs: number;
+  #jobs = 0;
+
+  constructor(ms: number, maxJobs = Number.POSITIVE_INFINITY) {
+    this.#deadline = performance.now() + ms;
+    this.#maxJobs = maxJobs;
+  }
+
+  /** It yields to the event loop, which a synchronous driver would otherwise block for the whole scan. */
+  async lastsAfter(page: readonly JobSummary[]): Promise<boolean> {
+    await setImmediate();
+    this.#jobs += page.length;
+    return this.#jobs < MIN_JOBS || (this.#jobs <= this.#maxJobs && performance.now() < this.#deadline);
+  }
 }
 
 /** The times of the attempts in the pages that have been read. */
@@ -93,19 +108,17 @@ class Attempts {
 
   /** Resolves with false if the state has too many jobs. */
   async read(reader: JobReader, queue: string, state: JobState): Promise<boolean> {
-    const deadline = performance.now() + ACTIVITY_MS;
+    const budget = new Budget(ACTIVITY_MS, ACTIVITY_JOBS);
     const scan: JobScan = {
       withFailureTimes: true,
       onlyWithError: state !== "done",
       error: state === "waiting" ? "start" : undefined,
     };
-    let count = 0;
     for await (const { jobs, now } of reader.scan(queue, state, scan)) {
       this.now = now;
       for (const job of jobs) this.#add(job);
       if (jobs.length >= MIN_OLD_JOBS && jobs.every((job) => endsScan(job, now))) break;
-      count += jobs.length;
-      if (count > ACTIVITY_JOBS || !(await hasTime(deadline))) return false;
+      if (!(await budget.lastsAfter(jobs))) return false;
     }
     return true;
   }

@@ -45,6 +45,12 @@ export class MergedReader implements JobReader {
     yield* this.#table.scan(queue, state, scan);
   }
 
+  async queuesWith(id: string): Promise<string[]> {
+    await this.#database.findExisting();
+    const inKeys = this.#hasKeyTables ? await this.#keys.queuesWith(id) : [];
+    return [...new Set([...inKeys, ...(await this.#table.queuesWith(id))])];
+  }
+
   async blockers(queue: string, groups: readonly string[]): Promise<Map<string, string>> {
     const inKeys = (await this.hasKeysOf(queue)) ? await this.#keys.blockers(queue, groups) : [];
     return new Map([...(await this.#table.blockers(queue, groups)), ...inKeys]);

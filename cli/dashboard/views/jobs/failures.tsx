@@ -10,7 +10,7 @@ import { hrefOf } from "../../parts/route.js";
 import { Alert, Text } from "../../parts/text.js";
 import { Time } from "./labels.js";
 import { BulkButtons } from "./queue-actions.js";
-import { changes, useJobPoll } from "./requests.js";
+import { changes, SCAN_PATIENCE_MS, useJobPoll } from "./requests.js";
 
 const SERIES = [
   { name: "completed", tone: "good" },
@@ -44,7 +44,7 @@ export function FailureCauses({ overview: { queue, failed, retrying, waiting } }
   const read = async (): Promise<Causes> => {
     const counts = `${changes.value} ${failed} ${retrying} ${waiting > 0}`;
     if (kept.current?.counts === counts && performance.now() < kept.current.until) return kept.current.causes;
-    const causes = await ask<Causes>(`v1/causes/${part(queue)}`);
+    const causes = await ask<Causes>(`v1/causes/${part(queue)}`, {}, SCAN_PATIENCE_MS);
     kept.current = { counts, causes, until: performance.now() + KEPT_MS };
     return causes;
   };

@@ -13,7 +13,7 @@ import { JobList } from "./job-list.js";
 import { optionalSpanText, Time, throughputText } from "./labels.js";
 import { MatchingForm, matchingIn } from "./matching.js";
 import { PauseButton } from "./queue-actions.js";
-import { POLL_MS, readActivity, readQueues, useJobPoll } from "./requests.js";
+import { ACTIVITY_POLL_MS, POLL_MS, readActivity, readQueues, useJobPoll } from "./requests.js";
 import { Schedules } from "./schedules.js";
 
 /** Each filter with the explanation that its tab has as a tooltip. */
@@ -92,7 +92,7 @@ export function QueueView({ queue }: { queue: string }) {
 }
 
 function Health({ overview }: { overview: QueueOverview }) {
-  const { answer: activity } = useJobPoll(() => readActivity(overview.queue), overview.queue);
+  const { answer: activity } = useJobPoll(() => readActivity(overview.queue), overview.queue, ACTIVITY_POLL_MS);
   return (
     <>
       <div class="queue-health">

@@ -9,6 +9,10 @@ import { type Polled, usePolled } from "../../live/polled.js";
 import { hrefOf } from "../../parts/route.js";
 
 export const POLL_MS = 2000;
+/** How long to wait for a request that may have to read all jobs of a queue. */
+export const SCAN_PATIENCE_MS = 60_000;
+/** The chart has one point for each minute, and costs a scan of the recent jobs. */
+export const ACTIVITY_POLL_MS = 15_000;
 /** Each kind of request keeps the server busy for about a tenth of the time at most. */
 const REST_FACTOR = 10;
 
@@ -40,7 +44,11 @@ export type ShownJob = JobInfo & {
 export type JobListing = { jobs: ShownJob[]; now: number };
 
 export function readJobs(queue: string, query: Record<string, string | undefined>): Promise<JobListing> {
-  return ask<JobListing>(`v1/jobs/${part(queue)}`, query);
+  return ask<JobListing>(
+    `v1/jobs/${part(queue)}`,
+    query,
+    (query.error ?? query.cause ?? query.group) === undefined ? undefined : SCAN_PATIENCE_MS,
+  );
 }
 
 /** Resolves with an empty listing if there is no such job. */

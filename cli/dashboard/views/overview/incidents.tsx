@@ -7,7 +7,7 @@ import { many } from "../../parts/amounts.js";
 import type { Headline } from "../headline.js";
 import { ActivityChart, FailureCauses } from "../jobs/failures.js";
 import { clockText } from "../jobs/labels.js";
-import { jobHref, queueHref, readActivity, useJobPoll } from "../jobs/requests.js";
+import { ACTIVITY_POLL_MS, jobHref, queueHref, readActivity, useJobPoll } from "../jobs/requests.js";
 
 /** `activity` is undefined until it has been read. */
 export type Watched = { overview: QueueOverview; activity: Activity | undefined };
@@ -39,7 +39,7 @@ export function useWatched(queues: readonly QueueOverview[] = []): Watched[] {
   const names = chosen.map(({ queue }) => queue).sort();
   const read = async () =>
     new Map(await Promise.all(names.map(async (queue) => [queue, await readActivity(queue)] as const)));
-  const { answer, problem } = useJobPoll(read, names.join());
+  const { answer, problem } = useJobPoll(read, `${names} ${chosen.some(urgencyOf)}`, ACTIVITY_POLL_MS);
   return chosen.map((overview) => ({ overview, activity: problem ? undefined : answer?.get(overview.queue) }));
 }
 
@@ -47,17 +47,20 @@ function urgencyOf({ retrying }: QueueOverview): number {
   return retrying < MANY_FAILURES ? 0 : retrying;
 }
 
-export function failing({ overview: { queue, retrying, pausedAt }, activity }: Watched): Headline | undefined {
+export function failing({ overview: { queue, retrying, failed, pausedAt }, activity }: Watched): Headline | undefined {
   const { done = 0, failures = 0 } = activity?.recent ?? {};
   const share = failures / Math.max(1, done + failures);
-  const isOutage = retrying > 0 && failures >= MANY_FAILURES && share >= OUTAGE_SHARE;
+  const isOutage = retrying + failed > 0 && failures >= MANY_FAILURES && share >= OUTAGE_SHARE;
   const isNormal = done > 0 && share < NORMAL_SHARE && retrying < RETRY_BACKLOG;
   if (!isOutage && (retrying < MANY_FAILURES || isNormal)) return undefined;
   const rate = failures > 0 ? `${Math.max(1, Math.round(share * 100))}% of its recent attempts have failed. ` : "";
   const { commonest } = activity ?? {};
   return {
     tone: isOutage ? "bad" : "warn",
-    says: `${many(retrying, "job")} in ${queue} ${retrying === 1 ? "is" : "are"} retrying.`,
+    says:
+      retrying === 0
+        ? `Jobs in ${queue} are failing.`
+        : `${many(retrying, "job")} in ${queue} ${retrying === 1 ? "is" : "are"} retrying.`,
     so: rate + (commonest ? `The commonest error, since ${clockText(commonest.since)}, is “${commonest.cause}”.` : ""),
     ...(pausedAt === undefined && { pausing: { queue, isPaused: false } }),
   };

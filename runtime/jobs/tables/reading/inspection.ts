@@ -54,6 +54,13 @@ export function* getting(sql: Sql, queue: string, ids: readonly string[]): Scrip
   return ids.map((id) => found.get(id));
 }
 
+export function* findingQueues(sql: Sql, id: string): Script<string[]> {
+  const rows = yield sql.onPrimary(
+    q`select ${columns("queue")} from ${sql.jobs} ${sql.using("id")} where id = ${sql.value(id)} and reserved = ${OWNER} and ${isKept(sql)}`,
+  );
+  return rows.map(([queue]) => String(queue));
+}
+
 export function* listing(sql: Sql, queue: string, state: JobState, page: JobPage): Script<JobRecord[]> {
   const { isSummary, withPreview, matcher } = page;
   const sized = yield* matcher ? sizingMatches(sql, queue, state, page, matcher) : sizing(sql, queue, state, page);

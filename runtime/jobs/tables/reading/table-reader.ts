@@ -6,7 +6,7 @@ import type { Sql } from "../../../participants/database/jobs/sql.js";
 import type { JobPage, JobReader, JobRecord, QueueStats, QueueStatus } from "../../job-store.js";
 import type { JobScan, SummaryPage } from "../../selection/summary.js";
 import type { JobDatabase } from "../job-database.js";
-import { counting, getting, listing, listingQueues, NO_JOBS } from "./inspection.js";
+import { counting, findingQueues, getting, listing, listingQueues, NO_JOBS } from "./inspection.js";
 import { countingExpiredLeases, findingBlockers, gatheringStats } from "./stats.js";
 import { SummaryCursor } from "./summaries.js";
 
@@ -32,6 +32,10 @@ export class TableReader implements JobReader {
       if (!page) return;
       yield page;
     }
+  }
+
+  async queuesWith(id: string): Promise<string[]> {
+    return (await this.#read((sql) => findingQueues(sql, id))) ?? [];
   }
 
   async blockers(queue: string, groups: readonly string[]): Promise<Map<string, string>> {
