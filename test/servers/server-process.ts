@@ -98,6 +98,11 @@ export class ServerProcess {
     return [id, ...children.map(Number)];
   }
 
+  /** Passes on what the server writes to its log from now on. */
+  onLog(listener: (text: string) => void): void {
+    this.#process?.stderr?.on("data", (chunk) => listener(String(chunk)));
+  }
+
   get isRunning(): boolean {
     return this.#process !== undefined;
   }

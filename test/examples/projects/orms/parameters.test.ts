@@ -36,12 +36,14 @@ async function runJobs(app: App, ids: string[], library: Library | undefined): P
 test.skipIf(NO_POSTGRES)("the values of jobs travel as parameters", { timeout: 300_000 }, async () => {
   const settings = {
     shared_preload_libraries: "pg_stat_statements",
-    logging_collector: "on",
     log_statement: "all",
     log_parameter_max_length: 0,
     max_prepared_transactions: 0,
   };
-  const { options } = closing(await PostgresServer.start(settings), (server) => server.stop());
+  const server = closing(await PostgresServer.start(settings), (server) => server.stop());
+  const { options } = server;
+  const chunks: string[] = [];
+  server.onLog((text) => chunks.push(text));
   const admin = closing(new Client(options), (client) => client.end());
   await admin.connect();
   await admin.query("create extension pg_stat_statements");
@@ -53,7 +55,7 @@ test.skipIf(NO_POSTGRES)("the values of jobs travel as parameters", { timeout: 3
     const ids = Array.from({ length: 3 + Math.min(count >> 2, 6) }, () => `job-${count++}`);
     // In a transaction of the application, postgres.js gets literals.
     await runJobs(app, ids, name.includes("postgres.js") ? undefined : library).finally(() => app.close());
-    const log: string = await read("pg_read_file(pg_current_logfile())");
+    const log = chunks.splice(0).join("");
     expect(log).toContain("ayes_claim_");
     for (const form of [SECRET, Buffer.from(SECRET).toString("hex")])
       expect(
