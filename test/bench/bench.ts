@@ -15,7 +15,6 @@ import { fileRows } from "./files.js";
 import { hostRows } from "./hosts.js";
 import { clusterJobRows } from "./jobs/cluster-jobs.js";
 import { jobRows, stressRows } from "./jobs/jobs.js";
-import { waitingRows } from "./jobs/jobs-waiting.js";
 import { sagaRows, sleepingRows } from "./jobs/sagas.js";
 import { machineRows } from "./machines.js";
 import { openingRows } from "./opening.js";
@@ -58,7 +57,6 @@ const USUAL: Record<string, () => Promise<Row[]>> = {
 };
 const NAMED: typeof USUAL = {
   sleeping: () => sleepingRows(ROUNDS),
-  waiting: waitingRows,
   commits: () => commitRows(ROUNDS, FOR_MS, values.beside, values.peers),
   machines: () => machineRows(ROUNDS),
   opening: () => openingRows(ROUNDS),

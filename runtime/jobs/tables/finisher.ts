@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
 import { type Deferred, deferred } from "../../async/deferred.js";
-import type {} from "../../participants/database/jobs/job-tables.js";
 import { needsNotice } from "../failure-notices.js";
 import type { Ending } from "../job-store.js";
 import { completing, finishing, mayUnblock } from "./endings.js";

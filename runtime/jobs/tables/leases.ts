@@ -18,7 +18,6 @@ import {
 } from "../../participants/database/jobs/sql.js";
 import type { ClaimedJob, Expired, JobLeases, JobWriter, LeaseState } from "../job-store.js";
 import { LostClaims } from "../lost-claims.js";
-import type {} from "./claims.js";
 import { leaseOf, leaseText } from "./endings.js";
 import type { JobDatabase } from "./job-database.js";
 import type { Reserve } from "./reserve.js";

@@ -19,7 +19,6 @@ import type {
   NewJob,
 } from "../../../runtime/jobs/job-store.js";
 import { KeyJobStore } from "../../../runtime/jobs/keys/key-job-store.js";
-import type {} from "../../../runtime/jobs/sagas/sagas.js";
 import { Sagas } from "../../../runtime/jobs/sagas/sagas.js";
 import { EngineStore } from "../../../runtime/transactions/store.js";
 import { type FlatStore, flatStore } from "./flat-store.js";

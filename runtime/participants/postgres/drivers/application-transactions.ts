@@ -8,7 +8,6 @@ import {
   notOpen,
   recognize,
 } from "../../database/application-transaction.js";
-import type {} from "../../database/connections.js";
 import type { Statement } from "../../database/fragment.js";
 import { kyselyTransaction } from "../../database/kysely-transaction.js";
 import { call, hasAll, objectAt, propertyAt } from "../../database/library-objects.js";
