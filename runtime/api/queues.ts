@@ -23,6 +23,7 @@ import type { FunctionResult } from "./transactions.js";
 export type JobFilter = {
   /** `ready`, `delayed` and `retrying` select the waiting jobs that `counts()` reports under these names. */
   state?: JobState | "ready" | "delayed" | "retrying";
+  /** The group in which the job was sent. */
   group?: string;
   /** A part of the text of the latest error. It is case-sensitive, and has no wildcards. */
   error?: string;
@@ -31,7 +32,15 @@ export type JobFilter = {
 };
 
 /** Selects jobs for `queue.list()`. Without a state, they come in the order failed, running, waiting, cancelled, done. */
-export type JobQuery = { [Field in keyof JobFilter]?: JobFilter[Field] | undefined } & {
+export type JobQuery = {
+  /** See `JobFilter`. Default: all states. */
+  state?: JobFilter["state"] | undefined;
+  /** Only the jobs of this group. */
+  group?: string | undefined;
+  /** Only the jobs whose latest error contains this text. */
+  error?: string | undefined;
+  /** Only the jobs with this cause of failure. */
+  cause?: string | undefined;
   /** The most jobs to return: 1 to 10,000. Default: 100. */
   limit?: number | undefined;
   /** The number of jobs to skip. It requires `state`. Default: 0. */

@@ -241,7 +241,8 @@ t.test("states, sagas and mistyped queues", async (t) => {
   await drain();
   t.match((await type("list checkout --state all")).out, /\twaiting for the event "review"\t$/m);
   t.match((await type("get checkout order")).out, /^step\tstep reserve: done.*\n\t {2}result: 7\n\t {2}undo: held/m);
-  t.match(await type("run checkout order"), { code: 2, out: /^$/, err: /suspended for the event "review"/ });
+  t.match(await type("run checkout order"), { code: 0, out: /is due now/ });
+  await drain();
   const suspended = jobsText(terminal, (await factsOf("list checkout")).jobs, undefined);
   t.match(suspended, /^order +waiting +0 +- +- +waiting for the event "review"$/m, "an endless wait is never due");
   t.notMatch(jobText(terminal, await factsOf("get checkout order")), /^due/m);

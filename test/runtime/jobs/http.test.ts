@@ -152,7 +152,8 @@ t.test("a saga shows its steps and takes an event, and its compensation is claim
   await cluster.send("saga", null, { id: "a" });
   await drain();
   t.match((await ask("GET jobs/saga")).jobs, [{ waitingFor: [{ kind: "wait", name: "review" }] }]);
-  t.match(await ask("POST runs", { queue: "saga", id: "a" }), { status: 400, error: { message: /event "review"/ } });
+  t.match(await ask("POST runs", { queue: "saga", id: "a" }), { status: 200, due: "a" });
+  await drain();
   t.same(await ask("POST events", event), { status: 200, notified: "a" });
   t.match(await ask("POST events", event), { status: 400, error: { message: /has an event review waiting/ } });
   await drain();
