@@ -37,3 +37,8 @@ export function errorOfJob(job: Pick<JobRecord, "queue" | "id" | "state" | "atte
   }
   return new AyesError("job-failed", `${name} has failed on attempt ${job.attempt} and will not be retried: ${reason}`);
 }
+
+/** Stands in the place of a valid result that the engine has not accepted. */
+export const REFUSED_RESULT: Encoded = unstorableResult(
+  "the engine refused the result, or it did not fit into the commit of its job",
+);

@@ -8,6 +8,7 @@ import { unicodeEscape } from "../support/text.js";
 import { truncate } from "../support/thrown-values.js";
 import { checkInteger } from "../validation/numbers.js";
 import type { ClaimedJob, Ending } from "./job-store.js";
+import { REFUSED_RESULT } from "./outcomes.js";
 
 /** `attempt` is the attempt that has failed, and counts from 1. */
 export type RetryPolicy = { maxAttempts: number; backoffMs(attempt: number): number };
@@ -97,7 +98,7 @@ export function checkBackoff(backoff: unknown, name: string): RetryPolicy["backo
 /** An engine can refuse a text alone: its character set may lack a character, or a size may be limited. Each variant stores less. */
 export function variantsOf(ending: Ending): Ending[] {
   const variants: Ending[] = [ending];
-  if (ending.kind === "done" && ending.result !== undefined) variants.push({ ...ending, result: undefined });
+  if (ending.kind === "done" && ending.result !== undefined) variants.push({ ...ending, result: REFUSED_RESULT });
   if (ending.kind === "failed") {
     const escaped = truncate(ending.error.replace(/[^\t\n -~]/g, unicodeEscape), ERROR_CHARACTERS);
     if (escaped !== ending.error) variants.push({ ...ending, error: escaped });

@@ -7,6 +7,7 @@ import { decodeValue } from "../../encoding/values.js";
 import { needsNotice, noticeOf } from "../failure-notices.js";
 import type { ClaimedJob, Ending, KeyAccess, NewJob } from "../job-store.js";
 import { readEncoded, scannerOf } from "../key-requests.js";
+import { REFUSED_RESULT } from "../outcomes.js";
 import { enterGroup, type KeyTransaction, leaveGroup, updateInGroup } from "./groups.js";
 import { forgettingWrites, historyWrites, type Outcome } from "./history.js";
 import {
@@ -252,7 +253,10 @@ export class Transitions {
   #record(job: StoredJob, outcome: Outcome): void {
     this.#defer(job, (omitted) => {
       if (omitted === "record") return historyWrites(job, { ...outcome, keepMs: 0 });
-      return historyWrites(job, omitted === "result" ? { ...outcome, result: undefined } : outcome);
+      return historyWrites(
+        job,
+        omitted === "result" ? { ...outcome, result: outcome.result && REFUSED_RESULT } : outcome,
+      );
     });
   }
 

@@ -9,6 +9,8 @@ export type ModelJob = Pick<NewJob, "id" | "data" | "priority" | "group"> & {
   /** A delay is either zero or longer than the test. */
   isDelayed: boolean;
   isLeased: boolean;
+  /** Whether its latest run has failed. */
+  hasFailed?: boolean;
   result?: unknown;
 };
 
@@ -57,6 +59,7 @@ export class QueueModel {
 
   finish(job: ModelJob, ending: Ending): boolean {
     job.isLeased = false;
+    job.hasFailed = ending.kind === "failed";
     if (job.state === "cancelled") return false;
     if (ending.kind === "done") Object.assign(job, { state: "done", result: ending.result });
     else if (this.newest(job.id) !== job) job.state = "cancelled";
@@ -79,10 +82,14 @@ export class QueueModel {
       running: count("running"),
       failed: count("failed"),
       ready: count("waiting", (job) => !job.isDelayed),
-      delayed: count("waiting", (job) => job.isDelayed && job.attempt === 0),
-      retrying: count("waiting", (job) => job.isDelayed && job.attempt > 0),
+      delayed: count("waiting", (job) => job.isDelayed && !isInBackoff(job)),
+      retrying: count("waiting", (job) => job.isDelayed && isInBackoff(job)),
     };
   }
+}
+
+function isInBackoff({ attempt, hasFailed = false }: ModelJob): boolean {
+  return attempt > 0 && hasFailed;
 }
 
 function isUnfinished({ state }: ModelJob): boolean {

@@ -10,6 +10,7 @@ import { openCluster } from "../../../../runtime/engines/cluster/open.js";
 import type { Engine } from "../../../../runtime/engines/engine.js";
 import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";
 import type { ClaimedJob } from "../../../../runtime/jobs/job-store.js";
+import { REFUSED_RESULT } from "../../../../runtime/jobs/outcomes.js";
 import { dataOf, HOUR_MS, KEEP_MS, numbers, Processes, Scene } from "../../../contract/jobs/scene.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 
@@ -155,13 +156,13 @@ t.test("etcd", { skip: NO_ETCD }, async (t) => {
       return [record?.state, record?.result?.length];
     };
     t.strictSame(await complete(123), ["done", large.length]);
-    t.strictSame(await complete(124), ["done", undefined]);
+    t.strictSame(await complete(124), ["done", REFUSED_RESULT.length]);
     t.strictSame(await complete(125), [undefined, undefined]);
     const id = await s.send(JSON.parse(large));
     t.strictSame(await s.store.finish([{ kind: "done", job: await s.claimOne(), result: large, keepMs: KEEP_MS }]), [
       true,
     ]);
-    t.match(await s.get(id), { state: "done", result: undefined });
+    t.match(await s.get(id), { state: "done", result: REFUSED_RESULT });
   });
 
   await t.test("a reader whose clock is ahead sees the heartbeat and the claims", async (t) => {
