@@ -12,6 +12,7 @@ import type { NewJob } from "../../job-store.js";
 import { requiringColumns } from "../added-columns.js";
 import type { JobDatabase, JobHome } from "../job-database.js";
 import { heldByKeys } from "../key-jobs.js";
+import { inSavepoint, inTurn } from "./batch-savepoints.js";
 import { batchesOf, insertSteps } from "./inserts.js";
 
 /** How long a send waits for another connection, which the application's transaction may keep from it. */
@@ -31,8 +32,12 @@ export class ApplicationSends {
 
   send(given: unknown, jobs: readonly NewJob[]): Promise<void> | undefined {
     const { home } = this.#database;
-    const transaction = (home ?? this.#database.expected).adapter.connections.transactionOf(given);
-    return home ? this.#insert(transaction, jobs, home) : this.#sendFirst(transaction, jobs);
+    const { adapter } = home ?? this.#database.expected;
+    const transaction = adapter.connections.transactionOf(given);
+    const send = () => (home ? this.#insert(transaction, jobs, home) : this.#sendFirst(transaction, jobs));
+    if (adapter.jobs.dialect.abortsOnError) return send();
+    const isBatch = jobs.length > 1;
+    return inTurn(given as object, isBatch, isBatch ? () => inSavepoint(transaction, send) : send);
   }
 
   #sendFirst(transaction: ApplicationTransaction, jobs: readonly NewJob[]): Promise<void> | undefined {

@@ -35,6 +35,8 @@ export type JobDialect = {
   beginWriting?(table: Fragment): Fragment;
   /** Zero, or an error if the previous statement has failed. It is present where `ApplicationTransaction.ask` cannot stop at a failure. */
   guardedZero?: Fragment;
+  /** Whether a failed statement aborts its whole transaction. */
+  abortsOnError?: boolean;
   /** Follows an INSERT. For a row whose unique `key` is taken, it runs the assignments on the stored row instead, if there are any. */
   onConflict(key: Fragment, assignments?: Fragment): Fragment;
   /** The same as an upsert of one job with these assignments followed by one without, but with fewer locks. Nothing may run between the two. */

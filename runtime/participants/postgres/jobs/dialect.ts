@@ -15,6 +15,7 @@ export function jobDialectOf(facts: Facts): JobDialect {
   };
   return {
     ...STANDARD_SQL,
+    abortsOnError: true,
     among,
     value: (value = null) => {
       if (value === null) return q`null`;
