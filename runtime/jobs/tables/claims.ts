@@ -1,12 +1,12 @@
 /** Claims jobs from the table. A queue that has limits, or pending rows that are due, is locked and settled first. */
 
 import { randomInt } from "node:crypto";
-import { q } from "../../participants/database/fragment.js";
+import { q, reusable } from "../../participants/database/fragment.js";
 import { isDue, nextPending } from "../../participants/database/jobs/claim.js";
 import type { JobTables, Taken, Wanted } from "../../participants/database/jobs/job-tables.js";
 import { STAGE } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
-import { columns, inStage, type Sql, textIn } from "../../participants/database/jobs/sql.js";
+import { columns, INDEX_ORDER, inStage, type Sql, textIn } from "../../participants/database/jobs/sql.js";
 import { type Claim, type ClaimRequest, type JobClaimer, workerOf } from "../job-store.js";
 import { pauseKey } from "../keys/layout.js";
 import { leaseText } from "./endings.js";
@@ -115,14 +115,17 @@ function* claimingUnderLock(sql: Sql, tables: JobTables, request: Request): Scri
 
 type Locked = Settlement & { now: number; claims: string | undefined; leases: number };
 
-/** The time and the leases are read after the lock has been granted. */
+/** The time and the leases are read after the lock has been granted. The order of the count fixes its plan to one index. */
 function* lockingAndSettling(sql: Sql, { queue, globalConcurrency }: ClaimRequest): Script<Locked> {
-  const leased = globalConcurrency === undefined ? 0 : q`(select count(*) ${inStage(sql, STAGE.leased, queue)})`;
+  const leased =
+    globalConcurrency === undefined
+      ? 0
+      : q`(select count(*) from (select 1 as one ${inStage(sql, STAGE.leased, queue)} ${INDEX_ORDER}) leased)`;
   const name = sql.value(queue);
   const [[clock, claims, leases, pendingAt] = []] = yield [
     q`insert into ${sql.queues} (queue) values (${name}) ${sql.onConflict(q`queue`, q`queue = ${sql.proposed("queue")}`)}`,
     q`select ${columns(sql.clock, sql.storedText("claims"), leased, nextPending(sql, queue))} from ${sql.queues} where queue = ${name}`,
-  ];
+  ].map(reusable);
   const now = Number(clock);
   const isSettled = pendingAt === null || Number(pendingAt) > now;
   const settlement = isSettled

@@ -4,15 +4,15 @@
  */
 
 /** Handlers count as quick below this average, once so many have run. After jobs were handed back, the average starts at its cap. */
-const QUICK_MS = 15;
+const QUICK_MS = 30;
 const MIN_SAMPLES = 16;
-const CAP_MS = 50;
+const CAP_MS = 100;
 const SMOOTHING = 0.02;
 /**
  * A claim ahead takes the jobs for `BATCH_MS`, within these bounds, and at most `GROWTH` times as many as the worker has run so far.
  * A worker holds at most two such claims.
  */
-const BATCH_MS = 60;
+const BATCH_MS = 80;
 const BATCH_BYTES = 2 * 2 ** 20;
 const MAX_BATCH = 250;
 const GROWTH = 4;

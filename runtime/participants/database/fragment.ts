@@ -24,6 +24,13 @@ export class Fragment {
   }
 }
 
+/** A statement that a connection may keep prepared: its text is constant, and its plan does not depend on the size of any table. */
+export class Reusable extends Fragment {}
+
+export function reusable({ pieces, parameters }: Fragment): Reusable {
+  return new Reusable(pieces, parameters);
+}
+
 export function q(texts: TemplateStringsArray, ...terms: readonly Term[]): Fragment {
   return interleave(terms, (index) => texts[index] ?? "");
 }

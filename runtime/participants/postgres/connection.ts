@@ -9,6 +9,7 @@ import type { BranchOptions, Finding } from "../../api/participants.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
 import type { Statement } from "../database/fragment.js";
+import { type Fragment, listOf, parameter, q, reusable, trusted } from "../database/fragment.js";
 import { lockMsOf } from "../database/lock-timeout.js";
 import type { Closable, SpareSource } from "../database/reserved-connection.js";
 import type { Gate } from "../database/statement-gate.js";
@@ -197,16 +198,16 @@ function settingsOf(txn: string, leftMs: number): Settings {
 
 /** The first statement of a transaction: it sets all, and numbers the connection. */
 export function opening(settings: Settings): string {
-  return `select ${CONNECTION} as connection, ${setting(settings)} as settings where ${IS_PRIMARY}`;
+  const set = Object.entries(settings).map(([name, value]) => `set_config('${name}', '${value}', true)`);
+  return `select ${CONNECTION} as connection, pg_backend_pid()::text as backend, concat(${set.join(", ")}) as settings where ${IS_PRIMARY}`;
 }
 
 /** The same for a connection whose number is known. `SET` would add an entry to `pg_stat_statements` for each value. */
-export function shortOpening(settings: Settings): string {
-  return `select where ${setting(settings)} is null`;
-}
-
-function setting(settings: Settings): string {
-  return `concat(${Object.entries(settings).map(([name, value]) => `set_config('${name}', '${value}', true)`)})`;
+export function shortOpening(settings: Settings): Fragment {
+  const set = Object.entries(settings).map(
+    ([name, value]) => q`set_config('${trusted(name)}', ${parameter(String(value))}, true)`,
+  );
+  return reusable(q`select where concat(${listOf(set)}) is null`);
 }
 
 /** True, and has the commit wait for its flush: a decision that a power cut takes back would leave the other participants committed. */

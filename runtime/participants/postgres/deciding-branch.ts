@@ -6,7 +6,9 @@ import type { Row } from "../database/adapter.js";
 import { AdapterBranch, type KeyStatements } from "../database/branch.js";
 import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
 import type { Statement } from "../database/fragment.js";
+import { type Fragment, parameter, q, reusable, trusted } from "../database/fragment.js";
 import { type Answer, examination, FLUSHED, rowsOf, type Session } from "./connection.js";
+import { asOneText } from "./dialect.js";
 import { explain, isRefusal, messageOf, requireIntact, stateOf } from "./errors.js";
 import { refusedIn, throwRefusal } from "./refusals.js";
 
@@ -113,7 +115,7 @@ export class PostgresDecidingBranch<Handle>
   #closing(stores: readonly string[] | undefined): readonly Statement[] {
     const { txn, oldestS } = this.#parts;
     const last = this.appended?.last ?? [];
-    if (typeof last !== "function") return stores ? [this.#decision(stores), ...last] : last;
+    if (typeof last !== "function") return stores ? [this.#decision(stores, this.#session.isLazy), ...last] : last;
     return last(stores && { txn, oldestS, said: committedText(stores) });
   }
 
@@ -123,12 +125,18 @@ export class PostgresDecidingBranch<Handle>
     return rows[0]?.written === "true";
   }
 
-  /** Null is refused: an older transaction may have been ruled out by a row that is forgotten. */
-  #decision(stores: readonly string[]): string {
+  /**
+   * Null is refused: an older transaction may have been ruled out by a row that is forgotten. If the commit follows in a later message,
+   * the id is a literal, by which recovery finds the session of a frozen process.
+   */
+  #decision(stores: readonly string[], sharesMessage = false): Fragment {
     const { txn, table, oldestS } = this.#parts;
-    const isYoung = `clock_timestamp() - now() < interval '${oldestS} seconds'`;
-    return `${decisionOf(table, txn)},
-      case when current_setting('ayes.txn', true) = '${txn}' and ${isYoung} and ${FLUSHED} then '${committedText(stores)}' end`;
+    const start = sharesMessage
+      ? q`insert into ${trusted(table)} select ${parameter(txn)}`
+      : trusted(decisionOf(table, txn));
+    const decision = q`${start}, case when current_setting('ayes.txn', true) = ${parameter(txn)}
+      and clock_timestamp() - now() < interval '${oldestS} seconds' and ${trusted(FLUSHED)} then ${parameter(committedText(stores))} end`;
+    return sharesMessage ? reusable(decision) : trusted(asOneText([decision]));
   }
 }
 

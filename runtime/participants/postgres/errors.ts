@@ -37,6 +37,10 @@ const STATE = /^[0-9A-Z]{5}$/;
 /** Classes of PostgreSQL's own states: Prisma leaves out the severity, and has codes such as P1001, and Node has EPERM. */
 const OWN_STATE = /^(?:\d\d|F0|HV|P0|XX)[0-9A-Z]{3}$/;
 
+/** How the names of our prepared statements begin. */
+export const STATEMENT_PREFIX = "ayes_statement_";
+const NO_STATEMENT = "26000";
+
 export const READ_ONLY = "25006";
 /** Only a statement can fail like this: the transaction is read-only, or a privilege, a table or a function is missing. */
 const NEVER_OF_COMMITS = [READ_ONLY, "42501", "42P01", "42883"];
@@ -51,12 +55,7 @@ export function explain(error: unknown): Why | undefined {
   const state = stateOf(error);
   if (state === READ_ONLY)
     return messageOf(error).includes("pg_current_xact_id()") ? STANDBY : readOnly(messageOf(error));
-  if (state !== undefined) {
-    const [, known] = DUE_TO_OTHERS.find(([begin]) => state.startsWith(begin)) ?? [];
-    const code = known ?? (ENDS.test(state) && severityOf(error) !== "ERROR" ? "unavailable" : undefined);
-    const limit = state === TOO_LONG ? `. ${LIMIT}` : "";
-    return code && { code, detail: `${messageOf(error)}${limit}` };
-  }
+  if (state !== undefined) return explainState(error, state);
   // What `fetch` says of its own connections is not about the database.
   if (isInstance(error, TypeError)) return undefined;
   const all = failuresIn(error);
@@ -65,6 +64,15 @@ export function explain(error: unknown): Why | undefined {
     return LOST.test(String(code)) || LOST.test(String(kind)) || LOST_MESSAGE.test(String(message));
   });
   return isLost ? { code: "unavailable", detail: messageOf(error) } : undefined;
+}
+
+function explainState(error: unknown, state: string): Why | undefined {
+  const message = messageOf(error);
+  // A function has deallocated our statement. The retry prepares it again.
+  if (state === NO_STATEMENT && message.includes(STATEMENT_PREFIX)) return { code: "conflict", detail: message };
+  const [, known] = DUE_TO_OTHERS.find(([begin]) => state.startsWith(begin)) ?? [];
+  const code = known ?? (ENDS.test(state) && severityOf(error) !== "ERROR" ? "unavailable" : undefined);
+  return code && { code, detail: state === TOO_LONG ? `${message}. ${LIMIT}` : message };
 }
 
 /** The SQLSTATE of an error; undefined when the server has not said one. */

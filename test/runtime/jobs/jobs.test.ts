@@ -116,7 +116,7 @@ t.test("mistakes", async (t) => {
   await t.rejects(shop.send("a", new Map() as never), { code: "invalid", message: /the job's data is/ });
   await t.rejects(shop.send("a", 1, { delayMs: 1, at: 1 }), { code: "invalid", message: /one of them/ });
   await t.rejects(shop.send("a", 1, { at: "2030-01-01" as never }), { code: "invalid", message: /at must be a Date/ });
-  await t.rejects(shop.send("a", 1, { maxAttempts: 3 } as never), { code: "invalid", message: /Pass it to work/ });
+  await t.rejects(shop.send("a", 1, { backoffMs: 3 } as never), { code: "invalid", message: /Pass it to work/ });
   await t.rejects(shop.send("a", 1, { delay: 1 } as never), { code: "invalid", message: /delayMs/ });
   t.match(await shop.send("a", 1, { id: "7" }), "7", "the id is the value");
   let refused: unknown;

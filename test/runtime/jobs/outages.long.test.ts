@@ -40,7 +40,7 @@ for (const fault of ["cut", "stall"] as const) {
       const { proxy, direct, proxied } = await twoInstances(t);
       const id = await direct.send(1);
       proxy.sequence = [
-        { statement: /ayes_claim_\w+\(\$/, moment: "after", action: (connection) => connection[fault]() },
+        { statement: /_ayes_claim_|ayes_claim_\w+\(\$/, moment: "after", action: (connection) => connection[fault]() },
       ];
       proxied.work((job) => job.attempt, { maxAttempts: 1, leaseMs: 5000 });
       await until("the claim has committed", async () => (await direct.get(id))?.startedAt !== undefined);

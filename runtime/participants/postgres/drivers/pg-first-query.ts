@@ -1,19 +1,22 @@
 /** Sends the first query of a function in one message with what begins its transaction: neither is run without the other. */
 
+import type { Statement } from "../../database/fragment.js";
 import { call } from "../../database/library-objects.js";
+import { asOneText } from "../dialect.js";
 import { enqueue, type PgConnection, type PgQuery, queryClassOf } from "./pg-pipeline.js";
+import { PreparedStatements } from "./pg-prepared.js";
 
 type Take = (error: unknown, result?: unknown) => void;
 
 /** `fail` is called before anything else is sent when the transaction has not begun. */
-export function sendFirst(client: object, begin: readonly string[], given: readonly unknown[], fail: Take): unknown {
+export function sendFirst(client: object, begin: readonly Statement[], given: readonly unknown[], fail: Take): unknown {
   const Query = queryClassOf(client);
   if (!Query || !isPlain(given)) {
     // The client sends one query after the other.
-    call(client, "query", begin.join("; "), (error: unknown) => error && fail(error));
+    call(client, "query", asOneText(begin), (error: unknown) => error && fail(error));
     return call(client, "query", ...given);
   }
-  const query = beginning(new Query(...given), begin, fail);
+  const query = beginning(new Query(...given), begin, fail, PreparedStatements.of(client));
   if (query.callback) return void call(client, "query", query);
   return new Promise((resolve, reject) => {
     query.callback = (error, result) => (error ? reject(error) : resolve(result));
@@ -32,7 +35,12 @@ function isPlain([asked, more]: readonly unknown[]): boolean {
   return typeof text === "string" && isGiven && name === undefined && submit === undefined && rows === undefined;
 }
 
-function beginning(query: PgQuery, begin: readonly string[], fail: Take): PgQuery {
+function beginning(
+  query: PgQuery,
+  begin: readonly Statement[],
+  fail: Take,
+  prepared: PreparedStatements | undefined,
+): PgQuery {
   const { submit, handleRowDescription, handleCommandComplete, handleError } = query;
   let left = begin.length;
   let before = "";
@@ -40,14 +48,14 @@ function beginning(query: PgQuery, begin: readonly string[], fail: Take): PgQuer
   return Object.assign(query, {
     submit(connection: PgConnection) {
       if (!query.requiresPreparation()) {
-        before = `${begin.join("; ")}; `;
+        before = `${asOneText(begin)}; `;
         query.text = before + query.text;
         isSent = true;
         return submit.call(query, connection);
       }
       connection.stream.cork?.();
       try {
-        for (const text of begin) enqueue(connection, text);
+        for (const statement of begin) enqueue(connection, statement, prepared);
         return submit.call(query, connection);
       } finally {
         connection.stream.uncork?.();

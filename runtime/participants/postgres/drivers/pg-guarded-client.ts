@@ -1,5 +1,6 @@
 /** A client of `pg` as a function gets it: it can neither end the transaction of all stores, nor give the connection back. */
 
+import type { Statement } from "../../database/fragment.js";
 import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
 import { type Gate, refused } from "../../database/statement-gate.js";
 import { sendFirst } from "./pg-first-query.js";
@@ -18,7 +19,7 @@ type Submitted = {
 };
 
 /** What begins the transaction, if nothing has yet, and what to do when that fails. */
-export type Opening = { take(): readonly string[] | undefined; fail(error: unknown): void };
+export type Opening = { take(): readonly Statement[] | undefined; fail(error: unknown): void };
 
 export class GuardedClient<Handle extends object> {
   readonly #gate: Gate;

@@ -1,8 +1,9 @@
-/** Sends statements with parameters over a client of `pg` in one round trip. They are unnamed, so a pooler has nothing to keep. */
+/** Sends statements with parameters over a client of `pg` in one round trip. */
 
-import { parametersOf, type Statement } from "../../database/fragment.js";
+import { parametersOf, Reusable, type Statement } from "../../database/fragment.js";
 import { call, propertyAt } from "../../database/library-objects.js";
 import { argumentsOf, asOneText } from "../dialect.js";
+import type { PreparedStatements } from "./pg-prepared.js";
 
 /** What is used of a connection and of a query of `pg`. Cursors and streams are made of the same. */
 export type PgConnection = {
@@ -30,9 +31,14 @@ export function queryClassOf(client: object): (new (...given: unknown[]) => PgQu
 }
 
 /** Resolves like `query` with a text of several statements. After a failure, the server skips the remaining statements. */
-export async function sendAll(client: object, statements: readonly Statement[]): Promise<unknown> {
+export async function sendAll(
+  client: object,
+  statements: readonly Statement[],
+  prepared?: PreparedStatements,
+): Promise<unknown> {
   const [only, second] = statements;
-  if (only !== undefined && second === undefined) return call(client, "query", ...argumentsOf(only));
+  if (only !== undefined && second === undefined && !(prepared && only instanceof Reusable))
+    return call(client, "query", ...argumentsOf(only));
   const Query = statements.some((one) => parametersOf(one).length > 0) && queryClassOf(client);
   if (!Query) return call(client, "query", asOneText(statements));
   return new Promise((resolve, reject) => {
@@ -40,7 +46,7 @@ export async function sendAll(client: object, statements: readonly Statement[]):
     query.callback = (error, result) => (error ? reject(error) : resolve(result));
     query.submit = (connection) => {
       connection.stream.cork?.();
-      for (const statement of statements) enqueue(connection, statement);
+      for (const statement of statements) enqueue(connection, statement, prepared);
       connection.sync();
       connection.stream.uncork?.();
     };
@@ -53,10 +59,15 @@ export function loggedText(statements: readonly Statement[]): string {
   return statements.map((statement) => argumentsOf(statement)[0]).join("; ");
 }
 
-export function enqueue(connection: PgConnection, statement: Statement): void {
+export function enqueue(
+  connection: PgConnection,
+  statement: Statement,
+  prepared: PreparedStatements | undefined,
+): void {
   const [text, values] = argumentsOf(statement);
-  connection.parse({ text });
-  connection.bind({ values });
+  const name = statement instanceof Reusable ? prepared?.nameOf(connection, text) : undefined;
+  if (name === undefined) connection.parse({ text });
+  connection.bind({ statement: name, values });
   connection.describe({ type: "P", name: "" });
   connection.execute({});
 }

@@ -23,6 +23,7 @@ import { TOKENS } from "../dialect.js";
 import { READ_ONLY, stateOf } from "../errors.js";
 import { GuardedClient } from "./pg-guarded-client.js";
 import { sendAll } from "./pg-pipeline.js";
+import { PreparedStatements } from "./pg-prepared.js";
 import { closeWhenIdle, watchdogOfPool } from "./pg-watchdog.js";
 import { sparesOf } from "./spare-connections.js";
 
@@ -66,6 +67,7 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
       }
       const { rows } = await session.ask(begin);
       const connection = known ?? Number(rows[0]?.connection);
+      PreparedStatements.allow(client, rows[0]?.backend);
       this.#numbers.set(client, connection);
       return { session, connection };
     } catch (error) {
@@ -83,7 +85,7 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
       throw noConnection(this, ANSWER_MS);
     }
     try {
-      const result = await answered(sendAll(client, [statement]), this);
+      const result = await answered(sendAll(client, [statement], PreparedStatements.of(client)), this);
       giveBack(client);
       return answerIn(result);
     } catch (error) {
@@ -126,7 +128,7 @@ class ClientSession<Handle extends object> implements Session<Handle> {
   readonly gate = new Gate(TOKENS);
   isLazy = false;
   /** How it begins, until it has. */
-  #begin: readonly string[] | undefined;
+  #begin: readonly Statement[] | undefined;
   #isBack = false;
   #isReadOnly = false;
 
@@ -149,7 +151,7 @@ class ClientSession<Handle extends object> implements Session<Handle> {
   }
 
   /** Has it begin with the next statement. */
-  beginWith(statements: readonly string[]): void {
+  beginWith(statements: readonly Statement[]): void {
     this.isLazy = true;
     this.#begin = statements;
   }
@@ -160,14 +162,16 @@ class ClientSession<Handle extends object> implements Session<Handle> {
 
   async ask(statements: readonly Statement[]): Promise<Answer> {
     try {
-      return answerIn(await sendAll(this.#client, [...(this.#takeBegin() ?? []), ...statements]));
+      return answerIn(
+        await sendAll(this.#client, [...(this.#takeBegin() ?? []), ...statements], PreparedStatements.of(this.#client)),
+      );
     } catch (error) {
       this.#isReadOnly ||= stateOf(error) === READ_ONLY;
       throw error;
     }
   }
 
-  #takeBegin(): readonly string[] | undefined {
+  #takeBegin(): readonly Statement[] | undefined {
     const begin = this.#begin;
     this.#begin = undefined;
     return begin;

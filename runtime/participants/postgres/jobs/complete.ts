@@ -3,7 +3,7 @@
 import { type Fragment, q } from "../../database/fragment.js";
 import type { BlindEndings } from "../../database/jobs/job-tables.js";
 import { REPLACED, STAGE } from "../../database/jobs/layout.js";
-import { cellsOf, withLease } from "../../database/jobs/sql.js";
+import { cellsOf } from "../../database/jobs/sql.js";
 import type { Facts } from "../dialect.js";
 import { failUnless } from "../refusals.js";
 import { recordsOf } from "./records.js";
@@ -44,6 +44,18 @@ export const COMPLETE_OR_FAIL: StoredQuery<"job_number" | "job_lease" | "keep_ms
   ${failUnless(q`exists (select from completed)`, q`'lease-lost'`)}`,
 };
 
+/** Locks the row for the commit of a step, and fails if the lease is lost. */
+export const HOLD_OR_FAIL: StoredQuery<"job_number" | "job_lease"> = {
+  prefix: COMPLETE.prefix,
+  parameters: { job_number: "bigint", job_lease: "bigint" },
+  columns: "refused integer",
+  text: ({ jobs }, { job_number, job_lease }) =>
+    failUnless(
+      q`exists (select from ${jobs} where number = ${job_number} and lease = ${job_lease} and state = 'running' for update)`,
+      q`'lease-lost'`,
+    ),
+};
+
 /** A job that may unblock another job stays pending, and the next claim settles it. */
 function completion(keepMs: Fragment, text: Fragment, bytes: Fragment): Fragment {
   const unblocks = q`turn is not null or reserved = ${REPLACED}`;
@@ -72,6 +84,7 @@ export function blindEndingsOf(invoke: Invoke, facts: Facts): BlindEndings {
         new_bytes: sql.value(bytes),
       });
     },
-    holdOrFail: (sql, lease) => failUnless(q`exists (select ${withLease(sql, lease)})`, q`'lease-lost'`),
+    holdOrFail: (sql, { number, lease }) =>
+      invoke(sql, HOLD_OR_FAIL, { job_number: sql.value(number), job_lease: sql.value(lease) }),
   };
 }

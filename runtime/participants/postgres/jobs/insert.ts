@@ -2,7 +2,7 @@
 
 import { DEDUPLICATION_MS } from "../../../api/limits.js";
 import { DECISIONS_TABLE, SCOPE_ROW } from "../../database/decision-rows.js";
-import { type Fragment, parameter, q } from "../../database/fragment.js";
+import { type Fragment, parameter, q, reusable } from "../../database/fragment.js";
 import type { Insertion, StoredInsert } from "../../database/jobs/job-tables.js";
 import { JOBS_TABLE, OWNER, STAGE, TURN } from "../../database/jobs/layout.js";
 import type { Script } from "../../database/jobs/script.js";
@@ -60,7 +60,7 @@ export class PostgresInserts implements StoredInsert {
   }
 
   inCommit(jobs: readonly Insertion[]): Fragment {
-    return q`select 1 as one where ${this.#call(jobs, q`null, ''`)} is null`;
+    return reusable(q`select 1 as one where ${this.#call(jobs, q`null, ''`)} is null`);
   }
 
   *inScope(jobs: readonly Insertion[], scope: string): Script<boolean> {

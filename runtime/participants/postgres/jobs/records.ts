@@ -7,11 +7,13 @@ import { escapeForeign, type Facts } from "../dialect.js";
 
 /** One parameter with all records, for `jsonb_to_recordset`. */
 export function recordsOf(records: readonly Readonly<Record<string, Cell>>[], facts: Facts): Fragment {
-  const inputs = records.map((record) => {
-    const input = { ...record };
-    for (const name in record) input[name] = inputOf(record[name], facts);
-    return input;
-  });
+  const needsCopy = (record: object): boolean =>
+    facts.foreign !== undefined || Object.values(record).some(ArrayBuffer.isView);
+  const inputs = records.map((record) =>
+    needsCopy(record)
+      ? Object.fromEntries(Object.entries(record).map(([name, value]) => [name, inputOf(value, facts)]))
+      : record,
+  );
   return q`${parameter(JSON.stringify(inputs))}::jsonb`;
 }
 

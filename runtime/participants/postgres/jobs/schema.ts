@@ -13,7 +13,7 @@ import {
 } from "../../database/jobs/layout.js";
 import { literalOf } from "../dialect.js";
 import { CLAIM } from "./claim.js";
-import { COMPLETE, COMPLETE_OR_FAIL } from "./complete.js";
+import { COMPLETE, COMPLETE_OR_FAIL, HOLD_OR_FAIL } from "./complete.js";
 import { INSERT_FUNCTION, insertFunctionIn } from "./insert.js";
 import { sendFunctionsIn } from "./send-functions.js";
 import type { StoredFunction } from "./stored-function.js";
@@ -67,7 +67,7 @@ export function hasColumnsIn(place: string): string {
   return `array['${ADDED_COLUMNS.join("', '")}'] <@ array(${listColumnsIn(place)})`;
 }
 
-export const STORED_QUERIES: readonly StoredQuery<string>[] = [CLAIM, COMPLETE, COMPLETE_OR_FAIL];
+export const STORED_QUERIES: readonly StoredQuery<string>[] = [CLAIM, COMPLETE, COMPLETE_OR_FAIL, HOLD_OR_FAIL];
 /** Matches the names of the internal functions for jobs, in all releases. */
 export const JOB_FUNCTIONS: string = [CLAIM.prefix, COMPLETE.prefix, INSERT_FUNCTION].join("|");
 

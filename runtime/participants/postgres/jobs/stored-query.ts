@@ -3,7 +3,7 @@
  * with every library and behind a pooler. A role that lacks the function sends the query itself.
  */
 
-import { type Fragment, listOf, q, trusted } from "../../database/fragment.js";
+import { type Fragment, listOf, q, reusable, trusted } from "../../database/fragment.js";
 import { JOBS_TABLE } from "../../database/jobs/layout.js";
 import type { Sql } from "../../database/jobs/sql.js";
 import { KEYS_TABLE } from "../../database/key-tables.js";
@@ -71,5 +71,7 @@ export function invocationOf<Name extends string>(
   stored: Fragment | undefined,
 ): Fragment {
   if (!stored) return query.text(table, values);
-  return q`select * from ${stored}(${listOf((Object.keys(query.parameters) as Name[]).map((name) => values[name]))})`;
+  return reusable(
+    q`select * from ${stored}(${listOf((Object.keys(query.parameters) as Name[]).map((name) => values[name]))})`,
+  );
 }

@@ -4,7 +4,7 @@
  */
 
 import type { WriteKeys, WrittenKey } from "../../database/adapter.js";
-import { listOf, parameter, q, trusted } from "../../database/fragment.js";
+import { listOf, parameter, q, reusable, trusted } from "../../database/fragment.js";
 import { hexOf } from "../../database/statements.js";
 import type { Database } from "../connection.js";
 import { escapeForeign, type Facts, literalOf } from "../dialect.js";
@@ -30,7 +30,7 @@ export async function findWriteFunction(
       const decided = decision
         ? [decision.txn, decision.said, `${decision.oldestS} s`].map(parameter)
         : [null, null, null];
-      return [q`select ${trusted(name)}(${listOf(decided)}::interval, ${rest})::text as number`];
+      return [reusable(q`select ${trusted(name)}(${listOf(decided)}::interval, ${rest})::text as number`)];
     };
   };
 }

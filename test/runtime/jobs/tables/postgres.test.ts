@@ -92,6 +92,29 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     await transaction.query("rollback");
   });
 
+  await t.test("commits keep their statements prepared, and survive errors and resets of the session", async (t) => {
+    const pool = new Pool({ connectionString: (await server.database()).url, max: 1 });
+    const app = await join({ db: postgres(pool, { decides: true }) }, { aborts: "throw" });
+    const order = (divisor: number, maxAttempts = 1) =>
+      app.transaction(
+        async (tx) => {
+          await (await tx.join("db")).query("select 1 / $1::integer", [divisor]);
+          tx.send("q", divisor);
+        },
+        { maxAttempts },
+      );
+    await app.send("q", 0);
+    await t.rejects(order(0), /division by zero/);
+    for (const reset of ["select", "discard all", "deallocate all"]) await pool.query(reset).then(() => order(1));
+    t.ok((await pool.query("select from pg_prepared_statements where name like 'ayes_statement_%'")).rowCount);
+    // The server does not report this reset, so it costs a retry.
+    await pool.query("do $$ begin execute 'deallocate all'; end $$");
+    await order(2, 2);
+    t.strictSame(await drained(app.queue("q")), [0, 1, 1, 1, 2]);
+    await app.close();
+    await pool.end();
+  });
+
   await t.test("jobs run without the stored functions", async (t) => {
     const database = await server.database();
     const [queue, sender] = [(await appOn(t, database)).queue("q"), (await appOn(t, database)).queue("q")];

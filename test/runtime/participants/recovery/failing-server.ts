@@ -23,7 +23,7 @@ type Step = { text: RegExp; cut?: [text: RegExp, moment: Moment, times?: number]
 const STEPS: Readonly<Record<Kind, Readonly<Record<Role, Readonly<Record<string, Step>>>>>> = {
   postgres: {
     promises: {
-      begin: { text: /begin; s/ },
+      begin: { text: /begin(; s|\0)/ },
       work: { text: /insert into sold/ },
       promise: { text: /prepare transaction/ },
       commit: { text: /commit prepared/ },
@@ -31,11 +31,11 @@ const STEPS: Readonly<Record<Kind, Readonly<Record<Role, Readonly<Record<string,
       "commit by recovery": { text: /commit prepared/, cut: [/commit prepared/, "before", 2] },
     },
     decides: {
-      begin: { text: /begin; s/ },
+      begin: { text: /begin(; s|\0)/ },
       work: { text: /insert into sold/ },
-      decision: { text: /insert into \S+ select/ },
-      commit: { text: /commit\0$/ },
-      question: { text: /select said from/, cut: [/commit\0$/, "after"] },
+      decision: { text: /insert into \S+ select|_ayes_decisions/ },
+      commit: { text: /\bcommit\0/ },
+      question: { text: /select said from/, cut: [/\bcommit\0/, "after"] },
     },
   },
   mariadb: {

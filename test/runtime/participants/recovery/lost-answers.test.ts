@@ -24,7 +24,9 @@ async function database(t: Test) {
       proxy.sequence = new Array(10_000).fill(OUTAGE);
       cut();
     };
-    proxy.sequence = [{ statement: /ayes_write_|insert into \S*ayes_decisions/, moment: "after", action }];
+    proxy.sequence = [
+      { statement: /ayes_write_|_ayes_decisions|insert into \S*ayes_decisions/, moment: "after", action },
+    ];
     return write().finally(() => proxy.sequence.splice(0));
   }
   return { pool, withLostAnswer };
