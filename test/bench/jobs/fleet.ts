@@ -32,6 +32,8 @@ export class Fleet {
   readonly library: Library;
   /** The largest heap of a worker at the end of the last turn. */
   heapBytes = 0;
+  /** That needs a garbage collection, which also discards compiled code. */
+  measuresHeap = false;
   readonly #children: ChildProcess[] = [];
   #handled = 0;
   /** In ascending order. */
@@ -61,7 +63,7 @@ export class Fleet {
     this.#handled = 0;
     const marks = Promise.all([MARGIN, 1 - MARGIN, 1].map((share) => this.#reached(share * workload.backlog)));
     const [[first, last]] = await Promise.all([marks, this.command({ is: "start", workload }, workers)]);
-    this.heapBytes = Math.max(...(await this.command({ is: "stop" }, workers)));
+    this.heapBytes = Math.max(...(await this.command({ is: "stop", measuresHeap: this.measuresHeap }, workers)));
     return (1000 * (Number(last?.handled) - Number(first?.handled))) / (Number(last?.at) - Number(first?.at));
   }
 

@@ -111,6 +111,7 @@ async function compared(measure: (pair: Pair) => Promise<Row[]>): Promise<Row[]>
 }
 
 async function millionRows({ usual, stressed }: Pair, rounds: number): Promise<Row[]> {
+  for (const fleet of [usual, stressed]) fleet.measuresHeap = true;
   await stressed.library.fill({ ...EMPTY, backlog: MILLION });
   const [few, many]: [number[], number[]] = [[], []];
   for (let round = 0; round < rounds; round += 1) {

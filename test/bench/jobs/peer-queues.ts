@@ -9,6 +9,8 @@ import type { LibraryName } from "./libraries.js";
 import { EMPTY, WORKLOADS, type Workload } from "./workloads.js";
 
 const WORKERS = 2;
+/** V8 is still optimizing the code of a transaction until each worker has run about half as many jobs. */
+const WARM_UP_JOBS = 24_000;
 const LATENCY_SAMPLES = 200;
 const [BOSS, GRAPHILE] = ["pg-boss", "Graphile Worker"] as const;
 
@@ -42,7 +44,7 @@ export async function comparisonRow(options: PoolConfig, rounds: number, compari
   };
   const fleets: Fleet[] = [];
   for (const name of names) fleets.push(await Fleet.start(name, options, workload.concurrency > 0 ? WORKERS : 0));
-  await inTurn(fleets, 1, turn);
+  await inTurn(fleets, Math.ceil(WARM_UP_JOBS / workload.backlog), turn);
   const rates = await inTurn(fleets, rounds, turn);
   await Promise.all([pool.end(), ...fleets.map((fleet) => fleet.close())]);
   const of = `${names.map((name, index) => `${name} ${rates[index]?.toFixed(0)}`).join(", ")} jobs/s`;

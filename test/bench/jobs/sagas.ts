@@ -11,6 +11,7 @@ import { INSERT_ORDER, requirePeer } from "./libraries.js";
 
 const STEPS = ["reserve", "charge", "ship"];
 const SAGAS = 500;
+const WARM_UP_TURNS = 6;
 const CONCURRENCY = 10;
 const SLEEPERS = 100_000;
 const BULK = 1000;
@@ -71,10 +72,10 @@ async function dbos(options: PoolConfig): Promise<Runner> {
   return { run: (orders) => eachOf(orders, CONCURRENCY, workflow), close: () => DBOS.shutdown() };
 }
 
-/** The median sagas per second of each runner. The first turn compiles the code. */
+/** The median sagas per second of each runner. The first turns compile the code. */
 async function ratesOf(runners: readonly Runner[], rounds: number): Promise<number[]> {
   const rates = runners.map((): number[] => []);
-  for (let round = 0; round <= 2 * rounds; round += 1) {
+  for (let round = 1 - WARM_UP_TURNS; round <= 2 * rounds; round += 1) {
     for (const [index, { run }] of runners.entries()) {
       const startedAt = performance.now();
       await run(numbers(SAGAS));

@@ -3,7 +3,7 @@
 import { LIBRARIES, type LibraryName } from "./libraries.js";
 import type { Workload } from "./workloads.js";
 
-export type Command = { is: "start"; workload: Workload } | { is: "stop" };
+export type Command = { is: "start"; workload: Workload } | { is: "stop"; measuresHeap: boolean };
 /** `at` is when the latest handler ran, in milliseconds on the clock that all processes of the machine share. */
 export type Report = { is: "ready"; heapBytes: number } | { is: "handled"; count: number; at: number };
 
@@ -35,7 +35,7 @@ process.on("message", async (command: Command) => {
     return report({ is: "ready", heapBytes: 0 });
   }
   // The heap is measured while the workers still exist.
-  globalThis.gc?.();
+  if (command.measuresHeap) globalThis.gc?.();
   const heapBytes = process.memoryUsage().heapUsed;
   await stop?.();
   flush();

@@ -20,13 +20,13 @@ export type Workload = {
 
 export type BenchJob = { queue: string; data: object; id?: string; group?: string };
 
-export const EMPTY: Workload = { name: "empty", backlog: 40_000, concurrency: 32 };
+export const EMPTY: Workload = { name: "empty", backlog: 30_000, concurrency: 32 };
 export const WORKLOADS = {
   empty: EMPTY,
   unkept: { ...EMPTY, name: "unkept", keepMs: 0 },
   rows: { name: "rows", backlog: 4000, concurrency: 8, writesRow: true },
-  groups: { name: "groups", backlog: 10_000, concurrency: 32, groups: 1000 },
-  limited: { name: "limited", backlog: 10_000, concurrency: 32, globalConcurrency: 48 },
+  groups: { name: "groups", backlog: 8000, concurrency: 32, groups: 1000 },
+  limited: { name: "limited", backlog: 8000, concurrency: 32, globalConcurrency: 48 },
   large: { name: "large", backlog: 6000, concurrency: 32, bytes: 20_000 },
   queues: { ...EMPTY, name: "queues", concurrency: 4, queues: 30 },
   bulk: { name: "bulk", backlog: 20_000, concurrency: 0 },
