@@ -57,9 +57,9 @@ export class PendingVotes {
   }
 
   /** Returns what to vote on at once, or the question for a verdict. Only a vote that would be a yes is worth one. */
-  onPrepare(coordinator: NodeId, prepare: Prepare, env: Env): DueVote | Outgoing[] {
-    const due = { coordinator, prepare, ruling: this.#validator };
-    if (!isAsked(this.#validator) || "why" in castBallot(prepare, env)) return due;
+  ask(due: DueVote, env: Env): DueVote | Outgoing[] {
+    const { coordinator, prepare, ruling } = due;
+    if (!isAsked(ruling) || "why" in castBallot(prepare, env)) return due;
     const { txn, attempt, operations, checks, deadlineMs } = prepare;
     const held = this.#held.get(txn);
     if (held && held.prepare.attempt >= attempt) return [];

@@ -195,7 +195,7 @@ export class Transactions {
   *resume(turn: Turn): Iterable<Output> {
     if (!this.#isDue) return;
     this.#isDue = false;
-    for (const due of this.#pending.resume(turn.now, (txn) => this.locks.holds(txn))) yield this.#vote(due, turn);
+    for (const due of this.#pending.resume(turn.now, (txn) => this.locks.holds(txn))) yield this.#askOrVote(due, turn);
   }
 
   /** MEM1. Promises, and then acknowledges commits, in place of nodes that have left the cluster. */
@@ -259,11 +259,15 @@ export class Transactions {
   }
 
   #onPrepare(source: NodeId, body: Prepare, turn: Turn): Output {
-    // No validator rules the cluster's own transactions, and nobody is asked about several at once.
-    const isOwn = concernsOwn(body.operations);
-    const ruling = isOwn ? ALWAYS : this.validator;
-    if (isOwn || body.parts) return this.#vote({ coordinator: source, prepare: body, ruling }, turn);
-    const due = this.#pending.onPrepare(source, body, turn);
+    // No validator rules the cluster's own transactions.
+    const ruling = concernsOwn(body.operations) ? ALWAYS : this.validator;
+    return this.#askOrVote({ coordinator: source, prepare: body, ruling }, turn);
+  }
+
+  /** A vote that has waited for a lock passes here again, because nobody was asked while it would have been a no. */
+  #askOrVote(vote: DueVote, turn: Turn): Output {
+    // Nobody is asked about several transactions at once.
+    const due = vote.prepare.parts ? vote : this.#pending.ask(vote, turn);
     return "prepare" in due ? this.#vote(due, turn) : { records: [], writes: [], messages: due };
   }
 

@@ -4,6 +4,7 @@ import t from "tap";
 import type { Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
 import type { Event } from "../../actors/protocol.js";
+import { COUNTED } from "../../actors/two-phase/vote-count.js";
 import type { Validator } from "../../actors/validator.js";
 import { misfit } from "../../runtime/validation/json-schema.js";
 
@@ -70,6 +71,18 @@ t.test("an answer is about one attempt", async (t) => {
   t.same(hear(node, [verdict("t1", 3, false)]), ["no t1 because"]);
   t.same(hear(node, [verdict("t1", 3)]), [], "it was answered");
   t.equal(node.sizes().considering, 0);
+});
+
+t.test("the validator is asked about a transaction that has waited for a lock", async (t) => {
+  const node = newNode(OUTSIDE);
+  t.same(hear(node, [prepare("t1"), verdict("t1")]), ["consider t1 judge", "yes t1"]);
+  t.same(hear(node, [{ ...prepare("t1", COUNTED), txn: "t2" } as Message]), [], "it waits for the lock of t1");
+  const said = hear(node, [{ kind: "decide", txn: "t1", attempt: 1, outcome: "aborted" }]);
+  t.same(
+    said.filter((line) => line.includes("t2")),
+    ["consider t2 judge"],
+  );
+  t.same(hear(node, [verdict("t2", COUNTED, false)]), ["no t2 because"]);
 });
 
 t.test("what waits is dropped when its time is over, or its coordinator", async (t) => {
