@@ -19,7 +19,7 @@ import {
   type Settings,
   type Spares,
 } from "../connection.js";
-import { argumentsOf, TOKENS } from "../dialect.js";
+import { argumentsOf, asOneText, TOKENS } from "../dialect.js";
 import { explain, Unproved } from "../errors.js";
 
 /** How a library begins a transaction, and how it runs a text in one, or outside of any. */
@@ -32,6 +32,11 @@ export type Library<Tx extends object> = {
   isExhausted?(): boolean;
   spares?(): Spares;
   readonly isSingle?: boolean;
+  /**
+   * postgres.js describes a statement with parameters first, and sends that request behind a running query. Outside a transaction,
+   * PgBouncer can release the server connection in between, and the statement then never ends. So it gets literals there.
+   */
+  readonly describesFirst?: boolean;
   readonly schemaTool?: SchemaTool | undefined;
 };
 
@@ -88,10 +93,8 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   }
 
   run(statement: Statement): Promise<Answer> {
-    return answered(
-      this.#sharing?.run(statement) ?? this.#library.run(undefined, ...argumentsOf(statement)),
-      this,
-    ).catch(this.#fail);
+    const given = argumentsOf(this.#library.describesFirst ? asOneText([statement]) : statement);
+    return answered(this.#sharing?.run(statement) ?? this.#library.run(undefined, ...given), this).catch(this.#fail);
   }
 
   /** The pool chooses the connection that is dropped. Each failure drops one, so none to a standby stays in use. */

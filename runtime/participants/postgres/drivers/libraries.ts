@@ -2,7 +2,7 @@
 
 import { AyesError } from "../../../api/errors.js";
 import type { BranchOptions } from "../../../api/participants.js";
-import { call, hasAll, runKysely } from "../../database/library-objects.js";
+import { call, hasAll, objectAt, runKysely } from "../../database/library-objects.js";
 import type { Gate } from "../../database/statement-gate.js";
 import { SHARED } from "../check.js";
 import type { Answer, SchemaTool } from "../connection.js";
@@ -110,6 +110,8 @@ export function libraryOf<Tx extends object>(db: object, pool?: object): Library
       guard: (tx, gate) => way.guard(tx, gate) as Tx,
       spares: () => sparesOf(pool ?? db),
       schemaTool: way.schemaTool,
+      describesFirst:
+        way === WAYS.postgresJs || (way === WAYS.drizzle && hasAll(objectAt(db, "session", "client"), ["unsafe"])),
       isExhausted: () => isWaitedFor(pool ?? way.poolOf?.(db)),
     }
   );

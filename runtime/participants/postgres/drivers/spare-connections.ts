@@ -11,7 +11,7 @@ import { call, hasAll, kyselyQuery, objectAt, propertyAt } from "../../database/
 import { SPARE_FROM, sparing } from "../../database/reserved-connection.js";
 import type { Watchdog } from "../../database/watchdog.js";
 import { answered, LEAVE_STANDBY, type SpareConnection, type Spares } from "../connection.js";
-import { argumentsOf } from "../dialect.js";
+import { argumentsOf, asOneText } from "../dialect.js";
 import { rowsIn } from "./application-transactions.js";
 import { sendAll } from "./pg-pipeline.js";
 import { closeWhenIdle, endClient, watchdogOfKnex, watchdogOfPool } from "./pg-watchdog.js";
@@ -163,8 +163,10 @@ function fromPostgresJs(sql: object): Source | undefined {
     // error. Only this hook, which its transactions use too, reports that the connection has closed.
     const hook = { onexecute: (connection: object) => Object.assign(connection, { onclose }) };
     const spare = lent(
-      (text, parameters = []) =>
-        isClosed ? Promise.reject(new Error("connection ended")) : call(reserved, "unsafe", text, parameters, hook),
+      (statement) =>
+        isClosed
+          ? Promise.reject(new Error("connection ended"))
+          : call(reserved, "unsafe", asOneText([statement]), [], hook),
       () => isClosed || call(reserved, "release"),
     );
     await spare.run("select 1").catch((error: unknown) => {
@@ -181,7 +183,12 @@ function fromKysely(db: object): Source {
     new Promise<SpareConnection>((resolve, reject) => {
       const released = deferred();
       const keep = (connection: object) => {
-        resolve(lent((...given) => call(connection, "executeQuery", kyselyQuery(...given)), released.resolve));
+        resolve(
+          lent(
+            (statement) => call(connection, "executeQuery", kyselyQuery(...argumentsOf(statement))),
+            released.resolve,
+          ),
+        );
         return released.promise;
       };
       (call(call(db, "getExecutor") as object, "provideConnection", keep) as Promise<void>).catch(reject);
@@ -191,8 +198,8 @@ function fromKysely(db: object): Source {
 }
 
 /** These libraries cannot close one connection, so a connection to a standby ends itself before it returns to the pool. */
-function lent(send: (text: string, parameters?: string[]) => unknown, release: () => void): SpareConnection {
-  const run = async (statement: Statement) => rowsIn(await send(...argumentsOf(statement)));
+function lent(send: (statement: Statement) => unknown, release: () => void): SpareConnection {
+  const run = async (statement: Statement) => rowsIn(await send(statement));
   return {
     run,
     close(isBroken) {

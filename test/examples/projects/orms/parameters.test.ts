@@ -16,11 +16,10 @@ async function appOn({ adapter }: Library) {
 }
 
 /** Each job fails once. It then ends as a saga, in a transaction, or by returning. */
-async function runJobs(app: App, ids: string[], library: Library | undefined): Promise<void> {
+async function runJobs(app: App, ids: string[], library: Library): Promise<void> {
   const queue = app.queue<string>("mails");
   const [own = "", ...others] = ids;
-  if (library) await library.transaction(({ handle }) => queue.send(TEXT, { id: own, transaction: handle }));
-  else await queue.send(TEXT, { id: own });
+  await library.transaction(({ handle }) => queue.send(TEXT, { id: own, transaction: handle }));
   await app.transaction((t) => others.map((id) => t.send(queue, TEXT, { id, group: `${SECRET} ${id}` })));
   await queue.drain(
     async (job) => {
@@ -53,10 +52,11 @@ test.skipIf(NO_POSTGRES)("the values of jobs travel as parameters", { timeout: 3
     const library = await open(options, 3);
     const app = await appOn(library);
     const ids = Array.from({ length: 3 + Math.min(count >> 2, 6) }, () => `job-${count++}`);
-    // In a transaction of the application, postgres.js gets literals.
-    await runJobs(app, ids, name.includes("postgres.js") ? undefined : library).finally(() => app.close());
+    await runJobs(app, ids, library).finally(() => app.close());
     const log = chunks.splice(0).join("");
     expect(log).toContain("ayes_claim_");
+    // postgres.js gets literals, because its parameters can hang behind PgBouncer.
+    if (name.includes("postgres.js")) continue;
     for (const form of [SECRET, Buffer.from(SECRET).toString("hex")])
       expect(
         log.split("\n").find((line) => line.includes(form)),
