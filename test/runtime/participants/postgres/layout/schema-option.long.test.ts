@@ -154,7 +154,8 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     for (const command of ["get a", "exec keys", "repl", "export", "import", "jobs", "jobs send mails 1", "doubt"]) {
       const said = { code: 2, err: /has them in the schema "ayes".*--schema ayes/ };
       t.match(await db.ayes(command, { AYES_URL: `${db.url}&schema=ayes` }), said, command);
-      t.match(await db.ayes(`${command} --schema ayes`), { code: 0, err: /^$/ }, command);
+      const err = command === "import" ? /^warning: the input is empty.*\n$/ : /^$/;
+      t.match(await db.ayes(`${command} --schema ayes`), { code: 0, err }, command);
     }
     t.match(await db.ayes("get a", { AYES_SCHEMA: "ayes" }), { code: 0, out: "1\n" });
     t.match(await db.ayes("jobs --schema typo"), { code: 2, err: /has them in the schema "ayes"/ });
