@@ -77,7 +77,8 @@ t.test("the validator is asked about a transaction that has waited for a lock", 
   const node = newNode(OUTSIDE);
   t.same(hear(node, [prepare("t1"), verdict("t1")]), ["consider t1 judge", "yes t1"]);
   t.same(hear(node, [{ ...prepare("t1", COUNTED), txn: "t2" } as Message]), [], "it waits for the lock of t1");
-  const said = hear(node, [{ kind: "decide", txn: "t1", attempt: 1, outcome: "aborted" }]);
+  // A waiting vote is resumed by the next prepare or alarm.
+  const said = hear(node, [{ kind: "decide", txn: "t1", attempt: 1, outcome: "aborted" }, prepare("t3")]);
   t.same(
     said.filter((line) => line.includes("t2")),
     ["consider t2 judge"],

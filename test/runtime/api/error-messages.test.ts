@@ -43,7 +43,7 @@ t.test("a beginner's mistake is answered with what to write instead", async (t) 
   t.teardown(() => cluster.close());
   await t.rejects(cluster.put("a", 1, { ttl: 5 } as never), { message: /"ttl" in the options\. Did you mean ttlMs\?/ });
   await t.rejects(cluster.put("a", { at: new Date() } as never), {
-    message: /^field at of .* is an instance of Date.*toISOString/,
+    message: /^value\.at is an instance of Date.*toISOString/,
   });
   await t.rejects(join(postgres(new Pool()) as never), { message: /needs a name.*\{ db: postgres\(pool\) \}/ });
   t.throws(() => postgres(new Client() as never), { message: /takes a pg Pool.*, not an instance of Client$/ });
