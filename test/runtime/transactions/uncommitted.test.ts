@@ -56,7 +56,8 @@ async function throws(t: Test, client: ThrowingCluster, nodes: Pick<Cluster, "cr
     client.put("a", 2),
     client.files.write("f", "new"),
     client.constrain("b", { min: 0 }, { deadlineMs: 50 }),
-    client.transaction((t) => t.put("a", 2), { deadlineMs: 50 }),
+    // These calls run together, so two of them on one key could conflict with each other.
+    client.transaction((t) => t.put("c", 2), { deadlineMs: 50 }),
   ];
   for (const call of calls) t.match(await thrown(call), { kind: "unavailable", definite: true });
   await nodes.restart("n2");
