@@ -17,7 +17,7 @@ import { type Selection, selectionOf, USAGE } from "./suite-selection.js";
 import { type Ended, runFile, type Totals } from "./test-file.js";
 // Both make starts cheap, and most of what a test takes is starts.
 import "./library.js";
-import "./package/bundle.js";
+import "../cli/build/bundle.js";
 import { seed, TAKE_ALL } from "./sample.js";
 
 const FOLDER = fileURLToPath(new URL(".", import.meta.url));

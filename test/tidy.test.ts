@@ -32,7 +32,7 @@ const ORDER: Readonly<Record<string, readonly string[]>> = {
     "transactions",
     "server",
   ],
-  cli: ["diagram", "terminal", "statements", "prove", "lab", "dashboard", "compat", "commands"],
+  cli: ["diagram", "terminal", "statements", "prove", "lab", "dashboard", "compat", "commands", "build"],
 };
 const LINES_MOST = 400;
 const FUNCTION_LINES_MOST = 50;
@@ -70,7 +70,8 @@ const SECRETS: Record<string, RegExp> = {
   "preact/hooks": /^cli\/dashboard\//,
   "@preact/signals": /^cli\/dashboard\//,
   uplot: /^cli\/dashboard\/parts\/plot\.tsx$/,
-  rolldown: /^test\/(library|package\/(bundle|saved-page))\.ts$/,
+  rolldown: /^(test\/library\.ts$|cli\/build\/)/,
+  vite: /^cli\/build\//,
   "playwright-core": /^test\/browser\//,
 };
 
@@ -89,6 +90,7 @@ const sources = FOLDERS.flatMap((folder) => read(folder)).filter(({ path }) => !
 const entries = new Set([
   "runtime/client.ts",
   "cli/main.ts",
+  "cli/build/dashboard.ts",
   "cli/dashboard/main.tsx",
   "cli/dashboard/room/main.tsx",
   "cli/dashboard/saved/main.tsx",
@@ -114,8 +116,6 @@ const entries = new Set([
   "test/machines/run.ts",
   "test/mutants/hunt.ts",
   "test/mutants/run.ts",
-  "test/package/embedded-page.ts",
-  "test/package/saved-page.ts",
   "test/storm/run.ts",
   "test/suite.ts",
   "test/workload/run.ts",

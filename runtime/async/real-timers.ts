@@ -1,6 +1,6 @@
 /**
  * The timers that the published library uses in place of the global ones and those of `node:timers/promises`; the bundler
- * substitutes them (test/package/bundle.ts). Fake timers of Jest, Vitest and Sinon drop their pending callbacks when they are
+ * substitutes them (cli/build/bundle.ts). Fake timers of Jest, Vitest and Sinon drop their pending callbacks when they are
  * uninstalled, and one lost callback would stop a connection, a heartbeat or a cluster for good.
  */
 

@@ -1,4 +1,4 @@
-/** Copies the pictures that the documents show from where the tests have put them: `npm run pictures`. */
+/** Copies the pictures that the documents show from where the tests have put them: `npm run update:pictures`. */
 
 import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";

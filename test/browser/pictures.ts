@@ -14,7 +14,7 @@ import type { Stage } from "./stage.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 export const PICTURES = join(ROOT, "dist", "pictures");
-/** `npm run pictures` takes all. */
+/** `npm run update:pictures` takes all. */
 const ALL: readonly Look[] = [
   { width: 1280, scheme: "light" },
   { width: 1280, scheme: "dark" },

@@ -10,7 +10,7 @@ import { temporaryFolder } from "../storage/folder.js";
 import { expectAll, expectFolder, FORMATS, unpack } from "./golden.js";
 
 const versions = readdirSync(FORMATS).filter((name) => /^\d/.test(name));
-t.ok(versions.includes(VERSION), `there is a golden folder of ${VERSION}: npm run formats`);
+t.ok(versions.includes(VERSION), `there is a golden folder of ${VERSION}: npm run update:formats`);
 
 for (const version of versions) {
   t.test(`what ayes ${version} has left`, async (t) => {

@@ -1,4 +1,4 @@
-/** `npm run formats`: what this version of ayes leaves on disk, kept for all later ones. Run it once, before a release. */
+/** `npm run update:formats`: what this version of ayes leaves on disk, kept for all later ones. Run it once, before a release. */
 
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -8,6 +8,6 @@ import { play } from "./script.js";
 for (const name of readdirSync(FOLDER).filter((file) => file.endsWith(".txt"))) {
   t.test(name, async (t) => {
     const expected = readFileSync(new URL(name, FOLDER), "utf8");
-    t.equal(play(expected), expected, "the conversation goes as written (npm run golden rewrites it)");
+    t.equal(play(expected), expected, "the conversation goes as written (npm run update:golden rewrites it)");
   });
 }

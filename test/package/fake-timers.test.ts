@@ -6,7 +6,7 @@ import t from "tap";
 import { inCluster } from "../runtime/jobs/shops.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
-import "./bundle.js";
+import "../../cli/build/bundle.js";
 
 const LIBRARY = new URL("../../bundled/runtime-client.js", import.meta.url).href;
 

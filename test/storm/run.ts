@@ -1,4 +1,4 @@
-/** `npm run storm`: at least a thousand restarts, of nodes in threads and in processes, and what they leave behind. */
+/** `npm run test:restarts`: at least a thousand restarts, of nodes in threads and in processes, and what they leave behind. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,7 +14,7 @@ const { values } = parseArgs({ options: { restarts: { type: "string" }, hosts: {
 const restarts = Number(values.restarts ?? RESTARTS);
 const chosen = (["threads", "processes"] as const).filter((hosts) => values.hosts?.includes(hosts) ?? true);
 if (!Number.isSafeInteger(restarts) || restarts < 1 || chosen.length === 0) {
-  process.stderr.write("usage: npm run storm -- [--restarts N] [--hosts threads|processes]\n");
+  process.stderr.write("usage: npm run test:restarts -- [--restarts N] [--hosts threads|processes]\n");
   process.exit(2);
 }
 

@@ -1,4 +1,4 @@
-/** The slice of every test run: some restarts leave nothing behind. `npm run storm` does a thousand. */
+/** The slice of every test run: some restarts leave nothing behind. `npm run test:restarts` does a thousand. */
 
 import { platform } from "node:os";
 import t from "tap";

@@ -1,4 +1,4 @@
-/** `npm run backups -- 100`: the long run of what `backups.long.test.ts` does a bounded slice of. */
+/** `npm run test:kill-backups -- 100`: the long run of what `backups.long.test.ts` does a bounded slice of. */
 
 import type { OpenOptions } from "../../../runtime/client.js";
 import { longRunArguments, printResult, showProgress } from "../kill-loop.js";

@@ -1,5 +1,5 @@
 /**
- * `npm run files -- --kills 1000`: a program that replaces a folder of 100 files in each transaction is killed at steps and at
+ * `npm run test:kill-files -- --kills 1000`: a program that replaces a folder of 100 files in each transaction is killed at steps and at
  * moments drawn from a seed. Each life looks whether the one before has left every file exactly old or exactly new.
  */
 

@@ -1,4 +1,4 @@
-/** `npm run folder-kills -- 1000`: the long run of what `folder-kill.test.ts` does a bounded slice of. */
+/** `npm run test:kill-folders -- 1000`: the long run of what `folder-kill.test.ts` does a bounded slice of. */
 
 import { longRunArguments, printResult, showProgress } from "../kill-loop.js";
 import { killFolders } from "./folder-killer.js";

@@ -1,4 +1,4 @@
-/** `npm run matrix`: goes through all cells and writes the page. It fails, and writes nothing, when a cell is wrong. */
+/** `npm run update:crash-matrix`: goes through all cells and writes the page. It fails, and writes nothing, when a cell is wrong. */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ try {
     `# The crash matrix
 
 One transaction writes two keys on three replicas, if a third key and a range are as they were. One fault falls in one turn of one node, at
-every moment of it, and the victim comes back when the others can do no more. \`npm run matrix\` writes this page, and tests compare it.
+every moment of it, and the victim comes back when the others can do no more. \`npm run update:crash-matrix\` writes this page, and tests compare it.
 
 | a cell says | meaning |
 |---|---|

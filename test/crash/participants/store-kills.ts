@@ -1,6 +1,6 @@
 /**
- * `npm run store-kills -- 1000`: the long run of what `store-kill.long.test.ts` does a bounded slice of. With names of deciders
- * only those; with another number so many programs at the same time: `npm run store-kills -- 1000 etcd orders 10`.
+ * `npm run test:kill-participants -- 1000`: the long run of what `store-kill.long.test.ts` does a bounded slice of. With names of deciders
+ * only those; with another number so many programs at the same time: `npm run test:kill-participants -- 1000 etcd orders 10`.
  */
 
 import { longRunArguments, printResult, showProgress } from "../kill-loop.js";

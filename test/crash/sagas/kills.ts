@@ -1,4 +1,4 @@
-/** `npm run saga-kills -- 20 [open|connect|etcd|join|join-voting]`: many rounds of what `saga-kills.long.test.ts` does once. */
+/** `npm run test:kill-sagas -- 20 [open|connect|etcd|join|join-voting]`: many rounds of what `saga-kills.long.test.ts` does once. */
 
 import { longRunArguments, printResult } from "../kill-loop.js";
 import { killSagas } from "./killer.js";

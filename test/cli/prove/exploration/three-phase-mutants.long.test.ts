@@ -15,7 +15,7 @@ for (const { name, explored, member, violates, file } of THREE_PHASE_MUTANTS) {
     const text = `${violation?.conversation.join("\n")}\n`;
     t.equal(play(text, { member }), text, "the shipped loop does the same with this rule broken");
     if (file === undefined) return;
-    t.equal(text, readFileSync(new URL(file, COUNTEREXAMPLES), "utf8"), "as kept (npm run golden rewrites it)");
+    t.equal(text, readFileSync(new URL(file, COUNTEREXAMPLES), "utf8"), "as kept (npm run update:golden rewrites it)");
   });
 }
 

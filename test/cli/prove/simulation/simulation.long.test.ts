@@ -8,7 +8,7 @@ import { Random } from "../../../../cli/prove/simulation/random.js";
 import { simulate } from "../../../../cli/prove/simulation/run.js";
 import { rounds, seeds } from "../../../sample.js";
 
-/** The slice of every test run. `npm run sim` does more. */
+/** The slice of every test run. `npm run simulate` does more. */
 const SEEDS = {
   "2pc": rounds(80, 120),
   "3pc": rounds(15, 50),
