@@ -1,10 +1,11 @@
 /** Counts the jobs of a queue, and finds the queues that have jobs. */
 
 import type { JobCounts } from "../../api/jobs.js";
-import type { ScanPage, Snapshot } from "../../api/reads.js";
+import { LIMITS } from "../../api/limits.js";
+import type { ScanPage, Snapshot, SnapshotScan } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
 import { hiddenKey, hiddenParts } from "../../encoding/hidden-keys.js";
-import type { KeyAccess, QueueStatus } from "../job-store.js";
+import type { KeyAccess, QueueStatus, WaitingKind } from "../job-store.js";
 import { countOf, entriesOf } from "../key-requests.js";
 import { JOB_STATES } from "../validation.js";
 import { blockedJobs, getJobs } from "./inspection.js";
@@ -99,35 +100,60 @@ async function countRows(
   return count;
 }
 
-/** Reads the rows of all delayed jobs and of all jobs with a group, because only a row tells a delay from a retry. */
 export async function jobCounts(keys: KeyAccess, queue: string): Promise<JobCounts> {
-  const [
-    {
-      status: { waiting, running, failed },
-    },
-    done,
-    cancelled,
-  ] = await Promise.all([
+  const [{ status }, done, cancelled] = await Promise.all([
     statusOf(keys, queue),
     countOf(keys, allOf("done", queue)),
     countOf(keys, allOf("cancelled", queue)),
   ]);
+  const { waiting, ...kinds } = splitWaiting(status.waiting, await laterJobs(keys, queue, Number.POSITIVE_INFINITY));
+  return { waiting, running: status.running, failed: status.failed, done, cancelled, ...kinds };
+}
+
+type Later = Pick<JobCounts, "delayed" | "retrying">;
+
+/** The reads are not one snapshot, so the sum is made to agree with its parts. */
+export function splitWaiting(waiting: number, later?: Later): Pick<JobCounts, "waiting" | WaitingKind> {
+  const { delayed = 0, retrying = 0 } = later ?? {};
+  const ready = Math.max(0, waiting - delayed - retrying);
+  return { waiting: ready + delayed + retrying, ready, delayed, retrying };
+}
+
+/** Reads the rows of the delayed jobs and of the jobs with a group, because only a row tells a delay from a retry. */
+export async function laterJobs(keys: Counting, queue: string, maxRows: number): Promise<Later> {
   const now = Date.now();
-  const later = { delayed: 0, retrying: 0 };
-  const count = (row: JobRow): void => {
-    const kind = kindOf(row, now);
-    if (kind !== "ready") later[kind] += 1;
-  };
+  const counts = { ready: 0, delayed: 0, retrying: 0 };
   for (const parts of [["then"], ["priority", "then"]]) {
-    const range = {
-      ...rangeOf(allOf("waiting", queue, ...parts)),
-      start: allOf("waiting", queue, ...parts, now),
-      limit: PAGE_ROWS,
-    };
-    for await (const { key, value } of entriesOf<JobRow>(keys, range)) if (idIn(key) !== SCHEDULE) count(value);
+    const [prefix, start] = [allOf("waiting", queue, ...parts), allOf("waiting", queue, ...parts, now)];
+    let rows = 0;
+    for await (const { key, value } of entriesOf<JobRow>(keys, { ...rangeOf(prefix), start, limit: PAGE_ROWS })) {
+      if (idIn(key) !== SCHEDULE) counts[kindOf(value, now)] += 1;
+      if (++rows === maxRows) break;
+    }
+    if (rows === maxRows) counts.delayed += Math.max(0, (await countFrom(keys, prefix, start)) - maxRows);
   }
-  for await (const { row } of blockedJobs(keys, queue)) count(row);
-  // The reads are not one snapshot, so the sum is made to agree with its parts.
-  const ready = Math.max(0, waiting - later.delayed - later.retrying);
-  return { waiting: ready + later.delayed + later.retrying, running, failed, done, cancelled, ready, ...later };
+  let blocked = 0;
+  for await (const { row } of blockedJobs(keys, queue)) {
+    counts[kindOf(row, now)] += 1;
+    if (++blocked === maxRows) break;
+  }
+  return counts;
+}
+
+/** Counts the keys of a prefix from `start` on. An engine can count only a whole prefix, so this reads the shorter of the two sides. */
+async function countFrom(keys: Counting, prefix: string, start: string): Promise<number> {
+  const all = rangeOf(prefix);
+  let scans: SnapshotScan[] = [
+    { ...all, end: start },
+    { ...all, start },
+  ];
+  for (let [before, after] = [0, 0]; ; ) {
+    const asked = scans.map((scan) => ({ ...scan, limit: LIMITS.pageEntries, values: false }));
+    const [earlier, later] = (await keys.snapshot({ scans: asked })).pages;
+    before += earlier?.entries.length ?? 0;
+    after += later?.entries.length ?? 0;
+    if (!later?.next) return after;
+    if (!earlier?.next) return (await countOf(keys, prefix)) - before;
+    scans = [earlier.next, later.next];
+  }
 }

@@ -1,15 +1,13 @@
 /** The statistics of the queues that are stored as keys. Unlike `jobCounts`, it reads a limited number of rows of each queue. */
 
-import { LIMITS } from "../../api/limits.js";
-import type { SnapshotScan } from "../../api/reads.js";
 import { eachOf } from "../../async/each-of.js";
 import type { KeyAccess, QueueStats } from "../job-store.js";
-import { countOf, entriesOf } from "../key-requests.js";
+import { entriesOf } from "../key-requests.js";
 import { type DoneSample, NO_STATUS, RECENT_MS, recentOf, sampleSizeFor, sortedByQueue } from "../queue-status.js";
-import { CONCURRENCY, type Counting, queuesUnder, statusOf } from "./counts.js";
+import { CONCURRENCY, type Counting, laterJobs, queuesUnder, splitWaiting, statusOf } from "./counts.js";
 import type { FinishedRow } from "./history.js";
 import { blockedJobs, take } from "./inspection.js";
-import { allOf, idIn, type JobRow, rangeOf, SCHEDULE } from "./layout.js";
+import { allOf } from "./layout.js";
 import { listJobs } from "./listing.js";
 import { blockersOf, kindOf, PAGE_ROWS } from "./summaries.js";
 
@@ -29,19 +27,10 @@ export async function queueStats(keys: Counting): Promise<QueueStats[]> {
     const { status, isAllReady } = unfinished.has(queue)
       ? await statusOf(keys, queue)
       : { status: { queue, ...NO_STATUS }, isAllReady: true };
-    const later = isAllReady || status.waiting === 0 ? { delayed: 0, retrying: 0 } : await laterJobs(keys, queue);
-    // The reads are not one snapshot, so the sum is made to agree with its parts.
-    const ready = Math.max(0, status.waiting - later.delayed - later.retrying);
+    const later = isAllReady || status.waiting === 0 ? undefined : await laterJobs(keys, queue, MAX_ROWS);
     const recent = recentOf(withDone.has(queue) ? await samplesOf(keys, queue, size) : [], size);
     const blocked = status.failed > 0 && !isAllReady && (await blockedOf(keys, queue));
-    stats.push({
-      ...status,
-      waiting: ready + later.delayed + later.retrying,
-      ready,
-      ...later,
-      recent,
-      ...(blocked && { blocked }),
-    });
+    stats.push({ ...status, ...splitWaiting(status.waiting, later), recent, ...(blocked && { blocked }) });
   });
   return sortedByQueue(stats);
 }
@@ -89,42 +78,4 @@ async function samplesOf(keys: Counting, queue: string, size: number): Promise<D
 function sampleOf({ row: { sentAt, dueAt = 0, startedAt = sentAt }, finishedAt, keptUntil }: FinishedRow): DoneSample {
   const waitMs = startedAt - Math.max(sentAt, dueAt);
   return { ageMs: Date.now() - finishedAt, keepMs: keptUntil - finishedAt, waitMs, runMs: finishedAt - startedAt };
-}
-
-async function laterJobs(keys: Counting, queue: string): Promise<{ delayed: number; retrying: number }> {
-  const now = Date.now();
-  const later = { delayed: 0, retrying: 0 };
-  const count = (row: JobRow): void => {
-    const kind = kindOf(row, now);
-    if (kind !== "ready") later[kind] += 1;
-  };
-  for (const parts of [["then"], ["priority", "then"]]) {
-    const [prefix, start] = [allOf("waiting", queue, ...parts), allOf("waiting", queue, ...parts, now)];
-    let rows = 0;
-    for await (const { key, value } of entriesOf<JobRow>(keys, { ...rangeOf(prefix), start, limit: PAGE_ROWS })) {
-      if (idIn(key) !== SCHEDULE) count(value);
-      if (++rows === MAX_ROWS) break;
-    }
-    if (rows === MAX_ROWS) later.delayed += Math.max(0, (await countFrom(keys, prefix, start)) - MAX_ROWS);
-  }
-  for (const { row } of await take(blockedJobs(keys, queue), MAX_ROWS)) count(row);
-  return later;
-}
-
-/** Counts the keys of a prefix from `start` on. An engine can count only a whole prefix, so this reads the shorter of the two sides. */
-async function countFrom(keys: Counting, prefix: string, start: string): Promise<number> {
-  const all = rangeOf(prefix);
-  let scans: SnapshotScan[] = [
-    { ...all, end: start },
-    { ...all, start },
-  ];
-  for (let [before, after] = [0, 0]; ; ) {
-    const asked = scans.map((scan) => ({ ...scan, limit: LIMITS.pageEntries, values: false }));
-    const [earlier, later] = (await keys.snapshot({ scans: asked })).pages;
-    before += earlier?.entries.length ?? 0;
-    after += later?.entries.length ?? 0;
-    if (!later?.next) return after;
-    if (!earlier?.next) return (await countOf(keys, prefix)) - before;
-    scans = [earlier.next, later.next];
-  }
 }
