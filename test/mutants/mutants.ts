@@ -28,6 +28,7 @@ const PROMISES = "actors/two-phase/participant-state.js";
 const PENDING_VOTES = "actors/pending-votes.js";
 const VERDICTS = "test/actors/pending-votes.test.js";
 const GOLDEN = "test/golden/golden.test.js";
+const TURNS = "test/runtime/engines/cluster/node/loop.test.js";
 const REFUSALS = "test/storage/lmdb-refusals.test.js";
 
 /** `messages` of one kind leave before the commit of their turn. */
@@ -43,7 +44,8 @@ function early(kind: string): Patch {
 export const MUTANTS: readonly Mutant[] = [
   { name: "vote before flush", patches: [early("vote")] },
   { name: "ack before data", patches: [early("ack")] },
-  { name: "decision told before durable", patches: [early("decide")] },
+  // The simulator does not reach this crash within 3,000 seeds.
+  { name: "decision told before durable", test: TURNS, patches: [early("decide")] },
   { name: "client told before the decision is durable", patches: [early("outcome")] },
   {
     name: "no force on commit",
