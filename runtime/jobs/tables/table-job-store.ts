@@ -38,10 +38,7 @@ export class TableJobStore implements JobStore, JobWriter {
   readonly #reserve: Reserve;
   readonly #cleanup: Cleanup;
   readonly #subscriptions: Subscriptions;
-  readonly #listener: CommitListener = {
-    carry: (queues) => this.#subscriptions.notifications.carry(queues),
-    committed: (changes) => this.#onCommit(changes),
-  };
+  readonly #listener: CommitListener = (changes) => this.#onCommit(changes);
 
   constructor(commits: JobCommits, keys: KeyAccess, outages: Outages) {
     const { database } = commits;

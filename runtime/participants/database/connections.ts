@@ -1,7 +1,7 @@
 /** The connections that jobs need besides those of our own transactions: the application's, a reserved one, and one that listens. */
 
 import type { Ask, Listening, Row } from "./adapter.js";
-import type { Fragment, Statement } from "./fragment.js";
+import type { Statement } from "./fragment.js";
 
 export interface Connections {
   /**
@@ -14,8 +14,6 @@ export interface Connections {
   reserve(): Reserved | undefined;
   /** Sends a notification to all processes. `payload` has at most 7,000 characters, all of them letters, digits or `._-:, `. */
   notify?(payload: string): Promise<unknown>;
-  /** The statement that sends the same notification with the commit of its transaction. It returns no row, and must not be prepared. */
-  notifying?(payload: string): Fragment | undefined;
   /** Calls `hear` with each payload, and without one when the connection is lost. Resolves with undefined if it cannot listen. */
   listen?(hear: (payload?: string) => void): Promise<Listening | undefined>;
 }

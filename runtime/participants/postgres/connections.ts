@@ -2,7 +2,6 @@
 
 import type { Ask, Listening } from "../database/adapter.js";
 import type { ApplicationTransaction, Connections, Reserved } from "../database/connections.js";
-import { type Fragment, parameter, q } from "../database/fragment.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
 import { runEach } from "../database/statements.js";
 import type { Database } from "./connection.js";
@@ -38,12 +37,6 @@ export class PostgresConnections implements Connections {
   /** No other process can use a database that has a single connection. */
   async notify(payload: string): Promise<void> {
     if (!this.#database.isSingle) await notify(this.#database, CHANNEL, payload);
-  }
-
-  /** A listener that is stuck can fill the server's queue of notifications, and that must not fail the application's commit. */
-  notifying(payload: string): Fragment | undefined {
-    if (this.#database.isSingle) return undefined;
-    return q`select 1 as one where case when pg_notification_queue_usage() < 0.5 then pg_notify(${parameter(CHANNEL)}, ${parameter(payload)}) is null end`;
   }
 
   listen(hear: (payload?: string) => void): Promise<Listening | undefined> {

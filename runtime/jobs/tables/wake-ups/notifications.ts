@@ -6,15 +6,10 @@ import { Rounds } from "../../../async/background-loop.js";
 import type { LoopHealth } from "../../../diagnostics/outages.js";
 import { isPoolClosed } from "../../../participants/branch-errors.js";
 import type { Listening } from "../../../participants/database/adapter.js";
-import type { Fragment } from "../../../participants/database/fragment.js";
 import type { JobDatabase } from "../job-database.js";
 
 /** The first event is sent at once. Later ones wait this long, and share a notification. */
 const COALESCE_MS = 5;
-/** After a commit that has carried a notification, the next one waits so many times as long as that commit took. */
-const COMMIT_PAUSE_FACTOR = 5;
-/** The same wait after such a commit has failed. */
-const FAILED_COMMIT_MS = 1000;
 /** With names of 64 characters, so many events fit into one payload. */
 const MAX_EVENTS = 90;
 /** How long to do without notifications where the library or a pooler does not pass them on. */
@@ -26,9 +21,6 @@ export type QueueEvent = "ready" | "cancelled";
 /** Without a queue, notifications may have been lost. */
 type Hear = (event: QueueEvent, queue?: string) => void;
 
-/** A notification that a commit carries. `committed` must be called after that commit. */
-export type Carried = { statement: Fragment; committed(): void };
-
 export class Notifications {
   readonly #database: JobDatabase;
   readonly #hear: Hear;
@@ -38,7 +30,6 @@ export class Notifications {
   readonly #outgoing = new Set<string>();
   #sending: Promise<void> | undefined;
   #sentAt = Number.NEGATIVE_INFINITY;
-  #carryAt = 0;
   /** The queues that have got a job in a transaction of the application, with the time of the latest one. */
   readonly #unseen = new Map<string, number>();
   readonly #announcing = new Rounds(async () => this.#announceUnseen());
@@ -57,32 +48,12 @@ export class Notifications {
     return this.#listener?.listening?.isOver === false;
   }
 
-  /** Reports an event in this process and in all others. */
+  /** Reports an event in all processes. No commit of jobs contains the NOTIFY, because PostgreSQL runs such commits one at a time. */
   announce(event: QueueEvent, queue: string): void {
     this.#hear(event, queue);
     if (!this.#database.home?.adapter.connections.notify) return;
     this.#outgoing.add(`${event}:${queue}`);
     this.#sending ??= this.#send();
-  }
-
-  /**
-   * Lets a commit carry the notification of its jobs, which saves a round trip. PostgreSQL runs such commits one at a time, so a
-   * process uses only a small share of the time for them, and none while it sends many jobs. Returns undefined otherwise.
-   */
-  carry(queues: readonly string[]): Carried | undefined {
-    const startedAt = performance.now();
-    if (startedAt < Math.max(this.#carryAt, this.#sentAt + 2 * COALESCE_MS) || queues.length > MAX_EVENTS)
-      return undefined;
-    const payload = [this.#sender, ...queues.map((queue) => `ready:${queue}`)].join(" ");
-    const statement = this.#database.home?.adapter.connections.notifying?.(payload);
-    if (statement === undefined) return undefined;
-    this.#carryAt = startedAt + FAILED_COMMIT_MS;
-    const committed = (): void => {
-      const now = performance.now();
-      this.#carryAt = now + COMMIT_PAUSE_FACTOR * (now - startedAt);
-      for (const queue of queues) this.#hear("ready", queue);
-    };
-    return { statement, committed };
   }
 
   /** We cannot see when the application's transaction commits, so its job is announced several times, with growing delays. */

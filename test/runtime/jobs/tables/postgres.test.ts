@@ -56,20 +56,20 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     t.match(await queue.counts(), { done: 1 });
   });
 
-  await t.test("a commit carries its notification, unless it is prepared", async (t) => {
+  await t.test("other processes are notified after a commit, also after a prepared one", async (t) => {
     const [database, other] = [await server.database(), await server.database()];
     const listener = (await begin(t, database)) as Client;
     const heard: string[] = [];
     listener.on("notification", ({ payload = "" }) => heard.push(payload.replace(/^\w+ /, "")));
     await listener.query("listen ayes_jobs; commit");
-    await (await appOn(t, database)).queue("carried").send(1);
+    await (await appOn(t, database)).queue("plain").send(1);
     await using app = await join({ jobs: database.store(), orders: other.store({}, true) }, { aborts: "throw" });
     await app.transaction(async (t) => {
       await (await t.join("orders")).query("create table orders (id integer)");
       t.send("prepared", 1);
     });
     await until("both are announced", () => heard.length >= 2);
-    t.strictSame(heard, ["ready:carried", "ready:prepared"]);
+    t.strictSame(heard.sort(), ["ready:plain", "ready:prepared"]);
   });
 
   await t.test("a connection may be reset between sends, but needs an open transaction and the tables", async (t) => {
