@@ -83,6 +83,8 @@ async function bundleAll(): Promise<void> {
   await Promise.all([...PROGRAMS.map((entries) => bundle(entries, made, PROGRAM)), bundle([CLIENT], made, LIBRARY)]);
   // In a checkout, npx makes the command executable only on its first use, and each build replaces the file.
   chmodSync(join(made, bundleName(SHELL)), 0o755);
+  const { openApiModule } = await import("./openapi/generate.js");
+  writeFileSync(join(made, "openapi.cjs"), openApiModule());
   writeFileSync(join(made, MADE_OF), digest);
   rmSync(join(FOLDER, KEPT), { recursive: true, force: true, maxRetries: 3 });
   // Whoever begins a node meanwhile finds the bundles whole.

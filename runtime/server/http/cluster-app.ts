@@ -47,8 +47,6 @@ const WELCOME = {
 const welcomeRoute: Route = {
   method: "get",
   path: "/",
-  hide: true,
-  responses: {},
   answer: async () => ({ ...ok(WELCOME), headers: { vary: "accept" } }),
 };
 

@@ -1,6 +1,5 @@
-/** Describes routes as the OpenAPI document that people and generators read at `/v1/openapi.json`. */
+/** Serves `/v1/openapi.json`. The build generates all descriptions, and a server selects those of the routes that it has. */
 
-import { OpenAPIHono, type RouteConfig, z } from "@hono/zod-openapi";
 import { VERSION } from "../../support/version.js";
 import { ok } from "./protocol/answers.js";
 import type { Route } from "./route.js";
@@ -9,36 +8,54 @@ type Described = Omit<Route, "answer">;
 
 export const OPENAPI_PATH = "/v1/openapi.json";
 
+const INFO = {
+  title: "Ayes",
+  version: VERSION,
+  description: "The HTTP API of an Ayes cluster. A transaction commits all of its operations or none.",
+};
+
 /** Serves the document of these routes, which is made when it is first asked for. */
 export function documentRoute(routes: readonly Described[]): Route {
   let document: object | undefined;
   const answer = async () => {
-    document ??= documentOf(routes);
+    document ??= await documentOf(routes);
     return ok(document);
   };
-  return { method: "get", path: OPENAPI_PATH, hide: true, responses: {}, answer };
+  return { method: "get", path: OPENAPI_PATH, answer };
 }
 
-function documentOf(routes: readonly Described[]): object {
-  const info = {
-    title: "Ayes",
-    version: VERSION,
-    description: "The HTTP API of an Ayes cluster. A transaction commits all of its operations or none.",
-  };
-  const app = new OpenAPIHono();
-  app.openAPIRegistry.registerComponent("securitySchemes", "token", { type: "http", scheme: "bearer" });
-  for (const route of routes) if (!route.hide) app.openAPIRegistry.registerPath(describe(route));
-  return app.getOpenAPI31Document({ openapi: "3.1.0", info, security: [{ token: [] }, {}] });
+async function documentOf(routes: readonly Described[]): Promise<object> {
+  const { OPERATIONS, SCHEMAS } = await import("#openapi");
+  const paths: Record<string, object> = {};
+  for (const { operationId, describedAs, method, path, summary, word } of routes) {
+    if (operationId === undefined) continue;
+    const generated = OPERATIONS[describedAs ?? operationId];
+    if (generated === undefined) throw new Error(`cli/build/openapi does not describe the route ${operationId}`);
+    const operation = { operationId, ...generated, ...(summary !== undefined && { summary }) };
+    if (word !== undefined) operation.parameters = [...(generated.parameters ?? []), confirmation(word)];
+    paths[path] = { ...paths[path], [method]: operation };
+  }
+  const securitySchemes = { token: { type: "http", scheme: "bearer" } };
+  const components = { securitySchemes, schemas: referencedBy(paths, SCHEMAS), parameters: {} };
+  return { openapi: "3.1.0", info: INFO, security: [{ token: [] }, {}], components, paths, webhooks: {} };
 }
 
-const CONFIRMS = "Confirms that the request is intended. A page of another site cannot make a browser send it.";
-
-/** Declares the header `x-ayes` as a parameter of each route that requires it. */
-function describe({ operationId, method, path, summary = "", description, request, responses, word }: Described) {
-  const headers = word && z.object({ "x-ayes": z.literal(word).meta({ description: CONFIRMS }) });
+/** Declares the header `x-ayes` for a route that requires it. */
+function confirmation(word: string): object {
+  const description = "Confirms that the request is intended. A page of another site cannot make a browser send it.";
   return {
-    ...{ operationId, method, path, summary, responses },
-    ...(description !== undefined && { description }),
-    request: { ...request, ...(headers && { headers }) },
-  } as RouteConfig;
+    name: "x-ayes",
+    in: "header",
+    required: true,
+    description,
+    schema: { type: "string", enum: [word], description },
+  };
+}
+
+/** Returns the schemas to which the paths refer, directly or through other schemas. */
+function referencedBy(paths: object, schemas: Readonly<Record<string, object>>): object {
+  const namesIn = (part: unknown): string[] => JSON.stringify(part).match(/(?<="#\/components\/schemas\/)[^"]+/g) ?? [];
+  const names = new Set(namesIn(paths));
+  for (const name of names) for (const further of namesIn(schemas[name])) names.add(further);
+  return Object.fromEntries([...names].map((name) => [name, schemas[name]]));
 }

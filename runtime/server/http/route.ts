@@ -1,7 +1,6 @@
-/** Serves routes. A route is one object: its description for `/v1/openapi.json`, and the function that answers it. */
+/** Serves routes. Their descriptions for `/v1/openapi.json` are in `cli/build/openapi`. */
 
 import type { HttpBindings } from "@hono/node-server";
-import type { RouteConfig } from "@hono/zod-openapi";
 import type { Hono } from "hono";
 import type { ContentfulStatusCode } from "hono/utils/http-status";
 import type { Cluster } from "../../api/cluster/cluster.js";
@@ -29,13 +28,20 @@ export type ClusterServed = Served & {
   room: Room;
 };
 
-export type Route<From = Served> = RouteConfig & {
+export type Route<From = Served> = {
+  /** A route without it is not in the OpenAPI document. */
+  operationId?: string;
+  /** The name of its description, if that is not the `operationId`. */
+  describedAs?: string;
+  /** Replaces the summary of a description that several routes share. */
+  summary?: string;
+  method: "get" | "put" | "post" | "delete";
+  /** A parameter is written as `{name}`. */
+  path: string;
   /** The call whose rights are checked before anything of the request is read. */
   call?: Call;
   /** Required in the header `x-ayes`, so that no page of another site sends such a request by accident. */
   word?: string;
-  /** Keeps it out of the OpenAPI document. */
-  hide?: true;
   /** `subject`: what the path has in place of its parameter, decoded once. */
   answer(request: Request, from: From, subject: string): Promise<Answer | Response>;
 };

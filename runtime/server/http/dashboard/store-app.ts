@@ -1,6 +1,5 @@
 /** The HTTP API that `ayes dashboard` and `app.dashboard()` serve: the routes of a cluster's server that the store's engine has. */
 
-import { z } from "@hono/zod-openapi";
 import { AyesError } from "../../../api/errors.js";
 import type { EngineStatus, Offer } from "../../../engines/calls/features.js";
 import type { Grant } from "../../../engines/calls/roles.js";
@@ -24,13 +23,11 @@ import { statusRoutes } from "../routes/status.js";
 import { traceRoutes } from "../routes/traces.js";
 import { transactionRoutes } from "../routes/transactions.js";
 import { watchRoutes } from "../routes/watch.js";
-import { json } from "../schemas.js";
 
 /** `name` says for people where the data is. */
 export type Shown = { store: EngineStore; engine: Engine; readOnly: boolean; name?: string };
 
 const WELCOME = { name: "ayes", version: VERSION, links: { status: "/v1/status", openapi: OPENAPI_PATH } };
-const Status = z.object({ engine: z.enum(["sql", "etcd"]), name: z.string() }).openapi("EngineStatus");
 
 /** Reading a key or a job would create the tables for them. */
 const DATA_ROUTES: readonly Route[] = [
@@ -53,7 +50,7 @@ export function routesOf(shown: Shown): Route[] {
       ? [...statusRoutes, ...traceRoutes, ...doubtRoutes.filter(({ method }) => method === "get")]
       : [statusRoute(shown), ...doubtRoutes];
   const routes: Route[] = [
-    { method: "get", path: "/", hide: true, responses: {}, answer: welcome },
+    { method: "get", path: "/", answer: welcome },
     ...DATA_ROUTES.map((route) => withoutCreation(route, shown.engine)),
     ...own,
     ...metricRoutes,
@@ -91,10 +88,9 @@ function statusRoute({ engine, name }: Shown): Route {
   const status: EngineStatus = { engine: isSql ? "sql" : "etcd", name: name ?? labels?.join(", ") ?? engine.name };
   return {
     operationId: "readStatus",
+    describedAs: "readEngineStatus",
     method: "get",
     path: "/v1/status",
-    summary: "Get the kind and the name of the engine",
-    responses: { 200: json(Status, "The engine, which is not contacted for this.") },
     answer: async () => ok(status),
   };
 }

@@ -1,11 +1,9 @@
 /** Calls that are served beside those of the cluster, such as the dashboard's: JSON in, JSON out, for admins. */
 
-import { z } from "@hono/zod-openapi";
 import { requireRole } from "../../access/rights.js";
 import { ok } from "../protocol/answers.js";
 import { readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
-import { Anything, BAD, DOWN, Id, json } from "../schemas.js";
 
 export type Extra = {
   name: string;
@@ -20,14 +18,14 @@ export type Extra = {
 
 export function extraRoute({ name, method = "post", path, summary, word, answer }: Extra): Route {
   const hasId = path.endsWith("{id}");
-  const asked = { ...(hasId && { params: z.object({ id: Id }) }), body: json(Anything, "The arguments of the call.") };
   return {
     operationId: name,
     method,
     path,
     summary,
-    responses: { 200: json(Anything, "The result of the call."), ...BAD, ...DOWN },
-    ...(method === "post" && { request: asked, word }),
+    ...(method === "post"
+      ? { describedAs: hasId ? "postExtraWithId" : "postExtra", word }
+      : { describedAs: "getExtra" }),
     async answer(request, { rights }, id) {
       requireRole(rights.grant, "admin");
       const body = method === "get" ? {} : await readObject(request);

@@ -1,47 +1,16 @@
 /** Routes for faults on purpose, where a cluster allows them. */
 
-import { z } from "@hono/zod-openapi";
-import { POINTS, type Point } from "../../../api/cluster/crash-points.js";
 import { checkDamage, checkPlan } from "../../../validation/requests.js";
 import { ok } from "../protocol/answers.js";
 import { readObject } from "../protocol/request.js";
 import { fromBody, type Route } from "../route.js";
-import { BAD, DOWN, EMPTY, Id, json, NOT_JSON, NodePath, Problem } from "../schemas.js";
-
-const Plan = z
-  .object({
-    at: z.enum(Object.keys(POINTS) as [Point, ...Point[]]).optional(),
-    targets: z.array(z.string()).optional(),
-    txn: Id.optional(),
-    hit: z.int().min(1).optional(),
-    restart: z.boolean().optional(),
-  })
-  .openapi("CrashPlan");
-const Damage = z
-  .object({
-    between: z
-      .array(z.string())
-      .length(2)
-      .meta({ description: "The two nodes at the ends of the link.", example: ["c1", "n1"] }),
-    cut: z.boolean().optional(),
-    delayMs: z.int().min(0).max(60_000).optional(),
-  })
-  .openapi("Damage");
-const FAULT = {
-  200: json(z.object({ node: z.string() }).catchall(z.any()), "The request was carried out."),
-  404: json(Problem, "The node does not exist, or the server was started without --chaos."),
-  ...NOT_JSON,
-};
 
 /** A call that needs no more than a node. */
-function callOf(call: "pause" | "resume" | "restart", summary: string, done: object, responses = BAD): Route {
+function callOf(call: "pause" | "resume" | "restart", done: object): Route {
   return {
     operationId: call,
     method: "post",
     path: `/v1/nodes/{id}/${call}`,
-    summary: `${summary} (requires --chaos)`,
-    request: { params: NodePath, body: EMPTY },
-    responses: { ...FAULT, ...responses },
     call,
     word: "chaos",
     answer: fromBody([], async (_, { cluster }, node) => {
@@ -52,20 +21,12 @@ function callOf(call: "pause" | "resume" | "restart", summary: string, done: obj
 }
 
 export const faultRoutes: readonly Route[] = [
-  callOf("pause", "Pause a node's process", { paused: true }, { ...BAD, ...DOWN }),
-  callOf("resume", "Resume a paused node", { paused: false }, { ...BAD, ...DOWN }),
+  callOf("pause", { paused: true }),
+  callOf("resume", { paused: false }),
   {
     operationId: "damageLink",
     method: "post",
     path: "/v1/links",
-    summary: "Cut, delay or restore the link between two nodes (requires --chaos)",
-    request: { body: json(Damage, "The link and the fault to apply.") },
-    responses: {
-      200: json(z.object({ links: z.array(Damage) }), "All links that are now cut or delayed."),
-      404: json(Problem, "The node does not exist, or the server was started without --chaos."),
-      ...NOT_JSON,
-      ...BAD,
-    },
     call: "cut",
     word: "chaos",
     async answer(request, { cluster }) {
@@ -79,9 +40,6 @@ export const faultRoutes: readonly Route[] = [
     operationId: "crash",
     method: "post",
     path: "/v1/nodes/{id}/crash",
-    summary: "Crash a node, now or at a crash point (requires --chaos)",
-    request: { params: NodePath, body: json(Plan, "When to crash. An empty object crashes the node immediately.") },
-    responses: { ...FAULT, ...BAD },
     call: "crash",
     word: "chaos",
     async answer(request, { cluster }, node) {
@@ -90,5 +48,5 @@ export const faultRoutes: readonly Route[] = [
       return ok({ node, crash: plan.at ?? "now" });
     },
   },
-  callOf("restart", "Restart a node and wait until it is up", { state: "up" }),
+  callOf("restart", { state: "up" }),
 ];

@@ -1,6 +1,5 @@
 /** Routes for single keys: read, put and delete, with the key in the path or, if it may be composite, in the query. */
 
-import { z } from "@hono/zod-openapi";
 import { AyesError } from "../../../api/errors.js";
 import type { Key, PutOptions, Value } from "../../../api/operations.js";
 import { answerToRead, answerToResult } from "../protocol/answers.js";
@@ -17,53 +16,10 @@ import {
   writeOptionsFrom,
 } from "../protocol/request.js";
 import type { Route } from "../route.js";
-import {
-  BAD,
-  Bytes,
-  DOWN,
-  Id,
-  Json,
-  json,
-  KeyJson,
-  Key as KeySchema,
-  KeyText,
-  LARGE,
-  LATE,
-  Problem,
-  ReadQuery,
-  Ttl,
-  WRITTEN,
-  WriteQuery,
-} from "../schemas.js";
 
 const IN_QUERY = "/v1/keys";
 const IN_PATH = "/v1/keys/{key}";
 const BYTES_TYPE = "application/octet-stream";
-
-const Read = z
-  .object({
-    key: KeySchema,
-    value: Json.optional(),
-    bytes: Bytes.optional(),
-    version: Id,
-    replica: z.string(),
-    read: z.enum(["linearizable", "committed"]),
-    waited: z.boolean().describe("Whether the read had to wait for an undecided write."),
-  })
-  .openapi("Read");
-const FOUND = {
-  200: json(Read, "The value of the key."),
-  404: json(Problem, "The key does not exist."),
-  ...BAD,
-  ...DOWN,
-  ...LATE,
-};
-const VALUE = {
-  content: { "application/json": { schema: Json }, "application/octet-stream": { schema: z.any() } },
-};
-const PutQuery = WriteQuery.extend({ ttlMs: Ttl.optional() });
-const Existed = z.boolean().describe("If true, the response says whether the key existed.");
-const DeleteQuery = WriteQuery.extend({ existed: Existed.optional() });
 
 const read: Route["answer"] = async (request, { cluster }, subject) => {
   const { key, query } = keyAndQueryOf(request, subject, READ_FIELDS);
@@ -85,44 +41,30 @@ const del: Route["answer"] = async (request, { cluster }, subject) => {
 };
 
 /** The calls on a key that stands in the path, or in the query if it may be composite. */
-function routesAt(path: string, name: string, subject: string, params: object, inQuery: z.ZodRawShape): Route[] {
+function routesAt(path: string, name: string): Route[] {
   return [
     {
       operationId: `read${name}`,
       method: "get",
       path,
-      summary: `Read ${subject}`,
-      request: { ...params, query: z.object(inQuery).extend(ReadQuery.partial().shape) },
-      responses: FOUND,
       answer: read,
     },
     {
       operationId: `put${name}`,
       method: "put",
       path,
-      summary: `Set ${subject}`,
-      description: "The write is a transaction of its own.",
-      request: { ...params, query: z.object(inQuery).extend(PutQuery.shape), body: VALUE },
-      responses: { ...WRITTEN, ...BAD, ...LARGE },
       answer: put,
     },
     {
       operationId: `delete${name}`,
       method: "delete",
       path,
-      summary: `Delete ${subject}`,
-      description: "The deletion is a transaction of its own.",
-      request: { ...params, query: z.object(inQuery).extend(DeleteQuery.shape) },
-      responses: { ...WRITTEN, ...BAD },
       answer: del,
     },
   ];
 }
 
-export const keyRoutes: readonly Route[] = [
-  ...routesAt(IN_PATH, "Key", "a key", { params: z.object({ key: KeyText }) }, {}),
-  ...routesAt(IN_QUERY, "AnyKey", "a string or composite key, given as JSON", {}, { key: KeyJson }),
-];
+export const keyRoutes: readonly Route[] = [...routesAt(IN_PATH, "Key"), ...routesAt(IN_QUERY, "AnyKey")];
 
 function keyAndQueryOf(
   request: Request,

@@ -1,9 +1,7 @@
 /** The route for Prometheus: all figures of the cluster and of the server in front of it. */
 
-import { z } from "@hono/zod-openapi";
 import { queryOf } from "../protocol/request.js";
 import type { Route } from "../route.js";
-import { media } from "../schemas.js";
 
 const CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
@@ -12,10 +10,6 @@ export const metricRoutes: readonly Route[] = [
     operationId: "readMetrics",
     method: "get",
     path: "/metrics",
-    summary: "Get Prometheus metrics",
-    responses: {
-      200: media("text/plain", z.string(), "The metrics in the Prometheus text format."),
-    },
     async answer(request, { cluster, traffic }) {
       queryOf(request, []);
       const text = `${await cluster.metrics()}\n${await traffic.text()}`;

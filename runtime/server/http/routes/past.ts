@@ -1,13 +1,11 @@
 /** Serves the past of a cluster to the dashboard, read-only. */
 
-import { z } from "@hono/zod-openapi";
 import type { Status } from "../../../api/cluster/status.js";
 import type { History, Past, PastValue } from "../../../engines/cluster/history/types.js";
 import { plainApp } from "../app.js";
 import { ok, valueBody } from "../protocol/answers.js";
 import { keysIn, numberOf, queryOf, type Request } from "../protocol/request.js";
 import { fromQuery, type HttpApp, mount, type Route } from "../route.js";
-import { BAD, json, NO_NODE } from "../schemas.js";
 import { type Traced, traceRoutes } from "./traces.js";
 
 type PastServed = { history: History; cluster: Traced };
@@ -16,44 +14,21 @@ const pastRoutes: readonly Route<PastServed>[] = [
   {
     method: "get",
     path: "/",
-    responses: {},
     answer: async (_, { history }) => ({ ...ok(history.past), headers: { vary: "accept" } }),
   },
   {
     method: "get",
     path: "/v1/status",
-    responses: {},
     answer: async (_, { history }) => ok(statusOf(history.past)),
   },
   {
-    operationId: "past",
     method: "get",
     path: "/v1/past",
-    summary: "Get the final state of a stopped cluster or a recording",
-    description: "Returns the nodes, the in-doubt transactions, the locks and the number of steps in the history.",
-    responses: { 200: json(z.looseObject({ steps: z.int() }), "The final state."), ...BAD },
     answer: fromQuery([], (_, { history }) => history.past),
   },
   {
-    operationId: "pastStep",
     method: "get",
     path: "/v1/past/step",
-    summary: "Get the state at an earlier step",
-    description: "A step is a commit in a data folder, or a turn of a node in a recording.",
-    request: {
-      query: z.object({
-        step: z.int(),
-        replica: z.string().optional(),
-        prefix: z.string().optional(),
-        from: z.string().optional(),
-        limit: z.int().optional(),
-      }),
-    },
-    responses: {
-      200: json(z.looseObject({ step: z.int() }), "The state after that step."),
-      ...NO_NODE,
-      ...BAD,
-    },
     answer: async (request, { history }) => ok(momentIn(request, history)),
   },
 ];

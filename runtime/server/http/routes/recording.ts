@@ -1,6 +1,5 @@
 /** The route for recordings: one entry a line, from now until the client has enough. */
 
-import { z } from "@hono/zod-openapi";
 import { stream } from "hono/streaming";
 import type { Cluster } from "../../../api/cluster/cluster.js";
 import type { RecordingEntry } from "../../../api/cluster/recording.js";
@@ -8,7 +7,6 @@ import { lineOf } from "../../../engines/cluster/tracing/recording-format.js";
 import { noteStream } from "../http-traffic.js";
 import { type Request, readObject } from "../protocol/request.js";
 import type { Route } from "../route.js";
-import { BAD, media, NOT_JSON } from "../schemas.js";
 
 const PAUSE_MS = 20;
 /** After so much silence an empty line shows that the connection is alive. */
@@ -21,14 +19,6 @@ export const recordingRoutes: readonly Route[] = [
     operationId: "record",
     method: "post",
     path: "/v1/recording",
-    summary: "Stream a recording for `ayes replay`",
-    description: "The recording begins with the current state of each node. Recording slows the cluster down.",
-    request: { body: { content: { "application/json": { schema: z.object({}) } } } },
-    responses: {
-      200: media("application/x-ndjson", z.any(), "JSON lines, until the client disconnects."),
-      ...NOT_JSON,
-      ...BAD,
-    },
     call: "record",
     word: "record",
     async answer(request, { cluster }) {

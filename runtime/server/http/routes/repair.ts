@@ -1,48 +1,15 @@
 /** Routes for damaged stores: verify all nodes, and repair one. */
 
-import { z } from "@hono/zod-openapi";
 import { checkForce } from "../../../validation/requests.js";
 import { ok } from "../protocol/answers.js";
 import { readObject } from "../protocol/request.js";
 import { fromBody, type Route } from "../route.js";
-import { Anything, BAD, DOWN, EMPTY, json, NO_NODE, NOT_JSON, NodePath } from "../schemas.js";
-
-const Repaired = z
-  .object({
-    node: z.string(),
-    source: z.string().optional(),
-    keys: z.int(),
-    logRecords: z.int(),
-    contents: z.int(),
-    lost: z.array(z.string()).optional(),
-    kept: z.string().optional(),
-  })
-  .openapi("Repaired");
-const Verification = z
-  .object({ whole: z.boolean(), nodes: z.array(Anything), differences: z.array(z.any()) })
-  .openapi("Verification");
 
 export const repairRoutes: readonly Route[] = [
   {
     operationId: "repair",
     method: "post",
     path: "/v1/nodes/{id}/repair",
-    summary: "Repair a damaged node",
-    description: "Copies the data from a healthy replica, and responds when the node is up again.",
-    request: {
-      params: NodePath,
-      body: json(
-        z.object({ force: z.boolean() }).partial(),
-        "With `force`, the replica is rebuilt even if no row is damaged.",
-      ),
-    },
-    responses: {
-      200: json(Repaired, "What was copied, and where the old folder was moved."),
-      ...NO_NODE,
-      ...NOT_JSON,
-      ...BAD,
-      ...DOWN,
-    },
     call: "repair",
     word: "repair",
     async answer(request, { cluster }, node) {
@@ -53,14 +20,6 @@ export const repairRoutes: readonly Route[] = [
     operationId: "verify",
     method: "post",
     path: "/v1/verify",
-    summary: "Verify the data on all nodes",
-    description: "Checks every row of every node, and compares the replicas.",
-    request: { body: EMPTY },
-    responses: {
-      200: json(Verification, "The findings. `whole` is true if no damage or difference was found."),
-      ...NOT_JSON,
-      ...BAD,
-    },
     call: "verify",
     word: "verify",
     answer: fromBody([], (_, { cluster }) => cluster.verify()),

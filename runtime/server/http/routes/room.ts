@@ -33,8 +33,6 @@ function post(
   return {
     method: "post",
     path: `/v1/room/${name}`,
-    hide: true,
-    responses: {},
     call: "transact",
     word: "room",
     async answer(request, { room, rights }): Promise<Answer> {
@@ -75,8 +73,6 @@ export const roomRoutes: readonly Route<Served>[] = [
   {
     method: "get",
     path: "/v1/room/events",
-    hide: true,
-    responses: {},
     call: "transact",
     async answer(request, { room, rights }) {
       requireOwnFiles(rights);

@@ -1,6 +1,5 @@
 /** The route for committed changes: server-sent events whose ids are positions, so that a client that reconnects goes on. */
 
-import { z } from "@hono/zod-openapi";
 import { streamSSE } from "hono/streaming";
 import type { Cluster } from "../../../api/cluster/cluster.js";
 import type { WatchEvent, WatchOptions } from "../../../api/watches.js";
@@ -9,7 +8,6 @@ import { errorForClient } from "../incidents.js";
 import { answerToError, eventBody } from "../protocol/answers.js";
 import { queryOf, type Request } from "../protocol/request.js";
 import type { Route } from "../route.js";
-import { BAD, DOWN, json, media, Problem } from "../schemas.js";
 
 /** After so much silence a comment shows that the connection is alive. */
 const HEARTBEAT_MS = 15_000;
@@ -19,32 +17,6 @@ export const watchRoutes: readonly Route[] = [
     operationId: "watch",
     method: "get",
     path: "/v1/watch",
-    summary: "Stream committed changes in order (server-sent events)",
-    request: {
-      query: z
-        .object({
-          prefix: z.string().describe("Watch only keys that begin with this prefix."),
-          since: z
-            .string()
-            .describe("Start after this position. `begin` starts at the oldest retained change. Default: now."),
-          replica: z.string(),
-        })
-        .partial(),
-      headers: z
-        .object({
-          "last-event-id": z.string().describe("An alternative to `since`, which browsers send when they reconnect."),
-        })
-        .partial(),
-    },
-    responses: {
-      200: media("text/event-stream", z.string(), "Events, until the client disconnects."),
-      410: json(
-        Problem,
-        "The changes after this position are no longer retained. Read the data again, then watch from the position of that read.",
-      ),
-      ...BAD,
-      ...DOWN,
-    },
     answer: (request, { cluster }) => eventsFrom(request, cluster, watchIn(request)),
   },
 ];

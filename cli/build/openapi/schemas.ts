@@ -1,8 +1,13 @@
 /** Schemas that several routes share in their descriptions for `/v1/openapi.json`. */
 
-import { z } from "@hono/zod-openapi";
-import { DEFAULT_DEADLINE_MS, DEFAULT_ENTRIES, LIMITS } from "../../api/limits.js";
-import { grouped, inUnits } from "../../support/text.js";
+import { type RouteConfig, z } from "@hono/zod-openapi";
+import { DEFAULT_DEADLINE_MS, DEFAULT_ENTRIES, LIMITS } from "../../../runtime/api/limits.js";
+import { grouped, inUnits } from "../../../runtime/support/text.js";
+
+/** Descriptions by the `operationId` of their routes, which are in the file of the same name in `runtime/server/http/routes`. */
+export type Operations = Readonly<
+  Record<string, Pick<RouteConfig, "summary" | "description" | "request" | "responses">>
+>;
 
 export const KeyText = z
   .string()

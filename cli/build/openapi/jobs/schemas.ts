@@ -1,9 +1,18 @@
 /** Jobs, their steps and their queues, as the OpenAPI document describes them. */
 
 import { z } from "@hono/zod-openapi";
-import { JOB_STATES } from "../../../../jobs/validation.js";
-import { Bytes, Json } from "../../schemas.js";
-import { JobId, Queue, Time } from "./requests.js";
+import { JOB_STATES } from "../../../../runtime/jobs/validation.js";
+import { Bytes, Json } from "../schemas.js";
+
+export const Queue = z.string().meta({ description: "The name of a queue.", example: "mails" });
+export const QueuePath = z.object({ queue: Queue });
+export const JobId = z.string().meta({ description: "The id of a job.", example: "order-7" });
+export const Time = z.number().describe("Milliseconds since the Unix epoch.");
+export const Matching = z.object({
+  group: z.string().min(1).describe("Only the jobs of this group."),
+  error: z.string().min(1).describe("Only the jobs whose latest error contains this text. It is case-sensitive."),
+  cause: z.string().min(1).describe("Only the jobs with this cause, as `/v1/causes/{queue}` reports it."),
+});
 
 const Worker = z.string().describe("The process that ran the attempt, as host:pid, or http for a worker with tickets.");
 
