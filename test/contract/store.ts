@@ -1,0 +1,173 @@
+/** What every `Store` promises, wherever its keys are. */
+
+import type { AyesError, Transaction } from "../../runtime/client.js";
+import type { Tried } from "../runtime/jobs/shops.js";
+import { cancelledCalls } from "./cancelled-calls.js";
+import { storeCalls } from "./store-calls.js";
+
+/** Keys that every store writes in one transaction. */
+const AT_ONCE = 100;
+/** The machine may be busy. */
+const PATIENT = { deadlineMs: 60_000 };
+
+const RULES: [name: string, rule: Tried][] = [];
+const rule = (name: string, tried: Tried) => void RULES.push([name, tried]);
+
+rule("waits that are ended", (t, [shop]) => cancelledCalls(t, shop));
+rule("calls on many keys", (t, [, other]) => storeCalls(t, other, AT_ONCE));
+
+rule("values, versions and checks", async (t, [shop, other]) => {
+  const { txn, outcome } = await shop.put(["a", 1], { b: [1, null] });
+  t.equal(outcome, "committed");
+  t.match(await other.get(["a", 1]), { key: ["a", 1], value: { b: [1, null] }, version: txn });
+  const bytes = new Uint8Array([0, 255, 10]);
+  await shop.put("bytes", bytes);
+  t.same((await other.get("bytes")).value, bytes);
+  const mixed = { image: bytes, sizes: [{ small: bytes.subarray(1) }] };
+  await shop.transact([{ op: "put", key: "mixed", value: mixed }]);
+  t.strictSame((await other.get("mixed")).value, mixed, "bytes inside of JSON");
+  const odd = "it's \\ ? $1 :x \u0000 \u{1f375} %s";
+  await shop.put(odd, odd);
+  t.match(await other.get(odd), { key: odd, value: odd });
+  t.match(await other.get("missing"), { value: undefined, version: undefined });
+  const checked = (check: object) => other.transact([{ op: "put", key: "x", value: 1 }], { checks: [check as never] });
+  const key = ["a", 1];
+  t.match(await checked({ key, is: "version", version: txn }), { outcome: "committed" });
+  t.match(await checked({ key, is: "equals", value: { b: [1, null] } }), { outcome: "committed" });
+  t.match(await checked({ key, is: "exists" }), { outcome: "committed" });
+  t.match(await checked({ key: "missing", is: "absent" }), { outcome: "committed" });
+  for (const check of [
+    { key, is: "version", version: "other" },
+    { key, is: "equals", value: 2 },
+    { key, is: "absent" },
+    { key: "missing", is: "exists" },
+  ]) {
+    const result = await checked(check);
+    t.match(result, { outcome: "aborted", why: { code: "check-failed", key: check.key } }, JSON.stringify(check));
+  }
+});
+
+rule("ranges, deletions and sums", async (t, [shop, other]) => {
+  await shop.transact([1, 2, 3].map((number) => ({ op: "put", key: ["seat", number], value: number })));
+  const query = { prefix: ["seat"], limit: 2 };
+  const page = await shop.scan(query);
+  const valuesOf = ({ entries }: Pick<typeof page, "entries">) => entries.map(({ value }) => value);
+  t.same(valuesOf(page), [1, 2]);
+  t.same(valuesOf(await shop.scan(page.next)), [3]);
+  t.same(valuesOf(await shop.scan({ ...query, reverse: true })), [3, 2]);
+  const all = [];
+  for await (const { value } of other.scanAll({ prefix: ["seat"], limit: 1 })) all.push(value);
+  t.same(all, [1, 2, 3]);
+  const whole = await shop.scan({ prefix: ["seat"] });
+  const check = { range: whole.range, is: "rangeUnchanged", version: whole.version } as const;
+  const write = (store = shop) => store.transact([{ op: "add", key: "sum", delta: 2 }], { checks: [check] });
+  t.match(await write(), { outcome: "committed" });
+  t.match(await write(other), { outcome: "committed" }, "also for a program that has not read it");
+  await other.del(["seat", 2]);
+  for (const store of [shop, other]) t.match(await write(store), { outcome: "aborted", why: { range: {} } });
+  t.equal((await shop.get("sum")).value, 4);
+  const rows = await Promise.all(Array.from({ length: 20 }, (_, row) => shop.scan({ prefix: ["row", row] })));
+  const checks = rows.map(({ range, version }) => ({ range, is: "rangeUnchanged", version }) as const);
+  const stand = () => other.transact([{ op: "put", key: ["row", 7, "a"], value: 1 }], { checks });
+  t.match(await stand(), { outcome: "committed" });
+  t.match(await stand(), { outcome: "aborted", why: { range: checks[7]?.range } }, "one of many ranges has changed");
+  await shop.put("text", "a");
+  t.match(await shop.transact([{ op: "add", key: "text", delta: 1 }]), { why: { code: "not-a-number" } });
+});
+
+rule("functions of two programs lose no update", async (t, [shop, other]) => {
+  const work = (store: typeof shop) => async () => {
+    const { outcome } = await store.transaction(async (t) => {
+      const { entries } = await t.scan({ prefix: "line/" });
+      t.put(`line/${entries.length}`, entries.length);
+      t.add("lines", 1);
+    }, PATIENT);
+    t.equal(outcome, "committed");
+  };
+  await Promise.all(Array.from({ length: 12 }, (_, index) => work(index % 2 ? shop : other)()));
+  t.equal((await shop.scan({ prefix: "line/" })).entries.length, 12);
+  t.equal((await other.get("lines")).value, 12);
+});
+
+rule("no two functions rest on what the other one changes", async (t, [shop, other]) => {
+  // Each may leave only if the other one is still on call.
+  const leave = (store: typeof shop, own: string, others: string) =>
+    store.transaction(async (t: Pick<Transaction, "get" | "put">) => {
+      if ((await t.get(others)).value !== "gone") t.put(own, "gone");
+    }, PATIENT);
+  for (let round = 0; round < 5; round += 1) {
+    const [one, two] = [`call/${round}/1`, `call/${round}/2`];
+    await Promise.all([leave(shop, one, two), leave(other, two, one)]);
+    const gone = (await shop.read([one, two])).filter(({ value }) => value === "gone");
+    t.equal(gone.length, 1);
+  }
+});
+
+rule("a watch sees each transaction once, in order, also after a pause", async (t, [shop, other]) => {
+  const watch = shop.watch({ prefix: "w/" });
+  const position = await watch.started;
+  const { txn } = await other.transact([
+    { op: "put", key: "w/a", value: 1 },
+    { op: "put", key: "w/b", value: 2 },
+    { op: "put", key: "v", value: 3 },
+  ]);
+  const changes = [
+    { key: "w/a", value: 1 },
+    { key: "w/b", value: 2 },
+  ];
+  t.match((await watch.next()).value, { txn, changes });
+  await other.del("w/a");
+  t.match((await watch.next()).value, { changes: [{ key: "w/a", value: undefined }] });
+  const add = (store: typeof shop) => store.transact([{ op: "add", key: "w/sum", delta: 1 }], PATIENT);
+  const added = await Promise.all(Array.from({ length: 12 }, (_, index) => add(index % 2 ? shop : other)));
+  t.ok(added.every(({ outcome }) => outcome === "committed"));
+  const all = Array.from({ length: 12 }, (_, index) => index + 1);
+  const sumsIn = async (watching: typeof watch) => {
+    const sums = [];
+    while (sums.length < all.length) sums.push((await watching.next()).value?.changes[0]?.value);
+    return sums;
+  };
+  t.same(await sumsIn(watch), all);
+  await watch.return();
+  const again = other.watch({ prefix: "w/", since: position });
+  t.match((await again.next()).value, { txn, changes });
+  await again.next();
+  t.same(await sumsIn(again), all);
+  await again.return();
+});
+
+rule("a repeated request runs once", async (t, [shop, other]) => {
+  const operation = { op: "add", key: "once", delta: 1 } as const;
+  const sent = (store: typeof shop) => store.transact([operation], { id: "order 17" });
+  t.match(await Promise.all([sent(shop), sent(other)]), [{ outcome: "committed" }, { outcome: "committed" }]);
+  t.equal((await shop.get("once")).value, 1);
+  const another = other.transact([{ ...operation, delta: 2 }], { id: "order 17" });
+  t.match(await another.catch((error: AyesError) => error), { why: { code: "id-reused" } });
+  t.match(await other.outcome("order 17"), { outcome: "committed" });
+  const called = () => shop.transaction(async (t) => t.add("once", 1), { id: "call 17" });
+  await called();
+  await called();
+  t.equal((await shop.get("once")).value, 2);
+});
+
+rule("a key with a time to live goes", async (t, [shop, other]) => {
+  const watch = shop.watch();
+  await watch.started;
+  const keys = ["short/1", "short/2"];
+  // Both look for keys that are late, and only one can delete them.
+  await Promise.all([shop, other].map((store, index) => store.put(`short/${index + 1}`, 1, { ttlMs: 500 })));
+  const seen: unknown[] = [];
+  while (seen.length < 4) seen.push(...((await watch.next()).value?.changes ?? []));
+  t.match(seen, [{ value: 1 }, { value: 1 }, { value: undefined }, { value: undefined }]);
+  t.same(
+    (await other.read(keys)).map(({ value }) => value),
+    [undefined, undefined],
+  );
+  await other.put("end", 1);
+  t.match((await watch.next()).value, { changes: [{ key: "end" }] }, "and goes once");
+  await watch.return();
+});
+
+export const storeContract: Tried = async (t, programs) => {
+  for (const [name, tried] of RULES) await t.test(name, (t) => tried(t, programs));
+};
