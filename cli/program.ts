@@ -1,8 +1,8 @@
 /** The program `ayes`: all its commands, and how one of them runs. */
 
-import { readFileSync } from "node:fs";
 import { CommanderError } from "commander";
 import { redactUrls } from "../runtime/support/redaction.js";
+import { VERSION } from "../runtime/support/version.js";
 import { addAyes } from "./commands/ayes.js";
 import { addCert } from "./commands/cert/cert.js";
 import { addCompletion } from "./commands/completion.js";
@@ -101,7 +101,7 @@ const ORDER = [...HEADINGS.keys()];
 export function createProgram(finish: Finish): Command {
   const program = new Command("ayes", finish)
     .description("Ayes commits changes to keys, files and databases together, or not at all.")
-    .version(version(), "-V, --version", "show the version")
+    .version(VERSION, "-V, --version", "show the version")
     .usage("[command] [options]")
     .helpOption("-h, --help", "show help")
     .enablePositionalOptions()
@@ -124,11 +124,6 @@ function groupCommands(program: Command): void {
   for (const command of program.commands) command.helpGroup(HEADINGS.get(command.name()) ?? "Others:");
   // Help lists groups in the order in which their first command was added.
   (program.commands as Command[]).sort((one, other) => ORDER.indexOf(one.name()) - ORDER.indexOf(other.name()));
-}
-
-function version(): string {
-  const file = new URL("../../package.json", import.meta.url);
-  return (JSON.parse(readFileSync(file, "utf8")) as { version: string }).version;
 }
 
 /** Runs one command and resolves with its exit code: a failure is printed, never as a stack trace. */

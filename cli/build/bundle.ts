@@ -5,6 +5,9 @@ import { isAbsolute, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { OutputOptions, Plugin } from "rolldown";
 import { bundleName, bundlesOf, digestOf, isCurrent, MADE_OF } from "../../runtime/support/entry-files.js";
+import { VERSION } from "../../runtime/support/version.js";
+import { selectDeclarations } from "./declarations.js";
+import { includedLicences, isIncluded } from "./included-packages.js";
 
 const COMPILED = new URL("../../", import.meta.url);
 const FOLDER = fileURLToPath(COMPILED);
@@ -85,6 +88,8 @@ async function bundleAll(): Promise<void> {
   chmodSync(join(made, bundleName(SHELL)), 0o755);
   const { openApiModule } = await import("./openapi/generate.js");
   writeFileSync(join(made, "openapi.cjs"), openApiModule());
+  writeFileSync(join(made, "licenses.txt"), includedLicences());
+  selectDeclarations(COMPILED, CLIENT);
   writeFileSync(join(made, MADE_OF), digest);
   rmSync(join(FOLDER, KEPT), { recursive: true, force: true, maxRetries: 3 });
   // Whoever begins a node meanwhile finds the bundles whole.
@@ -92,7 +97,6 @@ async function bundleAll(): Promise<void> {
   renameSync(made, place);
 }
 
-/** Packages stay outside: some are native, and all are updated without us. */
 async function bundle(
   entries: readonly string[],
   dir: string,
@@ -103,21 +107,48 @@ async function bundle(
   const build = await rolldown({
     cwd: FOLDER,
     input,
-    external: (id) => /^[^./\0]/.test(id) && !isAbsolute(id) && !(hasRealTimers && id === TIMER_PROMISES),
     platform: "node",
-    plugins: [places(placeOf), ...(hasRealTimers ? [realTimerPromises()] : [])],
+    plugins: [
+      ...(hasRealTimers ? [realTimerPromises()] : []),
+      dependencies(output),
+      constantVersion(),
+      places(placeOf),
+    ],
     ...(hasRealTimers && { transform: { inject: REAL_GLOBALS } }),
   });
   const banner = ({ name, isEntry }: { name: string; isEntry: boolean }) => {
     if (!isEntry || output.format !== "cjs" || name === nameOf(VERSIONS)) return "";
     return name === nameOf(SHELL) ? `${GREETING}\n${KEEPING}` : KEEPING;
   };
-  await build.write({ dir, ...output, banner });
+  await build.write({ dir, ...output, banner, comments: { jsdoc: false } });
   await build.close();
 }
 
 function nameOf(module: string): string {
   return bundleName(module).replace(/\.cjs$/, "");
+}
+
+/** Keeps Node's modules and the dependencies outside. An ES module has no `require`, so there it becomes an import. */
+function dependencies({ format }: OutputOptions): Plugin {
+  const required = "\0required:";
+  return {
+    name: "dependencies",
+    resolveId: (id, importer, { kind }) => {
+      if (importer === undefined || /^[.\0]/.test(id) || isAbsolute(id) || isIncluded(id)) return undefined;
+      return format === "es" && kind === "require-call" ? required + id : { id, external: true };
+    },
+    load: (id) => {
+      if (!id.startsWith(required)) return undefined;
+      const name = id.slice(required.length);
+      // An import of `process` reads all its properties, and so opens the application's standard input.
+      return name === "process" ? "module.exports = process;" : `import * as all from "${name}"; module.exports = all;`;
+    },
+  };
+}
+
+function constantVersion(): Plugin {
+  const module = fileURLToPath(new URL("../../runtime/support/version.js", import.meta.url));
+  return { name: "version", load: (id) => (id === module ? `export const VERSION = "${VERSION}";` : undefined) };
 }
 
 /** Modules find files by where they stand themselves, not by where the bundle stands. */

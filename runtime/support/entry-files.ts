@@ -5,6 +5,7 @@
 
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
+import { VERSION } from "./version.js";
 
 const COMPILED = new URL("../../", import.meta.url);
 /** The compiler's notes on each part, which change whenever a module does. */
@@ -36,9 +37,9 @@ export function isCurrent(compiled: URL): boolean {
   );
 }
 
-/** Goes by the text of the notes: copying changes their age. */
+/** Goes by the text of the notes: copying changes their age. The version counts too, because the bundles contain it. */
 export function digestOf(compiled: URL): string {
-  const hash = createHash("sha256");
+  const hash = createHash("sha256").update(VERSION);
   for (const note of NOTES) hash.update(readFileSync(new URL(note, compiled)));
   return hash.digest("hex");
 }

@@ -1,3 +1,7 @@
-/** Which version of the package this is: a constant, since a bundled program has no manifest beside it. */
+/** The version in `package.json`. The build replaces this module with a constant, because a bundled application has no such file. */
 
-export const VERSION = "0.1.0";
+import { readFileSync } from "node:fs";
+
+export const VERSION: string = JSON.parse(
+  readFileSync(new URL("../../../package.json", import.meta.url), "utf8"),
+).version;

@@ -7,10 +7,19 @@ import { open } from "../../runtime/client.js";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { VERSION } from "../../runtime/support/version.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { describeFormats } from "./description.js";
 import { expectAll, expectFolder, FORMATS, unpack } from "./golden.js";
 
 const versions = readdirSync(FORMATS).filter((name) => /^\d/.test(name));
 t.ok(versions.includes(VERSION), `there is a golden folder of ${VERSION}: npm run update:formats`);
+
+t.test("no stored format and no wire version changes without a new package version", async (t) => {
+  t.equal(
+    await describeFormats(),
+    readFileSync(join(FORMATS, VERSION, "formats.txt"), "utf8"),
+    `the formats are those of ${VERSION}. To change a format, raise the version in package.json and run npm run update:formats`,
+  );
+});
 
 for (const version of versions) {
   t.test(`what ayes ${version} has left`, async (t) => {

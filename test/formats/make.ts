@@ -1,9 +1,10 @@
 /** `npm run update:formats`: what this version of ayes leaves on disk, kept for all later ones. Run it once, before a release. */
 
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { VERSION } from "../../runtime/support/version.js";
+import { describeFormats } from "./description.js";
 import { FORMATS, fill, leaveFolder, pack } from "./golden.js";
 
 const target = join(FORMATS, VERSION);
@@ -17,4 +18,5 @@ await fill(data, join(target, "backup.ayes"));
 pack(data, join(target, "data.json.gz"));
 rmSync(data, { recursive: true });
 leaveFolder(join(target, "folder.json.gz"));
+writeFileSync(join(target, "formats.txt"), await describeFormats());
 console.log(target);

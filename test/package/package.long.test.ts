@@ -34,10 +34,12 @@ t.test("only what runs, its types, and what tells of it", async (t) => {
     paths.filter((path) => /\.(map|tsx?|tsbuildinfo|test\.js)$/.test(path) && !/\.d\.ts$|^test\/examples/.test(path)),
     [],
   );
+  t.notOk(paths.includes("dist/runtime/engines/engine.d.ts"), "internal modules have no declarations");
   for (const needed of [
     ".grafana/alerts.yml",
     ".grafana/dashboard.json",
     "dist/bundled/cli-main.cjs",
+    "dist/bundled/licenses.txt",
     "dist/runtime/client.d.ts",
     "dist/cli/dashboard-page/index.html",
     "dist/bundled/runtime-engines-cluster-node-hosts-thread-entry.cjs",
@@ -64,7 +66,6 @@ t.test("npm runs nothing of it when it is installed, and gives its users what is
   // npm warns of `prepare` too when a package is installed from a file.
   for (const script of ["preinstall", "install", "postinstall", "prepare"]) t.notOk(script in (manifest.scripts ?? {}));
   t.notOk("overrides" in manifest, "they count here only");
-  t.equal(manifest.version, VERSION);
 });
 
 t.test(
@@ -81,6 +82,21 @@ t.test(
     for (const name of packages) t.notOk(types.isModuleNamespaceObject(load(name)), name);
   },
 );
+
+t.test("bundles load no package that only a checkout has", async (t) => {
+  const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as Record<string, object>;
+  const texts = paths
+    .filter((path) => /^dist\/bundled\/.*js$/.test(path))
+    .map((path) => readFileSync(join(ROOT, path), "utf8"));
+  const found =
+    texts.join("").match(/(?<=(?:\brequire\(|\bimport\(|^import (?:.* from )?)")(@[\w-]+\/)?[\w:-]+/gm) ?? [];
+  const declared = { ...manifest.dependencies, ...manifest.peerDependencies };
+  t.ok(found.length > 0);
+  t.same(
+    found.filter((name) => !isBuiltin(name) && !(name in declared)),
+    [],
+  );
+});
 
 t.test("exports and types resolve", async (t) => {
   const bytes = new Uint8Array(readFileSync(tarball));
@@ -137,5 +153,5 @@ t.test("unpacked in another project it is typed, and runs", async (t) => {
   t.equal(execFileSync(tsc, strict, { ...inside, cwd: bare }), "", "also where nobody has the types of Node");
   t.equal(execFileSync(process.execPath, ["consumer.js"], inside), 'committed [1,"b"]\n');
   const main = join(modules, "ayes", "dist", "bundled", "cli-main.cjs");
-  t.match(execFileSync(process.execPath, [main, "--version"], inside), /^\d+\.\d+\.\d+\n$/);
+  t.equal(execFileSync(process.execPath, [main, "--version"], inside), `${VERSION}\n`);
 });

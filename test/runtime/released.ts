@@ -1,4 +1,4 @@
-/** The library as the latest release has it, for tests of upgrades. */
+/** The library of 0.1.0, build 3, which stores jobs as keys, for tests of upgrades. */
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";

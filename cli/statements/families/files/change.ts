@@ -108,7 +108,7 @@ async function commit(cluster: Cluster, attempt: Attempt): Promise<Ending> {
   }
 }
 
-/** A server of version 0.1.0 does not keep modes. */
+/** A server of the first release does not keep modes. */
 function isOfModes(error: unknown): boolean {
   return error instanceof AyesError && error.code === "invalid" && /unknown field "mode"/.test(error.message);
 }

@@ -1,0 +1,65 @@
+/** Describes what this build stores and sends: the numbers of its formats, and the names in the formats that can change without a number. */
+
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join as joinPath } from "node:path";
+import Database from "libsql";
+import { join, sqlite } from "../../runtime/client.js";
+import { ROOT } from "../documents/pages.js";
+
+/** Most of these constants are private, so they are read from the source. The first group of each match counts. */
+const DECLARED: Readonly<Record<string, readonly [path: string, pattern: RegExp]>> = {
+  "node storage": ["storage/guard.ts", /const FORMAT = (\d+)/g],
+  "cluster file": ["runtime/api/cluster/shape.ts", /format: ([\d |]+);/g],
+  "participant file": ["runtime/engines/cluster/machines/enrolment.ts", /format: (\d+)/g],
+  "token file": ["runtime/server/access/token-file.ts", /const FORMAT = (\d+)/g],
+  "validator file": ["runtime/engines/cluster/validators/validators.ts", /const FORMAT = (\d+)/g],
+  "list of folders": ["runtime/engines/cluster/folders/registry.ts", /const FORMAT = (\d+)/g],
+  "attached folder": ["runtime/participants/folder/layout.ts", /const FORMAT = (\d+)/g],
+  backup: ["runtime/engines/cluster/maintenance/backup/backup-format.ts", /const BACKUP_FORMAT = (\d+)/g],
+  export: ["cli/commands/export/", /const \w*FORMAT = (\d+)/g],
+  recording: ["runtime/api/cluster/recording.ts", /const FORMAT = (\d+)/g],
+  "client protocol": ["runtime/engines/remote/wire-format.ts", /const LINK_VERSION = (\d+)/g],
+  "machine protocol": ["runtime/engines/transport/connection.ts", /const VERSION = (\d+)/g],
+  "process protocol": ["runtime/engines/cluster/node/transport/socket.ts", /const VERSION = (\d+)/g],
+  "XA format": ["runtime/participants/mysql/prepared-transactions.ts", /const FORMAT_ID = (\w+)/g],
+  "SQL layout": ["runtime/participants/database/", /const \w*LAYOUT\w*(?:: number)? = (\d+)/g],
+  "etcd keys": ["runtime/engines/etcd/key-layout.ts", /const [A-Z_]+ = "(.+)"/g],
+  "hidden keys": ["runtime/", /hiddenKey\(\[["`]([\w-]+)/g],
+  "fields of jobs as keys": ["runtime/jobs/keys/layout.ts", /^ {2}(\w+\??): .*;$/gm],
+  "fields of sagas": ["runtime/jobs/sagas/layout.ts", /^ {2}(\w+\??): .*;$/gm],
+};
+
+const COLUMNS = `select t.name, group_concat(c.name || ' ' || lower(c.type), ', ')
+  from sqlite_master t, pragma_table_info(t.name) c where t.type = 'table' and t.name like 'ayes%' group by t.name`;
+
+/** Returns one line for each format. */
+export async function describeFormats(): Promise<string> {
+  const declared = Object.entries(DECLARED).map(([name, [path, pattern]]) => [name, matchesIn(path, pattern)]);
+  return [...declared, ...(await tables())].map(([name, value]) => `${name}: ${value}\n`).join("");
+}
+
+/** A path that ends with a slash stands for all modules below it. */
+function matchesIn(path: string, pattern: RegExp): string {
+  const place = joinPath(ROOT, path);
+  const names = path.endsWith("/") ? readdirSync(place, { recursive: true, encoding: "utf8" }) : [""];
+  const files = names.map((name) => joinPath(place, name)).filter((file) => file.endsWith(".ts"));
+  const found = files.flatMap((file) => [...readFileSync(file, "utf8").matchAll(pattern)].map(([, value]) => value));
+  if (found.length === 0) throw new Error(`${path} no longer matches ${pattern}. Update test/formats/description.ts.`);
+  return [...new Set(found)].sort().join(", ");
+}
+
+/** A nullable column can be added within a layout version, so the columns count too. SQLite stands for all databases. */
+async function tables(): Promise<string[][]> {
+  const folder = mkdtempSync(joinPath(tmpdir(), "ayes-format-"));
+  const connect = (): Database.Database => new Database(joinPath(folder, "app.db"));
+  const app = await join({ db: sqlite(connect) }, { aborts: "throw" });
+  await app.put("key", 1);
+  await app.send("mails", 1);
+  await app.close();
+  const db = connect();
+  const rows = db.prepare(COLUMNS).raw().all() as string[][];
+  db.close();
+  rmSync(folder, { recursive: true });
+  return rows;
+}
