@@ -4,6 +4,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { shardOf } from "./shard.js";
 import { affectedTests } from "./suite-changes.js";
 import { exampleFiles, isExample } from "./suite-examples.js";
 
@@ -15,6 +16,7 @@ const LONGEST = [
   /\/(orders-of-failure|full-disk|verify|slow-readers|damaged-files)\./,
   /(crash\/members|documents\/examples|cli\/(torture|program)|days\/days)\./,
   /(browser|mutants|crash|package)\//,
+  /test\/(combinations\/runs|workload)\/|\/(job-store(-keys)?|live-changes|outages|own-transaction|poolers|stalls)\./,
 ];
 const FLAG = { type: "boolean", default: false } as const;
 const OPTIONS = {
@@ -43,9 +45,6 @@ export type Selection = {
 /** Throws if the command line is not valid. */
 export function selectionOf(args: string[]): Selection {
   const { values, positionals } = parseArgs({ args, options: OPTIONS, allowPositionals: true });
-  const [, shard = 0, shards = 0] = /^(\d+)\/(\d+)$/.exec(values.shard)?.map(Number) ?? [];
-  if (shard < 1 || shard > shards)
-    throw new Error(`--shard is "${values.shard}", but it must be K/N with K from 1 to N.`);
   if (values.changed && positionals.length > 1) throw new Error("--changed takes one revision and no files.");
   const revision = values.changed ? (positionals[0] ?? "HEAD") : undefined;
   const named = values.changed ? [] : positionals;
@@ -57,8 +56,7 @@ export function selectionOf(args: string[]): Selection {
   };
   const files = (named.length > 0 ? named : allFiles().filter(isWanted)).sort();
   const ordered = revision === undefined ? longestFirst(files) : affectedAmong(files, revision);
-  // Neighbours take similar times, so the shards take turns instead of taking ranges.
-  const chosen = ordered.filter((_, place) => place % shards === shard - 1);
+  const chosen = shardOf(ordered, values.shard);
   return { chosen, revision, isNamed: named.length > 0, takesAll: values["every-case"], onlyLists: values.list };
 }
 

@@ -2,6 +2,7 @@
 
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
+import { shardOf } from "../shard.js";
 import { ALL } from "./all.js";
 import { examine } from "./lab.js";
 
@@ -10,9 +11,11 @@ const { values } = parseArgs({
     seeds: { type: "string", default: "3000" },
     json: { type: "boolean", default: false },
     only: { type: "string" },
+    shard: { type: "string", default: "1/1" },
   },
 });
-const left = [...ALL].filter(({ name }) => values.only === undefined || name.includes(values.only));
+const matching = [...ALL].filter(({ name }) => values.only === undefined || name.includes(values.only));
+const left = shardOf(matching, values.shard);
 const names = left.map(({ name }) => name);
 let survivors = 0;
 let untried = 0;
