@@ -117,6 +117,7 @@ const entries = new Set([
   "test/machines/run.ts",
   "test/mutants/hunt.ts",
   "test/mutants/run.ts",
+  "test/servers/versions.ts",
   "test/storm/run.ts",
   "test/suite.ts",
   "test/workload/run.ts",

@@ -123,8 +123,9 @@ async function createMysql(servers: Servers, kind: "MariaDB" | "MySQL", settings
 
 async function createPglite({ role, defaultLevel }: Settings): Promise<OwnedDatabase> {
   const { PGlite } = await import("@electric-sql/pglite");
+  const { newPglite } = await import("../servers/pglite-folder.js");
   const prepares = role === "cannot prepare" ? [] : ["-c", "max_prepared_transactions=10"];
-  const db = await PGlite.create({ startParams: [...PGlite.defaultStartParams, ...prepares] });
+  const db = await newPglite({ startParams: [...PGlite.defaultStartParams, ...prepares] });
   await db.exec(`${ORDERS}; ${DELIVERIES}`);
   if (defaultLevel) await db.exec(`set default_transaction_isolation = '${defaultLevel}'`);
   const query = async (text: string) => (await db.query<Record<string, unknown>>(text)).rows;

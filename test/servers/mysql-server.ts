@@ -1,7 +1,7 @@
 /** A server of Oracle's MySQL for one test. Debian has no package of it, so .ci/run installs conda-forge's `mysql-server`. */
 
 import { spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { skipUnlessChosen, skipWithout } from "../requirements.js";
@@ -54,7 +54,9 @@ export class MysqlServer extends ServerProcess {
     ];
     const script = join(folder, "create.sql");
     writeFileSync(script, "create database test;\n");
-    server.prepare(program, [...words, "--initialize-insecure", `--init-file=${script}`]);
+    await server.initialize(program, [...words, "--initialize-insecure", `--init-file=${script}`]);
+    // Without this file, the server generates a UUID of its own.
+    rmSync(join(folder, "data", "auto.cnf"));
     await server.startWith({
       program,
       words: [

@@ -16,13 +16,12 @@ const DEFAULTS = { fsync: "off", max_prepared_transactions: 100, dynamic_shared_
  */
 const REMOVE_SEGMENT = `ipcrm -m "$(awk 'NR == 7 { print $2 }' "$1/data/postmaster.pid")"`;
 
-/** Where the programs of the newest installed version are. */
-const programs = existsSync(PACKAGES)
-  ? readdirSync(PACKAGES)
-      .sort((one, other) => Number(other) - Number(one))
-      .map((version) => join(PACKAGES, version, "bin"))
-      .find((folder) => existsSync(join(folder, "initdb")))
-  : undefined;
+/** The folders with the programs of Debian's packages, the newest version first. */
+const INSTALLED = (existsSync(PACKAGES) ? readdirSync(PACKAGES) : [])
+  .sort((one, other) => Number(other) - Number(one))
+  .map((version) => join(PACKAGES, version, "bin"));
+const CANDIDATES = process.env.POSTGRES_BIN ? [process.env.POSTGRES_BIN] : INSTALLED;
+const programs = CANDIDATES.find((folder) => existsSync(join(folder, "initdb")));
 
 /** For the tests of a file that needs a server: `t.test(name, { skip: NO_POSTGRES }, ...)`. */
 export const NO_POSTGRES = skipUnlessChosen("postgres") || skipWithout("PostgreSQL", programs !== undefined);
@@ -44,7 +43,7 @@ export class PostgresServer extends ServerProcess {
     if (diskMb !== undefined) server.limitDisk(diskMb);
     const data = join(server.folder, "data");
     const how = ["-U", "ayes", "-A", "trust", "-E", "UTF8", "--locale=C", "-N"];
-    server.prepare(join(programs ?? "", "initdb"), ["-D", data, ...how]);
+    await server.initialize(join(programs ?? "", "initdb"), ["-D", data, ...how]);
     await server.#run(settings, /database system is ready to accept connections/);
     return server;
   }

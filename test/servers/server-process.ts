@@ -2,12 +2,13 @@
 
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chownSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { chownSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
+import { archiveOf } from "./archives.js";
 
 export type ServerParts = {
   program: string;
@@ -52,6 +53,18 @@ export class ServerProcess {
   /** Runs a program that prepares the folder. */
   prepare(program: string, words: readonly string[]): void {
     execFileSync(program, words, { ...this.#owner, stdio: ["ignore", "ignore", "pipe"], cwd: this.folder });
+  }
+
+  /** Creates the subfolder `data` as this command does. The command runs only if no earlier server has archived its result. */
+  async initialize(program: string, words: readonly string[]): Promise<void> {
+    const data = join(this.folder, "data");
+    const command = [program, ...words].map((word) => word.replaceAll(this.folder, ""));
+    const archive = await archiveOf([command, statSync(program).mtimeMs, this.#owner], (path) => {
+      this.prepare(program, words);
+      execFileSync("tar", ["-cf", path, "-C", this.folder, "data"]);
+      rmSync(data, { recursive: true });
+    });
+    execFileSync("tar", ["-xf", archive, "-C", this.folder]);
   }
 
   /** Resolves when it answers. */

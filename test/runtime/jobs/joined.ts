@@ -3,13 +3,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { PGlite } from "@electric-sql/pglite";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import type { Stores } from "../../../runtime/api/participants.js";
 import { mysql, pglite, postgres, sqlite } from "../../../runtime/client.js";
 import { MariadbServer, NO_MARIADB } from "../../servers/mariadb-server.js";
-import { NO_PGLITE } from "../../servers/pglite-folder.js";
+import { NO_PGLITE, newPglite } from "../../servers/pglite-folder.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 
@@ -70,7 +69,7 @@ const SQLITE: Database = {
 const PGLITE: Database = {
   skip: NO_PGLITE,
   async start() {
-    const db = new PGlite();
+    const db = await newPglite();
     return { stores: () => ({ orders: pglite(db) }), end: () => db.close() };
   },
 };

@@ -20,6 +20,7 @@ import {
   pglite,
 } from "../../../runtime/client.js";
 import { newId } from "../../../runtime/encoding/ids.js";
+import { newPglite } from "../../servers/pglite-folder.js";
 import { FaultyStore } from "./faulty-store.js";
 import { DecidingStore, PlainStore } from "./memory-participant.js";
 
@@ -149,7 +150,7 @@ function overriding<Target extends object>(target: Target, methods: Partial<Targ
 }
 
 t.test("a built-in participant", async (t) => {
-  const db = new PGlite({ startParams: [...PGlite.defaultStartParams, "-c", "max_prepared_transactions=10"] });
+  const db = await newPglite({ startParams: [...PGlite.defaultStartParams, "-c", "max_prepared_transactions=10"] });
   t.teardown(() => db.close());
   await db.exec("create table stock (item text)");
   const builtIn = pglite(db);

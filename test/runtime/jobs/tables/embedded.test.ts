@@ -3,11 +3,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join as joinPath } from "node:path";
-import { PGlite } from "@electric-sql/pglite";
 import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, pglite, sqlite } from "../../../../runtime/client.js";
-import { NO_PGLITE } from "../../../servers/pglite-folder.js";
+import { NO_PGLITE, newPglite } from "../../../servers/pglite-folder.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { drained, numbers } from "./scene.js";
 
@@ -50,7 +49,7 @@ t.test("SQLite", { skip: NO_SQLITE }, async (t) => {
 });
 
 t.test("PGlite", { skip: NO_PGLITE }, async (t) => {
-  const db = new PGlite();
+  const db = await newPglite();
   const app = await join({ db: pglite(db) }, { aborts: "throw" });
   t.teardown(() => app.close().then(() => db.close()));
   await db.transaction(async (transaction) => {

@@ -1,13 +1,12 @@
 /** The option `schema` keeps everything of Ayes in that schema, and its absence is reported where it causes trouble. */
 
-import { PGlite } from "@electric-sql/pglite";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
 import t from "tap";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { type AyesError, connect, join, mysql, open, pglite, postgres, sqlite } from "../../../../../runtime/client.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
-import { NO_PGLITE } from "../../../../servers/pglite-folder.js";
+import { NO_PGLITE, newPglite } from "../../../../servers/pglite-folder.js";
 import { NO_POSTGRES } from "../../../../servers/postgres-server.js";
 import { firstJob, startDatabases, TABLES } from "./databases.js";
 
@@ -181,7 +180,7 @@ t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
 });
 
 t.test("PGlite", { skip: NO_PGLITE }, async (t) => {
-  const db = new PGlite();
+  const db = await newPglite();
   t.teardown(() => db.close());
   await using app = await join({ db: pglite(db, { schema: "ayes" }) }, { aborts: "throw" });
   await db.query("select ayes.send('mails', '7')");
