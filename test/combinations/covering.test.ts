@@ -85,6 +85,19 @@ t.test("every scenario runs with every entry point that can stage it", async (t)
   );
 });
 
+t.test("every scenario outside a job runs with every value, also in the database that keeps the keys", async (t) => {
+  const titles = (configuration: Configuration, scenarios: readonly Scenario[]) =>
+    scenarios
+      .filter(({ caller }) => caller === "transaction")
+      .flatMap((scenario) => Object.entries(configuration).map((value) => `${titleOf(scenario)}, with ${value}`));
+  for (const some of [plans, plans.filter(({ configuration }) => configuration.keys === "first")]) {
+    const missing = new Set(some.flatMap(({ configuration }) => titles(configuration, scenariosOf(configuration))));
+    for (const title of some.flatMap(({ configuration, scenarios }) => titles(configuration, scenarios)))
+      missing.delete(title);
+    t.same([...missing], []);
+  }
+});
+
 t.test(
   "every scenario of queues runs in every engine, and with jobs in every library, database and pool",
   async (t) => {

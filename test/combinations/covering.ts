@@ -54,22 +54,36 @@ export function coveringArray(): Configuration[] {
 export type Plan = { configuration: Configuration; scenarios: Scenario[]; queueScenarios: QueueScenario[] };
 
 /**
- * Lists what CI runs. A scenario in a job takes three more transactions, so the configurations take turns at those that do not touch
- * everything. The first configuration that can stage a scenario with an entry point and a place of the keys always runs it.
+ * Lists what CI runs. Every configuration runs the scenarios that touch everything. The configurations take turns at the other
+ * scenarios, so five consecutive seeds run every scenario everywhere. If the turns of a seed miss a label, the first configuration
+ * with that label runs the scenario too.
  */
 export function plansOfCi(): Plan[] {
-  const staged = new Set<string>();
-  return coveringArray().map((configuration, place) => {
+  const turns = coveringArray().map((configuration, place) => {
     const all = scenariosOf(configuration);
-    const labelOf = ({ number }: Scenario) => `${number} ${configuration.entry} ${configuration.keys}`;
-    const shared = all.filter(
-      (one) => one.caller === "job.transaction" && one.touches !== "everything" && staged.has(labelOf(one)),
-    );
-    for (const scenario of all) staged.add(labelOf(scenario));
-    const own = sample(shared, { stride: TURNS, first: place % TURNS });
-    const scenarios = all.filter((one) => !shared.includes(one) || own.includes(one));
+    return { configuration, all, own: sample(all, { stride: TURNS, first: place % TURNS }) };
+  });
+  const staged = new Set(turns.flatMap(({ configuration, own }) => own.flatMap((one) => labelsOf(configuration, one))));
+  return turns.map(({ configuration, all, own }) => {
+    const scenarios = all.filter((one) => {
+      const before = staged.size;
+      for (const label of labelsOf(configuration, one)) staged.add(label);
+      return staged.size > before || one.touches === "everything" || own.includes(one);
+    });
     return { configuration, scenarios, queueScenarios: queueScenariosFor(configuration, staged) };
   });
+}
+
+/** Lists what a scenario must meet under every seed. A scenario in a job takes three more transactions, so it has only one label. */
+function labelsOf(configuration: Configuration, { number, caller }: Scenario): string[] {
+  const { entry, keys, database, role, second } = configuration;
+  const values = NAMES.map((name) => `${name}=${configuration[name]}`);
+  const others = [
+    ...values,
+    ...(keys === "first" ? [...values, `${database} ${role}`].map((one) => `keys with ${one}`) : []),
+    `${role} ${second}`,
+  ];
+  return [`${entry} ${keys}`, ...(caller === "transaction" ? others : [])].map((label) => `${number} ${label}`);
 }
 
 /**
