@@ -104,7 +104,18 @@ function processorTimes(): { idle: number; all: number } {
 }
 
 async function runAll(some: readonly string[]): Promise<void> {
-  const left = some.filter((file) => !isExample(file));
+  await runConcurrently(
+    some.filter((file) => !isExample(file)),
+    FEWEST,
+    MOST,
+  );
+  // The examples use the default time limits of other projects' libraries, so each example has a processor to itself.
+  await runConcurrently(some.filter(isExample), availableParallelism(), availableParallelism());
+}
+
+/** Runs `fewest` files at a time, and up to `most` files while the processors are idle. */
+async function runConcurrently(some: readonly string[], fewest: number, most: number): Promise<void> {
+  const left = [...some];
   let running = 0;
   const runNext = async (): Promise<void> => {
     const file = left.shift();
@@ -112,21 +123,19 @@ async function runAll(some: readonly string[]): Promise<void> {
     running += 1;
     await runFirstTime(file);
     running -= 1;
-    if (running < FEWEST) await runNext();
+    if (running < fewest) await runNext();
   };
-  const begun = Array.from({ length: FEWEST }, runNext);
+  const begun = Array.from({ length: fewest }, runNext);
   let before = processorTimes();
   const looking = setInterval(() => {
     const now = processorTimes();
     const isIdle = now.idle - before.idle > IDLE_SHARE * (now.all - before.all);
     before = now;
-    if (isIdle && running < MOST) begun.push(runNext());
+    if (isIdle && running < most) begun.push(runNext());
   }, LOOK_MS);
   // The list grows while it is walked through.
   for (const each of begun) await each;
   clearInterval(looking);
-  // Vitest gives a test five seconds by default, so the examples do not share the processors with other files.
-  for (const file of some.filter(isExample)) await runFirstTime(file);
 }
 
 const atFirst = processorTimes();
