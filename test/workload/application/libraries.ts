@@ -1,5 +1,6 @@
 /** The client libraries through which the application reaches its databases. */
 
+import { isBuiltin } from "node:module";
 import type * as Ayes from "../../../runtime/client.js";
 import { load } from "../../combinations/client.js";
 
@@ -26,7 +27,7 @@ type Queryable = { query(text: string): Promise<unknown> };
 type Drizzle = { execute(text: string): Promise<unknown>; transaction: Database["transact"] };
 type Sqlite = Ayes.SqliteDatabase & { exec(text: string): void; close(): void };
 
-export type LibraryName = "pg" | "drizzle" | "mysql2" | "mariadb" | "better-sqlite3";
+export type LibraryName = "pg" | "drizzle" | "mysql2" | "mariadb" | "sqlite";
 export const SCHEMA = "jobs";
 
 const OWN_POOL_SIZE = 3;
@@ -76,7 +77,7 @@ export const LIBRARIES: Record<LibraryName, Library> = {
     return { participant: ayes.mysql(pool), execute: query, transact, borrow: () => pool.getConnection() };
   },
 
-  async "better-sqlite3"(ayes, { direct }) {
+  async sqlite(ayes, { direct }) {
     const { file } = direct as { file: string };
     return {
       participant: ayes.sqlite(() => openSqlite(file)),
@@ -96,8 +97,15 @@ export const LIBRARIES: Record<LibraryName, Library> = {
   },
 };
 
+/** better-sqlite3 is compiled for the Node that installed it, and CI also runs a newer Node, which has a driver of its own. */
 export function openSqlite(file: string, timeout = 5000): Sqlite {
-  return new (load<new (file: string, options: object) => Sqlite>("better-sqlite3"))(file, { timeout });
+  type Driver = new (file: string) => Sqlite;
+  const Opened = isBuiltin("node:sqlite")
+    ? load<{ DatabaseSync: Driver }>("node:sqlite").DatabaseSync
+    : load<Driver>("better-sqlite3");
+  const connection = new Opened(file);
+  connection.exec(`pragma busy_timeout = ${timeout}`);
+  return connection;
 }
 
 async function pgPool(options: object, max: number): Promise<import("pg").Pool> {

@@ -1,6 +1,7 @@
 /** The faults of the workload. Each one begins, and resolves with the function that ends it. */
 
 import { execFile } from "node:child_process";
+import { isBuiltin } from "node:module";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { Random } from "../../../cli/prove/simulation/random.js";
@@ -14,8 +15,10 @@ type Fault = { durations: number[]; begin(scene: Scene): Promise<Heal | undefine
 
 /** These outlast a heartbeat, a lease, the deadline of a statement, and half a minute of retries. */
 const STALLS = [2, 6, 14, 36];
-/** The command finds its database drivers from this folder. */
-const PROJECTS = fileURLToPath(new URL("../../../../test/examples/projects/", import.meta.url));
+/** The command finds its database drivers from this folder. It must find better-sqlite3 only if `openSqlite` uses that driver. */
+const DRIVERS = fileURLToPath(
+  new URL(isBuiltin("node:sqlite") ? "../../../../" : "../../../../test/examples/projects/", import.meta.url),
+);
 
 const faults = {
   kill: { durations: [0], begin: ({ fleet, slot }) => fleet.kill(slot) },
@@ -107,7 +110,7 @@ async function move({ fleet, backend, slot }: Scene): Promise<undefined> {
   const { from, to } = await backend.relocate();
   const ayes = async (words: string[], input = ""): Promise<string> => {
     const running = promisify(execFile)(process.execPath, [fleet.build.cli, ...words], {
-      cwd: PROJECTS,
+      cwd: DRIVERS,
       maxBuffer: 2 ** 28,
       timeout: 120_000,
     });

@@ -18,7 +18,7 @@ export async function startSqlite(folder: string): Promise<Backend> {
   let admin = create();
   return {
     addressFor: async () => ({
-      databases: { main: { library: "better-sqlite3", pooled: {}, direct: { file: file() } } },
+      databases: { main: { library: "sqlite", pooled: {}, direct: { file: file() } } },
     }),
     witnesses: async () => ({ main: namesIn(admin.prepare(SELECT_WITNESSES).all() as Row[]) }),
     async lockTable() {
