@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import { TAKE_ALL } from "./sample.js";
 
 /** A file that runs this long is taken to hang. The slowest files take four to five minutes on a busy machine. */
-const LIMIT_S = 420;
+const LIMIT_S = 900;
 /** With `--every-case`, the faults of etcd alone take a quarter of an hour. */
 const EVERY_CASE_LIMIT_S = 3600;
 /** A file that has reached its limit says itself what it was doing. */
