@@ -68,7 +68,8 @@ export function plansOfCi(): Plan[] {
     const scenarios = all.filter((one) => {
       const before = staged.size;
       for (const label of labelsOf(configuration, one)) staged.add(label);
-      return staged.size > before || one.touches === "everything" || own.includes(one);
+      // Scenario 0 is the first use of the databases, during which play.ts exhausts the pool for longer.
+      return staged.size > before || one.number === 0 || one.touches === "everything" || own.includes(one);
     });
     return { configuration, scenarios, queueScenarios: queueScenariosFor(configuration, staged) };
   });
