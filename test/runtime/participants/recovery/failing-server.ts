@@ -173,7 +173,8 @@ export class FailingServer {
     await this.#shop?.close();
     this.#proxy.close();
     for (const kind of KINDS) {
-      await Promise.all([this.#pools[kind].end(), this.#outside[kind].end()]);
+      // A pool of mysql2 rejects if a fault has left it a dead connection.
+      await Promise.allSettled([this.#pools[kind].end(), this.#outside[kind].end()]);
       await this.#servers[kind].stop();
     }
   }
