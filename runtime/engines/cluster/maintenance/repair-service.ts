@@ -138,7 +138,7 @@ export class RepairService {
     const moves = membership === "up-set" ? serving.length > 0 : running.length === replicas.length;
     const confirm = moves ? (key: Key) => this.#differs(key, serving) : undefined;
     const upSet = membership === "up-set" ? { founders: replicas, running, serving } : undefined;
-    return verify(stores, { ...how, confirm, upSet, examiner: (node) => this.#examinerOf(node) });
+    return verify(stores, { ...how, confirm, upSet, running, examiner: (node) => this.#examinerOf(node) });
   }
 
   #examinerOf(target: NodeId): Examiner {

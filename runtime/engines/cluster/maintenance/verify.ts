@@ -37,6 +37,8 @@ export type VerifyParts = {
   confirm?: ((key: Key) => Promise<boolean>) | undefined;
   /** Only with membership `up-set`. */
   upSet?: UpSet | undefined;
+  /** The replicas that a running cluster can copy from. Undefined if the cluster is closed. */
+  running?: readonly NodeId[];
   /** Leaves out the contents of files. */
   rowsOnly?: boolean;
   /** Asks a node that runs about a content. */
@@ -76,8 +78,9 @@ export async function verify(stores: readonly Store[], parts: VerifyParts): Prom
     if (!parts.rowsOnly) await examineFiles(seen, parts);
     const odd = new Set(differences.flatMap(({ nodes }) => nodes));
     const nodes = seen.map((one) => {
-      const hasSource = complete.some(({ node }) => node !== one.node && !odd.has(node));
-      return verdictOf(one, { isOdd: odd.has(one.node), behind: behind.get(one.node), hasSource });
+      const sources = complete.map(({ node }) => node).filter((node) => node !== one.node && !odd.has(node));
+      const held = sources.filter((node) => parts.running?.includes(node) === false);
+      return verdictOf(one, { isOdd: odd.has(one.node), behind: behind.get(one.node), sources, held });
     });
     const isWhole = nodes.every((node) => node.whole || (node.behind !== undefined && node.damages.length === 0));
     return { whole: isWhole, nodes, differences: differences.map(shownEntry) };
@@ -126,9 +129,10 @@ async function examineFiles(seen: readonly Seen[], { task, contentStatus }: Veri
 }
 
 /** Comparison with the other replicas: whether this one differs, is behind, or can be copied from one. */
-type Place = { isOdd: boolean; behind: string | undefined; hasSource: boolean };
+type Place = { isOdd: boolean; behind: string | undefined; sources: readonly NodeId[]; held: readonly NodeId[] };
 
-function verdictOf(one: Seen, { isOdd, behind, hasSource }: Place): NodeVerdict {
+function verdictOf(one: Seen, { isOdd, behind, sources, held }: Place): NodeVerdict {
+  const hasSource = sources.length > 0;
   const { node, role, found, contents, failure, isAway } = one;
   const named = (found?.damages ?? []).map(({ code, message, key }) => {
     return { code, message: key === undefined ? message : `${message}: ${JSON.stringify(key)}` };
@@ -140,7 +144,7 @@ function verdictOf(one: Seen, { isOdd, behind, hasSource }: Place): NodeVerdict 
     if (failure[0]?.code === "not-writable") return ADVICE_FOR_RIGHTS;
     if (role === "coordinator") return adviceForCoordinator(node);
     if (isAway && hasSource && (isOdd || inRows.length > 0)) return adviceForAway(node);
-    if (inRows.length > 0) return adviceFor(node, { complete: hasSource });
+    if (inRows.length > 0) return adviceFor(node, { complete: sources.length > held.length, held });
     return isOdd ? adviceForOdd(node, hasSource) : adviceForFiles(node);
   };
   return {

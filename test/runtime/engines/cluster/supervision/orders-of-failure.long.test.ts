@@ -109,3 +109,15 @@ for (const nodes of [
     });
   }
 }
+
+t.test("verify advises a repair only when a replica with all data is running", async (t) => {
+  const cluster = await open({ temporary: true, chaos: true, replicas: 2, aborts: "throw" });
+  t.teardown(() => cluster.close());
+  const advice = async () => (await cluster.verify()).nodes.find(({ node }) => node === "n2")?.next;
+  await cluster.put("key", 1);
+  for (const node of ["n2", "n1"]) await cluster.crash(node, { restart: false });
+  truncateSync(fileOf((await cluster.status()).data, "n2"), 0);
+  t.match(await advice(), /`ayes restart n1` first/);
+  await cluster.restart("n1");
+  t.match(await advice(), /`ayes repair n2`/);
+});
