@@ -22,16 +22,15 @@ const LEAST = 20;
 export async function* backupRounds(rounds: number, options: OpenOptions): AsyncGenerator<Round> {
   const folder = mkdtempSync(join(tmpdir(), "ayes-backups-"));
   const cluster = await open({ ...options, data: join(folder, "data"), chaos: true });
+  const load = new BackupLoad(cluster);
   try {
-    const load = new BackupLoad(cluster);
     await load.begin();
     for (let round = 1; round <= rounds; round += 1) {
       await until("there is something to lose", () => load.acknowledged.length >= LEAST * round);
       yield await backedUp(join(folder, `round-${round}`), cluster, load);
     }
-    await load.end();
   } finally {
-    await cluster.close();
+    await load.end().finally(() => cluster.close());
     rmSync(folder, { recursive: true, force: true });
   }
 }
@@ -81,7 +80,9 @@ class Killer {
         () => false,
       );
       this.kills += Number(killed);
-      await sleep(KILL_EVERY_MS);
+      // A backup is refused while all replicas are down, so the next kill waits for the restart.
+      do await sleep(KILL_EVERY_MS);
+      while (this.#goesOn && (await cluster.status()).nodes.some(({ state }) => state !== "up"));
     }
   }
 }
