@@ -109,8 +109,8 @@ async function runAll(some: readonly string[]): Promise<void> {
     FEWEST,
     MOST,
   );
-  // The examples use the default time limits of other projects' libraries, so each example has a processor to itself.
-  await runConcurrently(some.filter(isExample), availableParallelism(), availableParallelism());
+  // The examples use the default time limits of other projects' libraries, so examples share only an idle processor.
+  await runConcurrently(some.filter(isExample), availableParallelism(), FEWEST);
 }
 
 /** Runs `fewest` files at a time, and up to `most` files while the processors are idle. */
