@@ -34,7 +34,8 @@ const PAIRS_WITH_KEYS: readonly Dimension[][] = [
   ["library", "charset"],
 ];
 
-const TURNS = 5;
+/** One configuration of this many runs a scenario. A scenario in a job takes about three times as much processor time. */
+const TURNS = { transaction: 5, "job.transaction": 15 };
 const DEMANDING: Scenario = { number: 0, touches: "everything", ending: "commit", caller: "job.transaction" };
 
 /** Whether Ayes commits a function that touches everything. A refusal would hide what the other values of a configuration do. */
@@ -55,13 +56,17 @@ export type Plan = { configuration: Configuration; scenarios: Scenario[]; queueS
 
 /**
  * Lists what CI runs. Every configuration runs the scenarios that touch everything. The configurations take turns at the other
- * scenarios, so five consecutive seeds run every scenario everywhere. If the turns of a seed miss a label, the first configuration
+ * scenarios, so 15 consecutive seeds run every scenario everywhere. If the turns of a seed miss a label, the first configuration
  * with that label runs the scenario too.
  */
 export function plansOfCi(): Plan[] {
   const turns = coveringArray().map((configuration, place) => {
     const all = scenariosOf(configuration);
-    return { configuration, all, own: sample(all, { stride: TURNS, first: place % TURNS }) };
+    const own = Object.entries(TURNS).flatMap(([caller, stride]) => {
+      const called = all.filter((one) => one.caller === caller);
+      return sample(called, { stride, first: place % stride });
+    });
+    return { configuration, all, own };
   });
   const staged = new Set(turns.flatMap(({ configuration, own }) => own.flatMap((one) => labelsOf(configuration, one))));
   return turns.map(({ configuration, all, own }) => {
@@ -75,7 +80,7 @@ export function plansOfCi(): Plan[] {
   });
 }
 
-/** Lists what a scenario must meet under every seed. A scenario in a job takes three more transactions, so it has only one label. */
+/** Lists what a scenario must meet under every seed. A scenario in a job is expensive, so it has only one label. */
 function labelsOf(configuration: Configuration, { number, caller }: Scenario): string[] {
   const { entry, keys, database, role, second } = configuration;
   const values = NAMES.map((name) => `${name}=${configuration[name]}`);
