@@ -16,13 +16,50 @@ export function commandTable(): string {
   return ["| Purpose | Commands |", "|---|---|", ...rows].join("\n");
 }
 
-/** A table of the error codes, grouped by kind. */
+/** The codes that an application on `join` does not get. */
+const CLUSTER_CODES: readonly string[] = [
+  "constraint",
+  "vetoed",
+  "path-taken",
+  "not-leader",
+  "too-many-tries",
+  "changing",
+  "no-cluster",
+  "in-use",
+  "live-copy",
+  "port-taken",
+  "gateway-lost",
+  "no-content",
+  "no-such-node",
+  "not-waiting",
+  "unauthenticated",
+  "no-chaos",
+  "not-writable",
+  "wrong-cluster",
+  "corrupt-log",
+  "corrupt-data",
+  "storage-failed",
+  "fenced",
+  "no-store",
+  "empty-store",
+  "stale-store",
+  "foreign-store",
+  "damaged-store",
+  "damaged-backup",
+] satisfies (keyof typeof ERRORS)[];
+
+/** The error codes of every engine, and then those of clusters. */
 export function codeTable(): string {
+  return ["### Every engine", codesOf(false), "### Clusters, servers and etcd", codesOf(true)].join("\n\n");
+}
+
+function codesOf(isCluster: boolean): string {
   const kinds = ["conflict", "rule", "unavailable", "unknown", "request", "broken"];
   const rows = Object.entries(ERRORS)
+    .filter(([code]) => CLUSTER_CODES.includes(code) === isCluster)
     .sort(([, one], [, other]) => kinds.indexOf(one.kind) - kinds.indexOf(other.kind))
-    .map(([code, { kind, says, next }]) => `| \`${code}\` | ${kind} | ${says} | ${next} |`);
-  return ["| Code | Kind | Meaning | What to do |", "|---|---|---|---|", ...rows].join("\n");
+    .map(([code, { kind, says }]) => `| \`${code}\` | ${kind} | ${says} |`);
+  return ["| Code | Kind | Meaning |", "|---|---|---|", ...rows].join("\n");
 }
 
 type Parameter = { name: string; schema: { enum?: string[] } };
@@ -37,9 +74,9 @@ export async function pathTable(): Promise<string> {
     const { paths } = (await (await fetch(`${serving.url}/v1/openapi.json`)).json()) as Description;
     const rows = Object.entries(paths).map(([path, methods]) => {
       const does = Object.entries(methods).map(([method, operation]) => {
-        return `\`${method.toUpperCase()}\`${described(operation)}`;
+        return `\`${method.toUpperCase()}\`${headerOf(operation)}`;
       });
-      return `| \`${path}\` | ${does.join("<br>")} |`;
+      return `| \`${path}\` | ${does.join(", ")} |`;
     });
     return ["| Path | Methods |", "|---|---|", ...rows].join("\n");
   } finally {
@@ -48,11 +85,11 @@ export async function pathTable(): Promise<string> {
   }
 }
 
-/** The summary of a request, and the value that it needs in the header `x-ayes`. */
-function described({ summary = "", description = "", parameters = [] }: Operation): string {
+/** The value that a request needs in the header `x-ayes`. */
+function headerOf({ summary = "", description = "", parameters = [] }: Operation): string {
   const [, named] = /the header x-ayes: (\w+)/.exec(`${summary} ${description}`) ?? [];
   const [header = named] = parameters.find(({ name }) => name === "x-ayes")?.schema.enum ?? [];
-  return `: ${summary.replaceAll("|", "\\|")}${header ? ` (\`x-ayes: ${header}\`)` : ""}`;
+  return header ? ` (\`x-ayes: ${header}\`)` : "";
 }
 
 /** A page with a table between its marks replaced. */

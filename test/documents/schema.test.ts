@@ -17,6 +17,10 @@ t.test("the page about the schema", { skip: NO_POSTGRES }, async (t) => {
   await mails.drain((job) => job.fail("bad address"));
   t.match(await db.query(reading), [{ attempt: 1, data: { order: 7 }, error: /bad address/, failed_at: Date }]);
 
+  await mails.send("a\0b");
+  await mails.drain((job) => job.fail("a\0b"));
+  t.match(await db.query(reading), [{ data: "a\0b" }, { data: { order: 7 } }], "a job with a NUL");
+
   const unnamed = (await db.tablesIn("ayes")).filter((table) => !PAGE.includes(`\`${table}\``));
   t.same(unnamed, []);
   const section = PAGE.slice(PAGE.indexOf("## Read jobs with SQL"), PAGE.indexOf("## Send a job from SQL"));

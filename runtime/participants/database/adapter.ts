@@ -58,7 +58,7 @@ export interface KeyTables {
   readonly dialect: Dialect;
   /** Resolves with the place of the tables, or with undefined if they do not exist. Creates nothing. */
   find(): Promise<string | undefined>;
-  /** Creates the tables if they are missing, and resolves with their place. Callers do not cache the result. */
+  /** Creates the tables if they are missing, and resolves with their place. Processes can race here. Callers do not cache the result. */
   make(): Promise<string>;
   /** Installs what makes commits faster, if the role may. */
   optimize?(): Promise<void>;
@@ -70,7 +70,7 @@ export interface KeyTables {
   migration?(): Promise<string>;
   /**
    * Waits for the transactions that hold the lock of a written key now, or one of these numbers. It does not block transactions on
-   * other keys. Resolves with false when one of them has not ended within about a second.
+   * other keys. Resolves with false when one of them has not ended within about a second. After true, watches skip the gap for good.
    */
   waitForWriters(numbers: Run): Promise<boolean>;
   /** A faster way to write keys than the statements of the dialect. It can appear after `make` and disappear again. */
@@ -88,7 +88,7 @@ export interface KeyTables {
 
 /** What a branch provides so that keys commit together with the application's rows. */
 export interface KeyBranch {
-  /** Runs statements inside the transaction. */
+  /** Runs statements inside the transaction, also after `seal`. */
   ask: Ask;
   /** Refuses further statements of the transaction function. */
   seal(): void;

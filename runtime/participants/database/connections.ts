@@ -10,7 +10,10 @@ export interface Connections {
    * database the transaction belongs to: the statements must check that.
    */
   transactionOf(given: unknown): ApplicationTransaction;
-  /** Runs statements over a connection that stays available when the pool is exhausted. Undefined if the library has none to spare. */
+  /**
+   * Runs statements over a connection that stays available when the pool is exhausted. Undefined if the library has none to spare,
+   * as in a small pool.
+   */
   reserve(): Reserved | undefined;
   /** Sends a notification to all processes. `payload` has at most 7,000 characters, all of them letters, digits or `._-:, `. */
   notify?(payload: string): Promise<unknown>;
@@ -19,7 +22,10 @@ export interface Connections {
 }
 
 export type ApplicationTransaction = {
-  /** Like `Ask`. A synchronous driver returns the rows, or throws, without a promise. */
+  /**
+   * Like `Ask`, but it never runs a statement in autocommit mode, and passes on the library's errors unchanged.
+   * A synchronous driver returns the rows, or throws, without a promise.
+   */
   ask(statements: readonly Statement[]): Promise<readonly Row[]> | readonly Row[];
 };
 

@@ -6,6 +6,7 @@
  *    statement, and the pool's size limits the sessions.
  * 3. One more connection, the probe, asks the server about these sessions. A connection is closed if its session is idle or missing.
  * 4. A commit is never interrupted. A commit that waits for a standby would become visible, and be acknowledged, before the standby has it.
+ * 5. A session that waits for a table's lock is ended. That and `UNPROBED_MS` do not apply to a connection that an ORM holds.
  */
 
 import { Rounds } from "../../async/background-loop.js";

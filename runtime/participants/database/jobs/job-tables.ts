@@ -15,12 +15,13 @@ export const LEASE_LOST =
 
 /** The tables of layout.ts. `place` is that of the key tables. */
 export interface JobTables {
+  /** It locks rows with `forUpdate` and `skipLocked`, unless the database has only one writer. */
   readonly dialect: JobDialect;
   /** Whether the tables exist and this role may use them. Creates no table. */
   find(place: string): Promise<boolean>;
   /** Whether a role for which `find` is false can at least read the jobs. Some databases also say `denied` for a missing table. */
   readAccess?(place: string): Promise<ReadAccess>;
-  /** Creates what is missing. Rejects with the driver's error, or with `invalid` for a server that is too old. */
+  /** Creates what is missing. Processes can race here. Rejects with the driver's error, or with `invalid` for a server that is too old. */
   create(place: string): Promise<void>;
   /** Adds the `ADDED_COLUMNS`. It waits for the lock of the table for a second at most. Rejects with the driver's error. */
   addColumns(place: string): Promise<void>;
@@ -38,7 +39,7 @@ export interface JobTables {
   transaction<Result>(script: () => Script<Result>): Promise<Result>;
   /** Like `transaction`, for a script of one statement. It is present while `claim` is such a script, and needs no BEGIN. */
   readonly autocommit?: JobTables["transaction"] | undefined;
-  /** Leases the first ready jobs of a queue. */
+  /** Leases the first ready jobs of a queue. `selectThenLease` does that in standard SQL. */
   claim(sql: Sql, wanted: Wanted): Script<Taken>;
   readonly blindEndings?: BlindEndings;
   /** It can appear after `find` and disappear again. Without it, jobs are inserted with upserts. */
