@@ -1,7 +1,6 @@
 /** The version in `package.json`. The build replaces this module with a constant, because a bundled application has no such file. */
 
-import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 
-export const VERSION: string = JSON.parse(
-  readFileSync(new URL("../../../package.json", import.meta.url), "utf8"),
-).version;
+// The package's own name finds the file from the source and from the compiled module, which lie at different depths.
+export const VERSION: string = createRequire(import.meta.url)("ayes/package.json").version;

@@ -34,8 +34,7 @@ function plant({ name, patches, test }: Mutant, folder: string): void {
   // Where the conversations are for a test that is there.
   if (test) mirror(join(DIST, "..", "test", "golden"), join(LAB, "test", "golden"));
   // The program says its version.
-  cpSync(join(DIST, "..", "package.json"), join(LAB, "package.json"));
-  writeFileSync(join(folder, "package.json"), JSON.stringify({ type: "module" }));
+  cpSync(join(DIST, "..", "package.json"), join(folder, "package.json"));
   for (const patch of patches) apply(name, patch, join(folder, patch.file));
 }
 
