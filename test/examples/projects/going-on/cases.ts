@@ -14,6 +14,7 @@ export type Hand = {
   ends: readonly (() => unknown)[];
   /** Cuts the connections of the library, in the first run of the function. */
   cut(): Promise<void>;
+  cutAfter(ms: number): void;
   others(): Promise<unknown>;
   isPostgres: boolean;
 };
@@ -124,9 +125,9 @@ export const CASES: Readonly<Record<string, Case>> = {
   },
   ...Object.fromEntries(
     CUT_MS.map((ms) => {
-      const work: Work = async ({ write, cut }) => {
+      const work: Work = async ({ write, cutAfter }) => {
         await write();
-        void sleep(ms).then(cut);
+        cutAfter(ms);
       };
       return [`a connection that is lost ${ms} ms after its end`, { work }];
     }),

@@ -17,6 +17,8 @@ import { LIBRARIES, type Library } from "./libraries.js";
 
 const PATIENCE_MS = 120_000;
 const WAITING = { timeout: PATIENCE_MS / 2 };
+/** InnoDB refreshes its list of transactions only if nobody has read the list for 100 ms. */
+const WAITING_FOR_INNODB = { ...WAITING, interval: 150 };
 const TABLE = "create table orders (id varchar(99) primary key, item varchar(20) not null)";
 
 let first: PostgresServer;
@@ -26,12 +28,13 @@ let maria: MariadbPool;
 
 beforeAll(async () => {
   [first, second] = [await PostgresServer.start(), await MariadbServer.start()];
-  outside = new Pool(first.options);
-  // It loses connections, too.
-  outside.on("error", () => undefined);
+  // `cut` spares only its own connection, so these pools must not have a second one.
+  outside = new Pool({ ...first.options, max: 1 });
+  maria = createPool({ ...second.options, connectionLimit: 1 });
   await outside.query("create database stock");
   stock = new Pool({ ...first.options, database: "stock" });
-  maria = createPool(second.options);
+  // `end` resolves before the connections have closed, so they can still see the server stop.
+  for (const pool of [outside, stock]) pool.on("error", () => undefined);
   await Promise.all([outside.query(TABLE), stock.query(TABLE), maria.query(TABLE)]);
 }, PATIENCE_MS);
 
@@ -98,6 +101,7 @@ describe.skipIf(NO_POSTGRES || NO_MARIADB).each(sample(ROLES))("%s", (name) => {
       const key = `${name}: ${what}`;
       const written: { id: string; run: number; is: "sent" | "there" | "refused" }[] = [];
       let run = 0;
+      let cutting: Promise<void> | undefined;
       const { outcome, ...rest } = await both
         .transaction(async (t) => {
           run += 1;
@@ -120,14 +124,19 @@ describe.skipIf(NO_POSTGRES || NO_MARIADB).each(sample(ROLES))("%s", (name) => {
             run: async (text) => library.run(tx, text),
             ends: library.ends?.(tx) ?? [],
             cut: async () => (own === 1 ? cut(library.at) : undefined),
+            cutAfter: (ms) => {
+              cutting ??= sleep(ms).then(() => cut(library.at));
+            },
             others: async () => opened.others?.(),
             isPostgres: library.at !== "mariadb",
           });
         })
         .catch((error: Error) => ({ outcome: "aborted" as const, error: String(error) }));
+      // A late cut would hit the next case.
+      await cutting;
       await expect.poll(() => written.every(({ is }) => is !== "sent"), WAITING).toBe(true);
       if (what.includes("after")) await sleep(2 * LATE_MS);
-      await expect.poll(isQuiet, WAITING).toBe(true);
+      await expect.poll(isQuiet, WAITING_FOR_INNODB).toBe(true);
       const found = (await rows(`select id from orders where id like '${key}%' order by id`)) as { id: string }[];
       const { rowCount: partners } = await stock.query("select from orders where id = $1", [key]);
       const kept = written.filter((row) => row.run === run && row.is === "there").map(({ id }) => id);
