@@ -33,10 +33,10 @@ export function ClusterView() {
   return (
     <section>
       <Headlines headlines={headlines} chaos={status.chaos} />
-      <JobProblems health={jobs} />
       <h2>Processes</h2>
       <p class="faint under-head">{summaryOf(status)}</p>
       <Processes status={status} />
+      <JobProblems health={jobs} />
       {has("server") && <Begin />}
       {labs && <Tours labs={labs} />}
       <div class="pair">
