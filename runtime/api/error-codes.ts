@@ -85,7 +85,7 @@ export const ERRORS = {
   ),
   declined: rule(
     "the transaction function called t.abort()",
-    "handle the reason in your application, because Ayes does not retry this transaction",
+    "handle the reason in your application; if it escapes from the handler of a job, that attempt fails",
   ),
   "job-failed": rule(
     "the job has failed and will not be retried",
