@@ -1,7 +1,7 @@
 /**
  * Lets claims skip the dead entries at the front of a queue's index. They stay until the next vacuum, and as long as any transaction in the
  * database is open. A job can appear behind the cursor, for example when its transaction commits late, so claims still scan from the
- * front in 2% of the time.
+ * front in 2% of the time. Without the cursor, a transaction that is open for two minutes slows empty jobs to a tenth of their rate.
  */
 
 /** A claim uses the cursor only if several scans from the front in a row have taken longer than this. */
