@@ -98,6 +98,8 @@ const entries = new Set([
   "runtime/engines/cluster/node/hosts/thread-entry.ts",
   "runtime/engines/cluster/node/hosts/process-entry.ts",
   "runtime/engines/cluster/node/examiner/examiner-entry.ts",
+  "test/package/types/payloads.ts",
+  "test/package/types/released.ts",
   "test/fuzz/fuzz.ts",
   "test/formats/make.ts",
   "test/golden/rewrite.ts",

@@ -1,6 +1,7 @@
 /** Jobs: their options, what a handler receives, and what is stored about them. `queues.ts` has the calls. */
 
-import type { Stored, Value } from "./operations.js";
+import type { Value } from "./operations.js";
+import type { Stored } from "./payloads.js";
 import type {
   CallContext,
   CallOptions,

@@ -2,8 +2,8 @@
 
 import type { ProtocolName } from "../../actors/transaction.js";
 import type { Rule, Validator } from "../../actors/validator.js";
+import type { DecisionOptions } from "./cluster/decisions.js";
 import type { Key, KeyPart } from "./composite-keys.js";
-import type { DecisionOptions } from "./decisions.js";
 import type { Why } from "./errors.js";
 import type { FileCheck, FileOperation } from "./files.js";
 import type { InDoubtStatus } from "./in-doubt.js";
@@ -33,53 +33,6 @@ export type Storable<T> = T extends Value
           ? never
           : Storable<T[Name]> | (undefined extends T[Name] ? undefined : never);
       };
-
-type Callable = (...given: never[]) => unknown;
-type Unstorable = symbol | Callable | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | Promise<unknown> | RegExp;
-/** A `Response`, a `Request` or a `Blob`. */
-type Streamed = { arrayBuffer(): unknown };
-
-/**
- * What a payload of type `T`, such as the data of a job or the value of a step, is after it was stored.
- *
- * Dates, bigints and bytes stay what they are. An object with `toJSON` becomes that
- * JSON, and another instance of a class becomes its fields. A part that cannot be stored becomes `never`.
- */
-export type Stored<T> = unknown extends T
-  ? T
-  : // biome-ignore lint/suspicious/noConfusingVoidType: it is the value of a function that returns nothing
-    T extends Json | Date | bigint | undefined | void
-    ? T
-    : T extends Uint8Array
-      ? T extends { toJSON(): unknown }
-        ? Uint8Array
-        : T
-      : T extends { toJSON(): infer Converted }
-        ? Stored<Converted>
-        : T extends Unstorable | Streamed
-          ? never
-          : StoredParts<T>;
-
-/** An array is not mapped like a tuple, because the compiler could then not evaluate a recursive type. */
-type StoredParts<T> = T extends readonly (infer Element)[]
-  ? Element[] extends T
-    ? Stored<Element>[]
-    : { [Index in keyof T]: Stored<T[Index]> }
-  : { [Name in keyof T as T[Name] extends Callable ? never : Name]: Stored<T[Name]> };
-
-/** Checks at compile time that a job or an event can carry values of type `T`. A part that cannot be stored becomes `never`. */
-export type Sendable<T> = T extends Value | Date | bigint | { toJSON(): unknown }
-  ? T
-  : T extends Unstorable | Streamed | undefined
-    ? never
-    : {
-        [Name in keyof T]: T[Name] extends Callable
-          ? T[Name]
-          : Sendable<T[Name]> | (undefined extends T[Name] ? undefined : never);
-      };
-
-/** What a queue of `T` accepts: such a value, or its stored form, which is what a step returns. An untyped queue checks at run time. */
-export type QueueInput<T> = Sendable<T> | Stored<T> | (Value extends T ? object | bigint : never);
 
 /**
  * One write in `transact()`.

@@ -15,7 +15,8 @@ import type {
   UnscheduleOptions,
   WorkOptions,
 } from "./jobs.js";
-import type { QueueInput, Sendable, Stored, Value } from "./operations.js";
+import type { Value } from "./operations.js";
+import type { QueueInput, Sendable, Stored } from "./payloads.js";
 import type { NotifyOptions } from "./sagas.js";
 import type { FunctionResult } from "./transactions.js";
 
@@ -173,7 +174,7 @@ export interface Working<Run, Sent, Planned, Ended, SentMany = unknown> {
    * processes can share a queue. Delivery is at least once: a job is retried if the handler throws, times out or
    * crashes.
    */
-  work<T = Value>(queue: string, handler: JobHandler<T, Run>, options?: WorkOptions): JobWorker;
+  work<T = Value>(queue: string, handler: JobHandler<Stored<T>, Run>, options?: WorkOptions): JobWorker;
   /**
    * Enqueues a job at each time that matches a cron pattern, such as `0 3 * * *` for 03:00 every day. The value of the result is the
    * next time. The call replaces the queue's schedule of the same `name`, so every instance can call it at startup. Times that were

@@ -17,6 +17,7 @@ import type {
   Value,
 } from "./operations.js";
 import type { NoStores } from "./participants.js";
+import type { Inferring, TransactionValue } from "./payloads.js";
 import type { Working } from "./queues.js";
 import type {
   ClearQuery,
@@ -126,7 +127,10 @@ export interface Store<Joined = NoStores>
    * unavailable. After `maxAttempts` or `deadlineMs`, the last abort is the result. If the function throws, nothing is
    * written and the call rejects with that error. Transactions cannot be nested.
    */
-  transaction<T>(work: StoreFunction<T, Joined>, options?: StoreFunctionOptions): Promise<FunctionResult<T>>;
+  transaction<T, Given = unknown>(
+    work: StoreFunction<T, Joined>,
+    options?: Inferring<StoreFunctionOptions, Given>,
+  ): Promise<FunctionResult<TransactionValue<T, Given>>>;
   /**
    * Atomically replaces the value of a key with `change(value)`. The old value is undefined if the key does not exist.
    * As in `transaction()`, `change` may run several times. The `value` of the result is the new value.
@@ -196,7 +200,10 @@ export interface ThrowingStore<Joined = NoStores>
    * **The function may run several times.** Rejects with an `AyesError` if the transaction did not commit or its
    * outcome is unknown, and with the function's own error if it throws.
    */
-  transaction<T>(work: StoreFunction<T, Joined>, options?: StoreFunctionOptions): Promise<T>;
+  transaction<T, Given = unknown>(
+    work: StoreFunction<T, Joined>,
+    options?: Inferring<StoreFunctionOptions, Given>,
+  ): Promise<TransactionValue<T, Given>>;
   /**
    * Atomically replaces the value of a key with `change(value)`, and resolves with the new value. `change` may run
    * several times.

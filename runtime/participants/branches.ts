@@ -1,6 +1,6 @@
 /** The branches of one attempt of a transaction function: it begins them, and hands them to a commit or rolls them back. */
 
-import type { StoreStep } from "../api/decisions.js";
+import type { StoreStep } from "../api/cluster/decisions.js";
 import { AyesError, type Why } from "../api/errors.js";
 import type { BranchId, BranchOptions, DecidingBranch, Isolation, JoinOptions } from "../api/participants.js";
 import { TIMED_OUT, within } from "../async/deadline.js";

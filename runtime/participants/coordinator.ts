@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Outcome } from "../../actors/transaction.js";
-import type { Claim, Decisions, StoreReport, StoreStep } from "../api/decisions.js";
+import type { Claim, Decisions, StoreReport, StoreStep } from "../api/cluster/decisions.js";
 import { AyesError, asAyesError, causeOf, type Why } from "../api/errors.js";
 import type { Doubt, Doubts } from "../api/in-doubt.js";
 import type { Log } from "../api/log.js";

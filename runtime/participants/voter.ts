@@ -1,6 +1,6 @@
 /** The branch of a participant as it votes and ends: within the deadline, and with its steps noted for the trace. */
 
-import type { StoreStep } from "../api/decisions.js";
+import type { StoreStep } from "../api/cluster/decisions.js";
 import { AyesError } from "../api/errors.js";
 import type { Ending } from "../api/participants.js";
 import { TIMED_OUT, within } from "../async/deadline.js";

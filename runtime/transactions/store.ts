@@ -23,11 +23,11 @@ import type {
   OutcomeAnswer,
   PutOptions,
   Result,
-  Sendable,
   Storable,
   TransactOptions,
   Value,
 } from "../api/operations.js";
+import type { Sendable } from "../api/payloads.js";
 import type { ClearQuery, ReadOptions, Snapshot, SnapshotQuery } from "../api/reads.js";
 import type { DashboardHandler, DashboardOptions, Store } from "../api/store.js";
 import type {

@@ -1,6 +1,6 @@
 /** Checks what programs tell a cluster about their stores. Others see it in traces, in the list of doubts and in metrics. */
 
-import type { LeftBranch, StoreReport, StoreStep } from "../api/decisions.js";
+import type { LeftBranch, StoreReport, StoreStep } from "../api/cluster/decisions.js";
 import { AyesError } from "../api/errors.js";
 import { describe } from "../support/json-shape.js";
 import { checkChoice } from "./expectations.js";

@@ -7,7 +7,7 @@ import type {
   KeyRange,
   ProtocolName,
 } from "../../actors/transaction.js";
-import type { DecisionOptions } from "../api/decisions.js";
+import type { DecisionOptions } from "../api/cluster/decisions.js";
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_DEADLINE_MS, LIMITS } from "../api/limits.js";
 import type { Check, Operation } from "../api/operations.js";

@@ -3,7 +3,6 @@
 import type { Rule, Validator } from "../../../actors/validator.js";
 import type { Collection, CollectionName, Schema } from "../collections.js";
 import type { Key } from "../composite-keys.js";
-import type { Decisions } from "../decisions.js";
 import type { Files, FileTraffic } from "../files.js";
 import type { Folders } from "../folders.js";
 import type { Doubts } from "../in-doubt.js";
@@ -13,15 +12,14 @@ import type {
   Operation,
   OutcomeAnswer,
   PutOptions,
-  QueueInput,
   Result,
   Storable,
-  Stored,
   TransactOptions,
   ValidatorFunction,
   Value,
 } from "../operations.js";
 import type { NoStores } from "../participants.js";
+import type { Inferring, QueueInput, Stored, TransactionValue } from "../payloads.js";
 import type { Queue } from "../queues.js";
 import type {
   ClearQuery,
@@ -41,6 +39,7 @@ import type { Keeping } from "./backups.js";
 import type { Balloting } from "./ballots.js";
 import type { Constraining } from "./constraints.js";
 import type { CrashPlan } from "./crash-points.js";
+import type { Decisions } from "./decisions.js";
 import type { Disturbing } from "./fault-injection.js";
 import type { Nodes } from "./nodes.js";
 import type { Repaired, RepairOptions, Verification } from "./repair.js";
@@ -119,7 +118,10 @@ export interface Cluster<Joined = NoStores>
    * or when a node or database was unavailable. After `maxAttempts` or `deadlineMs`, the last abort is the result. If
    * the function throws, nothing is written and the call rejects with that error. Transactions cannot be nested.
    */
-  transaction<T>(work: TransactionFunction<T, Joined>, options?: FunctionOptions): Promise<FunctionResult<T>>;
+  transaction<T, Given = unknown>(
+    work: TransactionFunction<T, Joined>,
+    options?: Inferring<FunctionOptions, Given>,
+  ): Promise<FunctionResult<TransactionValue<T, Given>>>;
   /**
    * Atomically replaces the value of a key with `change(value)`. The old value is undefined if the key does not exist.
    * As in `transaction()`, `change` may run several times. The `value` of the result is the new value.
@@ -144,7 +146,7 @@ export interface Cluster<Joined = NoStores>
    * processes can share a queue. Delivery is at least once: a job is retried if the handler throws, times out or
    * crashes.
    */
-  work<T = Value>(queue: string, handler: JobHandler<T, Run<Joined>>, options?: WorkOptions): JobWorker;
+  work<T = Value>(queue: string, handler: JobHandler<Stored<T>, Run<Joined>>, options?: WorkOptions): JobWorker;
   /** Sets one key, in its own transaction. */
   put<T>(key: Key, value: Storable<T>, options?: PutOptions): Promise<Result>;
   /** Deletes one key, in its own transaction. Deleting a key that does not exist also commits. */

@@ -5,6 +5,7 @@ import type { Files } from "../files.js";
 import type { Folders } from "../folders.js";
 import type { Key, PutOptions, Storable, Value } from "../operations.js";
 import type { NoStores } from "../participants.js";
+import type { Inferring, TransactionValue } from "../payloads.js";
 import type { Working } from "../queues.js";
 import type { ClearQuery } from "../reads.js";
 import type { Committed, Throwing, ThrowingCollection } from "../throwing.js";
@@ -44,7 +45,10 @@ export interface ThrowingCluster<Joined = NoStores>
    * **The function may run several times.** Rejects with an `AyesError` if the transaction did not commit or its
    * outcome is unknown, and with the function's own error if it throws.
    */
-  transaction<T>(work: TransactionFunction<T, Joined>, options?: FunctionOptions): Promise<T>;
+  transaction<T, Given = unknown>(
+    work: TransactionFunction<T, Joined>,
+    options?: Inferring<FunctionOptions, Given>,
+  ): Promise<TransactionValue<T, Given>>;
   /** Sets one key, in its own transaction. Rejects unless it has committed. */
   put<T>(key: Key, value: Storable<T>, options?: PutOptions): Promise<Committed>;
   /**

@@ -1,6 +1,6 @@
 /** Lists transactions that stores outside of the cluster have promised and not ended, beside those of its nodes. */
 
-import type { LeftBranch } from "../../api/decisions.js";
+import type { LeftBranch } from "../../api/cluster/decisions.js";
 import type { Doubt, DoubtEvidence } from "../../api/in-doubt.js";
 import type { Decision } from "../../api/participants.js";
 import { timeOf } from "../../encoding/ids.js";

@@ -1,6 +1,6 @@
 /** Logs once when a store goes away, when it is back, and when it does not let go of a promise. */
 
-import type { StoreReport } from "../../api/decisions.js";
+import type { StoreReport } from "../../api/cluster/decisions.js";
 import type { Log } from "../../api/log.js";
 import { type LoopHealth, Outages } from "../../diagnostics/outages.js";
 import { unavailable } from "../error-labels.js";

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Claim, LeftBranch, StoreReport } from "../../api/decisions.js";
+import type { Claim, LeftBranch, StoreReport } from "../../api/cluster/decisions.js";
 import { AyesError } from "../../api/errors.js";
 import type { AnyParticipant, Decision, Ending, Judge, PreparedBranch } from "../../api/participants.js";
 import { Rounds } from "../../async/background-loop.js";

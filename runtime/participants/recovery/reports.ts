@@ -1,6 +1,6 @@
 /** Remembers what programs last saw in their stores, for the list of doubts and for metrics. */
 
-import type { StoreReport } from "../../api/decisions.js";
+import type { StoreReport } from "../../api/cluster/decisions.js";
 
 export type StoreSeen = Omit<StoreReport, "recovered" | "renamed"> & {
   /** Whether no program has told of it for a while: none may have a store of this name any more. */

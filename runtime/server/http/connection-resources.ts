@@ -2,7 +2,7 @@
 
 import type { Keeping } from "../../api/cluster/backups.js";
 import type { Cluster } from "../../api/cluster/cluster.js";
-import type { Decisions } from "../../api/decisions.js";
+import type { Decisions } from "../../api/cluster/decisions.js";
 import { AyesError } from "../../api/errors.js";
 import type { FileTraffic, OpenFile, StagedContent, UploadOptions } from "../../api/files.js";
 import type { Operation, TransactOptions } from "../../api/operations.js";

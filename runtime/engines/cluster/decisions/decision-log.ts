@@ -6,7 +6,7 @@
 
 import { OWN, prefixRange } from "../../../../actors/data/key-order.js";
 import type { Check, ClientOperation, Position, Stored } from "../../../../actors/transaction.js";
-import type { Claim, Decisions, StoreReport, StoreStep } from "../../../api/decisions.js";
+import type { Claim, Decisions, StoreReport, StoreStep } from "../../../api/cluster/decisions.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Doubt } from "../../../api/in-doubt.js";
 import type { Operation, Result, TransactOptions } from "../../../api/operations.js";

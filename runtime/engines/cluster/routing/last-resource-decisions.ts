@@ -7,7 +7,7 @@
 import type { Ack, Decide, Inquire } from "../../../../actors/message.js";
 import type { Millis, NodeId, Position, TxnId } from "../../../../actors/transaction.js";
 import { type Counted, decisionAt } from "../../../../actors/two-phase/vote-count.js";
-import type { Claim } from "../../../api/decisions.js";
+import type { Claim } from "../../../api/cluster/decisions.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Ending } from "../../../api/participants.js";
 import { TIMED_OUT, within } from "../../../async/deadline.js";

@@ -2,8 +2,8 @@
 
 import type { Message, Prepare } from "../../../../actors/message.js";
 import type { TxnId } from "../../../../actors/transaction.js";
+import type { StoreStep } from "../../../api/cluster/decisions.js";
 import type { JournalLine } from "../../../api/cluster/journal.js";
-import type { StoreStep } from "../../../api/decisions.js";
 import { laneOf } from "../../../participants/recovery/reports.js";
 
 /** The sender of all questions to stores: the program, which is a client of the cluster. */

@@ -1,7 +1,7 @@
 /** Outcomes that a cluster keeps for stores outside of it. Programs with `stores` use these calls by themselves. */
 
-import type { Operation, TransactOptions } from "./operations.js";
-import type { Ending, Judge, PromisedBranch } from "./participants.js";
+import type { Operation, TransactOptions } from "../operations.js";
+import type { Ending, Judge, PromisedBranch } from "../participants.js";
 
 /** A prepared transaction that recovery has found in a participant. */
 export type LeftBranch = PromisedBranch & {
