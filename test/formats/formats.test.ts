@@ -2,10 +2,12 @@
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
 import t from "tap";
 import { open } from "../../runtime/client.js";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { VERSION } from "../../runtime/support/version.js";
+import { rerun } from "../runtime/engines/cluster/history/recorded.js";
 import { temporaryFolder } from "../storage/folder.js";
 import { describeFormats } from "./description.js";
 import { expectAll, expectFolder, FORMATS, unpack } from "./golden.js";
@@ -43,6 +45,20 @@ for (const version of versions) {
     const home = temporaryFolder(t);
     unpack(join(FORMATS, version, "folder.json.gz"), home);
     await expectFolder(t, home);
+  });
+
+  t.test(`the recordings of ayes ${version} replay`, async (t) => {
+    const names = readdirSync(join(FORMATS, version)).filter((name) => name.startsWith("recording"));
+    t.ok(names.length > 0, "there is a recording");
+    for (const name of names) {
+      const lines = gunzipSync(readFileSync(join(FORMATS, version, name)))
+        .toString()
+        .trimEnd()
+        .split("\n");
+      t.match(rerun(lines), Array(4).fill({ unheard: 0 }), name);
+      const altered = lines.map((line) => line.replaceAll('"not-a-number"', '"conflict"'));
+      t.match(rerun(altered), { what: /"conflict".* in the recording/ }, "another error code is still a difference");
+    }
   });
 }
 

@@ -12,12 +12,13 @@ import { ROUTER } from "../node/node-spec.js";
 import { replayAnswers } from "../node/recorded-world.js";
 import { worldOf } from "../node/world.js";
 import { textOf } from "../tracing/recording-format.js";
+import { comparableText, upgraded } from "./comparison.js";
 
 /** A standpoint with all its rows. */
 export type Begun = Standpoint & { rows: StoredRow[] };
 
 /** All that a store holds, in no order. */
-export type Contents = { records: string[]; rows: StoredRow[] };
+export type Contents = { records: readonly LogRecord[]; rows: StoredRow[] };
 
 /** A difference from the recorded turn. `cutShort`: the recorded node only sent less, because it died. */
 export type Deviation = { what: string; cutShort: boolean };
@@ -54,7 +55,10 @@ export class RecordedLife {
     this.#turn += 1;
     if (line.turn !== this.#turn) return { what: `turn ${this.#turn} is not in the recording`, cutShort: false };
     this.core.validate(validator);
-    const output = this.core.turn(line.inputs, {
+    const inputs = line.inputs.map((input) =>
+      input.kind === "message" ? { ...input, body: upgraded(input.body) } : input,
+    );
+    const output = this.core.turn(inputs, {
       ...worldOf(line.at, this.#storage, undefined),
       ...replayAnswers(found),
     });
@@ -99,22 +103,23 @@ export class RecordedLife {
 
 function contentsOf(storage: MemoryStorage): Contents {
   const rows = storage.scan({}, EVERYTHING).map(({ key, stored }): StoredRow => [key, stored.value, stored.version]);
-  return { records: [...storage.replay()].map(textOf).sort(), rows };
+  return { records: [...storage.replay()], rows };
 }
 
 /** The first element that differs. */
 function differenceOf(what: string, now: readonly unknown[], then: readonly unknown[]): string | undefined {
   if (textOf(now) === textOf(then)) return undefined;
   const places = Array.from({ length: Math.max(now.length, then.length) }, (_, index) => index);
-  const index = places.find((place) => textOf([now[place]]) !== textOf([then[place]])) ?? 0;
+  const index = places.find((place) => comparableText(now[place]) !== comparableText(then[place]));
+  if (index === undefined) return undefined;
   const shown = (one: unknown) => (one === undefined ? "nothing" : textOf(one).slice(0, SHOWN));
   return `${what}[${index}] was ${shown(then[index])} in the recording, but is ${shown(now[index])} in the replay`;
 }
 
 /** Whether a list has all elements of another one, in the same order. */
 function isPart(part: readonly unknown[], whole: readonly unknown[]): boolean {
-  const texts = part.map(textOf);
+  const texts = part.map(comparableText);
   let met = 0;
-  for (const one of whole) if (textOf(one) === texts[met]) met += 1;
+  for (const one of whole) if (comparableText(one) === texts[met]) met += 1;
   return met === texts.length;
 }

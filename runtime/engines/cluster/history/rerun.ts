@@ -7,6 +7,7 @@ import { LEAP } from "../../../../storage/maintenance/copy.js";
 import { FORMAT, type Heading, type RecordingEntry, type Standpoint } from "../../../api/cluster/recording.js";
 import { messageOf } from "../../../support/thrown-values.js";
 import { textOf } from "../tracing/recording-format.js";
+import { comparableText } from "./comparison.js";
 import { type Begun, type Contents, type Deviation, RecordedLife } from "./incarnation.js";
 
 /** The turn of a node that differs from the recording. */
@@ -127,13 +128,12 @@ export class Rerun {
   #compared(played: Played, life: RecordedLife, begun: Begun): Difference | undefined {
     // A leap of the clock shows that it was given a copy of another replica's store.
     if (begun.reach.clock - life.core.positions.clock >= LEAP / 2) return undefined;
-    const found = { records: begun.records.map(textOf).sort(), rows: begun.rows };
-    if (isSame(life.durable, found)) return undefined;
+    if (isSame(life.durable, begun)) return undefined;
     life.stop();
     const had = life.durable;
-    if (isSame(had, found)) return undefined;
+    if (isSame(had, begun)) return undefined;
     played.unheard += 1;
-    const lost = lostOf(had, found);
+    const lost = lostOf(logOf(had), logOf(begun));
     if (lost === undefined) return undefined;
     return {
       node: begun.node,
@@ -162,15 +162,19 @@ function attempted(work: () => Deviation | undefined): Deviation | undefined {
 }
 
 function isSame(left: Contents, right: Contents): boolean {
-  return textOf(left) === textOf(right);
+  return textOf([logOf(left), left.rows]) === textOf([logOf(right), right.rows]);
+}
+
+function logOf({ records }: Contents): string[] {
+  return records.map(comparableText).sort();
 }
 
 /** Whether a record was durable, and no later one supersedes it. */
-function lostOf(had: Contents, found: Contents): string | undefined {
-  const there = new Set(found.records);
-  const known = new Set(had.records);
-  const news = found.records.filter((record) => !known.has(record)).join("\n");
-  return had.records.find((record) => {
+function lostOf(had: readonly string[], found: readonly string[]): string | undefined {
+  const there = new Set(found);
+  const known = new Set(had);
+  const news = found.filter((record) => !known.has(record)).join("\n");
+  return had.find((record) => {
     const { txn } = JSON.parse(record) as { txn?: string };
     return !there.has(record) && !(txn !== undefined && news.includes(JSON.stringify(txn)));
   });
@@ -180,7 +184,7 @@ function reportOf(node: NodeId, { lives, turns, unheard }: Played, life: Recorde
   const { records, rows } = life.contents;
   const inDoubt = life.core.inDoubt().map(({ txn }) => txn);
   const keys = rows.filter(([key]) => !isOwnKey(key)).length;
-  const digests = { data: digestOf(rows), state: digestOf({ records, rows }) };
+  const digests = { data: digestOf(rows), state: digestOf({ records: records.map(textOf).sort(), rows }) };
   return { node, lives, turns, unheard, records: records.length, keys, inDoubt, ...digests };
 }
 
