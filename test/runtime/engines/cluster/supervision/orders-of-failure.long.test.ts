@@ -104,7 +104,10 @@ for (const nodes of [
       t.teardown(() => cluster.close());
       const ordeal = new Ordeal(cluster);
       const orders = ordersOf(nodes, damage);
-      for (const one of sample(orders, { stride: orders.length })) await play(t, cluster, ordeal, one);
+      const chosen = sample(orders, { stride: orders.length });
+      for (const one of chosen) await play(t, cluster, ordeal, one);
+      // The replica that has failed last has all data. If it returns first, the cluster serves without advice.
+      if (!damage && chosen.every(({ failing, returning }) => returning[0] === failing.at(-1))) return;
       t.match([...ordeal.advised].join(), damage ? /`ayes repair n/ : /restart n/, "there was advice");
     });
   }
