@@ -60,7 +60,7 @@ export type * from "./api/join-options.js";
 export type { Log, LogEntry, LogLevel } from "./api/log.js";
 export type * from "./api/operations.js";
 export type * from "./api/participants.js";
-export type { QueueInput, Sendable, Stored } from "./api/payloads.js";
+export type * from "./api/payloads.js";
 export type * from "./api/queues.js";
 export type * from "./api/reads.js";
 export type * from "./api/sagas.js";

@@ -2,7 +2,6 @@
 
 import type { ProtocolName } from "../../actors/transaction.js";
 import type { Rule, Validator } from "../../actors/validator.js";
-import type { DecisionOptions } from "./cluster/decisions.js";
 import type { Key, KeyPart } from "./composite-keys.js";
 import type { Why } from "./errors.js";
 import type { FileCheck, FileOperation } from "./files.js";
@@ -164,3 +163,13 @@ export type Proposal = {
  * cluster that needs its own vote.
  */
 export type ValidatorFunction = (proposal: Proposal) => boolean | string | Promise<boolean | string>;
+
+/** Asks the cluster to keep the outcome of a transaction for its prepared participants. */
+export type DecisionOptions = {
+  /** The names of the prepared participants. */
+  stores: readonly string[];
+  /** Ids of earlier transactions that have committed in all participants, so that their decisions can be deleted. */
+  forget?: readonly string[];
+  /** The scope of the deciding database. The cluster then only prepares, and commits when `settle()` is called. */
+  decider?: string;
+};

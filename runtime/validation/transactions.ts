@@ -7,10 +7,9 @@ import type {
   KeyRange,
   ProtocolName,
 } from "../../actors/transaction.js";
-import type { DecisionOptions } from "../api/cluster/decisions.js";
 import { AyesError } from "../api/errors.js";
 import { DEFAULT_DEADLINE_MS, LIMITS } from "../api/limits.js";
-import type { Check, Operation } from "../api/operations.js";
+import type { Check, DecisionOptions, Operation } from "../api/operations.js";
 import type { Signal } from "../api/signal.js";
 import { checkSignal } from "../async/abort-signals.js";
 import { didYouMean } from "../encoding/text/nearest.js";

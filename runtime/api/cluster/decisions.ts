@@ -74,13 +74,3 @@ export interface Decisions extends Omit<Judge, "orphans"> {
   /** Reports the steps of the participants in a transaction, for its trace. */
   tell(txn: string, steps: readonly StoreStep[]): Promise<void>;
 }
-
-/** Asks the cluster to keep the outcome of a transaction for its prepared participants. */
-export type DecisionOptions = {
-  /** The names of the prepared participants. */
-  stores: readonly string[];
-  /** Ids of earlier transactions that have committed in all participants, so that their decisions can be deleted. */
-  forget?: readonly string[];
-  /** The scope of the deciding database. The cluster then only prepares, and commits when `settle()` is called. */
-  decider?: string;
-};

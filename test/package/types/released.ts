@@ -72,6 +72,7 @@ export const onEitherThrowing = (store: ThrowingStore | ThrowingCluster): Promis
 export const mapWithOptions = (options?: StoreFunctionOptions): Promise<Map<string, number>> =>
   app.transaction(() => new Map<string, number>(), options);
 export const typedJob = (handler: JobHandler<string, ThrowingStore["transaction"]>) => app.work("a", handler);
+export const bound = app.transaction.bind(app);
 export const decorated: Pick<ThrowingStore, "transaction"> = { transaction: forward };
 export const fakeCall: Job["call"] = async (_name, work) => work({ key: "1", signal: job.signal });
 
