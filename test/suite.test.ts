@@ -4,9 +4,10 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import t, { type Test } from "tap";
 import { temporaryFolder } from "./storage/folder.js";
+import { costLines } from "./suite-costs.js";
 import { RETRIED } from "./suite-retries.js";
+import { contains, type Test, t } from "./tap.js";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const SUITE = fileURLToPath(new URL("./suite.js", import.meta.url));
@@ -20,6 +21,7 @@ const PRELUDE = `
   appendFileSync("runs", "start " + name + "\\n");
   process.on("exit", () => appendFileSync("runs", "end " + name + "\\n"));`;
 const LISTED = "dist/test/documents/tutorials.long.test.mjs";
+const NO_TIMES = process.platform !== "linux" && "only Linux gives the processor time of child processes";
 const PASSES = "t.pass();";
 const FAILS_ONCE = 't.notOk(isFirstRun, "the first run fails");';
 const NEEDS_A_SERVER = 't.test("orders", { skip: skipWithout("Oracle", false) }, async (t) => t.pass()); t.pass();';
@@ -45,7 +47,7 @@ function runFiles(t: Test, files: Record<string, string>, variables?: NodeJS.Pro
 t.test("a file that passes in its second run is named as flaky", async (t) => {
   const { status, stdout, lastLines, runs } = runFiles(t, { [LISTED]: FAILS_ONCE, "b.mjs": PASSES });
   t.equal(status, 0);
-  t.match(stdout, "\n# { total: 2, pass: 2 }\n");
+  t.match(stdout, contains("\n# { total: 2, pass: 2 }\n"));
   t.match(stdout, /^# FLAKY: \S+tutorials\S+\n# +not ok 1 - the first run fails$/m);
   t.same(lastLines, [`# 1 flaky: ${LISTED}`, "# 0 skipped"]);
   t.same(
@@ -58,7 +60,7 @@ t.test("a file that passes in its second run is named as flaky", async (t) => {
 t.test("a file that fails twice fails the run, and counts once", async (t) => {
   const { status, stdout, runs } = runFiles(t, { [LISTED]: "t.fail();" });
   t.equal(status, 1);
-  t.match(stdout, "\n# { total: 1, pass: 0, fail: 1 }\n");
+  t.match(stdout, contains("\n# { total: 1, pass: 0, fail: 1 }\n"));
   t.notMatch(stdout, /^# \d+ flaky/m);
   t.equal(runs.length, 4);
 });
@@ -69,8 +71,8 @@ t.test("only the listed files get a second run", async (t) => {
     "a.mjs": FAILS_ONCE,
   });
   t.equal(status, 1);
-  t.match(stdout, "\n# { total: 2, pass: 0, fail: 2 }\n");
-  t.match(stdout, "\n# FAILING: a.mjs: not ok 1 - the first run fails\n");
+  t.match(stdout, contains("\n# { total: 2, pass: 0, fail: 2 }\n"));
+  t.match(stdout, contains("\n# FAILING: a.mjs: not ok 1 - the first run fails\n"));
   t.equal(runs.length, 4);
   t.same(
     RETRIED.filter((file) => !existsSync(join(ROOT, file))),
@@ -84,10 +86,36 @@ t.test("the seed is printed, and consecutive seeds reach every case and every pa
     t.pass("took " + sample(["a", "b"]) + sample([1, 2, 3], { outerStride: 2 }) + " " + seeds(2));`;
   for (const [seed, taken] of ["a1,3 1,2", "b1,3 3,4", "a2 5,6", "b2 7,8"].entries()) {
     const { stdout } = runFiles(t, { "a.mjs": code }, { AYES_TEST_SEED: String(seed), AYES_TEST_ALL: undefined });
-    t.match(stdout, `took ${taken}\n`);
-    t.match(stdout, `\n# AYES_TEST_SEED=${seed}\n`);
+    t.match(stdout, contains(`took ${taken}\n`));
+    t.match(stdout, contains(`\n# AYES_TEST_SEED=${seed}\n`));
   }
   t.match(runSuite(ROOT, ["--list"], { AYES_TEST_SEED: "x" }), { status: 1, stderr: /must be an integer/ });
+});
+
+t.test("a run ends with its processor time by folder and its most expensive files", { skip: NO_TIMES }, async (t) => {
+  const busy = `while (process.cpuUsage().user < 1_500_000); ${PASSES}`;
+  const { stdout } = runFiles(t, { "test/idle/a.mjs": PASSES, "test/busy/b.mjs": busy });
+  t.match(stdout, /^# processor time by folder: .*\n# +[\d.]+ s +\d+ % +test\/busy\n# +[\d.]+ s +\d+ % +test\/idle\n/m);
+  const [, seconds] =
+    /most expensive files.*\n# +([\d.]+) s .* test\/busy\/b\.mjs\n# .* test\/idle\/a\.mjs\n/.exec(stdout) ?? [];
+  t.ok(Number(seconds) >= 1.4, `${seconds} s`);
+});
+
+t.test("the costs add up by folder, and only twenty files are named", async (t) => {
+  const costs = Array.from({ length: 30 }, (_, index) => ({
+    file: `test/${index < 10 ? "cli" : "runtime/jobs"}/deep/${index}.test.ts`,
+    workedMs: 1000 * index,
+    tookMs: 60_000,
+  }));
+  const lines = costLines(costs).map((line) => line.trim().replaceAll(/ +/g, " "));
+  t.same(lines.slice(0, 3), [
+    "processor time by folder: 7.3 min in all",
+    "390.0 s 90 % test/runtime/jobs",
+    "45.0 s 10 % test/cli",
+  ]);
+  t.equal(lines[4], "29.0 s 60.0 s test/runtime/jobs/deep/29.test.ts");
+  t.equal(lines.length, 24);
+  t.same(costLines([{ file: "a.ts", workedMs: 0, tookMs: 5 }]), [], "a system that gives no times gets no table");
 });
 
 t.test("each file is in exactly one shard", async (t) => {
@@ -106,7 +134,7 @@ t.test("a missing server is a named skip, and a failure under CI", async (t) => 
   t.equal(local.lastLines[1], "# 1 skipped: a.mjs: orders (Oracle is not installed)");
   const inCi = runFiles(t, { "a.mjs": NEEDS_A_SERVER }, { CI: "true" });
   t.equal(inCi.status, 1);
-  t.match(inCi.stdout, "Oracle is not installed. Under CI this is a failure");
+  t.match(inCi.stdout, contains("Oracle is not installed. Under CI this is a failure"));
 });
 
 t.test("AYES_TEST_DATABASE skips the tests of the other databases", async (t) => {
@@ -116,7 +144,7 @@ t.test("AYES_TEST_DATABASE skips the tests of the other databases", async (t) =>
   t.equal(limited.lastLines[1], "# 1 skipped: a.mjs: etcd (AYES_TEST_DATABASE is sqlite)");
   const misspelled = runFiles(t, { "a.mjs": code }, { AYES_TEST_DATABASE: "postgre" });
   t.equal(misspelled.status, 1);
-  t.match(misspelled.stderr, 'AYES_TEST_DATABASE is "postgre", but it must be one of postgres, ');
+  t.match(misspelled.stderr, contains('AYES_TEST_DATABASE is "postgre", but it must be one of postgres, '));
 });
 
 t.test("a file is named by its source path", async (t) => {

@@ -1,6 +1,6 @@
 /**
- * Runs test files and reports them as TAP. The closing lines repeat the failures, and name the flaky files and the skipped tests.
- * `suite-selection.ts` selects the files.
+ * Runs test files and reports them as TAP. The closing lines repeat the failures, give the processor time, and name the flaky
+ * files and the skipped tests. `suite-selection.ts` selects the files.
  *
  * The runner of `tap` would start each file, and every process that a file starts, with loaders that watch what is
  * imported: they took half of the processor's time, and nobody looks at what they see.
@@ -11,6 +11,7 @@ import { existsSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { type Cost, costLines } from "./suite-costs.js";
 import { isExample, runExample } from "./suite-examples.js";
 import { isRetried } from "./suite-retries.js";
 import { type Selection, selectionOf, USAGE } from "./suite-selection.js";
@@ -68,12 +69,14 @@ const failed: Ended[] = [];
 const failedOnce: Ended[] = [];
 const flaky: Ended[] = [];
 const skipped: string[] = [];
+const runs: Cost[] = [];
 let count = 0;
 
 /** As TAP: what the file said is a test below that of the file. */
 function report(ended: Ended): void {
   count += 1;
   const { file, output, passed, tookMs, workedMs } = ended;
+  runs.push({ file, tookMs, workedMs });
   const lines = output.trimEnd().replaceAll(/^(?=.)/gm, "    ");
   // A run of `--changed` is watched for its first failure, which the lines of passing files would push off the screen.
   if (!passed || revision === undefined) process.stdout.write(`# Subtest: ${file}\n${lines}\n`);
@@ -156,6 +159,7 @@ for (const first of failedOnce) {
 }
 for (const first of flaky) explain("FLAKY", first);
 for (const ended of failed) explain("FAILED", ended);
+if (files.length > 1) for (const line of costLines([...runs, ...failedOnce])) process.stdout.write(`# ${line}\n`);
 const counted = Object.entries(totals).filter(([kind, number]) => number > 0 || kind === "total" || kind === "pass");
 process.stdout.write(`# { ${counted.map(([kind, number]) => `${kind}: ${number}`).join(", ")} }\n`);
 const atLast = processorTimes();
