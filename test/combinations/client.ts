@@ -16,6 +16,8 @@ export type ClientOptions = {
   charset?: "utf8" | undefined;
   /** A pool that resets its connections keeps MariaDB from preparing. */
   resets?: boolean;
+  /** The variables that the pool sets on each new session. */
+  variables?: Readonly<Record<string, string>> | undefined;
 };
 
 export type Row = { id: string; item: string };
@@ -33,6 +35,8 @@ export type Client<Tx = unknown> = {
    * synchronous transaction does not wait for the steps.
    */
   transact(row: Row, steps: readonly Step[]): unknown;
+  /** Runs `work` in a transaction that the library begins without Ayes. A library with synchronous transactions lacks this. */
+  begin?(work: (tx: object) => Promise<void>): unknown;
   /** Holds one connection of the pool, without Ayes, until `work` has ended. */
   occupy(work: () => Promise<void>): PromiseLike<unknown>;
   close(): unknown;
@@ -50,17 +54,17 @@ export const HAS_LIBRARIES = BUILT.every((path) => existsSync(new URL(`node_modu
 /** The compiler must not need these libraries, so callers declare the few methods that they use. */
 export const load: <Module>(name: string) => Module = createRequire(fileURLToPath(new URL("package.json", PROJECTS)));
 
-/** Adds `transact` to the statements of a library whose own transactions are objects of the kind that `t.join` returns. */
+/** Adds `transact` and `begin` to the statements of a library whose own transactions are objects of the kind that `t.join` returns. */
 export function withTransact<Tx extends object>(
   begin: (work: (tx: Tx) => Promise<void>) => unknown,
   statements: Statements<Tx>,
-): Statements<Tx> & Pick<Client, "transact"> {
+): Statements<Tx> & Pick<Client, "transact" | "begin"> {
   const transact = (row: Row, steps: readonly Step[]) =>
     begin(async (tx) => {
       await statements.insert(tx, row);
       for (const step of steps) await step(tx);
     });
-  return { ...statements, transact };
+  return { ...statements, transact, begin };
 }
 
 /** Runs work between BEGIN and COMMIT, for drivers that have no call for that. */

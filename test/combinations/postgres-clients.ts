@@ -46,14 +46,20 @@ type Prisma = {
 
 const PRISMA_PATIENCE = { maxWait: 60_000, timeout: 60_000 };
 
-function poolOf({ address, connections }: ClientOptions): Pool {
-  return new Pool({ ...address, max: connections });
+/** The option by which `pg` sends variables when it connects. */
+function startupOf({ variables = {} }: ClientOptions): { options?: string } {
+  const switches = Object.entries(variables).map(([name, value]) => `-c ${name}=${value.replaceAll(" ", "\\ ")}`);
+  return switches.length > 0 ? { options: switches.join(" ") } : {};
+}
+
+function poolOf(options: ClientOptions): Pool {
+  return new Pool({ ...options.address, ...startupOf(options), max: options.connections });
 }
 
 /** PgBouncer in transaction mode cannot follow the prepared statements of postgres.js. */
-function postgresJsOf({ address, connections, isBehindPooler }: ClientOptions): PostgresJs {
+function postgresJsOf({ address, connections, isBehindPooler, variables = {} }: ClientOptions): PostgresJs {
   const options = { ...address, max: connections, prepare: !isBehindPooler, onnotice: () => undefined };
-  return load<{ default(options: object): PostgresJs }>("postgres").default(options);
+  return load<{ default(options: object): PostgresJs }>("postgres").default({ ...options, connection: variables });
 }
 
 export function pgClient(options: ClientOptions): Client<PoolClient> {
@@ -129,10 +135,11 @@ export function kyselyClient(options: ClientOptions): Client<Kysely> {
   };
 }
 
-export function knexClient({ address, connections, decides }: ClientOptions): Client<Knex> {
+export function knexClient(options: ClientOptions): Client<Knex> {
+  const { address, connections, decides } = options;
   const db = load<(options: object) => Knex>("knex")({
     client: "pg",
-    connection: address,
+    connection: { ...address, ...startupOf(options) },
     pool: { min: 0, max: connections },
   });
   return {
@@ -147,12 +154,20 @@ export function knexClient({ address, connections, decides }: ClientOptions): Cl
   };
 }
 
-export async function typeormClient({ address, connections, decides }: ClientOptions): Promise<Client<Typeorm>> {
+export async function typeormClient(options: ClientOptions): Promise<Client<Typeorm>> {
+  const { address, connections, decides } = options;
   const { DataSource, EntitySchema } = load<TypeormModule>("typeorm");
   const columns = { id: { type: "text", primary: true }, item: { type: "text" } };
   const orders = new EntitySchema({ name: "orders", columns });
   const { user: username, ...rest } = address;
-  const source = new DataSource({ type: "postgres", ...rest, username, poolSize: connections, entities: [orders] });
+  const source = new DataSource({
+    type: "postgres",
+    ...rest,
+    username,
+    poolSize: connections,
+    extra: startupOf(options),
+    entities: [orders],
+  });
   const db = await source.initialize();
   return {
     store: () => storeOf(postgres, db, decides),
@@ -166,10 +181,11 @@ export async function typeormClient({ address, connections, decides }: ClientOpt
   };
 }
 
-export function prismaClient({ address, connections, decides }: ClientOptions): Client<Prisma> {
+export function prismaClient(options: ClientOptions): Client<Prisma> {
+  const { address, connections, decides } = options;
   const { PrismaPg } = load<{ PrismaPg: new (options: object) => object }>("@prisma/adapter-pg");
   const { PrismaClient } = load<{ PrismaClient: new (options: object) => Prisma }>("@prisma/client");
-  const db = new PrismaClient({ adapter: new PrismaPg({ ...address, max: connections }) });
+  const db = new PrismaClient({ adapter: new PrismaPg({ ...address, ...startupOf(options), max: connections }) });
   return {
     store: () => storeOf(postgres, db, decides),
     ...withTransact<Prisma>((work) => db.$transaction(work, PRISMA_PATIENCE), {

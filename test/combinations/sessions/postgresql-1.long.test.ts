@@ -1,0 +1,7 @@
+/** Runs shard 1 of the session cases of PostgreSQL. */
+
+import t from "tap";
+import { testSessions } from "./judge.js";
+import { POSTGRES } from "./postgres.js";
+
+testSessions(t, POSTGRES, 1, 1);
