@@ -1,36 +1,33 @@
 /**
  * Reads committed data of a store from another thread of the program, while its owner commits.
  *
- * The library shares the environment of one file among all threads of a process, whose first opener chooses the flags:
- * so it is opened as its owner does, and never written. Data that is durable but not in its place yet is found as the
- * owner finds it at the start: in the rows of changes, and in the journal, each of which is read once.
+ * Data that is durable but not in its place yet is found as the owner finds it at the start: in the rows of changes, and in
+ * the journal, each of which is read once.
  */
 
+import { isMainThread } from "node:worker_threads";
 import { Broken } from "../actors/protocol.js";
 import type { Entry, Key, KeyRange, Stored } from "../actors/transaction.js";
-import { decodeChanges, decodeFrame, RowReading } from "./codec.js";
+import { decodeChanges, decodeFrame, openedRow } from "./codec.js";
 import { JournalReader } from "./journal-reader.js";
-import { type Environment, type Moment, openEnvironment, presentOf, type Rows, rowsOf } from "./lmdb/environment.js";
-import { boundsOf, overlaid, SortedKeys, type Waiting } from "./lmdb/overlay.js";
+import { overlaid, SortedKeys, type Waiting } from "./lmdb/overlay.js";
+import { PageReader } from "./lmdb/page-reader.js";
+import { NativeReader, type TableReader } from "./lmdb/table-reader.js";
 
 /** How much of the rows of changes is read at once, so that the first answer does not take long. */
 const CAUGHT_UP_AT_ONCE_BYTES = 256 * 1024;
 
 export class StoreReader {
   readonly #folder: string;
-  readonly #tables: Environment;
-  readonly #reading: RowReading;
-  readonly #rows: Rows;
+  readonly #tables: TableReader;
   readonly #waiting = new Trail();
   readonly #journal: JournalReader;
-  #moment: Moment | undefined;
 
-  constructor(folder: string) {
+  /** Only the main thread is safe from being terminated inside the library. A `PageReader` can throw `SnapshotOvertaken`. */
+  constructor(folder: string, tables: TableReader = isMainThread ? new NativeReader(folder) : new PageReader(folder)) {
     this.#folder = folder;
-    this.#tables = openEnvironment(folder, "write");
-    this.#reading = new RowReading(folder);
+    this.#tables = tables;
     this.#journal = new JournalReader(folder);
-    this.#rows = rowsOf(this.#tables, this.#reading);
   }
 
   /**
@@ -38,13 +35,12 @@ export class StoreReader {
    * there is so much to catch up with that it needs another call; nothing can be read before that.
    */
   renew(upTo: number): boolean {
-    this.rest();
-    const moment = presentOf(this.#tables);
-    this.#moment = moment;
-    const { placed = 0, journal } = this.#tables.root.get("progress", { transaction: moment }) ?? {};
+    const progress = this.#tables.renew();
+    if (!progress) return false;
+    const { placed = 0, journal } = progress;
     this.#waiting.drop(placed);
     let rest = CAUGHT_UP_AT_ONCE_BYTES;
-    const rows = this.#tables.changes.getRange({ start: this.#waiting.next, transaction: moment });
+    const rows = this.#tables.changesFrom(this.#waiting.next);
     for (const { key: number, value } of rows) {
       if (rest <= 0) return false;
       rest -= value.length;
@@ -67,34 +63,25 @@ export class StoreReader {
   }
 
   get(key: Key): Stored | undefined {
-    if (!this.#waiting.has(key)) return this.#rows.get(key, { transaction: this.#now });
+    if (!this.#waiting.has(key)) return this.#tables.get(key);
     const row = this.#waiting.get(key);
-    return row && this.#reading.opened(key, row);
+    return row && openedRow(this.#folder, key, row);
   }
 
   scan(range: KeyRange, limit: number, reverse = false): Entry[] {
-    const placed = this.#rows.getRange({ ...boundsOf(range, reverse), transaction: this.#now });
-    const open = (key: Key, row: Uint8Array) => this.#reading.opened(key, row);
+    const placed = this.#tables.range(range, reverse);
+    const open = (key: Key, row: Uint8Array) => openedRow(this.#folder, key, row);
     return overlaid(placed, this.#waiting, { range, limit, reverse }, open);
   }
 
   /** Frees the moment, so that the owner can use its pages again. `renew` has to come before the next read. */
   rest(): void {
-    this.#moment?.done();
-    this.#moment = undefined;
-    // Otherwise the library keeps the moment for the rest of this turn of the event loop.
-    this.#tables.root.resetReadTxn();
+    this.#tables.rest();
   }
 
   close(): void {
-    this.rest();
     this.#journal.close();
-    void this.#tables.root.close();
-  }
-
-  get #now(): Moment {
-    if (this.#moment) return this.#moment;
-    throw new Error("a reader reads only what it has renewed");
+    this.#tables.close();
   }
 }
 

@@ -14,9 +14,9 @@ import { fileOf } from "./environment.js";
 import { HEAD_BYTES, type Meta, NODE_BYTES, newestMeta, numberAt, runsIn } from "./free-pages.js";
 
 /** A tree, as its record in the file says. */
-type Tree = Record<"flags" | "depth" | "branches" | "leaves" | "apart" | "entries" | "root", number>;
+export type Tree = Record<"flags" | "depth" | "branches" | "leaves" | "apart" | "entries" | "root", number>;
 /** Where a row, or a way down, begins in its page, and its key and its data. */
-type Cell = { page: Buffer } & Record<"node" | "key" | "data" | "size" | "flags", number>;
+export type Cell = { page: Buffer } & Record<"node" | "key" | "data" | "size" | "flags", number>;
 type Bound = Cell | undefined;
 type Order = (left: Cell, right: Cell) => number;
 
@@ -25,18 +25,18 @@ const METAS = 2;
 /** Offsets in the first pages: how much of the address space the file takes, and the records of two trees. */
 const MAP_AT = 40;
 const FREE_AT = 48;
-const MAIN_AT = 96;
+export const MAIN_AT = 96;
 const TREE_BYTES = 48;
 const MAP_MOST = 2 ** 46;
 const PAGE_MOST = 65_536;
 /** The flag of a tree whose keys are whole numbers. */
 const NUMBERED = 8;
-const NO_ROOT = -1;
+export const NO_ROOT = -1;
 const DEPTH_MOST = 32;
 /** Kinds of pages. */
 const [BRANCH, LEAF, APART_PAGE] = [1, 2, 4] as const;
 /** What a row holds in place of its value: where that is, or a table. */
-const [APART, SUBTREE] = [1, 2] as const;
+export const [APART, SUBTREE] = [1, 2] as const;
 const APART_BYTES = 24;
 const CHECKSUM_BYTES = 4;
 
@@ -200,7 +200,7 @@ function demand(isRight: boolean, what: string): void {
   if (!isRight) throw new RangeError(`${what} is damaged`);
 }
 
-function treeAt(bytes: Buffer, at: number): Tree {
+export function treeAt(bytes: Buffer, at: number): Tree {
   const [branches = 0, leaves = 0, apart = 0, entries = 0, root = 0] = [8, 16, 24, 32, 40].map((place) =>
     numberAt(bytes, at + place),
   );
@@ -216,7 +216,7 @@ function treeAt(bytes: Buffer, at: number): Tree {
 }
 
 /** The rows of a page, or its ways down. They fill the page from its end without a gap. */
-function cellsOf(page: Buffer, isLeaf: boolean): Cell[] {
+export function cellsOf(page: Buffer, isLeaf: boolean): Cell[] {
   const [lower, upper] = [page.readUInt16LE(20), page.readUInt16LE(22)];
   demand(lower > 0 && lower % 2 === 0 && lower <= upper && HEAD_BYTES + upper <= page.length, "the header of a page");
   const cells: Cell[] = [];
@@ -251,12 +251,12 @@ function checkOrder(cells: readonly Cell[], order: Order, { isLeaf, low, high }:
   if (last && high && last !== low) demand(order(last, high) < 0, "the path to a key");
 }
 
-function childOf({ page, node, flags }: Cell): number {
+export function childOf({ page, node, flags }: Cell): number {
   return page.readUInt32LE(node) + flags * 2 ** 32;
 }
 
 /** The number of a row. Its bytes are those of a float, moved by half a byte, without zeros at their end. */
-function numberOf({ page, key, data }: Cell): number {
+export function numberOf({ page, key, data }: Cell): number {
   const packed = Buffer.alloc(12);
   page.copy(packed, 0, key, Math.min(data, key + 9));
   const [high, low] = [packed.readUInt32BE(0), packed.readUInt32BE(4)];

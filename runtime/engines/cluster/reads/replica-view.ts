@@ -24,6 +24,7 @@
 
 import { type Seen, see } from "../../../../actors/readers.js";
 import type { Key, NodeId, Position } from "../../../../actors/transaction.js";
+import { SnapshotOvertaken } from "../../../../storage/lmdb/page-reader.js";
 import { StoreReader } from "../../../../storage/reader.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
 import { placeOf, Signals } from "../node/signals.js";
@@ -64,6 +65,16 @@ export class ReplicaView {
 
   /** Undefined when the replica itself has to be asked. */
   look(question: ReadQuestion): Looked | undefined {
+    try {
+      return this.#look(question);
+    } catch (error) {
+      if (!(error instanceof SnapshotOvertaken)) throw error;
+      this.#changes = undefined;
+      return undefined;
+    }
+  }
+
+  #look(question: ReadQuestion): Looked | undefined {
     for (let tries = 0; tries < TRIES; tries += 1) {
       const { changes } = this.#signals;
       const isLinearizable = question.consistency === "linearizable";
