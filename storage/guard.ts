@@ -141,7 +141,7 @@ function missing(folder: string): Broken {
 
 /**
  * Keeps the mark current: one small write to an open file after each commit, never ahead of what is durable. On macOS
- * this also makes the commit durable. The first mark is written whole and durable at once: a crash must not leave an
+ * this also makes a commit of LMDB durable. The first mark is written whole and durable at once: a crash must not leave an
  * empty file, which would be refused as damaged.
  */
 export class MarkWriter {
@@ -153,14 +153,15 @@ export class MarkWriter {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
   }
 
-  write(mark: Mark): void {
+  /** `isJournaled`: the commit went only to the journal, whose flush has emptied the disk's cache already. */
+  write(mark: Mark, isJournaled = false): void {
     const text = sealText(JSON.stringify(mark).padEnd(MARK_BYTES));
     if (this.#file === undefined) {
       if (!isFile(join(this.#folder, MARK_FILE))) writeDurably(this.#folder, MARK_FILE, text);
       this.#file = openSync(join(this.#folder, MARK_FILE), "r+");
     }
     writeSync(this.#file, text, 0);
-    emptyDiskCache(this.#file);
+    if (!isJournaled) emptyDiskCache(this.#file);
   }
 
   close(): void {

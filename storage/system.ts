@@ -161,13 +161,25 @@ export function linkOrCopy(source: string, target: string): void {
   }
 }
 
-function flushFile(path: string): void {
+/** Flushes a file by its name. Windows flushes only through a handle that is open for writing. */
+export function flushFile(path: string): void {
   const file = openSync(path, "r+");
   try {
     fsyncSync(file);
   } finally {
     closeSync(file);
   }
+}
+
+/** Flushes a file by its name without blocking this thread. */
+export async function fileFlushed(path: string): Promise<void> {
+  const handle = await open(path, "r+");
+  await handle.sync().finally(() => handle.close());
+}
+
+/** Windows cannot shorten a file that is mapped into memory. */
+export function canShortenMappedFiles(): boolean {
+  return process.platform !== "win32";
 }
 
 /** Renames a file over another one. Windows refuses while a process reads the other one, as scanners do for a moment. */

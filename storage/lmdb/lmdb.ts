@@ -229,7 +229,7 @@ class LmdbStorage implements Storage {
     this.#isCommitting = false;
     this.#taken.changes = [];
     this.#progress = { ...this.#progress, reach, commits: this.#progress.commits + 1 };
-    this.#leaveMark();
+    this.#leaveMark(true);
     return true;
   }
 
@@ -300,9 +300,10 @@ class LmdbStorage implements Storage {
     this.#leaveMark();
   }
 
-  #leaveMark(): void {
+  #leaveMark(isJournaled = false): void {
     const { stamp: file } = this.#file;
-    this.#mark.write({ commits: this.#commits, bytes: this.#space.taken, frame: this.#journal.place, file });
+    const mark = { commits: this.#commits, bytes: this.#space.taken, frame: this.#journal.place, file };
+    this.#mark.write(mark, isJournaled);
   }
 
   #advance(news: Partial<Progress> = {}): void {

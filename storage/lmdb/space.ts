@@ -5,12 +5,13 @@
  * the file is always a little longer than what it holds, and that room cannot be taken by others.
  */
 
-import { closeSync, fsyncSync, ftruncateSync, openSync, statfsSync, statSync, truncateSync, writeSync } from "node:fs";
+import { closeSync, ftruncateSync, openSync, statfsSync, statSync, truncateSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { PassingMap } from "../../actors/collections/passing-map.js";
 import { type LogRecord, letsGo } from "../../actors/record.js";
 import type { TxnId, Write } from "../../actors/transaction.js";
 import { MARK_FILE, readMark } from "../guard.js";
+import { canShortenMappedFiles, flushFile } from "../system.js";
 import { type Environment, fileOf, lastCommitOf, oldestReaderOf } from "./environment.js";
 import { freePages, usedBytes } from "./free-pages.js";
 import { isUntouched, stamped, vouchFor } from "./untouched.js";
@@ -92,8 +93,8 @@ export class Space {
    */
   trim(): void {
     const end = this.#taken + this.#reserve;
-    if (this.#end - end < STEP_BYTES) return;
-    flush(join(this.#folder, MARK_FILE));
+    if (this.#end - end < STEP_BYTES || !canShortenMappedFiles()) return;
+    flushFile(join(this.#folder, MARK_FILE));
     ftruncateSync(this.#file, end);
     this.#end = end;
   }
@@ -166,16 +167,10 @@ export function dropReserve(folder: string): void {
   const { end } = usedBytes(fileOf(folder));
   // Earlier releases take the reserve for a part of the store.
   if (statSync(fileOf(folder)).size <= end || (readMark(folder)?.bytes ?? 0) > end) return;
-  flush(join(folder, MARK_FILE));
+  flushFile(join(folder, MARK_FILE));
   const isWhole = isUntouched(folder);
   truncateSync(fileOf(folder), end);
   if (isWhole) vouchFor(folder, stamped(folder));
-}
-
-function flush(path: string): void {
-  const file = openSync(path, "r");
-  fsyncSync(file);
-  closeSync(file);
 }
 
 /**

@@ -4,7 +4,8 @@
  */
 
 import type { Stats } from "node:fs";
-import { chmod, chown, copyFile, link, lstat, open, utimes } from "node:fs/promises";
+import { chmod, chown, copyFile, link, lstat, utimes } from "node:fs/promises";
+import { fileFlushed } from "../../../storage/system.js";
 
 const MODE = 0o7777;
 const GROUP = 0o070;
@@ -34,8 +35,7 @@ export async function giveSecondName(file: string, name: string): Promise<void> 
   const old = await lstat(file);
   await copyFile(file, name);
   await chmod(name, 0o600);
-  const handle = await open(name, "r+");
-  await handle.sync().finally(() => handle.close());
+  await fileFlushed(name);
   await takeOver(name, old);
   await utimes(name, old.atime, old.mtime);
 }

@@ -12,7 +12,7 @@ import type { NodeId } from "../../../../../actors/transaction.js";
 import { contentsFolder } from "../../../../../storage/contents/contents.js";
 import { writeDurably } from "../../../../../storage/guard.js";
 import { StoreDraft } from "../../../../../storage/maintenance/store-draft.js";
-import { flushFolder } from "../../../../../storage/system.js";
+import { fileFlushed, flushFolder } from "../../../../../storage/system.js";
 import type { Restored, RestoreOptions } from "../../../../api/cluster/backups.js";
 import type { Task } from "../../../../api/cluster/repair.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
@@ -169,9 +169,7 @@ class ContentWriter {
     for (const folder of others) {
       await mkdir(folder, { recursive: true, mode: 0o700 });
       await copyFile(join(first, name), join(folder, name), constants.COPYFILE_FICLONE);
-      const copy = await open(join(folder, name), "r");
-      await copy.sync();
-      await copy.close();
+      await fileFlushed(join(folder, name));
       flushFolder(folder);
     }
   }
