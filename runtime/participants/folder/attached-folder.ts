@@ -13,6 +13,7 @@
  */
 
 import { readdir } from "node:fs/promises";
+import { sep } from "node:path";
 import type { Check, ClientOperation } from "../../../actors/transaction.js";
 import { AyesError, asAyesError } from "../../api/errors.js";
 import type { FolderStatus } from "../../api/folders.js";
@@ -239,5 +240,6 @@ function unreadable(error: unknown): never {
 /** Lists the files in `.ayes/conflicts`. */
 async function found({ conflicts }: Layout): Promise<string[]> {
   const entries = await readdir(conflicts, { recursive: true }).catch(missing);
-  return (entries ?? []).filter((path) => path.includes("/")).sort();
+  const paths = (entries ?? []).map((path) => path.replaceAll(sep, "/"));
+  return paths.filter((path) => path.includes("/")).sort();
 }

@@ -9,6 +9,8 @@ import { AyesError } from "../../api/errors.js";
 export const OWN_FOLDER = ".ayes";
 /** The file that names the cluster of a folder. */
 export const MARK_FILE = "folder.json";
+/** The beginning of the name of a temporary folder in which names are tried. */
+export const TRIAL_PREFIX = "trial-";
 
 /** Whether a path is below `.ayes`, also on disks that do not tell large letters from small ones. */
 export function isOwnName(name: string): boolean {
@@ -71,7 +73,8 @@ export class Layout {
       if (!wanted.has(name)) await rm(join(this.staged, name), { force: true });
     }
     for (const name of await readdir(this.own)) {
-      if (name.endsWith(".draft")) await rm(join(this.own, name), { force: true });
+      if (name.endsWith(".draft") || name.startsWith(TRIAL_PREFIX))
+        await rm(join(this.own, name), { recursive: true, force: true });
     }
   }
 }

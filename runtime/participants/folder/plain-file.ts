@@ -8,6 +8,7 @@ import { AyesError } from "../../api/errors.js";
 import { CHUNK_BYTES } from "../../encoding/file-contents.js";
 import { bytesBeyond } from "../../support/json-shape.js";
 import { checkPath } from "../../validation/file-paths.js";
+import { escapeIn } from "./disk-names.js";
 import { isOwnName, missing, OWN_FOLDER } from "./layout.js";
 
 const { O_RDONLY, O_NOFOLLOW = 0, O_NONBLOCK = 0, W_OK, X_OK } = constants;
@@ -20,6 +21,8 @@ export type Seen = { digest: string; size: number; modifiedAt: number };
 /** A path that may name a file in a folder. */
 export function checkFolderPath(given: unknown): string {
   const path = checkPath(given);
+  const why = escapeIn(path);
+  if (why) throw new AyesError("invalid", `the path ${JSON.stringify(path)} is not allowed in a folder. ${why}`);
   const parts = path.split("/");
   if (parts.some(isOwnName))
     throw new AyesError(

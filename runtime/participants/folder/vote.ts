@@ -1,6 +1,7 @@
 /** Checks before an attached folder votes yes: all files are as they were read, and the new ones can be written. */
 
 import { AyesError } from "../../api/errors.js";
+import { aliasesIn, uncreatable } from "./disk-names.js";
 import type { FolderDraft } from "./draft.js";
 import type { Intent, Step } from "./intent.js";
 import { onDisk } from "./layout.js";
@@ -28,6 +29,7 @@ export async function examine(draft: FolderDraft, version: string | null): Promi
       `files were added to or removed from folder ${JSON.stringify(name)} since the transaction listed it`,
     );
   }
+  await requireDistinctNames(draft).catch(onDisk);
   const emptied = emptiedBy(draft);
   for (const [path, after] of draft.writes) {
     await requireWay(layout.dir, draft.placeOf(path), emptied).catch(onDisk);
@@ -52,6 +54,21 @@ export async function requireEmptied(draft: FolderDraft): Promise<void> {
       throw new AyesError("path-taken", detail, { file: path });
     }
   }
+}
+
+/** A commit cannot fail after the vote, so the disk must be able to create each name, and must not take it for another one. */
+async function requireDistinctNames(draft: FolderDraft): Promise<void> {
+  const { dir, own } = draft.folder.layout;
+  const placesOf = (paths: readonly string[]): string[] => paths.map((path) => draft.placeOf(path));
+  const changed = [...draft.writes.keys()];
+  const written = changed.filter((path) => draft.writes.get(path));
+  const [problem] = [...(await aliasesIn(dir, placesOf(changed))), ...(await uncreatable(own, placesOf(written)))];
+  if (!problem) return;
+  const file = changed.find((path) => `${draft.placeOf(path)}/`.startsWith(`${problem.place}/`)) ?? problem.place;
+  throw new AyesError("path-taken", problem.why, {
+    file,
+    next: "use another name, or the exact name of the existing file",
+  });
 }
 
 /** The paths of files that are deleted. */

@@ -1,10 +1,11 @@
 /** Copies files between this computer and a cluster, or within it. Paths of the cluster begin with `ayes:`. */
 
-import { basename, join } from "node:path";
+import { basename, join, posix } from "node:path";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileStat } from "../../../../runtime/api/files.js";
 import type { FileOperation } from "../../../../runtime/api/operations.js";
+import { systemRefusal } from "../../../../runtime/participants/folder/disk-names.js";
 import { Problem } from "../../../terminal/problem.js";
 import { changeFiles, filesBelow, prefixOf } from "./change.js";
 import { downloadFile, downloadFolder } from "./download.js";
@@ -59,14 +60,22 @@ export async function copy(cluster: Cluster, [from, to]: readonly [End, End], fl
   if (recursive)
     return copyFolder(cluster, from, to, { mirror, type, transfer, filesInPart: inParts ? FILES_IN_PART : undefined });
   if (to.isRemote) {
-    const path = /(^|\/)$/.test(to.path) ? to.path + basename(from.path) : to.path;
+    const path = /(^|\/)$/.test(to.path) ? to.path + (from.isRemote ? posix.basename : basename)(from.path) : to.path;
     if (from.isRemote) return copyOne(cluster, from.path, path);
     await requireFile(from.path);
     return uploadFile(cluster, from.path, path, { type, transfer });
   }
   const isFolder = to.path.endsWith("/") || (await lookAt(`${to.path}/`))?.kind === "folder";
-  const target = isFolder ? join(to.path, basename(from.path)) : to.path;
+  const target = isFolder ? join(to.path, localName(from.path)) : to.path;
   return downloadFile(await cluster.files.read(from.path), target, transfer);
+}
+
+/** The last part of a path of the cluster. On Windows, a backslash in it would lead out of the target folder. */
+function localName(path: string): string {
+  const name = posix.basename(path);
+  const refusal = systemRefusal(name);
+  if (refusal === undefined) return name;
+  throw new Problem(`${JSON.stringify(name)}: ${refusal}. Give the target file another name`);
 }
 
 type FolderOptions = UploadOptions & { mirror: boolean };

@@ -6,6 +6,7 @@ import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileReading, FileStat } from "../../../../runtime/api/files.js";
 import { eachOf } from "../../../../runtime/async/each-of.js";
+import type { Alias } from "../../../../runtime/participants/folder/disk-names.js";
 import { Problem } from "../../../terminal/problem.js";
 import { type Files, filesBelow, listFiles } from "./change.js";
 import { type Skipped, walk } from "./folder.js";
@@ -38,10 +39,11 @@ export async function downloadFolder(
   try {
     const { there, skipped } = await inbox.fetch();
     const kept = new Set([...there.keys()].map((path) => path.slice(prefix.length)));
-    const { extra, ...more } = mirror ? await extraIn(root, kept) : { extra: [], skipped: [] };
+    const aliases = mirror ? await landing.aliasesOf([...kept]) : [];
+    const { extra, ...more } = mirror ? await extraIn(root, kept, aliases) : { extra: [], skipped: [] };
     const written = inbox.waiting(there);
     const arrivals = written.map(([path, waiting]) => ({ waiting, path: path.slice(prefix.length) }));
-    await landing.finish(arrivals, extra);
+    await landing.finish(arrivals, extra, aliases);
     return {
       written: written.length,
       same: there.size - written.length,
@@ -72,7 +74,7 @@ async function receiveAs(reading: FileReading, target: string, transfer: Transfe
   }
   const landing = await Landing.begin(root);
   try {
-    const obstacle = await landing.obstacleTo(path);
+    const obstacle = (await landing.obstacleTo(path)) ?? (await landing.obstaclesAmong([path]))[0];
     if (obstacle !== undefined) throw new Problem(obstacle);
     transfer.begin("receiving", reading.size);
     await landing.finish([{ waiting: await landing.receive(reading, transfer.add), path }]);
@@ -164,17 +166,30 @@ class Inbox {
   /** Throws before anything is fetched, and names all that is in the way. */
   async #requireRoom(there: Files): Promise<void> {
     const obstacles = new Set<string>();
-    for (const path of there.keys()) {
-      const obstacle = await this.#landing.obstacleTo(path.slice(this.#prefix.length));
+    const paths = [...there.keys()].map((path) => path.slice(this.#prefix.length));
+    for (const path of paths) {
+      const obstacle = await this.#landing.obstacleTo(path);
       if (obstacle !== undefined) obstacles.add(`\n  ${obstacle}`);
     }
+    for (const obstacle of await this.#landing.obstaclesAmong(paths)) obstacles.add(`\n  ${obstacle}`);
     if (obstacles.size > 0)
       throw new Problem(`no local file was changed. Remove these obstacles and try again:${[...obstacles].join("")}`);
   }
 }
 
 /** Lists files here that `mirror` deletes. Only ordinary files are deleted. */
-async function extraIn(root: string, kept: ReadonlySet<string>): Promise<{ extra: string[]; skipped: Skipped[] }> {
+async function extraIn(
+  root: string,
+  kept: ReadonlySet<string>,
+  aliases: readonly Alias[],
+): Promise<{ extra: string[]; skipped: Skipped[] }> {
   const { files, skipped } = await walk(`${root}/`);
-  return { extra: files.map(({ path }) => path).filter((path) => !kept.has(path.normalize("NFC"))), skipped };
+  const renamed = new Map(aliases.map(({ existing, place }) => [existing.normalize("NFC"), place.normalize("NFC")]));
+  // An alias names its parent by the parent's new name, so a path is translated from the outside in.
+  const step = (parent: string, name: string): string => {
+    const path = parent === "" ? name : `${parent}/${name}`;
+    return renamed.get(path) ?? path;
+  };
+  const isKept = (path: string): boolean => kept.has(path.normalize("NFC").split("/").reduce(step, ""));
+  return { extra: files.map(({ path }) => path).filter((path) => !isKept(path)), skipped };
 }

@@ -7,6 +7,12 @@ import { dirname, join } from "node:path";
 import { AyesError } from "../../../../runtime/api/errors.js";
 import type { FileReading } from "../../../../runtime/api/files.js";
 import { takeOver } from "../../../../runtime/participants/folder/attributes.js";
+import {
+  type Alias,
+  aliasesIn,
+  systemRefusal,
+  uncreatable,
+} from "../../../../runtime/participants/folder/disk-names.js";
 import { parentsOf } from "../../../../runtime/participants/folder/plain-file.js";
 import { Spellings } from "../../../../runtime/participants/folder/spellings.js";
 import { localProblem, onDisk, partly } from "../../../terminal/local-problem.js";
@@ -57,12 +63,30 @@ export class Landing {
 
   /** Finds what is in the way of a file at this path. */
   async obstacleTo(path: string): Promise<string | undefined> {
+    const refusal = systemRefusal(path);
+    if (refusal !== undefined) return `${JSON.stringify(path)}: ${refusal}`;
     try {
       return await obstacleTo(this.#root, await this.#spellings.placeOf(path));
     } catch (error) {
       if (error instanceof AyesError) return error.message;
       throw localProblem(this.#root, error);
     }
+  }
+
+  /** Describes the paths that this disk cannot create, or cannot keep apart. */
+  async obstaclesAmong(paths: readonly string[]): Promise<string[]> {
+    const problems = await onDisk(this.#root, uncreatable(this.#folder, paths));
+    return problems.map(({ place, why }) => `${JSON.stringify(place)}: ${why}`);
+  }
+
+  /** Finds the local files and folders that this disk takes for these paths, although their names differ, for example in case. */
+  async aliasesOf(paths: readonly string[]): Promise<Alias[]> {
+    const places: string[] = [];
+    for (const path of paths) places.push(await this.#spellings.placeOf(path));
+    const aliases = await onDisk(this.#root, aliasesIn(this.#root, places));
+    const unknown = aliases.find(({ place, existing }) => place === existing);
+    if (unknown) throw new Problem(`no local file was changed, because ${unknown.why}`);
+    return aliases;
   }
 
   /** Writes a file with its time and permissions. Returns where it waits. */
@@ -88,9 +112,13 @@ export class Landing {
     });
   }
 
-  /** Moves files to their places, and removes `extra`. Does first what may fail. */
-  async finish(arrivals: readonly Arrival[], extra: readonly string[] = []): Promise<void> {
-    await this.requireRights([...arrivals.map(({ path }) => path), ...extra]);
+  /** Moves files to their places, removes `extra`, and gives `aliases` their new names. Does first what may fail. */
+  async finish(
+    arrivals: readonly Arrival[],
+    extra: readonly string[] = [],
+    aliases: readonly Alias[] = [],
+  ): Promise<void> {
+    await this.requireRights([...arrivals.map(({ path }) => path), ...extra, ...aliases.map(({ place }) => place)]);
     for (const arrival of arrivals) await this.#prepare(arrival);
     let done = 0;
     try {
@@ -102,8 +130,13 @@ export class Landing {
         await this.#remove(path);
         done += 1;
       }
+      for (const { existing, place } of aliases) {
+        const target = join(this.#root, place);
+        await onDisk(target, rename(join(this.#root, existing), target));
+        done += 1;
+      }
     } catch (error) {
-      throw partly(error, done, arrivals.length + extra.length);
+      throw partly(error, done, arrivals.length + extra.length + aliases.length);
     }
   }
 
