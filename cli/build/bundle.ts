@@ -8,6 +8,7 @@ import { bundleName, bundlesOf, digestOf, isCurrent, MADE_OF } from "../../runti
 import { VERSION } from "../../runtime/support/version.js";
 import { selectDeclarations } from "./declarations.js";
 import { includedLicences, isIncluded } from "./included-packages.js";
+import { traceableLmdb } from "./traceable-lmdb.js";
 
 const COMPILED = new URL("../../", import.meta.url);
 const FOLDER = fileURLToPath(COMPILED);
@@ -112,6 +113,7 @@ async function bundle(
       ...(hasRealTimers ? [realTimerPromises()] : []),
       dependencies(output),
       constantVersion(),
+      ...(output.format === "cjs" ? [traceableLmdb()] : []),
       places(placeOf),
     ],
     ...(hasRealTimers && { transform: { inject: REAL_GLOBALS } }),

@@ -19,7 +19,7 @@ const COMMENTED = /^(?:(.*?)\s+)?#.*$/;
 /** Reads a file or, without a name, `.ayesrc` in this folder and the one at home. */
 export function readSettings(named?: string): Setting[][] {
   if (named !== undefined) return [settingsIn(named, readTextFile("the configuration file", named))];
-  return [process.cwd(), homedir()].map((folder) => {
+  return [tryOr(".", () => process.cwd()), homedir()].map((folder) => {
     const path = join(folder, FILE);
     // Most people have none.
     const bytes = tryOr(undefined, () => readFileSync(path));

@@ -1,7 +1,4 @@
-/**
- * Finds the program of a thread or process: a bundle, which loads in half the time, or the module when that is newer. Says in
- * which environment it runs, and what its end means.
- */
+/** Finds the program of a thread or process: a bundle, which loads in half the time, or the module when that is newer. */
 
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
@@ -42,21 +39,4 @@ export function digestOf(compiled: URL): string {
   const hash = createHash("sha256").update(VERSION);
   for (const note of NOTES) hash.update(readFileSync(new URL(note, compiled)));
   return hash.digest("hex");
-}
-
-const DAMAGE_SIGNALS: readonly string[] = ["SIGBUS", "SIGSEGV", "SIGABRT", "SIGILL", "SIGFPE"];
-
-/** Whether a process that read a store was ended by a damaged page. */
-export function isDamageSignal(signal: string | null): boolean {
-  return signal !== null && DAMAGE_SIGNALS.includes(signal);
-}
-
-/**
- * The environment of a node's process. Loaders and flags of the program would slow a node down or break it. So would
- * extra certificate authorities: reading them takes as long as all else at the start, and a node trusts those of its
- * cluster alone.
- */
-export function nodeEnvironment(): NodeJS.ProcessEnv {
-  const { NODE_OPTIONS: _options, NODE_EXTRA_CA_CERTS: _authorities, ...rest } = process.env;
-  return rest;
 }

@@ -7,6 +7,7 @@ import type { Database, RootDatabase, Transaction } from "lmdb";
 import type { Key, Stored } from "../../actors/transaction.js";
 import type { RowReading } from "../codec.js";
 import type { Progress } from "../guard.js";
+import { missingModule } from "../missing-module.js";
 
 export type Table<K extends Buffer | number> = Database<Buffer, K>;
 /** The data, for reading only. */
@@ -40,9 +41,19 @@ export function fileOf(folder: string): string {
 /** The rights of new files, an option that the types do not know. */
 const OWNER_ONLY: object = { permissionsMode: 0o600 };
 
+/** The library is loaded on first use, because an application that only connects may be bundled without native code. */
+function loadLibrary(): typeof import("lmdb") {
+  try {
+    return createRequire(import.meta.url)("lmdb");
+  } catch (error) {
+    // An error of the system, such as EMFILE, says nothing about the installation.
+    if ((error as NodeJS.ErrnoException).syscall !== undefined) throw error;
+    throw missingModule('the package "lmdb"', error);
+  }
+}
+
 export function openEnvironment(folder: string, access: Access): Environment {
-  // Loaded when first needed: programs that only connect may lie in a bundle, without the native store.
-  const { open } = createRequire(import.meta.url)("lmdb") as typeof import("lmdb");
+  const { open } = loadLibrary();
   // Without overlappingSync nothing is visible before it is on disk, and a failed flush leaves nothing behind.
   const root = open<Progress, string>({
     path: join(folder, "lmdb"),

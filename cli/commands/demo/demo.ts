@@ -8,6 +8,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Option } from "commander";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import { childEnvironment, childFlags, hasKilledItself } from "../../../runtime/support/child-programs.js";
 import { programOf } from "../../../runtime/support/entry-files.js";
 import { type Diagram, diagramOf } from "../../diagram/diagram.js";
 import { textOf } from "../../diagram/text.js";
@@ -119,9 +120,20 @@ async function play(
 ): Promise<Seen> {
   say(`${paint(view, "bold", `${order}. ${says}`)}`);
   if (die) {
-    const words = [MAIN, "demo", "checkout", "--folder", folder, "--order", String(order), "--die", die];
-    await promisify(execFile)(process.execPath, words).catch((error: { signal?: string }) => {
-      if (error.signal !== "SIGKILL") throw error;
+    const words = [
+      ...childFlags(),
+      MAIN,
+      "demo",
+      "checkout",
+      "--folder",
+      folder,
+      "--order",
+      String(order),
+      "--die",
+      die,
+    ];
+    await promisify(execFile)(process.execPath, words, { env: childEnvironment() }).catch((error: object) => {
+      if (!hasKilledItself(error)) throw error;
     });
   }
   const { Shop } = await import("./shop.js");

@@ -3,6 +3,7 @@
 import { existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve, sep } from "node:path";
+import { childEnvironment } from "../../../runtime/support/child-programs.js";
 import { messageOf } from "../../../runtime/support/thrown-values.js";
 
 /** What a submission has in its folder. */
@@ -78,7 +79,7 @@ async function judge({ name: submission, folder }: Submission, script: Case, lan
 
 /** The variables of a program that is judged: those of this one, without settings of Ayes, and without a proxy before us. */
 export function environmentOf(more: Readonly<Record<string, string>> = {}): Record<string, string | undefined> {
-  const own = Object.entries(process.env).filter(([name]) => name !== "NODE_OPTIONS" && !name.startsWith("AYES_"));
+  const own = Object.entries(childEnvironment()).filter(([name]) => !name.startsWith("AYES_"));
   return { ...Object.fromEntries(own), no_proxy: "127.0.0.1", NO_PROXY: "127.0.0.1", ...more };
 }
 

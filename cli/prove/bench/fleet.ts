@@ -4,6 +4,7 @@ import { existsSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
+import { childEnvironment, childFlags } from "../../../runtime/support/child-programs.js";
 import { programOf } from "../../../runtime/support/entry-files.js";
 import { count } from "../../terminal/measurements.js";
 import { type Board, drive, type Load, newTally, type Tally } from "./load.js";
@@ -26,8 +27,6 @@ export function localFleet(cluster: Cluster, history: string | undefined): Fleet
 /** One worker for each processor, with an even share of the clients, and of the history. */
 export function workerFleet(url: string, clients: number, history: string | undefined): Fleet {
   const workers = Math.min(clients, availableParallelism());
-  // Loaders of a test run or a debugger are not for load workers.
-  const { NODE_OPTIONS: _, ...env } = process.env;
   const pool = new Piscina({
     filename: programOf(new URL("./worker.js", import.meta.url)).href,
     name: "share",
@@ -35,8 +34,8 @@ export function workerFleet(url: string, clients: number, history: string | unde
     maxThreads: workers,
     // The default would stop a worker's event loop while it waits for its next task.
     atomics: "disabled",
-    execArgv: [],
-    env: env as Record<string, string>,
+    execArgv: childFlags(),
+    env: childEnvironment(),
   });
   const origin = process.hrtime.bigint();
   const parts: string[] = [];

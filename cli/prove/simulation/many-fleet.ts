@@ -2,6 +2,7 @@
 
 import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
+import { childEnvironment, childFlags } from "../../../runtime/support/child-programs.js";
 import { programOf } from "../../../runtime/support/entry-files.js";
 import { leftText, showBar } from "../../terminal/progress.js";
 import { add, noTotals, type Seeds, type Totals } from "./many-worker.js";
@@ -19,7 +20,8 @@ export async function runSwarm({ first, count, ...kind }: Seeds, stopped: () => 
     maxThreads: workers,
     // The default would stop a worker's event loop while it waits for its next task.
     atomics: "disabled",
-    execArgv: [],
+    execArgv: childFlags(),
+    env: childEnvironment(),
   });
   const totals = noTotals();
   const format = "{bar} {value}/{total} runs  {turns} turns  {violations} violations  {left}";

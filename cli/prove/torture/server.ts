@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { childEnvironment, childFlags } from "../../../runtime/support/child-programs.js";
 import { programOf } from "../../../runtime/support/entry-files.js";
 import { signal } from "./nodes.js";
 
@@ -97,9 +98,13 @@ export class Server {
     words.push("--replicas", String(replicas), "--coordinators", String(coordinators));
     words.push("--retain", String(RETAINED));
     if (detour !== undefined) words.push("--detour", detour);
-    const { NODE_OPTIONS: _, ...env } = process.env;
+    const env = childEnvironment();
     const file = openSync(log, "a");
-    const child = spawn(process.execPath, [MAIN, ...words], { detached: true, env, stdio: ["ignore", "pipe", file] });
+    const child = spawn(process.execPath, [...childFlags(), MAIN, ...words], {
+      detached: true,
+      env,
+      stdio: ["ignore", "pipe", file],
+    });
     closeSync(file);
     this.#child = child;
     child.once("exit", (code, by) => {

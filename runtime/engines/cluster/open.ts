@@ -2,9 +2,10 @@
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve as resolvePath } from "node:path";
+import { isAbsolute, join, resolve as resolvePath } from "node:path";
 import type { OpenOptions } from "../../api/cluster/open-options.js";
 import { AyesError } from "../../api/errors.js";
+import { hasWorkingFolder } from "../../support/child-programs.js";
 import { onExit } from "../../support/on-exit.js";
 import type { ClusterEngine } from "../engine.js";
 import { checkRegister, checkShapeOptions, makeFolder, readShape, withVersion } from "./data-folder/cluster-file.js";
@@ -23,7 +24,7 @@ export async function openCluster(options: OpenOptions): Promise<ClusterEngine> 
   checkShapeOptions(options);
   const register = registerPlace(options);
   const { id, certificates } = checkParticipants(options);
-  const folder = options.temporary ? mkdtempSync(join(tmpdir(), "ayes-")) : resolvePath(options.data ?? "ayes-data");
+  const folder = options.temporary ? mkdtempSync(join(tmpdir(), "ayes-")) : dataFolder(options.data);
   if (options.mustExist) requireMounted(folder);
   const cleanUp: (() => void)[] = [];
   if (options.temporary) cleanUp.push(removalOf(folder));
@@ -48,6 +49,12 @@ export async function openCluster(options: OpenOptions): Promise<ClusterEngine> 
     for (const work of cleanUp) work();
     throw named;
   }
+}
+
+function dataFolder(data = "ayes-data"): string {
+  if (isAbsolute(data) || hasWorkingFolder()) return resolvePath(data);
+  const detail = `the data folder ${JSON.stringify(data)} is relative to the working folder, which was removed`;
+  throw new AyesError("invalid", detail, { next: "give an absolute path, or change to a folder that exists" });
 }
 
 /** Removes a temporary folder, also when the program ends without closing its cluster. */

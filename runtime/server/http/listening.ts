@@ -70,7 +70,8 @@ export function listen(
         return reject(new AyesError("port-taken", `port ${port} on ${host} is already in use`));
       reject(new AyesError("invalid", `cannot listen on port ${port} of ${host}: ${error.message}`));
     });
-    server.listen(port, host, () => {
+    // Workers of `node:cluster` would otherwise all get the same port when they ask for a free one.
+    server.listen({ port, host, exclusive: port === 0 }, () => {
       const { port: taken } = server.address() as AddressInfo;
       resolve({ url: urlOf(host, taken, certificate), port: taken });
     });

@@ -3,6 +3,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import type { Store } from "../../../../runtime/client.js";
+import { childEnvironment, childFlags, hasAnyField } from "../../../../runtime/support/child-programs.js";
 import type { Arrival } from "./checkout.js";
 import type { Payments } from "./payments.js";
 
@@ -15,10 +16,14 @@ export class Fleet {
   /** `isFatal` decides at each point whether the worker dies there. `commands` has the program and the arguments of each worker. */
   constructor(commands: readonly (readonly string[])[], isFatal: (arrival: Arrival) => boolean) {
     const start = ([program = "", ...words]: readonly string[], index: number): void => {
-      const worker = fork(program, words, { stdio: ["ignore", "ignore", "inherit", "ipc"] });
+      const worker = fork(program, words, {
+        execArgv: childFlags(),
+        env: childEnvironment(),
+        stdio: ["ignore", "ignore", "inherit", "ipc"],
+      });
       this.#workers[index] = worker;
       worker.on("message", (arrival: Arrival) => {
-        if (worker.killed) return;
+        if (worker.killed || !hasAnyField(arrival, "serial")) return;
         if (isFatal(arrival)) this.kill(index);
         else worker.send(arrival.serial, () => undefined);
       });

@@ -21,7 +21,8 @@ import { fileOf } from "../../../../storage/lmdb/environment.js";
 import { openLocked, pause, removeLocked } from "../../../../storage/system.js";
 import { ERRORS } from "../../../api/error-codes.js";
 import { AyesError } from "../../../api/errors.js";
-import { nodeEnvironment, programOf } from "../../../support/entry-files.js";
+import { childFlags, nodeEnvironment } from "../../../support/child-programs.js";
+import { programOf } from "../../../support/entry-files.js";
 import { messageOf, tryOr } from "../../../support/thrown-values.js";
 
 /** Content of the lock file, written by the owner. Earlier releases know `pid` and `startedAt` only. */
@@ -310,6 +311,7 @@ export function areNodesOpen(folder: string): boolean {
   const folders = names.map((name) => join(nodes, name)).filter((node) => existsSync(fileOf(node)));
   if (folders.length === 0) return false;
   const program = fileURLToPath(programOf(ENTRY));
-  const { status } = spawnSync(process.execPath, [program, ...folders], { env: nodeEnvironment(), stdio: "ignore" });
+  const words = [...childFlags(), program, ...folders];
+  const { status } = spawnSync(process.execPath, words, { env: nodeEnvironment(), stdio: "ignore" });
   return status === 1;
 }

@@ -6,7 +6,7 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { closeSync, existsSync, openSync, readSync, unlinkSync, writeSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync, readSync, unlinkSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Envelope } from "../../../../actors/message.js";
@@ -99,7 +99,10 @@ export class FlushSignReader {
   #isOpen = true;
 
   constructor() {
-    const path = join(existsSync(MEMORY) ? MEMORY : tmpdir(), `ayes-${randomUUID()}`);
+    const folder = existsSync(MEMORY) ? MEMORY : tmpdir();
+    // A clean-up may have removed the temporary folder itself.
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const path = join(folder, `ayes-${randomUUID()}`);
     this.file = openSync(path, "wx+", 0o600);
     unlinkSync(path);
   }

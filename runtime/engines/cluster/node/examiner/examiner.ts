@@ -8,7 +8,8 @@ import type { StoreHistory, Wanted } from "../../../../../storage/maintenance/hi
 import type { Target } from "../../../../../storage/maintenance/snapshot.js";
 import { AyesError, asAyesError } from "../../../../api/errors.js";
 import { deferred } from "../../../../async/deferred.js";
-import { isDamageSignal, nodeEnvironment, programOf } from "../../../../support/entry-files.js";
+import { childFlags, crashOf, hasAnyField, nodeEnvironment } from "../../../../support/child-programs.js";
+import { programOf } from "../../../../support/entry-files.js";
 import { type NodeSpec, targetOf } from "../node-spec.js";
 import { storedSpecsOf } from "../specs.js";
 import type { Answers, ExaminerMessage, Order } from "./examiner-entry.js";
@@ -30,13 +31,15 @@ export type StartExaminer = (events: ExaminerEvents) => ExaminerChannel;
 export const examineHere: StartExaminer = ({ hear, fail, exit }) => {
   let folder = "";
   const child = fork(programOf(ENTRY), [], {
-    execArgv: [],
+    execArgv: childFlags(),
     env: nodeEnvironment(),
     serialization: "advanced",
     // LMDB writes why it ends the process. `reasonOf` says it in plainer words.
     stdio: ["ignore", "ignore", "ignore", "ipc"],
   });
-  child.on("message", hear);
+  child.on("message", (message: ExaminerMessage) => {
+    if (hasAnyField(message, "ready", "progress", "done", "failed")) hear(message);
+  });
   child.on("error", (error) => fail(new AyesError("storage-failed", error.message)));
   child.on("exit", (code, signal) => exit(reasonOf(folder, code, signal)));
   return {
@@ -52,8 +55,9 @@ export const examineHere: StartExaminer = ({ hear, fail, exit }) => {
 };
 
 function reasonOf(folder: string, code: number | null, signal: NodeJS.Signals | null): AyesError {
-  if (isDamageSignal(signal)) {
-    const detail = `the storage in ${folder} has a damaged page: the process that read it crashed with ${signal}`;
+  const crash = crashOf(code, signal);
+  if (crash) {
+    const detail = `the storage in ${folder} has a damaged page: the process that read it crashed with ${crash}`;
     return new AyesError("damaged-store", detail);
   }
   return new AyesError(

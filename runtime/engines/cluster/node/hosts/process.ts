@@ -2,11 +2,12 @@
 
 import { fork } from "node:child_process";
 import { AyesError } from "../../../../api/errors.js";
-import { isDamageSignal, nodeEnvironment, programOf } from "../../../../support/entry-files.js";
+import { childFlags, crashOf, hasAnyField, nodeEnvironment } from "../../../../support/child-programs.js";
+import { programOf } from "../../../../support/entry-files.js";
 import { RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
 import { FlushSignReader } from "../slow-disks.js";
-import { type Host, type HostEvents, NoticeBoard, ROOMY, YOUNG_MB } from "./host.js";
+import { type Host, type HostEvents, type Notice, NoticeBoard, ROOMY, YOUNG_MB } from "./host.js";
 import type { PipeMessage } from "./process-entry.js";
 
 const ENTRY = new URL("./process-entry.js", import.meta.url);
@@ -15,7 +16,7 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
   const board = new NoticeBoard(events);
   const flushSign = new FlushSignReader();
   const child = fork(programOf(ENTRY), [], {
-    execArgv: [`--max-semi-space-size=${YOUNG_MB / 3}`, ROOMY],
+    execArgv: [...childFlags(), `--max-semi-space-size=${YOUNG_MB / 3}`, ROOMY],
     env: nodeEnvironment(),
     serialization: "advanced",
     stdio: ["ignore", "ignore", "inherit", "ipc", flushSign.file],
@@ -23,8 +24,8 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
   const send = (message: PipeMessage) => {
     if (child.connected) child.send(message);
   };
-  child.on("message", (message: PipeMessage) => {
-    if ("notice" in message) board.take(message);
+  child.on("message", (message: Notice) => {
+    if (hasAnyField(message, "notice")) board.take(message);
   });
   child.on("error", (error) => {
     // Sending to a process that has just died fails here too. Its exit gives the reason.
@@ -36,18 +37,19 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
   });
   child.on("exit", (code, signal) => {
     flushSign.close();
-    const reason = signal ? `its process was killed by ${signal}` : `its process exited with code ${code}`;
+    const crash = crashOf(code, signal);
+    const killer = signal ?? crash;
+    const reason = killer ? `its process was killed by ${killer}` : `its process exited with code ${code}`;
     // A node reads its whole store when it opens it.
-    if (!board.ready && isDamageSignal(signal))
-      board.fail("damaged-store", `${reason} while reading a damaged page of its storage`);
+    if (!board.ready && crash) board.fail("damaged-store", `${reason} while reading a damaged page of its storage`);
     board.exit(reason, new AyesError("unavailable", `${spec.self} is down`));
   });
   const control = new RemoteControl(
     {
       post: (message) => send({ control: message }),
       listen: (listener) => {
-        child.on("message", (message: PipeMessage) => {
-          if ("control" in message) listener(message.control);
+        child.on("message", (message: { control: unknown }) => {
+          if (hasAnyField(message, "control")) listener(message.control);
         });
       },
     },

@@ -1,13 +1,17 @@
 /** Runs a node in a worker thread of this process. */
 
+import { fileURLToPath } from "node:url";
 import { setFlagsFromString } from "node:v8";
 import { MessageChannel, Worker } from "node:worker_threads";
+import { missingModule } from "../../../../../storage/missing-module.js";
 import { AyesError } from "../../../../api/errors.js";
-import { nodeEnvironment, programOf } from "../../../../support/entry-files.js";
+import { childFlags, hasAnyField, hasWorkingFolder, nodeEnvironment } from "../../../../support/child-programs.js";
+import { programOf } from "../../../../support/entry-files.js";
 import { RemoteControl } from "../control.js";
 import type { NodeSpec } from "../node-spec.js";
 import { SharedSignReader } from "../slow-disks.js";
 import { type Host, type HostEvents, type Notice, NoticeBoard, ROOMY, YOUNG_MB } from "./host.js";
+import { storageSlots } from "./storage-slots.js";
 import type { ThreadData } from "./thread-entry.js";
 import { guardExit, WriteGate } from "./write-gate.js";
 
@@ -22,12 +26,17 @@ export function startThread(spec: NodeSpec, events: HostEvents): Host {
   const { port1: near, port2: far } = new MessageChannel();
   const flushSign = new SharedSignReader();
   const unguard = guardExit(gate);
+  const slots = storageSlots();
   const gone = (reason: string) => {
+    slots?.release(threadId);
     unguard();
     near.close();
     board.exit(reason, new AyesError("unavailable", `${spec.self} is down`));
   };
-  const worker = startWorker({ spec, control: far, gate: gate.shared, flushSign: flushSign.shared }, board, gone);
+  const data = { spec, control: far, gate: gate.shared, flushSign: flushSign.shared, slots: slots?.shared };
+  const worker = startWorker(data, board, gone);
+  // A worker forgets its id when it exits.
+  const { threadId } = worker;
   const control = new RemoteControl(
     {
       post: (message, transferred) => near.postMessage(message, transferred ?? []),
@@ -40,17 +49,26 @@ export function startThread(spec: NodeSpec, events: HostEvents): Host {
 }
 
 function startWorker(data: ThreadData, board: NoticeBoard, gone: (reason: string) => void): Worker {
+  const program = programOf(ENTRY);
+  // Node calls `process.cwd()` after the preloads and before the entry. As a preload, the entry can keep that call from throwing.
+  const preload = hasWorkingFolder() ? [] : ["--require", fileURLToPath(program)];
   const options = {
     workerData: data,
     transferList: [data.control],
-    execArgv: [],
+    execArgv: [...childFlags(), ...preload],
     resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB },
     env: nodeEnvironment(),
     name: data.spec.self,
   };
-  const worker = roomy(() => new Worker(programOf(ENTRY), options));
-  worker.on("message", (notice: Notice) => board.take(notice));
-  worker.on("error", (error) => board.fail("assertion", error.message));
+  const worker = roomy(() => new Worker(program, options));
+  worker.on("message", (notice: Notice) => {
+    if (hasAnyField(notice, "notice")) board.take(notice);
+  });
+  worker.on("error", (error: NodeJS.ErrnoException) => {
+    if (error.code?.endsWith("MODULE_NOT_FOUND"))
+      board.fail("invalid", missingModule("its own modules", error).message);
+    else board.fail("assertion", error.message);
+  });
   worker.on("exit", (code) => gone(`its thread exited with code ${code}`));
   return worker;
 }

@@ -2,6 +2,7 @@
 
 import type { Storage } from "../../../../../storage/storage.js";
 import { onExit } from "../../../../support/on-exit.js";
+import type { StorageSlots } from "./storage-slots.js";
 
 const OPEN = 0;
 const TAKEN = 1;
@@ -11,8 +12,10 @@ const SHUT = 2;
 export class WriteGate {
   readonly shared: SharedArrayBuffer;
   readonly #state: Int32Array;
+  readonly #slots: StorageSlots | undefined;
 
-  constructor(shared: SharedArrayBuffer = new SharedArrayBuffer(4)) {
+  constructor(shared: SharedArrayBuffer = new SharedArrayBuffer(4), slots?: StorageSlots) {
+    this.#slots = slots;
     this.shared = shared;
     this.#state = new Int32Array(shared);
   }
@@ -23,13 +26,13 @@ export class WriteGate {
     try {
       return work();
     } finally {
-      Atomics.store(this.#state, 0, OPEN);
+      this.#open();
     }
   }
 
   /** Runs a part of that work which takes long and is not inside the storage. Meanwhile the thread may be ended. */
   leave(work: () => void): void {
-    Atomics.store(this.#state, 0, OPEN);
+    this.#open();
     try {
       work();
     } finally {
@@ -37,7 +40,14 @@ export class WriteGate {
     }
   }
 
+  #open(): void {
+    Atomics.store(this.#state, 0, OPEN);
+    this.#slots?.release();
+  }
+
   #take(): void {
+    // The slot comes first, so that a thread can be ended while it waits for a slot.
+    this.#slots?.take();
     if (Atomics.compareExchange(this.#state, 0, OPEN, TAKEN) !== OPEN) Atomics.wait(this.#state, 0, SHUT);
   }
 

@@ -1,10 +1,10 @@
 /** Links between processes of one machine: each address listens on its own socket and dials the others. */
 
 import { once } from "node:events";
-import { chmodSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer, connect as dial, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { Envelope } from "../../../../../actors/message.js";
 import { type Fields, isCount, isOne, isText, record } from "../../../../../actors/shape.js";
 import type { Address } from "../../../../../actors/transaction.js";
@@ -26,6 +26,9 @@ export type SocketOptions = {
 
 /** Limit for bytes that wait for a peer that does not read. Beyond it, envelopes are lost. */
 const BACKLOG_BYTES = 64 * 1024 * 1024;
+/** How often a transport checks that its socket still exists. */
+const CHECK_EVERY_MS = 1000;
+const TEMPORARY_PREFIX = "ayes-links-";
 
 export class SocketTransport implements Transport {
   readonly #options: SocketOptions;
@@ -35,6 +38,7 @@ export class SocketTransport implements Transport {
   /** The last incarnation of each peer that has dialled. Links of earlier ones are refused. */
   readonly #epochs = new Map<Address, number>();
   #server: Server | undefined;
+  #checking: NodeJS.Timeout | undefined;
   #closed = false;
 
   constructor(options: SocketOptions, deliver: Deliver) {
@@ -44,28 +48,51 @@ export class SocketTransport implements Transport {
 
   /** Resolves once peers can dial this address. */
   async listen(): Promise<void> {
-    const path = socketPath(this.#options.folder, this.#options.self);
-    if (process.platform !== "win32") rmSync(path, { force: true });
-    this.#server = createServer((socket) => this.#accept(socket)).listen(path);
+    await this.#bind();
+    if (!this.#closed) this.#checking = setInterval(() => this.#restoreSocket(), CHECK_EVERY_MS).unref();
+  }
+
+  async #bind(): Promise<void> {
+    const { folder, self } = this.#options;
+    const path = socketPath(folder, self);
+    const isFile = process.platform !== "win32";
+    if (isFile) {
+      restoreFolder(folder);
+      rmSync(path, { force: true });
+    }
+    // Closing a server removes its path and keeps its connections, so this has to come first.
+    this.#server?.close();
+    // Without `exclusive`, a worker of `node:cluster` would ask its primary process to listen.
+    this.#server = createServer((socket) => this.#accept(socket)).listen({ path, exclusive: true });
     await once(this.#server, "listening");
-    if (process.platform !== "win32") chmodSync(path, 0o600);
+    if (isFile) chmodSync(path, 0o600);
+  }
+
+  /** Listens again if a clean-up of the temporary folder has removed the socket. The next check repeats an attempt that fails. */
+  #restoreSocket(): void {
+    const { folder, self } = this.#options;
+    if (this.#closed || process.platform === "win32" || existsSync(socketPath(folder, self))) return;
+    // A node that restarts meets the same error, and the supervisor reports it.
+    this.#bind().catch(() => undefined);
   }
 
   send(envelope: Envelope): void {
     if (this.#closed) return;
     const socket = this.#outgoing.get(envelope.target) ?? this.#dial(envelope.target);
-    if (socket.writableLength < BACKLOG_BYTES) socket.write(encodeFrame(envelope));
+    if (socket && socket.writableLength < BACKLOG_BYTES) socket.write(encodeFrame(envelope));
   }
 
   close(): void {
     this.#closed = true;
+    clearInterval(this.#checking);
     this.#server?.close();
     for (const socket of [...this.#outgoing.values(), ...this.#incoming]) socket.destroy();
   }
 
   /** Connects to a peer. What is written before it answers is kept; if it is not there, all of that is lost. */
-  #dial(peer: Address): Socket {
+  #dial(peer: Address): Socket | undefined {
     const { folder, detour, self, cluster, epoch } = this.#options;
+    if (process.platform !== "win32" && !isOwnFolder(folder)) return undefined;
     const socket = dial(detour === undefined ? socketPath(folder, peer) : socketPath(detour, `${self}-${peer}`));
     socket.on("error", () => socket.destroy());
     socket.on("close", () => {
@@ -82,7 +109,11 @@ export class SocketTransport implements Transport {
     let hello: Hello | undefined;
     this.#incoming.add(socket);
     socket.on("error", () => socket.destroy());
-    socket.on("close", () => this.#incoming.delete(socket));
+    socket.on("close", () => {
+      this.#incoming.delete(socket);
+      // The peer has probably died, and will dial again after its restart.
+      this.#restoreSocket();
+    });
     socket.on("data", (chunk) => {
       try {
         for (const frame of reader.push(chunk)) {
@@ -150,7 +181,29 @@ export async function makeSocketFolder(folder: string): Promise<string> {
     if (isMade(links) && (await canListen(links))) return links;
     rmSync(links, { recursive: true, force: true });
   }
-  return mkdtempSync(join(tmpdir(), "ayes-links-"));
+  return mkdtempSync(join(tmpdir(), TEMPORARY_PREFIX));
+}
+
+/** Creates the folder again if a clean-up has removed it. Another user may have taken its name in the meantime. */
+function restoreFolder(folder: string): void {
+  try {
+    // A data folder that was removed must stay removed, so only a temporary folder gets its parents back.
+    mkdirSync(folder, { mode: 0o700, recursive: basename(folder).startsWith(TEMPORARY_PREFIX) });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
+  }
+  if (!isOwnFolder(folder))
+    throw new Error(`${folder}, the folder for the nodes' sockets, was replaced by another user`);
+}
+
+function isOwnFolder(folder: string): boolean {
+  try {
+    const found = lstatSync(folder);
+    // Some file systems report one owner for all files. Inside the data folder, no other user can replace anything.
+    return found.isDirectory() && (found.uid === process.geteuid?.() || !basename(folder).startsWith(TEMPORARY_PREFIX));
+  } catch {
+    return false;
+  }
 }
 
 function isMade(folder: string): boolean {
@@ -167,7 +220,7 @@ async function canListen(folder: string): Promise<boolean> {
   const server = createServer();
   try {
     const listening = once(server, "listening");
-    server.listen(socketPath(folder, "tried"));
+    server.listen({ path: socketPath(folder, "tried"), exclusive: true });
     await listening;
     return true;
   } catch {
