@@ -5,6 +5,7 @@
  * 2. Closing a socket does not end a session that is busy. So a connection keeps its place in the pool while the server works on its
  *    statement, and the pool's size limits the sessions.
  * 3. One more connection, the probe, asks the server about these sessions. A connection is closed if its session is idle or missing.
+ *    A user sees only its own sessions, and a pool can change its user. So the probe logs in like the connections that it examines.
  * 4. A commit is never interrupted. A commit that waits for a standby would become visible, and be acknowledged, before the standby has it.
  * 5. A session that waits for a table's lock is ended. That and `UNPROBED_MS` do not apply to a connection that an ORM holds.
  */
@@ -37,7 +38,13 @@ type Socket = {
 };
 
 /** A connection that waits for the server. It has no session before the server's greeting. */
-export type Waiting = { socket: Socket; session: number | undefined };
+export type Waiting = {
+  socket: Socket;
+  session: number | undefined;
+  /** The driver's object. Connections with the same `login` have the same user and server. */
+  client: object;
+  login: string;
+};
 
 export type ServerSession = {
   id: number;
@@ -60,7 +67,8 @@ export type Probe = {
 export type WatchedPool = {
   /** The connections that wait, including those of the application. An ORM does not show which connection has a statement of Ayes. */
   waiting(): Waiting[];
-  probe(): Probe;
+  /** Logs in like this `Waiting.client`. */
+  probe(client: object): Probe;
   /** Sends a statement over each idle connection. Connections fail together, and each would otherwise cause a timeout. */
   testIdle(): void;
   isEnded(): boolean;
@@ -72,6 +80,7 @@ export type Abandoned = { readonly closed: Promise<void>; readonly isStalled: bo
 type Suspect = Waiting & {
   traffic: number;
   since: number;
+  probedAt?: number;
   wasIdle?: boolean;
   isStalled?: boolean;
   isAbandoned?: boolean;
@@ -83,7 +92,6 @@ export class Watchdog {
   readonly #rounds = new Rounds(() => this.#round());
   readonly #suspects = new Map<Socket, Suspect>();
   #alertUntil = 0;
-  #probedAt = 0;
 
   constructor(pool: WatchedPool) {
     this.#pool = pool;
@@ -120,14 +128,17 @@ export class Watchdog {
     for (const { socket, onClosed } of this.#suspects.values()) if (socket.destroyed) onClosed?.();
     if (this.#suspects.size === 0 && now > this.#alertUntil) return undefined;
     this.#sample(now);
-    for (const { socket, since, isAbandoned } of this.#suspects.values()) {
-      if (isAbandoned && (this.#pool.isEnded() || now - Math.max(since, this.#probedAt) > UNPROBED_MS)) cut(socket);
+    for (const { socket, since, probedAt = since, isAbandoned } of this.#suspects.values()) {
+      if (isAbandoned && (this.#pool.isEnded() || now - probedAt > UNPROBED_MS)) cut(socket);
     }
     const due = [...this.#suspects.values()].filter(
       ({ socket, since, isAbandoned }) => !socket.destroyed && (isAbandoned || now - since >= QUIET_MS),
     );
     // A probe fails when the database is unreachable, which the calls that time out report.
-    if (due.length > 0) await this.#examine(due).catch(() => undefined);
+    for (const [login, client] of new Map(due.map(({ login, client }) => [login, client]))) {
+      const alike = due.filter((suspect) => suspect.login === login);
+      await this.#examine(client, alike).catch(() => undefined);
+    }
     return ROUND_MS;
   }
 
@@ -144,14 +155,14 @@ export class Watchdog {
     }
   }
 
-  async #examine(due: readonly Suspect[]): Promise<void> {
-    const probe = this.#pool.probe();
+  async #examine(client: object, due: readonly Suspect[]): Promise<void> {
+    const probe = this.#pool.probe(client);
     const inTime = <T>(work: Promise<T>): Promise<T> => withinOrThrow(PROBE_MS, work, () => new Error("no answer"));
     try {
       const { sessions, isDirect } = await inTime(probe.sessions());
-      this.#probedAt = performance.now();
       let hasCut = false;
       for (const suspect of due) {
+        suspect.probedAt = performance.now();
         const own = isDirect ? sessions.find(({ id }) => id === suspect.session) : undefined;
         // After a failover the same id can belong to another client, so only the port proves whose session it is.
         const isProven = own?.clientPort !== undefined && own.clientPort === suspect.socket.localPort;

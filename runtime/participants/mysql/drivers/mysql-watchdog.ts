@@ -14,8 +14,10 @@ import {
   Watchdog,
 } from "../../database/watchdog.js";
 
+/** The name of a user may contain `@`, and that of a host may not. The limit overrides `sql_select_limit`. */
 const SESSIONS = `select id, command, state, time, host, id = connection_id() from information_schema.processlist
-  where user = substring_index(user(), '@', 1) or id = connection_id()`;
+  where user = left(user(), char_length(user()) - char_length(substring_index(user(), '@', -1)) - 1) or id = connection_id()
+  limit ${Number.MAX_SAFE_INTEGER}`;
 /** The states of a session that waits for its client. */
 const NETWORK = /^(?:Writing to net|Reading from net|Sending to client|Receiving from client)$/;
 
@@ -31,8 +33,6 @@ type Parts = {
 
 export class MysqlWatchdog {
   readonly #watchdog: Watchdog;
-  /** The latest connection that was given up. The probe connects with its settings. */
-  #model: object = {};
 
   constructor({ connect, idleCount, isEnded, ask }: Parts) {
     const test = async (): Promise<void> => {
@@ -43,7 +43,7 @@ export class MysqlWatchdog {
     };
     this.#watchdog = new Watchdog({
       waiting: () => [],
-      probe: () => probeLike(this.#model, ask),
+      probe: (core) => probeLike(core, ask),
       testIdle: () => void Promise.allSettled(Array.from({ length: idleCount() }, test)),
       isEnded,
     });
@@ -65,9 +65,10 @@ export class MysqlWatchdog {
       const core = pending.size > 0 ? coreOf(driven) : {};
       const socket = socketOf(core);
       if (!isOpenSocket(socket)) return void call(driven, "destroy");
-      this.#model = core;
       call(core, "on", "error", ignore);
-      const abandoned = this.#watchdog.abandon({ socket, session: Number(propertyAt(core, "threadId")) });
+      const login = String(propertyAt(core, "config", "user") ?? propertyAt(core, "opts", "user"));
+      const session = Number(propertyAt(core, "threadId"));
+      const abandoned = this.#watchdog.abandon({ socket, session, client: core, login });
       void Promise.allSettled(pending).then(() => cut(socket));
       // While a statement is pending, mariadb's `destroy` would send KILL, also to a commit that waits for a replica.
       void abandoned.closed.then(() => call(driven, "destroy"));

@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import type { BranchOptions } from "../../../api/participants.js";
 import { within } from "../../../async/deadline.js";
-import type { Statement } from "../../database/fragment.js";
+import { parametersOf, type Statement } from "../../database/fragment.js";
 import { Gate } from "../../database/statement-gate.js";
 import { STANDBY } from "../../read-only.js";
 import {
@@ -37,12 +37,19 @@ export type Library<Tx extends object> = {
    * PgBouncer can release the server connection in between, and the statement then never ends. So it gets literals there.
    */
   readonly describesFirst?: boolean;
+  /** Whether the library may use a pool of `pg`, which has the option `binary`. */
+  readonly mayBeBinary?: boolean;
   readonly schemaTool?: SchemaTool | undefined;
 };
+
+type Run = (text: string, parameters?: string[]) => Promise<Answer>;
+type Send = (statement: Statement, run: Run) => Promise<Answer>;
 
 /** How long the probe for a shared connection waits. A pool of one connection answers only after the probe's transaction. */
 const PROBE_MS = 200;
 const PROBE_DEADLINE_MS = 10_000;
+/** The bytes of this number are not valid UTF-8. */
+const GARBLED = "-200";
 
 export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   readonly #library: Library<Tx>;
@@ -50,18 +57,21 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   readonly schemaTool: SchemaTool | undefined;
   /** Where there is one connection for all: the session that keeps it after a promise. */
   #sharing: Session<Tx> | undefined;
+  /** Whether statements must have literals in place of parameters. Undefined until it is known. */
+  #isBinary: boolean | undefined;
 
   constructor(library: Library<Tx>) {
     this.#library = library;
     this.isSingle = library.isSingle ?? false;
     this.schemaTool = library.schemaTool;
+    this.#isBinary = library.mayBeBinary ? undefined : false;
   }
 
   async begin(settings: Settings, options: BranchOptions): Promise<Begun<Tx>> {
     const share = (session: Session<Tx> | undefined) => {
       if (this.isSingle) this.#sharing = session;
     };
-    const session = await CallbackSession.begin(this.#library, options, share);
+    const session = await CallbackSession.begin(this.#library, options, share, (...given) => this.#send(...given));
     try {
       const { rows } = await session.run(opening(settings));
       return { session, connection: Number(rows[0]?.connection) };
@@ -93,8 +103,21 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   }
 
   run(statement: Statement): Promise<Answer> {
-    const given = argumentsOf(this.#library.describesFirst ? asOneText([statement]) : statement);
-    return answered(this.#sharing?.run(statement) ?? this.#library.run(undefined, ...given), this).catch(this.#fail);
+    const sent = this.#library.describesFirst ? asOneText([statement]) : statement;
+    const run: Run = (...given) => this.#library.run(undefined, ...given);
+    return answered(this.#sharing?.run(statement) ?? this.#send(sent, run), this).catch(this.#fail);
+  }
+
+  /**
+   * With the option `binary`, `pg` garbles the numbers that a statement with parameters returns. Not every library shows its pool, so
+   * a query finds that out before the first such statement.
+   */
+  async #send(statement: Statement, run: Run): Promise<Answer> {
+    if (this.#isBinary === undefined && parametersOf(statement).length > 0) {
+      const { rows } = await run("select $1::text::integer as probe", [GARBLED]);
+      this.#isBinary = String(rows[0]?.probe) !== GARBLED;
+    }
+    return run(...argumentsOf(this.#isBinary ? asOneText([statement]) : statement));
   }
 
   /** The pool chooses the connection that is dropped. Each failure drops one, so none to a standby stays in use. */
@@ -112,7 +135,7 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
   readonly gate: Gate;
   /** The libraries do not tell. */
   readonly hasWritten = false;
-  readonly #run: (text: string, parameters?: string[]) => Promise<Answer>;
+  readonly #run: (statement: Statement) => Promise<Answer>;
   readonly #alert: () => void;
   readonly #leave: (error?: Error) => void;
   readonly #share: (session: Session<Tx> | undefined) => void;
@@ -127,10 +150,16 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
     ended: Promise<unknown>,
     leave: (error?: Error) => void,
     share: (session: Session<Tx> | undefined) => void,
+    send: Send,
   ) {
     this.gate = gate;
     this.handle = library.guard(tx, gate);
-    this.#run = (...given) => library.run(tx, ...given);
+    const run: Run = async (...given) => {
+      // After a late answer, the next statement would follow the rollback and commit by itself.
+      if (this.#isAborted) throw ROLLED_BACK;
+      return gate.admit(given[0], () => library.run(tx, ...given));
+    };
+    this.#run = (statement) => send(statement, run);
     this.#alert = () => library.spares?.().watchdog?.alert();
     this.#ended = ended;
     this.#leave = leave;
@@ -142,6 +171,7 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
     library: Library<Tx>,
     options: BranchOptions,
     share: (session: Session<Tx> | undefined) => void,
+    send: Send,
   ): Promise<CallbackSession<Tx>> {
     const gate = new Gate(TOKENS);
     return new Promise((begun, failed) => {
@@ -156,7 +186,7 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
             };
             queueMicrotask(() => {
               try {
-                begun(new CallbackSession(library, tx, gate, ended, leave, share));
+                begun(new CallbackSession(library, tx, gate, ended, leave, share, send));
               } catch (error) {
                 reject(error);
               }
@@ -177,10 +207,7 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
   async run(statement: Statement): Promise<Answer> {
     await this.gate.idle();
     if (this.gate.loss) throw this.gate.loss;
-    // After a late answer, the next statement would follow the rollback and commit by itself.
-    if (this.#isAborted) throw ROLLED_BACK;
-    const given = argumentsOf(statement);
-    return this.gate.admit(given[0], () => this.#run(...given));
+    return this.#run(statement);
   }
 
   share(): void {

@@ -44,7 +44,7 @@ const WAYS: Readonly<Record<string, Way>> = {
     shape: ["createQueryRunner", "transaction", "query"],
     begin: (db, work, { isolation }) =>
       isolation ? call(db, "transaction", isolation.toUpperCase(), work) : call(db, "transaction", work),
-    run: (at, ...given) => call(at, "query", ...given),
+    run: runTypeorm,
     guard: guardTypeorm,
     poolOf: (db) => Reflect.get(Reflect.get(db, "driver"), "master"),
   },
@@ -88,6 +88,12 @@ const WAYS: Readonly<Record<string, Way>> = {
   },
 };
 
+/** TypeORM answers an UPDATE or a DELETE with its rows and their count. */
+async function runTypeorm(at: object, text: string, parameters?: string[]): Promise<unknown> {
+  const result = await call(at, "query", text, parameters);
+  return Array.isArray(result) && Array.isArray(result[0]) ? result[0] : result;
+}
+
 function isTransaction(db: object): boolean {
   return Reflect.get(db, "isTransaction") === true;
 }
@@ -103,6 +109,8 @@ export function libraryOf<Tx extends object>(db: object, pool?: object): Library
   const way = Object.values(WAYS).find(({ shape }) => hasAll(db, shape));
   if (way?.isShared?.(db)) throw new AyesError("invalid", `postgres(): ${SHARED.says}`, { next: SHARED.next });
   if (way === WAYS.prisma) watchPrisma(db);
+  const describesFirst =
+    way === WAYS.postgresJs || (way === WAYS.drizzle && hasAll(objectAt(db, "session", "client"), ["unsafe"]));
   return (
     way && {
       transaction: (work, options, gate) => plainly(async () => way.begin(db, (tx) => work(tx as Tx), options, gate)),
@@ -110,8 +118,8 @@ export function libraryOf<Tx extends object>(db: object, pool?: object): Library
       guard: (tx, gate) => way.guard(tx, gate) as Tx,
       spares: () => sparesOf(pool ?? db),
       schemaTool: way.schemaTool,
-      describesFirst:
-        way === WAYS.postgresJs || (way === WAYS.drizzle && hasAll(objectAt(db, "session", "client"), ["unsafe"])),
+      describesFirst,
+      mayBeBinary: !describesFirst,
       isExhausted: () => isWaitedFor(pool ?? way.poolOf?.(db)),
     }
   );

@@ -3,7 +3,7 @@
 import type { Statement } from "../../database/fragment.js";
 import { call } from "../../database/library-objects.js";
 import { asOneText } from "../dialect.js";
-import { enqueue, type PgConnection, type PgQuery, queryClassOf } from "./pg-pipeline.js";
+import { enqueue, type PgConnection, type PgQuery, queryClassOf, submitQuery } from "./pg-pipeline.js";
 import { PreparedStatements } from "./pg-prepared.js";
 
 type Take = (error: unknown, result?: unknown) => void;
@@ -16,11 +16,12 @@ export function sendFirst(client: object, begin: readonly Statement[], given: re
     call(client, "query", asOneText(begin), (error: unknown) => error && fail(error));
     return call(client, "query", ...given);
   }
-  const query = beginning(new Query(...given), begin, fail, PreparedStatements.of(client));
-  if (query.callback) return void call(client, "query", query);
+  const query = new Query(...given);
+  const methods = beginning(query, begin, fail, PreparedStatements.of(client));
+  if (query.callback) return submitQuery(client, query, methods);
   return new Promise((resolve, reject) => {
     query.callback = (error, result) => (error ? reject(error) : resolve(result));
-    call(client, "query", query);
+    submitQuery(client, query, methods);
   }).catch((error: object) => {
     // As the client does it: else the error would not say where the program has sent it.
     Error.captureStackTrace(error);
@@ -40,40 +41,39 @@ function beginning(
   begin: readonly Statement[],
   fail: Take,
   prepared: PreparedStatements | undefined,
-): PgQuery {
+): Partial<PgQuery> & ThisType<PgQuery> {
   const { submit, handleRowDescription, handleCommandComplete, handleError } = query;
   let left = begin.length;
   let before = "";
   let isSent = false;
-  return Object.assign(query, {
+  return {
     submit(connection: PgConnection) {
-      if (!query.requiresPreparation()) {
+      if (!this.requiresPreparation()) {
         before = `${asOneText(begin)}; `;
-        query.text = before + query.text;
         isSent = true;
-        return submit.call(query, connection);
+        return submit.call(Object.create(this, { text: { value: before + this.text } }), connection);
       }
       connection.stream.cork?.();
       try {
         for (const statement of begin) enqueue(connection, statement, prepared);
-        return submit.call(query, connection);
+        return submit.call(this, connection);
       } finally {
         connection.stream.uncork?.();
         isSent = true;
       }
     },
     handleRowDescription(...about: unknown[]) {
-      if (left <= 0) handleRowDescription.apply(query, about);
+      if (left <= 0) handleRowDescription.apply(this, about);
     },
     handleCommandComplete(...about: unknown[]) {
       left -= 1;
-      if (left < 0) handleCommandComplete.apply(query, about);
+      if (left < 0) handleCommandComplete.apply(this, about);
     },
     handleError(error: { position?: string }, ...more: unknown[]) {
       // A value that cannot be sent is no answer of the server.
       if (isSent && left > 0) fail(error);
       if (error.position) error.position = String(Number(error.position) - before.length);
-      handleError.call(query, error, ...more);
+      handleError.call(this, error, ...more);
     },
-  });
+  };
 }

@@ -56,9 +56,11 @@ export class GuardedClient<Handle extends object> {
     const { text } = (asked ?? {}) as { text?: unknown };
     if (typeof text !== "string") return asked;
     const rewritten = this.#gate.pass(text);
-    if (isSubmitted(asked)) return Object.assign(asked, { text: rewritten });
+    if (rewritten === text) return asked;
+    // A tracer has made the text read-only if this object was sent before.
+    if (isSubmitted(asked)) return Object.defineProperty(asked, "text", { value: rewritten });
     // A prepared statement is known by its name, which belongs to the text that it had.
-    return rewritten === text ? asked : { ...(asked as object), text: rewritten, name: undefined };
+    return { ...(asked as object), text: rewritten, name: undefined };
   }
 
   /** The same callback, whose error is noted. */

@@ -15,7 +15,8 @@ export type PgConnection = {
   sync(): void;
 };
 export type PgQuery = {
-  text: string;
+  readonly text: string;
+  name?: string;
   callback?: (error: unknown, result?: unknown) => void;
   requiresPreparation(): boolean;
   submit(connection: PgConnection): unknown;
@@ -30,6 +31,27 @@ export function queryClassOf(client: object): (new (...given: unknown[]) => PgQu
   return connection && !propertyAt(connection, "writer") ? Reflect.get(client.constructor, "Query") : undefined;
 }
 
+/**
+ * Passes a query with methods of our own to the client. Tracers wrap `query`. They may make the text read-only, or pass on a shallow copy
+ * that has a comment in its text and no prototype. So the methods must use `this`, and must not assign to the text.
+ */
+export function submitQuery(client: object, query: PgQuery, methods: Partial<PgQuery> & ThisType<PgQuery>): void {
+  const prototype: PgQuery = Object.getPrototypeOf(query);
+  const { submit = prototype.submit, handleError = prototype.handleError } = methods;
+  // The client calls one of these two methods first.
+  const restoring = <Given extends unknown[]>(method: (...given: Given) => unknown) =>
+    function (this: PgQuery, ...given: Given): unknown {
+      return method.apply(Object.setPrototypeOf(this, prototype), given);
+    };
+  // A client in pipeline mode refuses a copy. Tracers copy no query that has a name, and the empty name is that of the unnamed statement.
+  if (propertyAt(client, "pipeline")) query.name = "";
+  call(
+    client,
+    "query",
+    Object.assign(query, methods, { submit: restoring(submit), handleError: restoring(handleError) }),
+  );
+}
+
 /** Resolves like `query` with a text of several statements. After a failure, the server skips the remaining statements. */
 export async function sendAll(
   client: object,
@@ -37,20 +59,21 @@ export async function sendAll(
   prepared?: PreparedStatements,
 ): Promise<unknown> {
   const [only, second] = statements;
-  if (only !== undefined && second === undefined && !(prepared && only instanceof Reusable))
-    return call(client, "query", ...argumentsOf(only));
+  // With the option `binary`, the client would ask for binary results, in which it garbles numbers.
+  const isPlain = !(prepared && only instanceof Reusable) && !propertyAt(client, "binary");
+  if (only !== undefined && second === undefined && isPlain) return call(client, "query", ...argumentsOf(only));
   const Query = statements.some((one) => parametersOf(one).length > 0) && queryClassOf(client);
   if (!Query) return call(client, "query", asOneText(statements));
   return new Promise((resolve, reject) => {
     const query = new Query(loggedText(statements));
     query.callback = (error, result) => (error ? reject(error) : resolve(result));
-    query.submit = (connection) => {
+    const submit = (connection: PgConnection): void => {
       connection.stream.cork?.();
       for (const statement of statements) enqueue(connection, statement, prepared);
       connection.sync();
       connection.stream.uncork?.();
     };
-    call(client, "query", query);
+    submitQuery(client, query, { submit });
   });
 }
 

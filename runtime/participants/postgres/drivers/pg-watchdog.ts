@@ -29,7 +29,7 @@ export function watchdogOfPool(pool: object): Watchdog | undefined {
   if (!hasAll(pool, ["Client"]) || !Array.isArray(propertyAt(pool, "_clients"))) return undefined;
   return watchdogOf(pool, {
     waiting: () => (propertyAt(pool, "_clients") as object[]).flatMap((client) => waitingOf(client) ?? []),
-    probe: () => probeOver(Reflect.construct(Reflect.get(pool, "Client"), [propertyAt(pool, "options")])),
+    probe: (client) => probeOver(clientLike(client, Reflect.get(pool, "Client"), objectAt(pool, "options"))),
     testIdle: () => repeat(Number(propertyAt(pool, "idleCount")), () => call(pool, "query", "select 1")),
     isEnded: () => propertyAt(pool, "ending") === true,
   });
@@ -42,8 +42,8 @@ export function watchdogOfKnex(knex: object): Watchdog | undefined {
   return watchdogOf(pool, {
     waiting: () =>
       (propertyAt(pool, "used") as object[]).flatMap((used) => waitingOf(objectAt(used, "resource")) ?? []),
-    probe: () =>
-      probeOver(Reflect.construct(Reflect.get(driver, "Client"), [propertyAt(knex, "client", "connectionSettings")])),
+    probe: (client) =>
+      probeOver(clientLike(client, Reflect.get(driver, "Client"), objectAt(knex, "client", "connectionSettings"))),
     testIdle: () => repeat(Number(call(pool, "numFree")), () => call(knex, "raw", "select 1")),
     isEnded: () => propertyAt(pool, "destroyed") === true,
   });
@@ -86,7 +86,20 @@ function waitingOf(client: object): Waiting | undefined {
   // The watchdog may close the socket, and an error without a listener would end the process.
   call(client, "off", "error", ignore);
   call(client, "on", "error", ignore);
-  return { socket, session: (propertyAt(client, "processID") as number | null) ?? undefined };
+  const session = (propertyAt(client, "processID") as number | null) ?? undefined;
+  return { socket, session, client, login: loginOf(client) };
+}
+
+function loginOf(client: object): string {
+  return JSON.stringify(["user", "host", "port", "database"].map((name) => propertyAt(client, name)));
+}
+
+/** The current settings of the pool are preferred, because the password of an older connection may have expired. */
+function clientLike(model: object, Client: new (settings: object) => object, current: object): object {
+  const client = new Client(current);
+  if (loginOf(client) === loginOf(model)) return client;
+  const stream = { value: propertyAt(current, "stream") };
+  return new Client(Object.create(objectAt(model, "connectionParameters"), { stream }));
 }
 
 function probeOver(client: object): Probe {
