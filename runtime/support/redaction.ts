@@ -4,8 +4,11 @@ const HIDDEN = "***";
 
 /** The end of a scheme, and a user. A URL that was mistaken for a path has only one slash. */
 const USER = /\w:\/\/?[^\s:/["]{0,256}:/;
-/** What follows the colon is a port if the URL ends without an `@`, or if the `@` begins a path segment, as in `/@scope`. */
-const PORT = /\d{1,5}(?:[/?,.:;)'`\\][^\s@"]{0,1024})?(?:[\s"]|$|\/@)/;
+/**
+ * What follows the colon is a port if the URL ends without an `@`, if the `@` begins a path segment, as in `/@scope`, or if it stands in
+ * a parameter.
+ */
+const PORT = /\d{1,5}(?:(?:[/?,.:;)'`\\][^\s@"]{0,1024})?(?:[\s"]|$|\/@)|\/[\w.%-]{0,256}\?\w{1,32}=)/;
 /** A password that was not escaped can contain any character, so it ends at the last `@`. The bounds keep the search linear. */
 const PASSWORD = /[^@\n]{0,4096}(?:@[^\s"]{0,256})?(?=@)/;
 

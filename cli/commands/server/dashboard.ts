@@ -1,6 +1,7 @@
 /** `ayes dashboard`: serves the dashboard, the HTTP API and the metrics for a database or etcd, until a signal comes. */
 
 import { resolve } from "node:path";
+import { etcdAddress, isEtcd } from "../../../runtime/engines/etcd/client/address.js";
 import { isStoreUrl } from "../../../runtime/engines/urls.js";
 import type { Command } from "../../terminal/command.js";
 import { withCertificates } from "../../terminal/credentials.js";
@@ -94,5 +95,14 @@ async function checkTokenFile(file: string): Promise<string> {
 
 /** The page shows this name, so it must not have the user, the password or the parameters of the URL. */
 function nameOf(url: string): string {
-  return url.replace(/\/\/.*@/, "//").replace(/[?#].*/, "");
+  const scheme = url.slice(0, url.indexOf(":") + 1);
+  if (scheme === "sqlite:") return url;
+  if (isEtcd(url)) {
+    const { members, prefix } = etcdAddress(url);
+    return `${scheme}//${members.map(({ host }) => host).join(",")}/${prefix.slice(0, -1)}`;
+  }
+  // Drivers accept some URLs that the standard refuses, such as one with a user and no host.
+  if (!URL.canParse(url)) return `${scheme}//`;
+  const { host, pathname } = new URL(url);
+  return `${scheme}//${host}${pathname}`;
 }

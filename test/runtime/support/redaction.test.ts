@@ -24,12 +24,14 @@ t.test("credentials are hidden, and the rest of the text is kept", async (t) => 
   }
   for (const form of [
     "pg://db?password=%&ssl=1",
+    "pg://db:1/a?user=me@shop&password=%",
     "https://%@git/a",
     "https://a/?api_key=%",
     "host=db password=% port=1",
     '"me:%@db:1/a"',
   ])
     t.equal(redactUrls(form.replace("%", "sesame")), form.replace("%", "***"));
+  t.equal(redactUrls("pg://db:1/a?password=open@sesame"), "pg://db:1/a?password=***");
   for (const text of [
     "pg://me@db:1/a",
     "http://a:1: ask ann@x",

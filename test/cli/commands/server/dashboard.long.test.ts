@@ -63,6 +63,14 @@ t.test("PostgreSQL", { skip: SKIP.PostgreSQL }, async (t) => {
   await query(`create role viewer login; alter role viewer set default_transaction_read_only = on;
     grant usage on schema queue to viewer; grant select on all tables in schema queue to viewer`);
   const viewer = ["--url", url.replace("ayes@", "viewer:hidden@"), "--schema", "queue"];
+  await query(`create role "viewer@shop" login in role viewer`);
+  await withDashboard(
+    t,
+    ["--url", `${url}&user=viewer@shop&password=hidden`, "--schema", "queue", "--read-only"],
+    async (ask) => {
+      t.match(await ask("GET", "/v1/status"), { body: { name: "postgres://localhost/shop1" } });
+    },
+  );
   await checkEngine(t, app, viewer, owner);
   await app.close();
   await pool.end();
