@@ -11,22 +11,14 @@ import { AyesError } from "../../api/errors.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { refusal, shownKey } from "../../encoding/user-keys.js";
 import type { RowsPart } from "../../jobs/tables/commits.js";
-import type {
-  Closing,
-  KeyBranch,
-  KeyTables,
-  Locks,
-  PacketLimit,
-  WrittenKey,
-} from "../../participants/database/adapter.js";
+import type { Closing, KeyBranch, KeyTables, Locks, WrittenKey } from "../../participants/database/adapter.js";
 import type { Statement } from "../../participants/database/fragment.js";
 import { CHANGES_TABLE, KEYS_TABLE, keyIn } from "../../participants/database/key-tables.js";
+import { requireRoom } from "../../participants/database/statements.js";
 import type { KeyReader } from "./reads.js";
 
 /** Keys that a transaction locks one by one. One with more commits alone: locks take memory of the server. */
 export const LOCKS_MOST = 100;
-/** Room for the decision, which goes with the rest. */
-const OTHER_BYTES = 10_000;
 const RECORDS = hiddenKey(["answer"]);
 const UNREADABLE = /\p{Cc}/u;
 const COLUMNS = ["encoded", "name", "value", "bytes", "version", "expires"] as const;
@@ -163,15 +155,6 @@ export class KeyWriter {
       ...(gone.length > 0 ? [`delete from ${table} where encoded in (${gone.map(bytes).join(", ")})`] : []),
     ];
   }
-}
-
-/** Refuses what the database would take for a broken line. */
-function requireRoom(statements: readonly string[], limit: PacketLimit): void {
-  const bytes = statements.reduce((sum, { length }) => sum + length, OTHER_BYTES);
-  if (bytes <= limit.bytes) return;
-  const [needs, takes] = [bytes, limit.bytes].map((size) => Math.ceil(size / 2 ** 20));
-  const detail = `the database accepts packets of up to ${takes} MiB, and this transaction needs ${needs} MiB`;
-  throw new AyesError("too-large", detail, { next: `raise ${limit.setting}, or write less in one transaction` });
 }
 
 /** Throws for what needs nodes. */

@@ -91,7 +91,7 @@ function batchesOf(endings: readonly Ending[]): Ending[][] {
 
 /** A failure writes all errors of its job again, and its notice has a copy of the data. */
 function sizeOf(ending: Ending): number {
-  if (ending.kind !== "failed") return ending.kind === "done" ? (ending.result?.length ?? 0) : 0;
+  if (ending.kind !== "failed") return ending.kind === "done" ? Buffer.byteLength(ending.result ?? "") : 0;
   const { attempt, data = "" } = ending.job;
-  return ending.error.length * Math.min(attempt, 25) + (needsNotice(ending) ? data.length : 0);
+  return Buffer.byteLength(ending.error) * Math.min(attempt, 25) + (needsNotice(ending) ? Buffer.byteLength(data) : 0);
 }

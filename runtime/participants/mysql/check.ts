@@ -9,8 +9,6 @@ const OLDEST = { mariadb: [10, 5], mysql: [8, 0] } as const;
 const SETTINGS = ["version", "innodb_flush_log_at_trx_commit", "log_bin", "sync_binlog", "wsrep_on"] as const;
 /** Tables that are named; more are counted. */
 const NAMED_MOST = 5;
-/** The default of `sql_select_limit` is above this on every platform. */
-const MIN_SELECT_LIMIT = 2 ** 31;
 
 type Settings = Partial<Record<(typeof SETTINGS)[number], string>>;
 
@@ -18,7 +16,7 @@ export async function findingsOf(connection: DriverConnection, role: "prepares" 
   const names = SETTINGS.map((name) => `'${name}'`).join(", ");
   const rows = await connection.ask(`show global variables where variable_name in (${names})`);
   const settings = Object.fromEntries(rows.map(([name, value]) => [String(name), String(value)])) as Settings;
-  const found = [flushOf(settings), logOf(settings), await tablesOf(connection), ...(await sessionOf(connection))];
+  const found = [flushOf(settings), logOf(settings), await tablesOf(connection), await formatOf(connection)];
   if (role === "prepares") {
     found.push(ageOf(settings), clusterOf(settings), replicasOf(settings), await rightsOf(connection));
   }
@@ -80,28 +78,19 @@ function replicasOf({ version = "", log_bin }: Settings): Finding | undefined {
   return { prevents: false, says, next };
 }
 
-/** A pool can set these for its own sessions. They prevent nothing, because a database that holds no keys or jobs can work with them. */
-async function sessionOf(connection: DriverConnection): Promise<Finding[]> {
+/** A pool can set this for its own sessions. It prevents nothing, because a database that holds no keys or jobs can work with it. */
+async function formatOf(connection: DriverConnection): Promise<Finding | undefined> {
   const rows = await connection.ask(
-    "show session variables where variable_name in ('log_bin', 'sql_log_bin', 'binlog_format', 'sql_select_limit')",
+    "show session variables where variable_name in ('log_bin', 'sql_log_bin', 'binlog_format')",
   );
   const session: Record<string, string> = Object.fromEntries(rows.map((row) => row.map(String)));
-  const found: Finding[] = [];
-  if (session.log_bin === "ON" && session.sql_log_bin !== "OFF" && session.binlog_format === "STATEMENT") {
-    found.push({
-      prevents: false,
-      says: "the database has binlog_format = STATEMENT, with which InnoDB refuses writes in read committed. Ayes cannot write keys or run jobs in this database",
-      next: "set binlog_format = ROW, both with SET GLOBAL and in the configuration file",
-    });
-  }
-  if (Number(session.sql_select_limit) < MIN_SELECT_LIMIT) {
-    found.push({
-      prevents: false,
-      says: `the database truncates the results of queries (sql_select_limit = ${session.sql_select_limit}), so Ayes can miss rows`,
-      next: "set sql_select_limit = DEFAULT for the connections of this pool",
-    });
-  }
-  return found;
+  if (session.log_bin !== "ON" || session.sql_log_bin === "OFF" || session.binlog_format !== "STATEMENT")
+    return undefined;
+  return {
+    prevents: false,
+    says: "the database has binlog_format = STATEMENT, with which InnoDB refuses writes in read committed. Ayes cannot write keys or run jobs in this database",
+    next: "set binlog_format = ROW, both with SET GLOBAL and in the configuration file",
+  };
 }
 
 async function rightsOf(connection: DriverConnection): Promise<Finding | undefined> {

@@ -4,28 +4,21 @@ import { AyesError } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
 import type { Statement } from "../database/fragment.js";
-import { lockMsOf } from "../database/lock-timeout.js";
 import { withinText } from "../error-labels.js";
 import { isReadOnly } from "../read-only.js";
 import type { DriverConnection, DriverPool } from "./drivers/pools.js";
 import { explain, numberOf, SERVER_ERRORS } from "./errors.js";
+import { askOne, type Product, send } from "./session.js";
 
-export type Connection = DriverConnection & {
-  readonly isMariadb: boolean;
-  /** Sends statements in one round trip where the server takes a block of them: MariaDB does, MySQL does not. */
-  send(statements: readonly Statement[]): Promise<readonly Row[]>;
-};
+export type Connection = DriverConnection &
+  Product & {
+    /** The default database of the pool. A transaction function can change that of its connection with USE. */
+    readonly database: string | undefined;
+    /** Sends statements in one round trip where the server takes a block of them: MariaDB does, MySQL does not. */
+    send(statements: readonly Statement[]): Promise<readonly Row[]>;
+  };
 
 type Asking = Pick<DriverConnection, "ask">;
-
-const IS_READ_ONLY = "concat(@@global.read_only) not in ('0', 'OFF')";
-const READ_ONLY = "read_only is set, as on a replica";
-/**
- * A statement for `send` that fails on a replica. A replica can lag, so what it lacks proves nothing. The server itself would let an
- * administrator write there, and anybody read.
- */
-export const ON_PRIMARY = `if ${IS_READ_ONLY} then
-  signal sqlstate 'HY000' set mysql_errno = ${SERVER_ERRORS.readOnly}, message_text = '${READ_ONLY}'; end if`;
 
 /** How long a question outside of any transaction waits for a connection. */
 const PATIENCE_MS = 10_000;
@@ -33,8 +26,11 @@ const PATIENCE_MS = 10_000;
 const TRIES = 11;
 
 export class Server {
+  /** Only keys and jobs make large statements, so the key tables read this setting. */
+  packetBytes: number = Number.POSITIVE_INFINITY;
   readonly #pool: DriverPool;
   #isMariadb: boolean | undefined;
+  #database: string | undefined;
 
   constructor(pool: DriverPool) {
     this.#pool = pool;
@@ -86,14 +82,26 @@ export class Server {
   }
 
   async wrap(connection: DriverConnection): Promise<Connection> {
-    const isMariadb = await this.isMariadb(connection);
-    return { ...connection, isMariadb, send: senderOf(connection, isMariadb) };
+    if (this.#database === undefined) {
+      const [[version, database] = []] = await connection.ask("select version(), database() limit 1");
+      this.#isMariadb ??= /mariadb/i.test(String(version));
+      if (typeof database === "string") this.#database ??= database;
+    }
+    const product = await this.productOf(connection);
+    const ask = naming(connection);
+    return {
+      ...connection,
+      ...product,
+      database: this.#database,
+      ask: (text) => askOne(ask, product, text),
+      send: (statements) => send(ask, product, statements),
+    };
   }
 
   /** Asks over this connection, unless the answer is known. */
-  async isMariadb(connection: Asking): Promise<boolean> {
-    this.#isMariadb ??= /mariadb/i.test(String((await connection.ask("select version()"))[0]?.[0]));
-    return this.#isMariadb;
+  async productOf(connection: Asking): Promise<Product> {
+    this.#isMariadb ??= /mariadb/i.test(String((await connection.ask("select version() limit 1"))[0]?.[0]));
+    return { isMariadb: this.#isMariadb, packetBytes: this.packetBytes };
   }
 
   /** Drivers wait for ever, or for a time of their own, while all connections are taken. */
@@ -110,57 +118,10 @@ export class Server {
   }
 }
 
-/** MySQL has no IF outside of stored programs. */
-async function requirePrimary(connection: Asking): Promise<readonly Row[]> {
-  const [row] = await connection.ask(`select ${IS_READ_ONLY}`);
-  if (Number(row?.[0]) === 0) return [];
-  throw Object.assign(new Error(READ_ONLY), { errno: SERVER_ERRORS.readOnly });
-}
-
-export function senderOf(connection: Asking, isMariadb: boolean): Connection["send"] {
-  // The drivers differ in whether an error names its statement. The property is hidden, because the statement holds values.
-  const ask = (text: string) =>
+/** The drivers differ in whether an error names its statement. The property is hidden, because the statement holds values. */
+function naming(connection: Asking): Asking["ask"] {
+  return (text) =>
     connection.ask(text).catch((error: unknown) => {
       throw Object.defineProperty(Object(error), "statement", { value: text, configurable: true });
     });
-  return async (statements) => {
-    const asked = statements.map(String);
-    // With `completion_type`, a plain COMMIT or ROLLBACK would begin another transaction or close the connection.
-    const texts = asked.map((text) =>
-      text === "commit" || text === "rollback" ? `${text} and no chain no release` : text,
-    );
-    if (isMariadb) return ask(`begin not atomic ${texts.join("; ")}; end`);
-    let rows: readonly Row[] = [];
-    for (const text of texts) {
-      const answer = await (text === ON_PRIMARY ? requirePrimary(connection) : ask(text));
-      if (answer.length > 0) rows = answer;
-    }
-    return rows;
-  };
-}
-
-/** Settings of a session for the time of a branch. */
-function limitsOf({ isMariadb }: Connection, deadlineMs: number): [name: string, value: number][] {
-  const milliseconds = Math.max(1, Math.ceil(deadlineMs));
-  const seconds = Math.ceil(milliseconds / 1000);
-  const locks: [string, number] = ["innodb_lock_wait_timeout", Math.ceil(lockMsOf(milliseconds) / 1000)];
-  // The last setting closes the connection of a frozen process, which releases its locks.
-  // MySQL's limit for statements covers only queries, so the wait for the lock of a table needs its own.
-  if (!isMariadb) {
-    return [locks, ["max_execution_time", milliseconds], ["lock_wait_timeout", seconds], ["wait_timeout", seconds]];
-  }
-  return [locks, ["max_statement_time", milliseconds / 1000], ["idle_transaction_timeout", seconds]];
-}
-
-/** Sets what no statement may take longer than. What the session had is kept beside it. */
-export function limit(connection: Connection, deadlineMs: number): string {
-  const limits = limitsOf(connection, deadlineMs);
-  const kept = limits.map(([name]) => `@ayes_${name} = @@${name}`);
-  return `set ${[...kept, ...limits.map(([name, value]) => `${name} = ${value}`)].join(", ")}`;
-}
-
-/** Puts back what the session had, for the next user of the connection. */
-export function unlimit(connection: Connection): string {
-  const settings = limitsOf(connection, 0).map(([name]) => `${name} = @ayes_${name}`);
-  return `set ${settings.join(", ")}`;
 }

@@ -5,14 +5,18 @@ import { notOpen } from "../database/application-transaction.js";
 import type { ApplicationTransaction, Connections, Reserved } from "../database/connections.js";
 import type { Statement } from "../database/fragment.js";
 import { ReservedConnection } from "../database/reserved-connection.js";
-import { type Connection, type Server, senderOf } from "./connection.js";
+import type { Connection, Server } from "./connection.js";
 import { connectionOf, type Enqueue } from "./drivers/application-transactions.js";
 import { numberOf } from "./errors.js";
+import { failIf, messagesOf } from "./session.js";
 
 /** The number of the error that `REQUIRE_TRANSACTION` raises. The server has no error with this number. */
 const NO_TRANSACTION = 45_001;
-const REQUIRE_TRANSACTION = `if @@in_transaction = 0 and @@autocommit = 1 then
-  signal sqlstate '25000' set mysql_errno = ${NO_TRANSACTION}, message_text = 'no transaction is open'; end if`;
+const REQUIRE_TRANSACTION = failIf(
+  "@@in_transaction = 0 and @@autocommit = 1",
+  NO_TRANSACTION,
+  "no transaction is open",
+);
 /** MySQL ignores a savepoint outside of a transaction, so its release fails there. */
 const REQUIRE_SAVEPOINT = ["savepoint ayes_open", "release savepoint ayes_open"];
 const NO_SAVEPOINT = 1305;
@@ -34,9 +38,9 @@ export class MysqlConnections implements Connections {
     const { library, use } = connectionOf(given);
     const send = async (ask: Enqueue, statements: readonly Statement[]): Promise<readonly Row[]> => {
       try {
-        if (await this.#server.isMariadb({ ask }))
-          return await senderOf({ ask }, true)([REQUIRE_TRANSACTION, ...statements]);
-        return await sendTogether(ask, [...REQUIRE_SAVEPOINT, ...statements]);
+        const product = await this.#server.productOf({ ask });
+        const check = product.isMariadb ? [REQUIRE_TRANSACTION] : REQUIRE_SAVEPOINT;
+        return await sendTogether(ask, messagesOf(product, [...check, ...statements]));
       } catch (error) {
         throw numberOf(error) === NO_TRANSACTION || numberOf(error) === NO_SAVEPOINT ? notOpen(library) : error;
       }
@@ -59,9 +63,9 @@ export class MysqlConnections implements Connections {
  * MySQL has no blocks, so all statements enter the driver's queue at once. The driver continues after a failure, and therefore each
  * statement that writes must contain the dialect's `guardedZero`.
  */
-async function sendTogether(ask: Enqueue, statements: readonly Statement[]): Promise<readonly Row[]> {
+async function sendTogether(ask: Enqueue, texts: readonly string[]): Promise<readonly Row[]> {
   let rows: readonly Row[] = [];
-  for (const answer of await Promise.allSettled(statements.map((text) => ask(String(text))))) {
+  for (const answer of await Promise.allSettled(texts.map((text) => ask(text)))) {
     if (answer.status === "rejected") throw answer.reason;
     if (answer.value.length > 0) rows = answer.value;
   }

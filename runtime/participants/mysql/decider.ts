@@ -17,7 +17,7 @@ import {
   VERDICT_MS,
 } from "../database/decision-rows.js";
 import { findingsOf } from "./check.js";
-import { type Connection, limit, ON_PRIMARY, type Server, unlimit } from "./connection.js";
+import type { Connection, Server } from "./connection.js";
 import { MysqlConnections } from "./connections.js";
 import { MysqlDecidingBranch } from "./deciding-branch.js";
 import { explain } from "./errors.js";
@@ -26,6 +26,7 @@ import { MysqlKeys } from "./key-tables.js";
 import { MysqlLayout } from "./layout.js";
 import { end } from "./prepared-transactions.js";
 import { createDecisionTable, mayBeMissing, placeOf } from "./schema.js";
+import { END_READ, limit, ON_PRIMARY, unlimit } from "./session.js";
 import { listed } from "./xa/recover.js";
 
 const NOW_MS = "floor(unix_timestamp(now(3)) * 1000)";
@@ -60,8 +61,8 @@ export class MysqlDecider implements DecidingAdapter<object> {
 
   formerScope(): Promise<string | undefined> {
     return this.#server.use(async (connection) => {
-      const [row] = await connection.ask("select database()");
-      return typeof row?.[0] === "string" ? read(connection, placeOf(row[0]) + DECISIONS_TABLE, SCOPE_ROW) : undefined;
+      const { database } = connection;
+      return database === undefined ? undefined : read(connection, placeOf(database) + DECISIONS_TABLE, SCOPE_ROW);
     });
   }
 
@@ -102,10 +103,10 @@ export class MysqlDecider implements DecidingAdapter<object> {
   async forget(txns: readonly string[]): Promise<void> {
     const { table } = await this.#log.get();
     await this.#server.use(async (connection) => {
-      await connection.send([ON_PRIMARY]);
       // Found first and deleted by their keys: a search that deletes would lock the rows of commits under way.
-      const old = await connection.ask(`select txn from ${table} where said like 'aborted %'
-        and cast(substring(said, 9) as unsigned) < ${NOW_MS} - ${RULED_OUT_S * 1000} limit ${MANY}`);
+      const query = `select txn from ${table} where said like 'aborted %'
+        and cast(substring(said, 9) as unsigned) < ${NOW_MS} - ${RULED_OUT_S * 1000} limit ${MANY}`;
+      const old = await connection.send([ON_PRIMARY, query, END_READ]);
       const keys = [...txns, ...old.map(([txn]) => String(txn))].map(quotedId);
       for (let from = 0; from < keys.length; from += MANY) {
         await connection.send([`delete from ${table} where txn in (${keys.slice(from, from + MANY)})`, "commit"]);
@@ -124,13 +125,12 @@ export class MysqlDecider implements DecidingAdapter<object> {
 
 /** Finds the decision log with its scope, or creates it. */
 async function findLog(connection: Connection): Promise<DecisionTable> {
-  const [row] = await connection.ask("select database()");
-  if (typeof row?.[0] !== "string") {
+  if (connection.database === undefined) {
     throw new AyesError("invalid", "the pool has no default database in which to keep the decision log", {
       next: "set the pool's `database` option",
     });
   }
-  const place = placeOf(row[0]);
+  const place = placeOf(connection.database);
   const table = place + DECISIONS_TABLE;
   const found = await read(connection, table, SCOPE_ROW).catch(async (error) => {
     if (!mayBeMissing(error)) throw error;

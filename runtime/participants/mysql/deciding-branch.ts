@@ -9,8 +9,9 @@ import type { Row } from "../database/adapter.js";
 import { AdapterBranch } from "../database/branch.js";
 import { committedText, OLDEST_S } from "../database/decision-rows.js";
 import type { Statement } from "../database/fragment.js";
-import { type Connection, limit, ON_PRIMARY, unlimit } from "./connection.js";
+import type { Connection } from "./connection.js";
 import { explain, isRefusal, numberOf, SERVER_ERRORS } from "./errors.js";
+import { limit, ON_PRIMARY, unlimit } from "./session.js";
 
 /** It goes with the transaction: by it a commit finds out whether that is still the same one. */
 const MARK = "ayes_decides";
@@ -21,6 +22,9 @@ const SILENT =
 /** How statements begin that commit or end the transaction before they run. */
 const ENDS_IT =
   /^\s*(?:alter|analyze(?:\s+\w+)?\s+tables?|begin(?!\s+not)|cache|change|check\s|commit|create(?!(?:\s+or\s+replace)?\s+temporary)|drop(?!\s+temporary)|flush|grant|install|load\s+index|lock|optimize|rename|repair|reset|revoke|rollback(?!(?:\s+work)?\s+to\s)|set\s+password|set\s[\s\S]*\bautocommit|start|stop|truncate|uninstall|xa)\b/i;
+
+/** MariaDB's prefix for any statement. */
+const WITH_SETTINGS = /^\s*set\s+statement\s[\s\S]*?\sfor\s/i;
 
 type DecidingParts = {
   connection: Connection;
@@ -48,6 +52,7 @@ export class MysqlDecidingBranch extends AdapterBranch<object> implements Decidi
     const kept = "@ayes_began = unix_timestamp(), @ayes_autocommit = @@autocommit, autocommit = 0";
     const isolate = isolation ? [`set transaction isolation level ${isolation}`] : [];
     const settings = `${limit(connection, deadlineMs)}, ${kept}`;
+    connection.guarded.noteDeadline(deadlineMs);
     await connection.send(["rollback", settings, ...isolate, "start transaction", `savepoint ${MARK}`]);
     connection.guarded.examineAll(requireNoCommit);
   }
@@ -119,10 +124,12 @@ const REFUSALS: Readonly<Record<number, (txn: string) => AyesError>> = {
 /** Refuses a text that would commit the transaction on the way. */
 function requireNoCommit(text: string): void {
   const statements = text.replace(SILENT, (piece) => (/^['"`]/.test(piece) ? "''" : " ")).split(";");
-  const ending = statements.find((statement) => ENDS_IT.test(statement));
+  const bare = statements.map((statement) => statement.replace(WITH_SETTINGS, ""));
+  const ending = bare.find((statement) => ENDS_IT.test(statement));
   if (ending === undefined) return;
   const [verb = ""] = /\w+/.exec(ending) ?? [];
-  const detail = `${verb.toUpperCase()} would end the database transaction early, so the statement was not sent`;
+  const setting = /^\s*set\s[\s\S]*\bautocommit/i.test(ending) ? " autocommit" : "";
+  const detail = `${verb.toUpperCase()}${setting} would end the database transaction early, so the statement was not sent`;
   throw new AyesError("invalid", detail, { next: "run it outside the transaction function" });
 }
 

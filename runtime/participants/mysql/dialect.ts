@@ -6,7 +6,7 @@
 import { Hash } from "../../../actors/data/hash.js";
 import type { Dialect } from "../database/adapter.js";
 import { hexOf, insert, plainText } from "../database/statements.js";
-import { ON_PRIMARY } from "./connection.js";
+import { CLOCK, ON_PRIMARY } from "./session.js";
 
 /** Splits a text so that a semicolon in a literal, a quoted name or a comment ends no statement. */
 export const TOKENS: RegExp =
@@ -14,14 +14,15 @@ export const TOKENS: RegExp =
 
 export const LOCKS_TABLE = "ayes_locks";
 const LOCKS = 4096;
-export const NOW = "(timestampdiff(microsecond, '1970-01-01', utc_timestamp(3)) div 1000)";
+export const NOW: string = `(timestampdiff(microsecond, '1970-01-01', ${CLOCK}) div 1000)`;
 /** Fails with the error of a subquery that has several rows. MySQL cannot raise an error outside of stored programs. */
 const FAILURE = "(select 1 union all select 2)";
 
 export const DIALECT: Dialect = {
   now: NOW,
   canReadUncommitted: true,
-  text: (value) => plainText(value) ?? `convert(${bytesOf(value)} using utf8mb4)`,
+  // With the SQL mode EMPTY_STRING_IS_NULL, a pair of quotes is null.
+  text: (value) => (value === "" ? undefined : plainText(value)) ?? `convert(${bytesOf(value)} using utf8mb4)`,
   bytes: bytesOf,
   hex: (column) => `hex(${column})`,
   asText: (expression) => `cast(${expression} as char)`,
@@ -50,7 +51,7 @@ export const DIALECT: Dialect = {
     return [...among([0, ...others], "lock in share mode"), ...among([...own], "for update")];
   },
   occupy: (table, keys) => {
-    const rows = keys.map((key) => `(${bytesOf(key)}, '', '', 0)`);
+    const rows = keys.map((key) => `(${bytesOf(key)}, x'', x'', 0)`);
     return `${insert(table, ["encoded", "name", "version", "expires"], rows)} on duplicate key update expires = expires`;
   },
   latest: "lock in share mode",

@@ -1,7 +1,7 @@
 /** Explains errors of MariaDB, MySQL and their drivers: which are due to others, so that a function runs again. */
 
 import type { Why } from "../../api/errors.js";
-import { failuresIn } from "../error-causes.js";
+import { causesOf, failuresIn } from "../error-causes.js";
 import { readOnly } from "../read-only.js";
 
 /** Numbers of the server's errors, as both servers have them. */
@@ -35,6 +35,14 @@ const CONFLICTS: Readonly<Record<number, string>> = {
   1969: "a statement ran past the transaction's deadline",
   3024: "a statement ran past the transaction's deadline",
 };
+
+const STATEMENT_TIMEOUTS: readonly unknown[] = [1969, 3024];
+const timeoutsOfApplication = new WeakSet<object>();
+
+/** A statement that times out before the deadline has met the application's own limit. Its error is thrown as it is, without a retry. */
+export function noteBeforeDeadline(error: unknown): void {
+  if (STATEMENT_TIMEOUTS.includes(numberOf(error))) timeoutsOfApplication.add(Object(error));
+}
 
 /** No connection was free, the server is going down, or the connection was cut, killed or idle for too long. */
 const LOST = new Set([1040, 1053, 1152, 1158, 1159, 1160, 1161, 1317, 1927, 2006, 2013, 4031]);
@@ -83,6 +91,7 @@ export function numberOf(error: unknown): number | undefined {
 }
 
 export function explain(error: unknown): Why | undefined {
+  if (causesOf(error).some((cause) => timeoutsOfApplication.has(cause))) return undefined;
   for (const cause of failuresIn(error)) {
     const [errno, code, message] = [Number(cause.errno), String(cause.code), String(cause.message)];
     const conflict = CONFLICTS[errno];

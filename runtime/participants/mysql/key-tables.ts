@@ -8,10 +8,11 @@ import type { Dialect, KeyTables, PacketLimit, Row, Run } from "../database/adap
 import type { Statement } from "../database/fragment.js";
 import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
 import { reasonIn } from "../error-causes.js";
-import { type Connection, ON_PRIMARY, type Server } from "./connection.js";
+import type { Connection, Server } from "./connection.js";
 import { DIALECT, LOCKS_TABLE } from "./dialect.js";
 import { explain, numberOf, SERVER_ERRORS } from "./errors.js";
 import { createKeyTables, keyMigration, lockRowsIn, placeOf, requireSupported } from "./schema.js";
+import { END_READ, ON_PRIMARY, packetLimitOf } from "./session.js";
 
 /** From this many changes on, it is cheaper to ask whether any transaction is prepared than to scan them. */
 const LONG_SCAN = 10_000;
@@ -19,7 +20,6 @@ const READ_COMMITTED = ["set transaction isolation level read committed", "start
 
 export class MysqlKeys implements KeyTables {
   readonly dialect: Dialect = DIALECT;
-  packetLimit: PacketLimit | undefined;
   readonly #server: Server;
   readonly #place: () => Promise<string>;
   readonly #tables = new Lazy(() => this.#make());
@@ -34,6 +34,10 @@ export class MysqlKeys implements KeyTables {
     this.#place = place;
   }
 
+  get packetLimit(): PacketLimit {
+    return packetLimitOf(this.#server);
+  }
+
   /** Without `autocommit`, a connection goes on showing the moment of its first read until that is undone. */
   ask(statements: readonly Statement[]): Promise<readonly Row[]> {
     return this.#server.use((connection) => this.askOver(connection, statements));
@@ -42,7 +46,9 @@ export class MysqlKeys implements KeyTables {
   askOver(connection: Connection, statements: readonly Statement[]): Promise<readonly Row[]> {
     if (this.#readsUncommitted) return connection.send(["rollback", ...READ_COMMITTED, ...statements, "commit"]);
     const isReading = statements.map(String).every((text) => text === ON_PRIMARY || text.startsWith("select"));
-    return connection.send(isReading ? ["rollback", ...statements] : ["rollback", ON_PRIMARY, ...statements, "commit"]);
+    return connection.send(
+      isReading ? ["rollback", ...statements, END_READ] : ["rollback", ON_PRIMARY, ...statements, "commit"],
+    );
   }
 
   /**
@@ -97,15 +103,17 @@ export class MysqlKeys implements KeyTables {
   }
 
   async migration(): Promise<string> {
-    const [row] = await this.ask(["select database()"]);
-    return keyMigration(placeOf(String(row?.[0]))).join("; ");
+    return this.#server.use(async ({ database }) => keyMigration(placeOf(String(database))).join("; "));
   }
 
   async find(): Promise<string | undefined> {
-    const rows = await this.ask([
-      `select 1 as one from information_schema.tables where table_schema = database() and table_name = '${KEYS_TABLE}'`,
-    ]);
-    return rows.length > 0 ? "" : undefined;
+    return this.#server.use(async (connection) => {
+      const { database } = connection;
+      if (database === undefined) return undefined;
+      const isOurs = `table_schema = ${DIALECT.text(database)} and table_name = '${KEYS_TABLE}'`;
+      const rows = await this.askOver(connection, [`select 1 as one from information_schema.tables where ${isOurs}`]);
+      return rows.length > 0 ? placeOf(database) : undefined;
+    });
   }
 
   make(): Promise<string> {
@@ -125,8 +133,7 @@ export class MysqlKeys implements KeyTables {
   async #readSettings(connection: Connection): Promise<void> {
     const names = "'max_allowed_packet', 'tx_isolation', 'transaction_isolation'";
     const settings = await connection.ask(`show session variables where variable_name in (${names})`);
-    const setting = "max_allowed_packet";
-    this.packetLimit = { setting, bytes: Number(settings.find(([name]) => name === setting)?.[1]) };
+    this.#server.packetBytes = Number(settings.find(([name]) => name === "max_allowed_packet")?.[1]);
     this.#readsUncommitted = settings.some(([, value]) => value === "READ-UNCOMMITTED");
   }
 }

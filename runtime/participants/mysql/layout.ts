@@ -13,11 +13,12 @@ import {
   scriptOf,
   stateOf,
 } from "../database/layout.js";
-import { type Connection, ON_PRIMARY, type Server } from "./connection.js";
+import type { Connection, Server } from "./connection.js";
 import { explain } from "./errors.js";
 import { addColumns } from "./jobs/job-tables.js";
 import { ADD_MISSING_COLUMNS, jobTablesIn, listColumnsIn } from "./jobs/schema.js";
 import { createKeyTables, decisionTableIn, keyMigration, mayBeMissing, requireSupported, TABLES } from "./schema.js";
+import { ON_PRIMARY } from "./session.js";
 
 const ATTEMPTS = 5;
 

@@ -5,9 +5,10 @@ import type { PreparingAdapter } from "../database/adapter.js";
 import { AdapterParticipant } from "../database/participant.js";
 import { MysqlBranch } from "./branch.js";
 import { findingsOf, RESETS } from "./check.js";
-import { ON_PRIMARY, type Server } from "./connection.js";
+import type { Server } from "./connection.js";
 import { MysqlDecider } from "./decider.js";
 import { begin } from "./prepared-transactions.js";
+import { ON_PRIMARY } from "./session.js";
 import { preparedIn, resolvePrepared } from "./xa/recover.js";
 import { UnlistedTransactions } from "./xa/unlisted-transactions.js";
 

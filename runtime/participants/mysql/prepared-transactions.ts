@@ -3,8 +3,10 @@
 import { AyesError } from "../../api/errors.js";
 import type { BranchOptions, Ending } from "../../api/participants.js";
 import { branchIn, type NamedBranch, nameOf } from "../database/branch-name.js";
-import { type Connection, limit, ON_PRIMARY, unlimit } from "./connection.js";
+import type { Connection } from "./connection.js";
 import type { DriverConnection } from "./drivers/pools.js";
+import { numberOf } from "./errors.js";
+import { limit, ON_PRIMARY, unlimit } from "./session.js";
 
 /** Marks our branches among those of others: "Ayes". */
 export const FORMAT_ID = 0x41796573;
@@ -35,6 +37,7 @@ export async function begin(
   const lock = `'${lockOf(branch)}'`;
   const hold = `set @ayes_lock = if(is_used_lock(${lock}) <=> connection_id(), 1, get_lock(${lock}, 0)), @ayes_writes = null`;
   const isolate = isolation ? [`set transaction isolation level ${isolation}`] : [];
+  connection.guarded.noteDeadline(deadlineMs);
   await connection.send([hold, limit(connection, deadlineMs), ...isolate, `xa start ${xidOf(branch)}`]);
   if (!connection.isMariadb) return;
   connection.guarded.noteBeforeReading(() => connection.ask(`set @ayes_writes = ${WRITES}`));
@@ -63,11 +66,11 @@ export async function prepare(connection: Connection, branch: NamedBranch): Prom
 
 /** Rolls back a branch that is not prepared. After a deadlock the server refuses `xa end`, and needs none. */
 export async function rollBack(connection: Connection, branch: NamedBranch): Promise<void> {
-  const end = `xa end ${xidOf(branch)}`;
-  const quietly = `begin declare continue handler for sqlexception begin end; ${end}; end`;
-  if (!connection.isMariadb) await connection.ask(end).catch(() => undefined);
-  const first = connection.isMariadb ? [quietly] : [];
-  await connection.send([...first, `xa rollback ${xidOf(branch)}`, unlimit(connection)]);
+  const rest = [`xa rollback ${xidOf(branch)}`, unlimit(connection)];
+  await connection.send([`xa end ${xidOf(branch)}`, ...rest]).catch((error: unknown) => {
+    if (numberOf(error) === undefined) throw error;
+    return connection.send(rest);
+  });
 }
 
 export async function end(connection: DriverConnection, branch: NamedBranch, ending: Ending): Promise<void> {

@@ -6,10 +6,11 @@ import { DECISIONS_TABLE, MissingTable } from "../database/decision-rows.js";
 import { JOB_TABLES } from "../database/jobs/layout.js";
 import { CHANGES_TABLE, KEYS_TABLE } from "../database/key-tables.js";
 import { migrationAdvice } from "../database/layout.js";
-import { type Connection, ON_PRIMARY } from "./connection.js";
+import type { Connection } from "./connection.js";
 import { LOCKS_TABLE, NOW } from "./dialect.js";
 import { numberOf, SERVER_ERRORS } from "./errors.js";
 import { jobTablesIn } from "./jobs/schema.js";
+import { ON_PRIMARY } from "./session.js";
 
 export const TABLES: readonly string[] = [DECISIONS_TABLE, KEYS_TABLE, CHANGES_TABLE, LOCKS_TABLE, ...JOB_TABLES];
 const ADVICE = migrationAdvice("", "an administrator");
@@ -29,7 +30,7 @@ function keyTablesIn(place: string): string[] {
     `create table if not exists ${place}${LOCKS_TABLE} (number int primary key) engine = innodb`,
     lockRowsIn(place),
     `insert into ${place}${CHANGES_TABLE} (txn, changes, made)
-      select '', '', ${NOW} from (select 1) one where not exists (select 1 from ${place}${CHANGES_TABLE})`,
+      select x'', x'', ${NOW} from (select 1) one where not exists (select 1 from ${place}${CHANGES_TABLE})`,
   ];
 }
 

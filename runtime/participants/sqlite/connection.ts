@@ -24,7 +24,13 @@ const REST_MS = 100;
 
 export const MAIN_FILE = "select file from pragma_database_list where name = 'main'";
 const WAL = "pragma journal_mode = wal";
-const SETTINGS = "pragma synchronous = full; pragma fullfsync = 1; pragma checkpoint_fullfsync = 1";
+/**
+ * The connections are our own. These pragmas override those of the application's opener, and are set again after a transaction function
+ * has sent a pragma. SQLite itself refuses to change `synchronous` and `journal_mode` inside a transaction.
+ */
+const PRAGMAS =
+  "pragma busy_timeout = 0; pragma locking_mode = normal; pragma fullfsync = 1; pragma checkpoint_fullfsync = 1";
+const SETTINGS = `${PRAGMAS}; pragma synchronous = full`;
 
 /** The connection that writes, in a transaction, until it is given back. */
 export type Held = { db: SqliteDatabase; leave(): void };
@@ -176,6 +182,11 @@ export class SqliteFile {
       throw error;
     }
   }
+}
+
+/** Undoes those pragmas of a transaction function that would block the process, weaken a commit or keep it from writing. */
+export function restorePragmas(db: SqliteDatabase): void {
+  db.exec(`${PRAGMAS}; pragma query_only = 0`);
 }
 
 /** Whether the connection is in no transaction, and can begin one. */

@@ -33,6 +33,10 @@ import { errorColumns } from "../error-columns.js";
 /** The most rows of one statement, and the most data unless a single job has more. */
 const MAX_ROWS = 500;
 const MAX_BYTES = 2 * 2 ** 20;
+/** MariaDB and MySQL get data as hexadecimal digits, and twice for a job with an id. */
+const PACKET_SHARE = 1 / 8;
+/** About what a row adds to its data, with a long id and a long group. */
+const ROW_BYTES = 1024;
 /** A batch with more runs is inserted as a whole. That takes more locks in MariaDB and MySQL. */
 const MAX_RUNS = 8;
 
@@ -47,7 +51,7 @@ export function* insertSteps(
   zero: Term = 0,
 ): Generator<Fragment[]> {
   const { insert } = adapter.jobs;
-  for (const batch of batchesOf(jobs)) {
+  for (const batch of batchesOf(jobs, adapter.keys.packetLimit?.bytes)) {
     if (insert && !batch[0]?.replace) yield [insert.inCommit(batch)];
     else yield* upsertSteps(sql, batch, zero);
   }
@@ -70,15 +74,17 @@ function* upsertSteps(sql: Sql, batch: readonly NewJob[], zero: Term): Generator
 }
 
 /** Either all jobs of a batch replace others, or none does. */
-export function batchesOf(jobs: readonly NewJob[]): NewJob[][] {
+export function batchesOf(jobs: readonly NewJob[], packetBytes: number = Number.POSITIVE_INFINITY): NewJob[][] {
+  const room = Math.min(MAX_BYTES, packetBytes * PACKET_SHARE);
   const batches: NewJob[][] = [];
   let bytes = 0;
   for (const job of jobs) {
     const last = batches.at(-1);
-    const fits = last?.[0]?.replace === job.replace && last.length < MAX_ROWS && bytes < MAX_BYTES;
+    const size = Buffer.byteLength(job.data) + ROW_BYTES;
+    const fits = last?.[0]?.replace === job.replace && last.length < MAX_ROWS && bytes + size <= room;
     if (fits) last.push(job);
     else batches.push([job]);
-    bytes = (fits ? bytes : 0) + job.data.length;
+    bytes = (fits ? bytes : 0) + size;
   }
   return batches;
 }

@@ -26,7 +26,7 @@ export class SendBatches {
     if (job.isNamed || isAlone) return this.#commit([change]);
     const batch = this.#open ?? this.#begin();
     batch.changes.push(change);
-    batch.bytes += job.data.length;
+    batch.bytes += Buffer.byteLength(job.data);
     if (job.group !== undefined) batch.groups.add(`${job.queue} ${job.group}`);
     const isFull = batch.changes.length >= MAX_JOBS || batch.bytes >= MAX_BYTES || batch.groups.size >= MAX_GROUPS;
     this.#open = isFull ? undefined : batch;

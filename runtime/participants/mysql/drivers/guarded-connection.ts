@@ -8,7 +8,7 @@ import { type Call, lend, type Refuse } from "../../database/lent-connection.js"
 import { Gate, refused } from "../../database/statement-gate.js";
 import { isReadOnly } from "../../read-only.js";
 import { TOKENS } from "../dialect.js";
-import { explain } from "../errors.js";
+import { explain, noteBeforeDeadline } from "../errors.js";
 
 const IGNORED = ["release", "end", "close", "destroy", Symbol.dispose, Symbol.asyncDispose];
 /** By which mysql2 gives the same connection with callbacks, or with promises. */
@@ -39,6 +39,7 @@ export class GuardedConnection {
   #writes: Writes = "nothing";
   #note: (() => Promise<unknown>) | undefined;
   #examine: ((text: string) => void) | undefined;
+  #until = 0;
 
   constructor(connection: object) {
     const ways = { ignored: IGNORED, forms: FORMS, statements: STATEMENTS, call: this.#call, refuse };
@@ -60,6 +61,11 @@ export class GuardedConnection {
     this.#writes = "something";
   }
 
+  /** Is called when the session's timeouts are shortened to this deadline. */
+  noteDeadline(deadlineMs: number): void {
+    this.#until = performance.now() + deadlineMs;
+  }
+
   /** Has counters noted before the first statement, if that reads: it takes as long as a statement. */
   noteBeforeReading(note: () => Promise<unknown>): void {
     this.#note = note;
@@ -78,9 +84,22 @@ export class GuardedConnection {
     if (text !== undefined && SENDS.includes(method) && !VERB.test(text)) this.#examine?.(text);
     if (this.#writes === "nothing" && !FORMS.includes(String(method))) this.#begin(isQuery ? textOf(asked) : undefined);
     const driver = Reflect.get(form, verb === undefined ? method : "query", form);
-    const answer: unknown = Reflect.apply(driver, form, isQuery ? [this.#rewritten(asked), ...more] : given);
-    if (answer instanceof Promise) this.gate.note(answer).then(isQuery ? this.#look : undefined, () => undefined);
+    const answer: unknown = Reflect.apply(driver, form, isQuery ? [this.#rewritten(asked), ...more.map(this.#noting)] : given);
+    if (answer instanceof Promise) this.gate.note(answer).then(isQuery ? this.#look : undefined, this.#noteTime);
     return answer;
+  };
+
+  readonly #noteTime = (error: unknown): void => {
+    if (error && performance.now() < this.#until) noteBeforeDeadline(error);
+  };
+
+  readonly #noting = (given: unknown): unknown => {
+    if (typeof given !== "function") return given;
+    const note = this.#noteTime;
+    return function (this: unknown, error: unknown, ...results: unknown[]): unknown {
+      note(error);
+      return given.call(this, error, ...results);
+    };
   };
 
   /** Connections run statements in the order in which they are given to them. */

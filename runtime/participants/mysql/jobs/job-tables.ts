@@ -9,10 +9,11 @@ import { type JobTables, type ReadAccess, TRANSACTION_MS } from "../../database/
 import { JOB_TABLES, JOBS_TABLE, missingColumns } from "../../database/jobs/layout.js";
 import { runScript, type Script } from "../../database/jobs/script.js";
 import { reasonIn } from "../../error-causes.js";
-import { type Connection, limit, ON_PRIMARY, type Server, unlimit } from "../connection.js";
+import type { Connection, Server } from "../connection.js";
 import { DIALECT, NOW } from "../dialect.js";
 import { numberOf, SERVER_ERRORS } from "../errors.js";
 import { mayBeMissing } from "../schema.js";
+import { limit, ON_PRIMARY, unlimit } from "../session.js";
 import { addColumnIn, jobTablesIn, listColumnsIn } from "./schema.js";
 
 const SYNTAX_ERROR = 1064;
@@ -20,9 +21,6 @@ const DUPLICATE_COLUMN = 1060;
 /** No such database, and no such table. */
 const MISSING: readonly unknown[] = [1049, 1146];
 const TABLE_CHANGED: readonly unknown[] = [159, 1412];
-/** Safe-updates mode refuses some statements that do use an index, such as the DELETE of the clean-up. */
-const UNSAFE_UPDATES = "@ayes_safe_updates = @@sql_safe_updates, sql_safe_updates = 0";
-const FORMER_UPDATES = "sql_safe_updates = @ayes_safe_updates";
 
 /** After a failure `row_count()` is -1, and the sum overflows, which even INSERT IGNORE reports. MariaDB skips this kind of comment. */
 export const GUARDED_ZERO = "0 /*!80000 + (~0 + (row_count() < 0) - ~0) */";
@@ -125,7 +123,7 @@ export class MysqlJobs implements JobTables {
 
   /** A user without privileges is denied a missing table. MySQL rejects the blocks that were meant for the tables in MariaDB. */
   isMissing(error: unknown): boolean {
-    const isOtherProduct = numberOf(error) === SYNTAX_ERROR && reasonIn(error).includes("near 'not atomic");
+    const isOtherProduct = numberOf(error) === SYNTAX_ERROR && reasonIn(error).includes("near 'sql_select_limit");
     return isOtherProduct || mayBeMissing(error) || MISSING.includes(numberOf(error));
   }
 
@@ -137,15 +135,9 @@ export class MysqlJobs implements JobTables {
   transaction<Result>(script: () => Script<Result>): Promise<Result> {
     return this.#server.use(async (connection) => {
       const isolation = "set transaction isolation level read committed";
-      const opening = [
-        "rollback",
-        ON_PRIMARY,
-        `${limit(connection, TRANSACTION_MS)}, ${UNSAFE_UPDATES}`,
-        isolation,
-        "start transaction",
-      ];
+      const opening = ["rollback", ON_PRIMARY, limit(connection, TRANSACTION_MS), isolation, "start transaction"];
       const result = await runScript(script(), (statements) => connection.send([...opening.splice(0), ...statements]));
-      if (opening.length === 0) await connection.send(["commit", `${unlimit(connection)}, ${FORMER_UPDATES}`]);
+      if (opening.length === 0) await connection.send(["commit", unlimit(connection)]);
       return result;
     });
   }

@@ -2,7 +2,7 @@
 
 import { call } from "../../database/library-objects.js";
 import { Gate } from "../../database/statement-gate.js";
-import { isIdle } from "../connection.js";
+import { isIdle, restorePragmas } from "../connection.js";
 import { TOKENS } from "../dialect.js";
 import type { SqliteDatabase } from "./opener.js";
 
@@ -19,6 +19,7 @@ export class GuardedConnection {
   readonly #db: SqliteDatabase;
   /** Rows that are being read. Until all are, some drivers commit nothing. */
   readonly #reading = new Set<Iterator<unknown>>();
+  #hasSentPragma = false;
 
   constructor(db: SqliteDatabase) {
     this.#db = db;
@@ -30,6 +31,8 @@ export class GuardedConnection {
     this.gate.close();
     for (const rows of this.#reading) rows.return?.();
     this.#reading.clear();
+    if (this.#hasSentPragma) restorePragmas(this.#db);
+    this.#hasSentPragma = false;
   }
 
   /** Lends the connection, or the statement with this `text`. */
@@ -58,6 +61,7 @@ export class GuardedConnection {
     this.gate.requireOpen();
     if (prepared !== undefined && RUNS.includes(method)) this.gate.undoLog.observe(prepared);
     const [text, ...more] = given;
+    this.#hasSentPragma ||= method === "pragma" || (SENDS.includes(method) && /\bpragma\b/i.test(String(text)));
     if (!SENDS.includes(method) || typeof text !== "string") return given;
     return [method === "prepare" ? this.gate.prepare(text) : this.gate.pass(text), ...more];
   }

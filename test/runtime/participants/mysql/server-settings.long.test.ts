@@ -31,10 +31,10 @@ for (const kind of ["MariaDB", "MySQL"] as const) {
     const own = await app.transaction(async (tx) => (await tx.join("db")).query("select @@sql_safe_updates as safe"));
     t.match(own, [[{ safe: 1 }]], "the application keeps its setting");
     await app.close();
-    t.notMatch(said.join(), /safe update|binlog_format|sql_select_limit/);
+    t.notMatch(said.join(), /safe update|binlog_format/);
 
-    await database.query("set global binlog_format = 'STATEMENT', global sql_select_limit = 1000");
+    await database.query("set global binlog_format = 'STATEMENT'");
     await (await start()).close();
-    t.match(said.join(), /binlog_format = STATEMENT.*sql_select_limit = 1000/s);
+    t.match(said.join(), /binlog_format = STATEMENT/);
   });
 }

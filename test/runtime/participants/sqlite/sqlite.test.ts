@@ -35,6 +35,20 @@ async function shopIn(t: Test) {
   return { file, beside, stock, shop, ids, sell };
 }
 
+t.test("pragmas of a transaction function affect neither its commit nor the next transaction", { skip }, async (t) => {
+  const { shop, ids, sell, beside } = await shopIn(t);
+  const pragmas = { query_only: 1, busy_timeout: 60_000, fullfsync: 0, locking_mode: "exclusive" };
+  const valuesIn = (orders: SqliteDatabase): unknown[] =>
+    Object.keys(pragmas).flatMap((name) => Object.values(Object(orders.prepare(`pragma ${name}`).all()[0])));
+  await sell("1", (orders) => {
+    for (const [name, value] of Object.entries(pragmas)) orders.exec(`pragma ${name} = ${value}`);
+    t.same(valuesIn(orders), Object.values(pragmas), "they apply to the function");
+  });
+  t.same(await shop.transaction(async (tx) => valuesIn(await tx.join("orders"))), [0, 0, 1, "normal"]);
+  beside.exec("insert into orders values ('2', 'tea')");
+  t.same(ids(), ["1", "2"]);
+});
+
 t.test("it commits together with others, or not at all", { skip }, async (t) => {
   const { beside, stock, shop, ids, sell } = await shopIn(t);
   await sell("1");
