@@ -262,3 +262,45 @@ export const DAMAGES: ReadonlySet<ErrorCode | undefined> = new Set([...LOST_DATA
 export function isErrorCode(code: unknown): code is ErrorCode {
   return typeof code === "string" && Object.hasOwn(ERRORS, code);
 }
+
+/** Causes that Ayes treats differently from others with the same code. They are internal, and never leave the process. */
+export type Reason = "standby" | "read-only" | "ended-early" | "lease-lost" | "too-many-reads";
+
+/**
+ * How long a transient failure usually lasts. Each caller retries up to the duration that it can wait for.
+ * - `moment`: the engine sends the transaction again by itself.
+ * - `seconds`: a transaction function or a read is retried within its deadline.
+ * - `minutes`: only a watch and an import wait for it.
+ */
+export const DURATIONS = ["moment", "seconds", "minutes"] as const;
+export type Duration = (typeof DURATIONS)[number];
+
+/** `lasts` is absent if a retry does not help. `mayHaveWritten` holds even though the transaction has aborted. */
+type Handling = { lasts?: Duration; mayHaveWritten?: true };
+
+/**
+ * What is transient, and what may have written. The row of a reason replaces that of its code. A code without a row is not transient,
+ * and its class says whether it may have written.
+ */
+export const HANDLING: Readonly<Record<Reason, Handling> & Partial<Record<ErrorCode, Handling>>> = {
+  abandoned: { lasts: "moment" },
+  changing: { lasts: "moment" },
+  "gateway-lost": { lasts: "moment" },
+  "not-leader": { lasts: "moment" },
+  unavailable: { lasts: "moment" },
+  blocked: { lasts: "seconds" },
+  conflict: { lasts: "seconds" },
+  "no-cluster": { lasts: "seconds" },
+  overloaded: { lasts: "seconds" },
+  "store-away": { lasts: "seconds" },
+  timeout: { lasts: "seconds" },
+  "too-many-tries": { lasts: "minutes" },
+  // The connection is dropped, and the next one may reach the primary.
+  standby: { lasts: "seconds" },
+  // A database usually stays read-only for longer than any deadline.
+  "read-only": { lasts: "minutes" },
+  // SQL that slips its own COMMIT past an adapter commits what came before it. A retry would commit that again.
+  "ended-early": { mayHaveWritten: true },
+  "lease-lost": {},
+  "too-many-reads": {},
+};

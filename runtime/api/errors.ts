@@ -5,7 +5,17 @@ import { compact } from "../support/defined-properties.js";
 import { redactUrls } from "../support/redaction.js";
 import { isInstance, messageOf, propertyOf } from "../support/thrown-values.js";
 import type { Key } from "./composite-keys.js";
-import { ERRORS, type ErrorCode, type ErrorKind, isErrorCode, LOOK_UP } from "./error-codes.js";
+import {
+  DURATIONS,
+  type Duration,
+  ERRORS,
+  type ErrorCode,
+  type ErrorKind,
+  HANDLING,
+  isErrorCode,
+  LOOK_UP,
+  type Reason,
+} from "./error-codes.js";
 import type { Range, Result } from "./operations.js";
 import { rangeText } from "./range-text.js";
 
@@ -22,6 +32,29 @@ export type Why = Omit<CoreWhy, "code" | "key" | "range"> & {
   /** Advice that is more specific than the usual advice for the code. */
   next?: string;
 };
+
+/** A symbol is copied with the other fields of a `Why`, and is left out of JSON and of the wire. */
+const REASON = Symbol.for("ayes.reason");
+
+/** Returns the field that gives a `Why` or a thrown object its reason. */
+export function because(reason: Reason | undefined): object {
+  return reason === undefined ? {} : { [REASON]: reason };
+}
+
+export function reasonOf(why: unknown): Reason | undefined {
+  return Reflect.get(Object(why), REASON);
+}
+
+/** Whether a retry may succeed for a caller that can wait this long. */
+export function isTransient(why: Pick<Why, "code">, within: Duration): boolean {
+  const lasts = HANDLING[reasonOf(why) ?? why.code]?.lasts;
+  return lasts !== undefined && DURATIONS.indexOf(lasts) <= DURATIONS.indexOf(within);
+}
+
+/** Whether a part of a transaction that has aborted may have been written. */
+function mayHaveWritten(why: Why): boolean {
+  return HANDLING[reasonOf(why) ?? why.code]?.mayHaveWritten === true;
+}
 
 /**
  * The error that Ayes throws and rejects with. Branch on `code` or `kind`, not on `message`. A transaction that does not commit
@@ -59,6 +92,7 @@ export class AyesError extends Error {
 
   /** True if it is certain that nothing was written. If it is false, a write may have taken effect. */
   get definite(): boolean {
+    if (mayHaveWritten(this.why)) return false;
     return this.outcome === undefined ? ERRORS[this.code].class === "refused" : this.outcome === "aborted";
   }
 
@@ -158,8 +192,7 @@ function plainMessage({ code, detail = ERRORS[code].says, next }: Why): string {
 function describeResult({ outcome, txn, why }: Uncommitted): string {
   const isUncertain = ERRORS[why.code].class === "unknown";
   const subject = txn === undefined ? "the transaction" : `transaction ${txn}`;
-  // SQL that slips its own COMMIT past an adapter commits what came before it.
-  const effect = why.detail?.includes("may have been committed") ? "the rest was rolled back" : "nothing was written";
+  const effect = mayHaveWritten(why) ? "the rest was rolled back" : "nothing was written";
   // The standard advice for a code assumes the outcome that the code usually has.
   const rest =
     outcome === "unknown"

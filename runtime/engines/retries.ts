@@ -3,8 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isHiddenKey } from "../../actors/data/key-order.js";
 import type { NodeState } from "../api/cluster/status.js";
-import type { ErrorCode } from "../api/error-codes.js";
-import { AyesError, type Why } from "../api/errors.js";
+import { AyesError, isTransient, reasonOf, type Why } from "../api/errors.js";
 import { DEFAULT_DEADLINE_MS } from "../api/limits.js";
 import type { Check, Key, Range, Result, TransactOptions } from "../api/operations.js";
 import { type Backoff, backoffMs } from "../async/backoff.js";
@@ -47,22 +46,18 @@ export class Retries {
   }
 
   /** Whether another try may succeed: also after a conflict with a transaction that had ended before this try began. */
-  async #mayPass({ code, node, winner }: Why, beganAt: number): Promise<boolean> {
+  async #mayPass(why: Why, beganAt: number): Promise<boolean> {
+    const { code, node, winner } = why;
     switch (code) {
-      case "abandoned":
-      case "changing":
-      case "gateway-lost":
-      // A replica that was away gets the bytes before the next try.
+      // The next try has a new id, and a replica that was unavailable gets the bytes before it.
       case "no-content":
-      case "not-leader":
       case "repeated":
         return true;
-      case "unavailable":
-        return node === undefined || !GONE.includes(await this.#stateOf(node));
       case "conflict":
         return (this.#ended.get(winner ?? "") ?? Number.POSITIVE_INFINITY) <= beganAt;
       default:
-        return false;
+        if (code === "unavailable" && node !== undefined && GONE.includes(await this.#stateOf(node))) return false;
+        return isTransient(why, "moment");
     }
   }
 }
@@ -95,36 +90,19 @@ export async function persist(
   return result;
 }
 
-/** Codes of failures because of others, or of a node that may come back. Nothing was written. */
-const PASSING: readonly ErrorCode[] = [
-  "conflict",
-  "unavailable",
-  "store-away",
-  "not-leader",
-  "overloaded",
-  "changing",
-  "abandoned",
-  "blocked",
-  "timeout",
-  "gateway-lost",
-  "no-cluster",
-];
-
-function isPassing(code: ErrorCode): boolean {
-  return PASSING.includes(code);
-}
-
 /** Why a failed read voids the attempt, which may be run again; undefined when it fails the whole function. */
 export function flawOf(error: unknown): Why | undefined {
   if (!(error instanceof AyesError)) return undefined;
-  return isPassing(error.code) || error.code === "check-failed" ? error.why : undefined;
+  // A read-only database aborts the attempt too, although that is not retried.
+  const isFlaw = isTransient(error.why, "seconds") || reasonOf(error.why) === "read-only";
+  return isFlaw || error.code === "check-failed" ? error.why : undefined;
 }
 
 type Subject = Pick<Why, "key" | "file" | "range">;
 
 /** Whether another attempt that reads everything anew may succeed: also when a key that was read has changed. */
-export function mayPass({ code, ...about }: Subject & Pick<Why, "code">, read: readonly Check[]): boolean {
-  return code === "check-failed" ? read.some((check) => isAbout(check, about)) : isPassing(code);
+export function mayPass(why: Subject & Pick<Why, "code">, read: readonly Check[]): boolean {
+  return why.code === "check-failed" ? read.some((check) => isAbout(check, why)) : isTransient(why, "seconds");
 }
 
 /** Whether a reason names what this check is about. */

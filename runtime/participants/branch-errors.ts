@@ -1,6 +1,6 @@
 /** The errors of a transaction's branches. `label` is a participant as messages call it, such as `database "orders"`. */
 
-import { AyesError, asAyesError, type Why } from "../api/errors.js";
+import { AyesError, asAyesError, because, reasonOf, type Why } from "../api/errors.js";
 import { compact } from "../support/defined-properties.js";
 import { ADAPTERS } from "./built-in-adapters.js";
 import { factsOf, named, namedError, unavailable, withinText } from "./error-labels.js";
@@ -11,9 +11,10 @@ export function noResponse(label: string, waitedMs: number): AyesError {
 
 /** Why a participant has not begun its branch, if it does not explain the error itself. */
 export function notBegun(label: string, error: unknown): Why {
-  const { code, next } = asAyesError(error).why;
-  if (code === "overloaded") return { code, detail: named(label, factsOf(error)), ...compact({ next }) };
-  return { code: "store-away", detail: unavailable(label, factsOf(error)), ...compact({ next }) };
+  const { why } = asAyesError(error);
+  const about = { ...compact({ next: why.next }), ...because(reasonOf(why)) };
+  if (why.code === "overloaded") return { code: why.code, detail: named(label, factsOf(error)), ...about };
+  return { code: "store-away", detail: unavailable(label, factsOf(error)), ...about };
 }
 
 export function isPoolClosed(error: unknown): boolean {
@@ -66,5 +67,6 @@ export function alreadyEnded(): AyesError {
 /** Why a participant does not commit. `explained` is what the participant makes of the error. */
 export function refusalOf(error: unknown, label: string, explained: Why | undefined): Why {
   if (error instanceof AyesError) return namedError(label, error).why;
-  return explained ?? { code: "store-refused", detail: named(label, asAyesError(error).message) };
+  const detail = named(label, asAyesError(error).message);
+  return explained ?? { code: "store-refused", detail, ...because(reasonOf(error)) };
 }

@@ -5,7 +5,7 @@
  */
 
 import type { AnyCollection, CollectionName, Schema } from "../api/collections.js";
-import { AyesError, asAyesError, type Why } from "../api/errors.js";
+import { AyesError, asAyesError, because, reasonOf, type Why } from "../api/errors.js";
 import type { TransactionFiles } from "../api/files.js";
 import type { TransactionFolder } from "../api/folders.js";
 import type { SendOptions } from "../api/jobs.js";
@@ -214,11 +214,12 @@ export class Attempt implements Transaction {
     this.#checks.push(copyOf(check));
   }
 
-  abort(reason: string): never {
+  /** `about` is internal. It holds the result of `because`. */
+  abort(reason: string, about?: object): never {
     this.#requireOpen();
     if (typeof reason !== "string")
       throw new AyesError("invalid", `the reason for t.abort() must be a string, not ${describe(reason)}`);
-    this.#refusal ??= { code: "declined", detail: reason };
+    this.#refusal ??= { code: "declined", detail: reason, ...because(reasonOf(about)) };
     throw new AyesError("declined", reason);
   }
 

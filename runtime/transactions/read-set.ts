@@ -1,7 +1,7 @@
 /** Reads of an attempt, and reads of the attempt before that are asked for in advance. */
 
 import { pathIn } from "../../actors/data/file.js";
-import { AyesError } from "../api/errors.js";
+import { AyesError, because } from "../api/errors.js";
 import { LIMITS } from "../api/limits.js";
 import type { Check } from "../api/operations.js";
 import type { ReadResult, ScanPage, Snapshot, SnapshotScan } from "../api/reads.js";
@@ -85,5 +85,6 @@ export function readsTooMuch(): AyesError {
   const most = grouped(LIMITS.checks);
   return new AyesError("too-large", `a transaction function can read at most ${most} keys and pages`, {
     next: "read large numbers of keys with t.scan or t.scanAll",
+    ...because("too-many-reads"),
   });
 }

@@ -18,7 +18,6 @@ import { flawOf, mayPass, retryBackoffMs } from "../engines/retries.js";
 import type { JobSink } from "../jobs/job-draft.js";
 import { Branches } from "../participants/branches.js";
 import { FolderStagings } from "../participants/folder/staging.js";
-import { isReadOnly } from "../participants/read-only.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
 import { checkInteger } from "../validation/numbers.js";
@@ -242,7 +241,7 @@ class Run {
 
   /** Whether another attempt may end otherwise. */
   mayPass(ended: FunctionEnd<unknown>): boolean {
-    if (ended.outcome !== "aborted" || isReadOnly(ended.why)) return false;
+    if (ended.outcome !== "aborted") return false;
     return mayPass(ended.why, this.#attempt.content.read);
   }
 }

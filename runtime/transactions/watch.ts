@@ -1,8 +1,7 @@
 /** Implements `watch`: asks for page after page of changes, also over lost connections and crashes. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ErrorCode } from "../api/error-codes.js";
-import { AyesError } from "../api/errors.js";
+import { AyesError, isTransient } from "../api/errors.js";
 import type { ChangesPage, ChangesQuery, Watch, WatchEvent, WatchOptions } from "../api/watches.js";
 import type { Backoff } from "../async/backoff.js";
 import { backoffMs } from "../async/backoff.js";
@@ -10,16 +9,6 @@ import type { WatchQuery } from "../validation/watches.js";
 
 type Poll = (query: ChangesQuery) => Promise<ChangesPage>;
 
-/** Errors after which the watch goes on: a node or a connection is away for a while. */
-const PASSING: ReadonlySet<ErrorCode> = new Set([
-  "unavailable",
-  "store-away",
-  "timeout",
-  "gateway-lost",
-  "no-cluster",
-  "overloaded",
-  "too-many-tries",
-]);
 const POLL_BACKOFF: Backoff = { firstMs: 20, maxMs: 1000 };
 /** The deadline of a call after an interruption: a short one, since any answer shows that the cluster is back. */
 const PROBE_MS = 1000;
@@ -164,6 +153,6 @@ export class Watcher implements Watch {
  * cluster or version at its address ends the watch.
  */
 function isPassing(error: unknown): error is AyesError {
-  if (!(error instanceof AyesError) || !PASSING.has(error.code)) return false;
+  if (!(error instanceof AyesError) || !isTransient(error.why, "minutes")) return false;
   return error.cause === undefined || isPassing(error.cause);
 }

@@ -54,7 +54,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     ["exactly-once"],
     {
       file: `${KEYS}/sending.js`,
-      find: "(await transitions.finish(change)) || t.abort(LEASE_LOST)",
+      find: "(await transitions.finish(change)) || abortForLostLease(t)",
       put: "transitions.finish(change)",
     },
     ["freeze"],

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
-import { AyesError, explain, sentences } from "../../../runtime/api/errors.js";
+import { AyesError, explain, isTransient, sentences } from "../../../runtime/api/errors.js";
 import { LIMITS } from "../../../runtime/api/limits.js";
 import type { Operation, Result } from "../../../runtime/api/operations.js";
 import { newId } from "../../../runtime/encoding/ids.js";
@@ -23,8 +23,7 @@ export type Target = Pick<Cluster, "transact" | "files"> & Partial<Pick<Cluster,
 /** What one transaction takes. Of a cluster's, the characters are about what is held in memory twice. */
 const OF_CLUSTER = { operations: LIMITS.lightOperations, characters: 4 * 1024 * 1024 };
 const OF_ETCD = { operations: 100, characters: 1024 * 1024 };
-const PASSING: readonly string[] = ["conflict", "unavailable", "overloaded", "not-leader", "timeout", "blocked"];
-/** Passing failures are retried for this long. */
+/** Transient failures are retried for this long. */
 const PATIENCE_MS = 60_000;
 
 export class Importer {
@@ -175,7 +174,7 @@ export class Importer {
       this.#isUnknown = result.outcome === "unknown";
       if (result.outcome === "committed") return;
       const { why, outcome } = result;
-      if (performance.now() > end || (outcome === "aborted" && !PASSING.includes(why.code))) {
+      if (performance.now() > end || (outcome === "aborted" && !isTransient(why, "minutes"))) {
         throw new Problem(`lines ${this.#done + 1} to ${this.#number}: ${explain(why)}`);
       }
       if (outcome === "aborted") id = newId();

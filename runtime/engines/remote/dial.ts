@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { isErrorCode } from "../../api/error-codes.js";
-import { AyesError, asAyesError } from "../../api/errors.js";
+import { AyesError, asAyesError, isTransient } from "../../api/errors.js";
 import { compact } from "../../support/defined-properties.js";
 import { isLoopback } from "../../support/loopback.js";
 import { FrameReader } from "../transport/frames.js";
@@ -56,8 +56,10 @@ export async function dialPatiently(url: URL, options: ConnectOptions, withinMs:
     try {
       return await dial(url, options);
     } catch (error) {
-      const { code } = asAyesError(error);
-      if ((code !== "unavailable" && code !== "overloaded") || performance.now() + PAUSE_MS > until) throw error;
+      const { why } = asAyesError(error);
+      // At the first connection, a missing cluster usually means a wrong URL.
+      if (why.code === "no-cluster" || !isTransient(why, "seconds") || performance.now() + PAUSE_MS > until)
+        throw error;
       await sleep(PAUSE_MS);
     }
   }

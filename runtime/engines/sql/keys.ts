@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { HIDDEN_ROWS } from "../../../actors/data/key-order.js";
 import type { Key, KeyRange } from "../../../actors/transaction.js";
-import { AyesError, asAyesError, type Why } from "../../api/errors.js";
+import { AyesError, asAyesError, isTransient, reasonOf, type Why } from "../../api/errors.js";
 import type { Check, Operation, OutcomeAnswer, Result } from "../../api/operations.js";
 import type { ChangesPage } from "../../api/watches.js";
 import { commitUnlessAborted } from "../../async/abort-signals.js";
@@ -20,7 +20,6 @@ import { type KeyBranch, keyBranchOf } from "../../participants/database/adapter
 import type { Statement } from "../../participants/database/fragment.js";
 import { CHANGES_TABLE } from "../../participants/database/key-tables.js";
 import { namedError } from "../../participants/error-labels.js";
-import { isReadOnly, isStandby } from "../../participants/read-only.js";
 import type { WriteKeysIn } from "../../participants/voter.js";
 import { compact } from "../../support/defined-properties.js";
 import type { CheckedTransaction } from "../../validation/transactions.js";
@@ -102,10 +101,8 @@ export class SqlKeys {
         const answer = await within(Math.max(1, until - performance.now()), this.#during(read));
         if (answer !== TIMED_OUT) return answer;
       } catch (error) {
-        const { code, why } = asAyesError(error);
         // Where serializable is the default, even a single query can be aborted for a conflict.
-        const isTransient = code === "conflict" || (code === "store-away" && !isReadOnly(why));
-        if (!isTransient || performance.now() + backoffMs >= until) throw error;
+        if (!isTransient(asAyesError(error).why, "seconds") || performance.now() + backoffMs >= until) throw error;
         lastError = error;
         await sleep(backoffMs);
         continue;
@@ -318,7 +315,7 @@ export class SqlKeys {
 /** Infinite for a result that is not retried. */
 function backoffAfter({ outcome, why }: Exclude<Result, { outcome: "committed" }>): number {
   if (outcome === "aborted" && why.code === "conflict") return Math.random() * PAUSE_MS;
-  return outcome === "aborted" && isStandby(why) ? STANDBY_MS : Number.POSITIVE_INFINITY;
+  return outcome === "aborted" && reasonOf(why) === "standby" ? STANDBY_MS : Number.POSITIVE_INFINITY;
 }
 
 function commitIn({ member, writer, changes, maintenance }: Home, part: KeyPart, jobsIn?: JobsIn): KeyCommit {

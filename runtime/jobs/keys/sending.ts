@@ -1,10 +1,10 @@
 /** Writes the changes that a transaction function has made to jobs, and sends jobs in commits of their own. */
 
 import { setImmediate } from "node:timers/promises";
-import { AyesError } from "../../api/errors.js";
+import { AyesError, reasonOf } from "../../api/errors.js";
 import { LIMITS } from "../../api/limits.js";
 import type { FunctionResult } from "../../api/transactions.js";
-import { LEASE_LOST } from "../../participants/database/jobs/job-tables.js";
+import { abortForLostLease } from "../../participants/database/jobs/job-tables.js";
 import { grouped } from "../../support/text.js";
 import { type JobChange, type JobTransaction, type KeyAccess, type NewJob, needsLease } from "../job-store.js";
 import { BATCH_SIZE, isSmall, isTooLarge } from "../key-requests.js";
@@ -57,7 +57,7 @@ export class Sender {
       const repeated = await repeatedSends(t, this.#keys, changes);
       for (const change of changes) if (!repeated.has(change)) await apply(t, transitions, change);
     } catch (error) {
-      throw isTooLarge(error) && /can read at most/.test(String(error)) ? tooManyReads(changes) : error;
+      throw error instanceof AyesError && reasonOf(error.why) === "too-many-reads" ? tooManyReads(changes) : error;
     }
   }
 
@@ -109,12 +109,12 @@ async function apply(t: Writer, transitions: Transitions, change: JobChange): Pr
       return (await transitions.wake(change.queue, change.id)) && change.onChange?.();
     case "hold": {
       const job = await transitions.leased(change.job);
-      return (job && !job.row.isCancelled) || t.abort(LEASE_LOST);
+      return (job && !job.row.isCancelled) || abortForLostLease(t);
     }
     case "adopt":
       throw new AyesError("assertion", "only a job table can adopt jobs");
     default:
-      return (await transitions.finish(change)) || t.abort(LEASE_LOST);
+      return (await transitions.finish(change)) || abortForLostLease(t);
   }
 }
 

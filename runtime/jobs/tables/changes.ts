@@ -3,7 +3,7 @@
 import { AyesError } from "../../api/errors.js";
 import { hiddenKey } from "../../encoding/hidden-keys.js";
 import { type Fragment, q } from "../../participants/database/fragment.js";
-import { LEASE_LOST } from "../../participants/database/jobs/job-tables.js";
+import { leaseLost } from "../../participants/database/jobs/job-tables.js";
 import { OWNER } from "../../participants/database/jobs/layout.js";
 import type { Script } from "../../participants/database/jobs/script.js";
 import { columns, flag, type Sql, updateId, withIds } from "../../participants/database/jobs/sql.js";
@@ -62,7 +62,7 @@ function* fenced(
   const { sql, adapter } = home;
   const { blindEndings } = adapter.jobs;
   const isSame = ({ queue, id }: { queue: string; id: string }): boolean => queue === job.queue && id === job.id;
-  if (earlier.some((one) => one.kind === "cancel" && isSame(one))) throw new AyesError("declined", LEASE_LOST);
+  if (earlier.some((one) => one.kind === "cancel" && isSame(one))) throw leaseLost();
   if (blindEndings && (change.kind === "hold" || change.kind === "done")) {
     if (change.kind === "hold" || locksKeys) guards.push(blindEndings.holdOrFail(sql, leaseOf(job)));
     return change.kind === "done" ? [blindEndings.completeOrFail(sql, completionOf(change))] : [];
@@ -70,7 +70,7 @@ function* fenced(
   const isReplaced = earlier.some((one) => one.kind === "send" && one.job.replace && isSame(one.job));
   const statements = yield* underLease(home, job, change.kind === "hold" ? undefined : change, isReplaced);
   if (statements) return statements;
-  throw new AyesError("declined", LEASE_LOST);
+  throw leaseLost();
 }
 
 /** It locks the rows before the commit locks any key, as a step does. The opposite order could deadlock with that step. */

@@ -1,14 +1,14 @@
 /** One attempt of a job in this process: runs its handler, and turns the outcome into the ending of its lease. */
 
 import type { Value as Encoded } from "../../../actors/transaction.js";
-import { AyesError } from "../../api/errors.js";
+import { AyesError, reasonOf } from "../../api/errors.js";
 import type { Job } from "../../api/jobs.js";
 import type { Undoing } from "../../api/sagas.js";
 import type { Store, StoreFunction, StoreFunctionOptions, StoreTransaction } from "../../api/store.js";
 import type { FunctionResult } from "../../api/transactions.js";
 import { currentScope } from "../../async/nesting.js";
 import { decodePayload, encodePayload, withoutTags } from "../../encoding/payloads.js";
-import { LEASE_LOST } from "../../participants/database/jobs/job-tables.js";
+import { abortForLostLease, LEASE_LOST } from "../../participants/database/jobs/job-tables.js";
 import { CANCELLED_BY_HANDLER } from "../../support/job-reasons.js";
 import { messageOf, reportOf } from "../../support/thrown-values.js";
 import { parsedBy } from "../../validation/schemas.js";
@@ -273,14 +273,14 @@ export class RunningJob {
   /** A step that began before `job.fail()` may still commit, and is then undone like the others. */
   async #commitStep<T>(work: StoreFunction<T>, options?: StoreFunctionOptions): Promise<T> {
     const ended = await this.#context.keys.transaction(async (t) => {
-      if (this.#lease !== "held" || !this.#settle) t.abort(this.#whyNotRunning() ?? LEASE_LOST);
+      if (this.#lease !== "held" || !this.#settle) this.#abortUnlessRunning(t);
       draftOf(t).addFirst({ kind: "hold", job: this.claimed });
       const value = await work(t);
       if (currentScope()?.onFinal) t.abort(ENDED);
       return value;
     }, options);
     if (ended.outcome === "committed") return ended.value;
-    if (ended.why.detail === LEASE_LOST && this.#settle && this.#transactions.length === 0) this.noteFenced();
+    if (reasonOf(ended.why) === "lease-lost" && this.#settle && this.#transactions.length === 0) this.noteFenced();
     throw AyesError.ofResult(ended);
   }
 
@@ -325,14 +325,21 @@ export class RunningJob {
     };
     const ended = await keys.transaction(completing, options).finally(() => setCommitting(false));
     if (ended.outcome === "committed") this.#lease = "completed";
-    else if (ended.why.detail === LEASE_LOST && this.#settle && this.#transactions.length === 1) this.noteFenced();
+    else if (reasonOf(ended.why) === "lease-lost" && this.#settle && this.#transactions.length === 1) this.noteFenced();
     return ended;
   }
 
   /** The commit checks the lease too. This spares a function that cannot commit from running. */
   #requireRunning(t: StoreTransaction): void {
-    const reason = currentScope()?.onFinal ? ENDED : this.#whyNotRunning();
-    if (reason) t.abort(reason);
+    if (currentScope()?.onFinal) t.abort(ENDED);
+    this.#abortUnlessRunning(t);
+  }
+
+  #abortUnlessRunning(t: StoreTransaction): void {
+    const reason = this.#whyNotRunning();
+    if (reason === undefined) return;
+    if (this.isCompleted || this.#chosen) t.abort(reason);
+    abortForLostLease(t);
   }
 
   #whyNotRunning(): string | undefined {

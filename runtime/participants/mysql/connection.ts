@@ -1,11 +1,10 @@
 /** The server behind a pool: its connections, and its kind. */
 
-import { AyesError } from "../../api/errors.js";
+import { AyesError, reasonOf } from "../../api/errors.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
 import type { Statement } from "../database/fragment.js";
 import { withinText } from "../error-labels.js";
-import { isReadOnly } from "../read-only.js";
 import type { DriverConnection, DriverPool } from "./drivers/pools.js";
 import { explain, numberOf, SERVER_ERRORS } from "./errors.js";
 import { askOne, type Product, send } from "./session.js";
@@ -74,7 +73,7 @@ export class Server {
       } catch (error) {
         connection.destroy();
         const why = explain(error);
-        const isLost = why?.code === "unavailable" && !isReadOnly(why);
+        const isLost = why?.code === "unavailable" && reasonOf(why) !== "read-only";
         const isUseless = isLost || numberOf(error) === SERVER_ERRORS.leftInTransaction;
         if (!isUseless || tries === TRIES || performance.now() >= until) throw error;
       }

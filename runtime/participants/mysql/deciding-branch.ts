@@ -3,7 +3,7 @@
  * with a binary log a crash can turn an acknowledged `xa commit ... one phase` into a prepared transaction that nobody resolves.
  */
 
-import { AyesError } from "../../api/errors.js";
+import { AyesError, because } from "../../api/errors.js";
 import type { BranchOptions, DecidingBranch, Ending } from "../../api/participants.js";
 import type { Row } from "../database/adapter.js";
 import { AdapterBranch } from "../database/branch.js";
@@ -115,7 +115,7 @@ const REFUSALS: Readonly<Record<number, (txn: string) => AyesError>> = {
     new AyesError(
       "abandoned",
       `a stored procedure ended transaction ${txn} with its own COMMIT or ROLLBACK, so earlier statements may have been committed`,
-      { next: "remove the COMMIT or ROLLBACK from the procedure" },
+      { next: "remove the COMMIT or ROLLBACK from the procedure", ...because("ended-early") },
     ),
   [SERVER_ERRORS.duplicate]: (txn) =>
     new AyesError("abandoned", `transaction ${txn} took so long that recovery in another process aborted it`),

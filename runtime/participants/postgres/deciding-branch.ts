@@ -1,6 +1,6 @@
 /** The transaction by which PostgreSQL decides for others. */
 
-import { AyesError } from "../../api/errors.js";
+import { AyesError, because } from "../../api/errors.js";
 import type { DecidingBranch, Ending } from "../../api/participants.js";
 import type { Row } from "../database/adapter.js";
 import { AdapterBranch, type KeyStatements } from "../database/branch.js";
@@ -18,6 +18,7 @@ const REFUSALS: Readonly<Record<string, AyesError["why"]>> = {
     code: "abandoned",
     detail:
       "the transaction began more than a day ago, or the transaction function ended it with its own COMMIT or ROLLBACK. Statements before such a COMMIT may have been committed",
+    ...because("ended-early"),
   },
   "23505": { code: "abandoned", detail: "the transaction took so long that recovery in another process aborted it" },
 };
@@ -144,8 +145,9 @@ export class PostgresDecidingBranch<Handle>
 function explained(error: unknown): unknown {
   const refused = refusedIn(error);
   if (refused) return refused;
-  const { code, detail } = (messageOf(error).includes(DECISIONS_TABLE) && REFUSALS[stateOf(error) ?? ""]) || {};
-  if (code !== undefined) return new AyesError(code, detail);
+  const { code, detail, ...about } =
+    (messageOf(error).includes(DECISIONS_TABLE) && REFUSALS[stateOf(error) ?? ""]) || {};
+  if (code !== undefined) return new AyesError(code, detail, about);
   if (explain(error)?.code !== "unavailable" || isRefusal(error)) return error;
   return new AyesError("abandoned", `the connection was lost before the commit: ${messageOf(error)}`);
 }

@@ -1,6 +1,6 @@
 /** Classifies the errors of PostgreSQL, however a library wraps them: which are retried, and which prove that nothing has committed. */
 
-import type { Why } from "../../api/errors.js";
+import { because, type Why } from "../../api/errors.js";
 import { isInstance, messageOf as textOf } from "../../support/thrown-values.js";
 import type { Gate } from "../database/statement-gate.js";
 import { failuresIn } from "../error-causes.js";
@@ -103,7 +103,7 @@ export async function requireIntact(
     throw stateOf(error) === FAILED_BEFORE ? afterFailure(gate) : error;
   }
   if (answer.command === "ROLLBACK") throw afterFailure(gate);
-  if (answer.rows[0]?.ours === "false") throw refusal(ENDED_BEFORE, ENDED);
+  if (answer.rows[0]?.ours === "false") throw Object.assign(refusal(ENDED_BEFORE, ENDED), because("ended-early"));
   return answer;
 }
 

@@ -1,9 +1,9 @@
 /** Lets a statement refuse its transaction, so that a check can travel in the same message as the commit. */
 
-import { AyesError } from "../../api/errors.js";
+import type { AyesError } from "../../api/errors.js";
 import { refusal } from "../../encoding/user-keys.js";
 import { type Fragment, q } from "../database/fragment.js";
-import { LEASE_LOST } from "../database/jobs/job-tables.js";
+import { leaseLost } from "../database/jobs/job-tables.js";
 import { keyIn } from "../database/key-tables.js";
 import { messageOf } from "./errors.js";
 
@@ -19,7 +19,7 @@ export function failUnless(condition: Fragment, reason: Fragment): Fragment {
 export function refusedIn(error: unknown): AyesError | undefined {
   const [failed, existing] = FAILED.exec(messageOf(error)) ?? [];
   if (existing) return refusal({ code: "check-failed", key: keyIn(existing), detail: "the key exists" });
-  if (failed) return new AyesError("declined", LEASE_LOST);
+  if (failed) return leaseLost();
   const [, code, key, detail = ""] = REFUSED.exec(messageOf(error)) ?? [];
   return code === undefined
     ? undefined

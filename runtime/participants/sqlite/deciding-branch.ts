@@ -1,6 +1,6 @@
 /** The transaction by which a file of SQLite decides. It has the lock of the file from its start: nobody can rule it out. */
 
-import { AyesError } from "../../api/errors.js";
+import { AyesError, because } from "../../api/errors.js";
 import type { DecidingBranch, Ending } from "../../api/participants.js";
 import type { Row } from "../database/adapter.js";
 import { AdapterBranch } from "../database/branch.js";
@@ -102,6 +102,9 @@ function requireMark(db: Held["db"]): void {
   try {
     db.exec(`release ${MARK}`);
   } catch {
-    throw new AyesError("abandoned", ENDED, { next: "remove the statement that commits or rolls back" });
+    throw new AyesError("abandoned", ENDED, {
+      next: "remove the statement that commits or rolls back",
+      ...because("ended-early"),
+    });
   }
 }

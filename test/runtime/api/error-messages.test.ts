@@ -5,7 +5,7 @@ import { createPool } from "mysql2/promise";
 import { Client, Pool } from "pg";
 import t from "tap";
 import { ERRORS, type ErrorCode } from "../../../runtime/api/error-codes.js";
-import { AyesError, completeMessage, explain, type Why, withoutAdvice } from "../../../runtime/api/errors.js";
+import { AyesError, because, completeMessage, explain, type Why, withoutAdvice } from "../../../runtime/api/errors.js";
 import { connect, join, mysql, open, postgres } from "../../../runtime/client.js";
 import { temporaryFolder } from "../../storage/folder.js";
 
@@ -33,7 +33,11 @@ t.test("an aborted transaction says what happened, that nothing was written, and
 });
 
 t.test("a message does not deny a write that may have happened, and explains a requested no vote", async (t) => {
-  const slipped = aborted({ code: "abandoned", detail: "earlier statements may have been committed" });
+  const slipped = aborted({
+    code: "abandoned",
+    detail: "earlier statements may have been committed",
+    ...because("ended-early"),
+  });
   t.match(slipped, /^earlier statements may have been committed\. The rest was rolled back\./);
   t.match(aborted({ code: "vetoed", detail: "no-next", node: "n2" }), /told to vote no once.*is not affected\.$/);
 });

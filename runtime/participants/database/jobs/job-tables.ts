@@ -1,6 +1,7 @@
 /** What an adapter provides so that its database can hold jobs in tables. `jobs/tables/` has the logic that all databases share. */
 
 import type { Value } from "../../../../actors/transaction.js";
+import { AyesError, because } from "../../../api/errors.js";
 import type { ApplicationTransaction } from "../connections.js";
 import type { Fragment } from "../fragment.js";
 import type { JobDialect } from "./dialect.js";
@@ -12,6 +13,14 @@ export const TRANSACTION_MS = 5000;
 
 export const LEASE_LOST =
   "this worker no longer holds the lease on the job: the job timed out, was cancelled or removed, or its worker missed its heartbeats";
+
+export function leaseLost(): AyesError {
+  return new AyesError("declined", LEASE_LOST, because("lease-lost"));
+}
+
+export function abortForLostLease(t: { abort(detail: string, about: object): never }): never {
+  return t.abort(LEASE_LOST, because("lease-lost"));
+}
 
 /** The tables of layout.ts. `place` is that of the key tables. */
 export interface JobTables {

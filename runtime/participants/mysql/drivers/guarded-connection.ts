@@ -4,9 +4,9 @@
  */
 
 import { Readable } from "node:stream";
+import { reasonOf } from "../../../api/errors.js";
 import { type Call, lend, type Refuse } from "../../database/lent-connection.js";
 import { Gate, refused } from "../../database/statement-gate.js";
-import { isReadOnly } from "../../read-only.js";
 import { TOKENS } from "../dialect.js";
 import { explain, noteBeforeDeadline } from "../errors.js";
 
@@ -48,8 +48,7 @@ export class GuardedConnection {
 
   /** Such a connection is closed after its transaction, so that the pool opens one to the new primary. */
   get hasMetReadOnly(): boolean {
-    const why = explain(this.gate.failure);
-    return why !== undefined && isReadOnly(why);
+    return reasonOf(explain(this.gate.failure)) === "read-only";
   }
 
   get writes(): Writes {
@@ -84,7 +83,11 @@ export class GuardedConnection {
     if (text !== undefined && SENDS.includes(method) && !VERB.test(text)) this.#examine?.(text);
     if (this.#writes === "nothing" && !FORMS.includes(String(method))) this.#begin(isQuery ? textOf(asked) : undefined);
     const driver = Reflect.get(form, verb === undefined ? method : "query", form);
-    const answer: unknown = Reflect.apply(driver, form, isQuery ? [this.#rewritten(asked), ...more.map(this.#noting)] : given);
+    const answer: unknown = Reflect.apply(
+      driver,
+      form,
+      isQuery ? [this.#rewritten(asked), ...more.map(this.#noting)] : given,
+    );
     if (answer instanceof Promise) this.gate.note(answer).then(isQuery ? this.#look : undefined, this.#noteTime);
     return answer;
   };
