@@ -18,6 +18,8 @@ export type ClientOptions = {
   resets?: boolean;
   /** The variables that the pool sets on each new session. */
   variables?: Readonly<Record<string, string>> | undefined;
+  /** More options for a pool of `pg`, `mysql2` or `mariadb`. */
+  driver?: object;
 };
 
 export type Row = { id: string; item: string };

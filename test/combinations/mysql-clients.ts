@@ -6,7 +6,7 @@ import {
   type Pool as CallbackPool,
   createPool as createCallbackPool,
 } from "mysql2";
-import { createPool, type PoolConnection } from "mysql2/promise";
+import type { PoolConnection } from "mysql2/promise";
 import { mysql } from "../../runtime/client.js";
 import { byHand, type Client, type ClientOptions, storeOf, withTransact } from "./client.js";
 import {
@@ -39,18 +39,28 @@ function beginIn<Connection extends { query(text: string): unknown; release(): u
     await byHand(
       (text) => connection.query(text),
       () => work(txOf(connection)),
+      // In MariaDB's Oracle mode, BEGIN opens a block.
+      "start transaction",
     ).finally(() => connection.release());
   };
 }
 
-function mysql2Options({ address, connections, charset, resets = false }: ClientOptions) {
-  return { ...address, connectionLimit: connections, resetOnRelease: resets, ...(charset && { charset }) };
+/** The values are SQL. `names` is the character set. */
+export function assignmentsOf(variables: ClientOptions["variables"] = {}, scope = ""): string[] {
+  return Object.entries(variables).map(
+    ([name, value]) => `set ${scope} ${name} ${name === "names" ? "" : "="} ${value}`,
+  );
 }
 
-export function mysql2Client(
-  options: ClientOptions,
-  pool = createPool(mysql2Options(options)),
-): Client<PoolConnection> {
+function mysql2Pool(options: ClientOptions): CallbackPool {
+  const { address, connections, charset, resets = false, driver, variables } = options;
+  const settings = { ...address, connectionLimit: connections, resetOnRelease: resets, ...(charset && { charset }) };
+  return createCallbackPool({ ...settings, ...driver }).on("connection", (connection) => {
+    for (const text of assignmentsOf(variables)) connection.query(text);
+  });
+}
+
+export function mysql2Client(options: ClientOptions, pool = mysql2Pool(options).promise()): Client<PoolConnection> {
   return {
     ...partsOf(pool, pool, options),
     ...withTransact(
@@ -62,7 +72,7 @@ export function mysql2Client(
 
 export function mysql2CallbackClient(
   options: ClientOptions,
-  pool: CallbackPool = createCallbackPool(mysql2Options(options)),
+  pool: CallbackPool = mysql2Pool(options),
 ): Client<CallbackConnection> {
   const query = (tx: CallbackConnection, text: string, values: string[]) =>
     new Promise((resolve, reject) => tx.query(text, values, (error, rows) => (error ? reject(error) : resolve(rows))));
@@ -81,7 +91,9 @@ export function mariadbClient(options: ClientOptions): Client<MariadbConnection>
     ...patience,
     connectionLimit: connections,
     resetAfterUse: resets,
+    initSql: assignmentsOf(options.variables),
     ...(charset && { charset }),
+    ...options.driver,
   });
   return {
     ...partsOf(pool, pool, options),
@@ -93,7 +105,7 @@ export function mariadbClient(options: ClientOptions): Client<MariadbConnection>
 }
 
 export function drizzleOverMysql2Client(options: ClientOptions): Client<PoolConnection> {
-  const pool = createPool(mysql2Options(options));
+  const pool = mysql2Pool(options).promise();
   const db = drizzleOver("mysql2", pool);
   const { transact } = withTransact(
     (work) => db.transaction(work),
@@ -111,7 +123,7 @@ export function kyselyOverMysql2Client(options: ClientOptions): Client<CallbackC
     kyselyOver("MysqlDialect", {
       getConnection: (take: (error: undefined, connection: object) => void) => take(undefined, tx),
     });
-  const pool = createCallbackPool(mysql2Options(options));
+  const pool = mysql2Pool(options);
   const db = kyselyOver("MysqlDialect", pool);
   const { transact } = withTransact(
     (work) => db.transaction().execute(work),

@@ -46,10 +46,10 @@ type Prisma = {
 
 const PRISMA_PATIENCE = { maxWait: 60_000, timeout: 60_000 };
 
-/** The option by which `pg` sends variables when it connects. */
-function startupOf({ variables = {} }: ClientOptions): { options?: string } {
+/** The options of `pg` besides the address. It sends the variables when it connects. */
+function startupOf({ variables = {}, driver }: ClientOptions): object {
   const switches = Object.entries(variables).map(([name, value]) => `-c ${name}=${value.replaceAll(" ", "\\ ")}`);
-  return switches.length > 0 ? { options: switches.join(" ") } : {};
+  return { ...driver, ...(switches.length > 0 && { options: switches.join(" ") }) };
 }
 
 function poolOf(options: ClientOptions): Pool {

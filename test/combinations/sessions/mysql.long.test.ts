@@ -1,0 +1,7 @@
+/** Runs the session cases of MySQL. */
+
+import { t } from "../../tap.js";
+import { testSessions } from "./judge.js";
+import { mysqlSubject } from "./mysql.js";
+
+testSessions(t, mysqlSubject("MySQL"), 1, 1);
