@@ -142,8 +142,9 @@ function forMariadb(text: string): string {
 /** SHOW takes no hints. */
 function forMysql(text: string): string[] {
   if (text.startsWith("show ")) {
-    const allRows = `set @ayes_rows = @@sql_select_limit, sql_select_limit = ${ALL_ROWS}`;
-    return [allRows, text, "set sql_select_limit = @ayes_rows"];
+    const kept = "@ayes_rows = @@sql_select_limit, @ayes_big = @@sql_big_selects";
+    const restore = "set sql_select_limit = @ayes_rows, sql_big_selects = @ayes_big";
+    return [`set ${kept}, sql_select_limit = ${ALL_ROWS}, sql_big_selects = 1`, text, restore];
   }
   const hinted = (verb: string): string => `${verb} /*+ ${HINTS}${verb === "select" ? ` ${NO_TIME_LIMIT}` : ""} */`;
   return [text.replace(/^(?:select|insert|update|delete)\b/, hinted)];

@@ -1,7 +1,9 @@
 /** Runs the session cases of MariaDB. */
 
 import { t } from "../../tap.js";
+import { filterExpectedWarnings } from "../warnings.js";
 import { testSessions } from "./judge.js";
 import { mysqlSubject } from "./mysql.js";
 
+filterExpectedWarnings();
 testSessions(t, mysqlSubject("MariaDB"), 1, 1);

@@ -1,6 +1,6 @@
 /** What applications do with a session of MariaDB or MySQL. mysql.ts creates the tables that the steps use. */
 
-import { PATHS, READ_KEY, type Setting } from "./subject.js";
+import { PATHS, PREPARED_PATHS, READ_KEY, type Setting } from "./subject.js";
 
 export type Product = "MariaDB" | "MySQL";
 
@@ -16,9 +16,19 @@ export const PLAIN_WORK: Setting = {
   steps: [INSERT, { caught: INSERT }, READ_KEY, record("'茶: what? :length'")],
 };
 
+const SHARED_MODES =
+  "ONLY_FULL_GROUP_BY,NO_BACKSLASH_ESCAPES,HIGH_NOT_PRECEDENCE,NO_UNSIGNED_SUBTRACTION,NO_AUTO_VALUE_ON_ZERO";
 const MODES: Record<Product, string> = {
   MariaDB: "ORACLE,EMPTY_STRING_IS_NULL,SIMULTANEOUS_ASSIGNMENT",
   MySQL: "ANSI,PAD_CHAR_TO_FULL_LENGTH",
+};
+
+const LIMITS = {
+  sql_safe_updates: "1",
+  sql_select_limit: "0",
+  max_join_size: "1",
+  sql_auto_is_null: "1",
+  unique_checks: "0",
 };
 
 /** Each timeout is shorter than the limit that Ayes derives from the deadline, and long enough for a loaded machine. */
@@ -34,8 +44,6 @@ const TIMEOUTS: Record<Product, Record<string, string>> = {
 
 export function mysqlSettings(product: Product): Setting[] {
   const timeouts = Object.keys(TIMEOUTS[product]).map((name) => `@@${name}`);
-  const modes =
-    "ONLY_FULL_GROUP_BY,NO_BACKSLASH_ESCAPES,HIGH_NOT_PRECEDENCE,NO_UNSIGNED_SUBTRACTION,NO_AUTO_VALUE_ON_ZERO";
   return [
     { name: "USE", steps: ["use annex", INSERT, READ_KEY, record("database()")] },
     {
@@ -47,7 +55,7 @@ export function mysqlSettings(product: Product): Setting[] {
     },
     {
       name: "sql_mode",
-      variables: { sql_mode: `'${MODES[product]},${modes}'` },
+      variables: { sql_mode: `'${MODES[product]},${SHARED_MODES}'` },
       steps: [INSERT, READ_KEY, record("'a' || 'b\\'")],
     },
     {
@@ -63,13 +71,7 @@ export function mysqlSettings(product: Product): Setting[] {
     },
     {
       name: "safe updates and limits on results",
-      variables: {
-        sql_safe_updates: "1",
-        sql_select_limit: "0",
-        max_join_size: "1",
-        sql_auto_is_null: "1",
-        unique_checks: "0",
-      },
+      variables: LIMITS,
       setters: SESSION_SETTERS,
       steps: [INSERT, READ_KEY, { caught: "delete from notes" }, record("@@sql_select_limit")],
     },
@@ -83,8 +85,9 @@ export function mysqlSettings(product: Product): Setting[] {
     },
     {
       name: "an abort after a temporary table and a lock",
-      steps: ["create temporary table basket (id int)", "do get_lock('basket', 0)", "set @basket = 1", INSERT],
+      steps: ["do get_lock('basket', 0)", "set @basket = 1", INSERT, "create temporary table basket (id int)"],
       aborts: true,
+      ...(product === "MySQL" && { refusal: { paths: PREPARED_PATHS, message: /xa_detach_on_prepare/ } }),
     },
   ];
 }
