@@ -54,8 +54,9 @@ export function diffOf(found: readonly Mismatch[]): string {
 
 /** Other values are not converted to text: `undefined` would match `/defined/`, and most objects would match `/Object/`. */
 function matchesText(found: unknown, wanted: RegExp): boolean {
+  const isText = typeof found === "string" || found instanceof Error || Buffer.isBuffer(found);
   // Unlike `test`, `search` ignores the position that a global expression remembers.
-  return (typeof found === "string" || found instanceof Error) && String(found).search(wanted) >= 0;
+  return isText && String(found).search(wanted) >= 0;
 }
 
 function hasType(found: unknown, type: { prototype?: unknown }): boolean {

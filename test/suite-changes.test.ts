@@ -3,9 +3,9 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import t, { type Test } from "tap";
 import { temporaryFolder } from "./storage/folder.js";
 import { affectedTests } from "./suite-changes.js";
+import { type Test, t } from "./tap.js";
 
 const imports = (...paths: string[]): string => paths.map((path) => `import '${path}';`).join("\n");
 const locates = (path: string): string => `new URL(${JSON.stringify(path)}, import.meta.url);`;

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { inspect } from "node:util";
 import { diffOf, mismatches } from "./pattern.js";
 import { temporaryFolder } from "./storage/folder.js";
-import { contains, type Test, t } from "./tap.js";
+import { contains, startsWith, type Test, t } from "./tap.js";
 
 const REFUSAL = Object.assign(new RangeError("too long"), { code: "invalid-key" });
 
@@ -23,8 +23,16 @@ const PATTERNS: [wanted: unknown, accepted: unknown[], refused: unknown[]][] = [
   [{}, [{}, { gone: undefined }], [{ a: 1 }, [], new Map([[1, 2]]), Promise.resolve(), REFUSAL, null]],
   [[], [[]], [[1], [undefined], {}, "", new Set(), undefined]],
   [[{ id: 1 }], [[{ id: 1, more: 2 }]], [[{ id: 1 }, { id: 2 }], [], { 0: { id: 1 } }]],
+  [
+    startsWith([1, 2]),
+    [
+      [1, 2],
+      [1, 2, 3],
+    ],
+    [[1], [2, 1], []],
+  ],
   [{ length: 2 }, [[1, 2]], [[1]]],
-  [/defined|Object|long/g, ["long", "long", REFUSAL], [undefined, {}, ["long"], "short"]],
+  [/defined|Object|long/g, ["long", Buffer.from("long"), REFUSAL], [undefined, {}, ["long"], "short"]],
   [contains("a.(b"), ["a.(b", "1\na.(b2"], ["ax(b", undefined]],
   [Number, [0, 1.5], [Number.NaN, Number.POSITIVE_INFINITY, "1"]],
   [String, [""], [1, undefined]],

@@ -16,6 +16,11 @@ export function contains(text: string | undefined): RegExp {
   return new RegExp(text.replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
 }
 
+/** A pattern for a list that begins with these items, and may have more. */
+export function startsWith(items: readonly [unknown, ...unknown[]]): object {
+  return { ...items };
+}
+
 function makeExact(t: Test): void {
   const inTap = { same: t.same.bind(t), ok: t.ok.bind(t), rejects: t.rejects, throws: t.throws };
   const differs = (found: unknown, wanted: unknown): { diff: string } | undefined => {

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path";
 import { fileURLToPath } from "node:url";
-import t from "tap";
+import { t } from "./tap.js";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const FOLDERS = ["actors", "storage", "runtime", "cli", "test"] as const;
@@ -62,7 +62,8 @@ const SECRETS: Record<string, RegExp> = {
   commander: /^cli\//,
   "cli-progress": /^cli\//,
   "csv-parse/sync": /^cli\/commands\/csv\.ts$/,
-  tap: /^test\//,
+  // Other tests import test/tap.ts, whose assertions are exact. The example shows a user's own test.
+  tap: /^test\/(tap|examples\/tap\.test)\.ts$/,
   mysql2: /^test\//,
   "mysql2/promise": /^test\//,
   mariadb: /^test\//,
@@ -81,6 +82,9 @@ const IMPURE = /\b(Date|Math\.random|async|await|Promise|performance|setTimeout|
 
 /** The exceptions cast to a generic type that the compiler cannot evaluate, or to a type of a library. */
 const HIDDEN = /as unknown as (?!Shown<|Compact<|LibraryMetric|Pool\b)|\(\w+\.prototype[,)]/;
+
+/** The assertions of tap that test/tap.ts does not make exact, and `ok` of a value that is always true. */
+const LOOSE = /\bt\.(?:(?:has|notHas)(?:Strict)?|(?:match|notMatch)(?:Only|Strict)\w*|notSame)\(|\bt\.ok\(true\b/g;
 
 type Source = { path: string; text: string; imports: string[] };
 
@@ -293,8 +297,9 @@ t.test("help and most commands start without the store and without packages", as
   t.same(heavy, [], "load them by `await import` in the function that needs them");
 });
 
-t.test("every folder says what it is, and no page is a diary", async (t) => {
-  for (const folder of FOLDERS) t.match(readFileSync(join(ROOT, folder, "README.md"), "utf8"), /^# \w+/, folder);
+t.test("no test uses a loose assertion", async (t) => {
+  const loose = ({ text }: Source) => code(text).match(LOOSE) ?? [];
+  t.same(wrongs(loose), [], "use t.match or t.same, as test/README.md describes");
 });
 
 function read(folder: string): Source[] {

@@ -1,12 +1,12 @@
 /** Commits by votes at the limits of memory, which the explorer does not reach. */
 
-import t from "tap";
 import type { Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
 import type { TurnOutput } from "../../actors/protocol.js";
 import type { ChangesFound } from "../../actors/transaction.js";
 import { decisionOf, jointOf, requestOf } from "../../actors/two-phase/vote-count.js";
 import { misfit } from "../../runtime/validation/json-schema.js";
+import { t } from "../tap.js";
 
 const SETTINGS = { resendAfterMs: 500, inquireAfterMs: 500, retainedOutcomes: 1000 };
 const FORGOTTEN = ordered(1);

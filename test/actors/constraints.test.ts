@@ -1,6 +1,5 @@
 /** Constraints: what each kind demands of a write, whose keys it is about, and what is in force after which writes. */
 
-import t from "tap";
 import {
   type Constraint,
   Constraints,
@@ -14,6 +13,7 @@ import {
 import { compareKeys, isWithin } from "../../actors/data/key-order.js";
 import type { Key, Value, Write } from "../../actors/transaction.js";
 import { misfit } from "../../runtime/validation/json-schema.js";
+import { t } from "../tap.js";
 
 /** Committed data, as a node sees it. */
 class Data implements Sight {

@@ -1,12 +1,12 @@
 /** What a node promises on a full disk: only what frees space, and in one turn no more than fits together. */
 
-import t from "tap";
 import { costAtMost } from "../../actors/disk-space.js";
 import type { Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
 import type { Event } from "../../actors/protocol.js";
 import type { ClientOperation } from "../../actors/transaction.js";
 import { misfit } from "../../runtime/validation/json-schema.js";
+import { t } from "../tap.js";
 
 const SETTINGS = { resendAfterMs: 500, inquireAfterMs: 500, retainedOutcomes: 10 };
 const COST = costAtMost([{ key: "k1", value: undefined, version: "t1" }]);

@@ -1,10 +1,10 @@
 /** Files and folders of one name: which stands in the way of which, in one transaction and in two at once. */
 
-import t from "tap";
 import { fileKey, folderKeys, obstacleTo, pathIn } from "../../actors/data/file.js";
 import { compareKeys, isWithin } from "../../actors/data/key-order.js";
 import { LockTable } from "../../actors/locks.js";
 import { type Entry, footprint, type KeyRange, type Operation, type Write } from "../../actors/transaction.js";
+import { t } from "../tap.js";
 
 const VALUE = JSON.stringify({ size: 0, digest: "0".repeat(64), inline: "" });
 

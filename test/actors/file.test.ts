@@ -1,6 +1,5 @@
 /** The rules of files, pure: what a row names, which marks change with it, and what it takes to promise it. */
 
-import t from "tap";
 import {
   CONTENTS,
   contentIn,
@@ -17,6 +16,7 @@ import {
 } from "../../actors/data/file.js";
 import { isWithin } from "../../actors/data/key-order.js";
 import type { Stored } from "../../actors/transaction.js";
+import { t } from "../tap.js";
 
 const A = "a".repeat(64);
 const B = "b".repeat(64);

@@ -1,8 +1,8 @@
 /** Ids whose outcome is forgotten: none is taken for a new one, and no new one for them. */
 
-import t from "tap";
 import { beginningAt, isAhead, isForgotten, rowsWith } from "../../actors/forgotten-ids.js";
 import type { Stored } from "../../actors/transaction.js";
+import { t } from "../tap.js";
 
 /** A node's data, with the ids of these numbers forgotten, a thousand at a time. */
 function having(count: number) {

@@ -1,9 +1,9 @@
 /** Ranges in the order of bytes, their versions, and pages of them. */
 
-import t from "tap";
 import { afterKey, compareKeys, isWithin, prefixRange, rangeVersion } from "../../actors/data/key-order.js";
 import { pageOf } from "../../actors/data/page.js";
 import type { Entry, KeyRange } from "../../actors/transaction.js";
+import { t } from "../tap.js";
 
 const TEXTS = [
   "",

@@ -1,11 +1,11 @@
 /** What a participant remembers, and what the lack of memory means, for ids that have an order and ids that have none. */
 
-import t from "tap";
 import type { Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
 import type { Output } from "../../actors/protocol.js";
 import type { LogRecord } from "../../actors/record.js";
 import { misfit } from "../../runtime/validation/json-schema.js";
+import { t } from "../tap.js";
 
 const SETTINGS = { resendAfterMs: 500, inquireAfterMs: 500, retainedOutcomes: 10 };
 const WORLD = {

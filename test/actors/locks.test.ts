@@ -1,7 +1,7 @@
 /** The lock table: first arrival wins, all keys or none. */
 
-import t from "tap";
 import { LockTable } from "../../actors/locks.js";
+import { t } from "../tap.js";
 
 t.test("the first writer holds its keys until it lets go", async (t) => {
   const locks = new LockTable();

@@ -1,8 +1,8 @@
 /** A map of what comes and goes beside a plain one: always some entries, and none now and then. */
 
-import t from "tap";
 import { PassingMap } from "../../actors/collections/passing-map.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
+import { t } from "../tap.js";
 
 const STEPS = 30_000;
 

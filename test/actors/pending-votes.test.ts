@@ -1,12 +1,12 @@
 /** Transactions that wait for a verdict: which answer is about which, how many may wait, and for how long. */
 
-import t from "tap";
 import type { Message } from "../../actors/message.js";
 import { Node } from "../../actors/node.js";
 import type { Event } from "../../actors/protocol.js";
 import { COUNTED } from "../../actors/two-phase/vote-count.js";
 import type { Validator } from "../../actors/validator.js";
 import { misfit } from "../../runtime/validation/json-schema.js";
+import { t } from "../tap.js";
 
 const SETTINGS = { resendAfterMs: 500, inquireAfterMs: 500, retainedOutcomes: 10 };
 const OUTSIDE: Validator = { rule: "outside" };

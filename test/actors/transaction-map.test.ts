@@ -1,8 +1,8 @@
 /** A map of many transactions beside a plain one: ids in about the order of their time, and ids of any kind. */
 
-import t, { type Test } from "tap";
 import { TransactionMap } from "../../actors/collections/transaction-map.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
+import { type Test, t } from "../tap.js";
 
 const STEPS = 30_000;
 const KEPT = 5000;

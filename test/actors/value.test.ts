@@ -1,7 +1,7 @@
 /** Values: equality by meaning, and sums that are exact or refused. */
 
-import t from "tap";
 import { addTo, sameValue } from "../../actors/data/value.js";
+import { t } from "../tap.js";
 
 t.test("JSON texts are equal when they mean the same", async (t) => {
   const pairs: [string, string, boolean][] = [

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { type Browser, chromium, type Page } from "playwright-core";
-import type { Test } from "tap";
+import type { Test } from "../tap.js";
 
 /** The one without a window first: it takes half of the time. */
 const PLACES = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"].map(

@@ -1,6 +1,6 @@
 /** What the view of the cluster shows, and what its buttons do. */
 
-import type { Test } from "tap";
+import type { Test } from "../tap.js";
 import type { Visit } from "./browser.js";
 import type { Stage } from "./stage.js";
 

@@ -2,7 +2,7 @@
 
 import { request as ask, createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import t, { type Test } from "tap";
+import { type Test, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import * as cluster from "./cluster-view.js";
 import * as data from "./data-view.js";

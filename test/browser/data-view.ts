@@ -1,6 +1,6 @@
 /** What the views of data, of doubt and of load show. */
 
-import type { Test } from "tap";
+import type { Test } from "../tap.js";
 import type { Visit } from "./browser.js";
 import type { Stage } from "./stage.js";
 

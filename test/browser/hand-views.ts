@@ -1,6 +1,6 @@
 /** What people do on the page: vote, each on a page of their own. */
 
-import type { Test } from "tap";
+import type { Test } from "../tap.js";
 import type { Visit } from "./browser.js";
 import { HOSTILE } from "./data-view.js";
 import type { View } from "./pictures.js";

@@ -1,6 +1,6 @@
 /** People on pages of the dashboard: three who vote, and one who goes through the protocol by hand. */
 
-import t, { type Test } from "tap";
+import { type Test, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import * as hand from "./hand-views.js";
 import { takePicture, type View } from "./pictures.js";

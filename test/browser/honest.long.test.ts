@@ -1,7 +1,7 @@
 /** What the page says is so: also when a node or the whole server is away. */
 
-import t from "tap";
 import { until } from "../../cli/terminal/polling.js";
+import { contains, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { Stage } from "./stage.js";
 
@@ -118,7 +118,10 @@ if (browser) {
   });
 
   t.test("the prompt warns of a point that a node cannot come to", async (t) => {
-    t.match(await stage.run("crash n1 at after-decision; restart n1"), "In 2pc, a replica never reaches that point");
+    t.match(
+      await stage.run("crash n1 at after-decision; restart n1"),
+      contains("In 2pc, a replica never reaches that point"),
+    );
   });
 
   t.test("the last one plays, with buttons that are in sight, stay, and keep the focus", async (t) => {

@@ -1,7 +1,7 @@
 /** An operator handles an outage from the dashboard alone. */
 
-import t from "tap";
 import { join, sqlite } from "../../runtime/client.js";
+import { t } from "../tap.js";
 import "../runtime/jobs/warnings.js";
 import { NO_SQLITE, openSqlite } from "../servers/sqlite-file.js";
 import { temporaryFolder } from "../storage/folder.js";

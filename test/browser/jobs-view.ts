@@ -1,8 +1,8 @@
 /** The pages for jobs on a cluster: what they tell apart, and what operators do there. */
 
-import type { Test } from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import { connect, type Store } from "../../runtime/client.js";
+import type { Test } from "../tap.js";
 import type { Visit } from "./browser.js";
 import { HOSTILE } from "./data-view.js";
 

@@ -1,9 +1,9 @@
 /** On the page: an outcome is forced with a typed reason and turns out to be wrong; and a guided tour, to its end. */
 
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import type { Doubt } from "../../runtime/api/in-doubt.js";
+import { t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { PICTURES, takePicture } from "./pictures.js";
 import { Stage } from "./stage.js";

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Readable } from "node:stream";
-import type { Test } from "tap";
 import type { DashboardHandler } from "../../runtime/client.js";
+import type { Test } from "../tap.js";
 
 /** The first part of a path selects the handler. Resolves with the origin of the server, which ends with the test. */
 export async function serveMounted(

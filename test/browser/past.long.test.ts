@@ -3,7 +3,6 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import type { RecordingEntry } from "../../runtime/api/cluster/recording.js";
 import { open } from "../../runtime/client.js";
@@ -11,6 +10,7 @@ import { historyOfFolder } from "../../runtime/engines/cluster/history/folder-hi
 import { historyOfRecording } from "../../runtime/engines/cluster/history/recorded-history.js";
 import type { History } from "../../runtime/engines/cluster/history/types.js";
 import { servePast } from "../../runtime/server/http/server.js";
+import { type Test, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { PAGES } from "./pages.js";
 import { takePicture } from "./pictures.js";

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { Browser } from "playwright-core";
-import type { Test } from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import type { TraceSummary } from "../../runtime/api/cluster/tracing.js";
 import { rounds, sample } from "../sample.js";
+import type { Test } from "../tap.js";
 import { type Look, Visit } from "./browser.js";
 import type { Stage } from "./stage.js";
 

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Test } from "tap";
+import type { Test } from "../tap.js";
 import type { Visit } from "./browser.js";
 import { keep, LOOKS, PICTURES } from "./pictures.js";
 import type { Stage } from "./stage.js";

@@ -2,8 +2,8 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { sample } from "../sample.js";
+import { type Test, t } from "../tap.js";
 import { browserFor, type Look, Visit } from "./browser.js";
 import { HOSTILE } from "./data-view.js";
 import { PICTURES } from "./pictures.js";

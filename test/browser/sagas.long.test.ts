@@ -5,11 +5,11 @@ import { hostname } from "node:os";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { join, type Store } from "../../runtime/client.js";
 import { Shell } from "../cli/shell.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { contains, type Test, t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 import { confirmed } from "./jobs-view.js";
 import { takePicture } from "./pictures.js";
@@ -90,8 +90,8 @@ async function causeIsFound(t: Test, visit: Visit): Promise<void> {
     "Undo reserve held until the compensations above are done",
   ]);
   const [first = ""] = await visit.texts('[data-kind="attempt"]');
-  t.match(first, `worker ${hostname()}:${process.pid}`);
-  t.match(first, "the payment service did not respond");
+  t.match(first, contains(`worker ${hostname()}:${process.pid}`));
+  t.match(first, contains("the payment service did not respond"));
   await visit.see('[data-kind="compensation"]', "the key for refunds has expired");
 }
 

@@ -2,8 +2,8 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { Shell } from "../cli/shell.js";
+import { t } from "../tap.js";
 import { browserFor, Visit } from "./browser.js";
 
 const browser = await browserFor(t);

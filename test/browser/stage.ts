@@ -2,10 +2,10 @@
 
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import type { Test } from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import type { NodeState, Status } from "../../runtime/api/cluster/status.js";
 import { Shell } from "../cli/shell.js";
+import type { Test } from "../tap.js";
 
 const JSON_TYPE = { "content-type": "application/json" };
 

@@ -2,13 +2,13 @@
 
 import { join } from "node:path";
 import type { Browser } from "playwright-core";
-import type { Test } from "tap";
 import { diagramOf } from "../../cli/diagram/diagram.js";
 import { inTextbookTerms } from "../../cli/diagram/terms.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Trace, TraceSummary } from "../../runtime/api/cluster/tracing.js";
 import { open } from "../../runtime/client.js";
 import { serve } from "../../runtime/server/http/server.js";
+import type { Test } from "../tap.js";
 import { Visit } from "./browser.js";
 import { PAGES } from "./pages.js";
 import type { Stage } from "./stage.js";

@@ -1,10 +1,10 @@
 /** A wrong command or option gets advice that helps, and never the suggestion of an unrelated word. */
 
-import t from "tap";
 import { createProgram } from "../../cli/program.js";
 import { commandNamed } from "../../cli/statements/parsing/grammar.js";
 import { parse } from "../../cli/statements/parsing/parse.js";
 import { optionHint, typoHint } from "../../cli/terminal/suggestions.js";
+import { contains, t } from "../tap.js";
 import { runAyes } from "./ayes.js";
 
 const folder = t.testdir();
@@ -70,17 +70,17 @@ t.test("an option before the command is refused if the command would ignore it",
   for (const [line, text] of Object.entries(advice)) {
     const error = await errorOf(line);
     t.match(error, /^error: --\w+ before the command .* nothing was run/, line);
-    t.match(error, text);
+    t.match(error, contains(text));
   }
   t.match(await runAyes(folder, ["--json", "--port", "7500", "config"]), {
     code: 0,
-    out: '"name":"port","value":7500',
+    out: contains('"name":"port","value":7500'),
   });
 });
 
 t.test("the options of a laboratory's client lead to the line to type", async (t) => {
   const { err } = await runAyes(folder, "--coord http://127.0.0.1:8000 start TX1 2PC SET x 1".split(" "));
-  t.match(err, "\n  ayes start TX1 2PC SET x 1 --url http://127.0.0.1:8000\n");
+  t.match(err, contains("\n  ayes start TX1 2PC SET x 1 --url http://127.0.0.1:8000\n"));
   t.equal(hintOf("status --participant http://127.0.0.1:8001"), ". Use --url http://127.0.0.1:8001");
 });
 

@@ -1,10 +1,10 @@
 /** `ayes --help` fits one screen, `ayes help --all` leaves nothing out, and the help of each command fits 80 columns. */
 
 import { execFileSync } from "node:child_process";
-import t from "tap";
 import { createProgram } from "../../cli/program.js";
 import type { Command } from "../../cli/terminal/command.js";
 import { pathOf } from "../../cli/terminal/suggestions.js";
+import { t } from "../tap.js";
 import { MAIN, runAyes } from "./ayes.js";
 
 const folder = t.testdir();

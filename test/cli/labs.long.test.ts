@@ -1,6 +1,5 @@
 /** Every guided tour ends as it says; and one of them step by step over HTTP. */
 
-import t from "tap";
 import { serve } from "../../cli/commands/serving.js";
 import { captionOf } from "../../cli/diagram/captions.js";
 import type { PlayedTrace } from "../../cli/diagram/causality.js";
@@ -15,6 +14,7 @@ import { LABS } from "../../cli/lab/labs.js";
 import { Tour } from "../../cli/lab/tour.js";
 import { open } from "../../cli/terminal/engine.js";
 import { until } from "../../cli/terminal/polling.js";
+import { t } from "../tap.js";
 import { errorsIn } from "./diagram/frames.js";
 
 async function toured(lab: Lab, patienceMs?: number): Promise<Tour> {

@@ -1,6 +1,5 @@
 /** The playground: after every action, the picture agrees with the real nodes, and every caption is true. */
 
-import t, { type Test } from "tap";
 import type { ProtocolName } from "../../actors/transaction.js";
 import { captionOf, settledText } from "../../cli/diagram/captions.js";
 import { diagramOf } from "../../cli/diagram/diagram.js";
@@ -10,6 +9,7 @@ import { sceneAt } from "../../cli/diagram/scene.js";
 import { type Action, Playground } from "../../cli/lab/playground.js";
 import { PlaygroundDesk } from "../../cli/lab/playground-desk.js";
 import { open } from "../../cli/terminal/engine.js";
+import { type Test, t } from "../tap.js";
 import { errorsIn } from "./diagram/frames.js";
 
 /** `kill c1`, `drop c1 n2`, `step`, or `run`, which steps until nothing more happens. */

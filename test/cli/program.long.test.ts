@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { silentUrl } from "../contract/ports.js";
+import { contains, t } from "../tap.js";
 import { CLOSED_URL, MAIN } from "./ayes.js";
 import { repeater } from "./repeater.js";
 
@@ -133,7 +133,7 @@ t.test("every command is there", async (t) => {
   const groups = /^Commands\n((?: {2}.*\n)+)/m.exec(out)?.[1] ?? "";
   const found = [...groups.matchAll(/^ {2}\S.*? {2,}(.*)$/gm)].flatMap(([, names = ""]) => names.split(" "));
   t.same(found.sort(), COMMANDS.split(/\s+/).sort());
-  t.notMatch((await ayes(["help", "--all"])).out, "Commands:", "each has a group");
+  t.notMatch((await ayes(["help", "--all"])).out, contains("Commands:"), "each has a group");
 });
 
 t.test("no cluster to talk to: exit code 3", async (t) => {
@@ -179,7 +179,7 @@ t.test("up, and every client command against it", async (t) => {
   t.match(await run(["status"]), { code: 0, out: /^node\trole.*\nc1\tcoordinator.*\nn1\treplica/ });
   t.match(JSON.parse((await run(["status", url, "--json"])).out), {
     chaos: true,
-    nodes: [{ id: "c1", state: "up" }, {}, {}],
+    nodes: [{ id: "c1", state: "up" }, Object, Object],
   });
   t.match(await run(["log", "n1", "1"]), { code: 0, out: /^\{"kind":"concluded"/ });
   t.match(await run(["locks"]), { code: 0, out: "" });

@@ -2,7 +2,7 @@
 
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import type { Test } from "tap";
+import type { Test } from "../tap.js";
 import { CLOSED_URL } from "./ayes.js";
 import type { Answered } from "./repeated-program.js";
 

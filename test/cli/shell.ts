@@ -2,7 +2,7 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
-import type { Test } from "tap";
+import type { Test } from "../tap.js";
 import { CLOSED_URL, MAIN } from "./ayes.js";
 
 export type Ran = { code: number | null; out: Buffer; err: string };

@@ -1,7 +1,7 @@
 /** Checks that the configurations and scenarios of CI cover what they claim to cover. This test needs no server. */
 
 import { readFileSync } from "node:fs";
-import t from "tap";
+import { contains, t } from "../tap.js";
 import { type Configuration, DIMENSIONS, type Dimension, ruleAgainst } from "./configurations.js";
 import { isFullySupported, PAIRS, plansOfCi } from "./covering.js";
 import { QUEUE_SCENARIOS, queueScenariosOf } from "./queues/scenarios.js";
@@ -134,7 +134,7 @@ t.test("every shard has a test file", async (t) => {
   for (const [database, count] of Object.entries(SHARDS)) {
     for (let shard = 1; shard <= count; shard += 1) {
       const file = new URL(`runs/${database.toLowerCase()}-${shard}.long.test.js`, import.meta.url);
-      t.match(readFileSync(file, "utf8"), `testShard(t, "${database}", ${shard})`);
+      t.match(readFileSync(file, "utf8"), contains(`testShard(t, "${database}", ${shard})`));
     }
   }
 });

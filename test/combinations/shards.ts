@@ -1,6 +1,6 @@
 /** Divides the covering array among test files. A file has one kind of first database, so it starts few servers. */
 
-import type { Test } from "tap";
+import type { Test } from "../tap.js";
 import { differencesIn } from "./check.js";
 import { type Database, nameOf } from "./configurations.js";
 import { plansOfCi } from "./covering.js";

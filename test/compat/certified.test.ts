@@ -3,11 +3,11 @@
 import { spawn } from "node:child_process";
 import { connect } from "node:net";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { LANE_PORTS, PEER_PORTS } from "../../cli/commands/grade/playlist/cases.js";
 import { until } from "../../cli/terminal/polling.js";
 import { newAuthority } from "../contract/certificates.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 import { PROCESS_FOLDER } from "./cases.js";
 import { freeLanes } from "./lanes.js";
 import { proofsOf } from "./proofs.js";

@@ -1,8 +1,8 @@
 /** The engine behind the line protocol: scripts in the published format, one for each kind of rule, with real processes. */
 
-import t from "tap";
 import { grade, type Verdict } from "../../cli/commands/grade/grading.js";
 import { PATIENCE_MS } from "../../cli/terminal/polling.js";
+import { t } from "../tap.js";
 import { submissionOf } from "./cases.js";
 import { freeLanes } from "./lanes.js";
 

@@ -1,6 +1,5 @@
 /** Where the master's flags strike, and where they do not: told apart by what a turn records and sends. */
 
-import t from "tap";
 import { changeId } from "../../actors/membership/view.js";
 import type { Message } from "../../actors/message.js";
 import type { Output } from "../../actors/protocol.js";
@@ -8,6 +7,7 @@ import type { LogRecord } from "../../actors/record.js";
 import type { NodeId, TxnId } from "../../actors/transaction.js";
 import type { Flag } from "../../cli/compat/command.js";
 import { Flags } from "../../cli/compat/flags.js";
+import { t } from "../tap.js";
 
 const SELF = "p0";
 const ROUND = "01ROUND";

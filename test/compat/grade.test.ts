@@ -1,9 +1,8 @@
 /** `ayes grade` with the course's playlist: it plays the published format, and nothing that is wrong passes. */
 
-import { chmodSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import t, { type Test } from "tap";
 import { grade, submissionIn, type Verdict } from "../../cli/commands/grade/grading.js";
 import { AnswerReader } from "../../cli/commands/grade/playlist/answers.js";
 import { caseOf } from "../../cli/commands/grade/playlist/cases.js";
@@ -13,6 +12,7 @@ import { PATIENCE_MS } from "../../cli/terminal/polling.js";
 import { freePorts } from "../contract/ports.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 import { SCRIPT_FOLDERS } from "./cases.js";
 
 const LONELY = fileURLToPath(new URL("./lonely.js", import.meta.url));
@@ -38,7 +38,7 @@ async function play(t: Test, text: string, expected: string, more: Special = {})
   const times = { pauseMs: 20, startMs: more.startMs ?? PATIENCE_MS, patienceMs: more.patienceMs ?? 2000 };
   const script = caseOf({ name: "it", steps, expected }, { framing, ...times });
   const [verdict] = await grade([submissionIn(folder, [script])], { lanes: 1, judged: (each) => judged.push(each) });
-  t.ok(readFileSync(join(folder, "stopped")), "it was told to stop");
+  t.ok(existsSync(join(folder, "stopped")), "it was told to stop");
   t.same(judged, [verdict]);
   return verdict;
 }

@@ -1,8 +1,8 @@
 /** Who leads as one process sees it: agreed among those that serve, and a speaker while nobody does. */
 
-import t from "tap";
 import type { MembershipStatus } from "../../actors/membership/view.js";
 import { Leadership } from "../../cli/compat/leadership.js";
+import { t } from "../tap.js";
 
 const NODES = ["p0", "p1", "p2"];
 

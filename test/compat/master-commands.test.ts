@@ -2,13 +2,13 @@
 
 import { connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { type Command, parseCommand } from "../../cli/compat/command.js";
 import { encodeAnswer, type Framing, LINE_LIMIT_BYTES, type Line, LineReader } from "../../cli/compat/lines.js";
 import { MasterCommands } from "../../cli/compat/master-commands.js";
 import { MasterPort } from "../../cli/compat/master-port.js";
 import { until } from "../../cli/terminal/polling.js";
 import { freePorts } from "../contract/ports.js";
+import { type Test, t } from "../tap.js";
 import { Recorder } from "./recorder.js";
 
 t.test("every command of the project is understood", async (t) => {

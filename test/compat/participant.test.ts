@@ -3,12 +3,12 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import t, { type Test } from "tap";
 import { parseScript, readScripts } from "../../cli/commands/grade/participant/script.js";
 import { runAyes } from "../cli/ayes.js";
 import { textOf } from "../documents/pages.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { contains, type Test, t } from "../tap.js";
 
 const FOLDER = fileURLToPath(new URL("../../../cli/commands/grade/participant/", import.meta.url));
 const EXAMPLE = `${FOLDER}example/participant`;
@@ -67,7 +67,7 @@ t.test("the most basic mistake is named first, and a missing fsync is not detect
   );
   t.match(out, /\nbob\t0\t2\tvoted yes on t1, was killed, and forgot t1\neve\t2\t2\t-\n$/);
   for (const page of ["grading", "participant-exercise"]) {
-    t.match(textOf(`docs/teaching/${page}.md`), "`kill -9` cannot test flushing", page);
+    t.match(textOf(`docs/teaching/${page}.md`), contains("`kill -9` cannot test flushing"), page);
   }
 });
 

@@ -2,9 +2,9 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Test } from "tap";
 import { type Authority, credentialsOf } from "../contract/certificates.js";
 import { temporaryFolder } from "../storage/folder.js";
+import type { Test } from "../tap.js";
 
 export const CLUSTER = "songs";
 

@@ -7,11 +7,11 @@ import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import t, { type Test } from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import { newAuthority } from "../contract/certificates.js";
 import { freePorts } from "../contract/ports.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { contains, type Test, t } from "../tap.js";
 import { PROCESS_FOLDER } from "./cases.js";
 import { proofsOf } from "./proofs.js";
 
@@ -96,7 +96,7 @@ t.test("a port for peers that is in use is said so", async (t) => {
   t.teardown(() => taken.close());
   await until("it is taken", () => taken.listening);
   const child = run();
-  t.match(await refusal(child), `port ${peers} for the other processes is in use`);
+  t.match(await refusal(child), contains(`port ${peers} for the other processes is in use`));
   t.equal(child.exitCode, 2);
 });
 

@@ -5,10 +5,10 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import t, { type Test } from "tap";
 import { cleanState, takeState } from "../../cli/compat/state.js";
 import { until } from "../../cli/terminal/polling.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 
 const SCRIPTS = fileURLToPath(new URL("../../../cli/compat/", import.meta.url));
 const STATE = new URL("../../cli/compat/state.js", import.meta.url).href;

@@ -1,10 +1,10 @@
 /** How a process votes, and where its peers may be. */
 
-import t from "tap";
 import type { Consider } from "../../actors/message.js";
 import type { Operation } from "../../actors/transaction.js";
 import { checkHosts } from "../../cli/compat/hosts.js";
 import { adding, deleting, songKey, Voter } from "../../cli/compat/playlist.js";
+import { t } from "../tap.js";
 
 function asked(operation: Operation): Consider {
   return {

@@ -2,12 +2,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import t, { type Test } from "tap";
 import type { Message } from "../../actors/message.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Host } from "../../runtime/engines/cluster/node/hosts/host.js";
 import { startThread } from "../../runtime/engines/cluster/node/hosts/thread.js";
 import { PortSender } from "../../runtime/engines/cluster/node/transport/port.js";
+import { type Test, t } from "../tap.js";
 import { ready, specOf } from "./host.js";
 import { intrude } from "./intrusion.js";
 

@@ -1,8 +1,8 @@
 /** What every store promises a caller that ends its wait by an `AbortSignal`. */
 
-import type { Test } from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import type { Store } from "../../runtime/client.js";
+import type { Test } from "../tap.js";
 
 export async function cancelledCalls(t: Test, store: Store): Promise<void> {
   const ended = AbortSignal.abort(new Error("the browser has gone"));

@@ -1,11 +1,11 @@
 /** The contract of every storage about changes. */
 
-import type { Test } from "tap";
 import { assert } from "../../actors/protocol.js";
 import type { Change, ChangesFound, Effect, Position } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
 import type { Retention } from "../../storage/changes.js";
 import type { Storage } from "../../storage/storage.js";
+import type { Test } from "../tap.js";
 import { prepared } from "./records.js";
 import { ready } from "./storage.js";
 

@@ -1,6 +1,5 @@
 /** The contract of `Engine`, for all engines. `store.test.ts` tests what is built on it, through the package's entry. */
 
-import t, { type Test } from "tap";
 import { open } from "../../runtime/client.js";
 import { openCluster } from "../../runtime/engines/cluster/open.js";
 import type { Capabilities, Engine } from "../../runtime/engines/engine.js";
@@ -11,6 +10,7 @@ import { serve } from "../../runtime/server/http/server.js";
 import { EngineStore } from "../../runtime/transactions/store.js";
 import { DATABASES } from "../runtime/jobs/joined.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
+import { contains, type Test, t } from "../tap.js";
 
 type Kind = { open(t: Test): Promise<Engine>; has: (keyof Capabilities)[]; skip?: string | false };
 
@@ -146,7 +146,8 @@ const RULES: Record<string, (t: Test, engine: Engine) => Promise<void>> = {
     const store = new EngineStore(engine);
     const writing = store.files.write("large", new Uint8Array(1 << 20));
     if (engine.capabilities.files) t.match(await writing, { outcome: "committed" });
-    else await t.rejects(writing, { code: "invalid", message: `files are not available with ${engine.name}` });
+    else
+      await t.rejects(writing, { code: "invalid", message: contains(`files are not available with ${engine.name}`) });
   },
 
   "after close, every call rejects with closed": async (t, engine) => {

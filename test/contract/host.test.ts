@@ -4,12 +4,12 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import { startProcess } from "../../runtime/engines/cluster/node/hosts/process.js";
 import { startThread } from "../../runtime/engines/cluster/node/hosts/thread.js";
 import type { NodeSpec } from "../../runtime/engines/cluster/node/node-spec.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 import { type HostKind, hostContract, isGone, ready, specOf, startWard, type Ward } from "./host.js";
 import { intrude } from "./intrusion.js";
 
@@ -88,7 +88,10 @@ t.test("who asks all processes of a service to stop asks the supervisor, not the
   const { host, exits } = await ready(t, PROCESS, specOf(t, PROCESS));
   for (const signal of ["SIGTERM", "SIGINT"]) process.kill(host.pid ?? 0, signal);
   await sleep(WHILE_MS);
-  t.ok(await host.control.call((control) => control.inspect()), "it goes on");
+  await t.resolves(
+    host.control.call((control) => control.inspect()),
+    "it goes on",
+  );
   t.same(exits, []);
   host.kill();
   await until("it is gone", () => exits.length > 0);
@@ -99,7 +102,10 @@ t.test("a killed process is reported as killed, whatever was being said to it", 
   host.kill();
   // It dies while this program does something else, and is spoken to before its death is noticed.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, WHILE_MS);
-  await t.rejects(host.control.call((control) => control.inspect()));
+  await t.rejects(
+    host.control.call((control) => control.inspect()),
+    { code: "unavailable" },
+  );
   await until("it is gone", () => exits.length > 0);
   t.same(exits, [{ code: undefined, reason: "its process was killed by SIGKILL" }]);
 });

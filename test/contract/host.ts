@@ -2,12 +2,12 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Test } from "tap";
 import { SETTINGS } from "../../actors/timeouts.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Exit, Host, StartHost } from "../../runtime/engines/cluster/node/hosts/host.js";
 import type { NodeSpec } from "../../runtime/engines/cluster/node/node-spec.js";
 import { temporaryFolder } from "../storage/folder.js";
+import type { Test } from "../tap.js";
 
 /** A call is given up after this. */
 const CALL_MS = 60_000;

@@ -1,12 +1,12 @@
 /** The contract of storages, for the one in memory and the one on disk. */
 
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import type { Retention } from "../../storage/changes.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { MemoryStorage } from "../../storage/memory.js";
 import { MemoryDisk } from "../../storage/memory-disk.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 import { changesContract } from "./changes.js";
 import { storageContract } from "./storage.js";
 

@@ -1,10 +1,10 @@
 /** What every storage promises, whatever it is made of. */
 
-import type { Test } from "tap";
 import type { Forgotten } from "../../actors/record.js";
 import type { KeyRange } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
 import type { Storage } from "../../storage/storage.js";
+import type { Test } from "../tap.js";
 import { Lives } from "./lives.js";
 import { concluded, decided, ended, living, prepared, put, VERSION } from "./records.js";
 
@@ -74,7 +74,7 @@ function nothingOfAFailure(t: Test, open: OpenStorage): void {
       throw new Error("half-way");
     },
   });
-  t.throws(() => storage.commit({ records: [concluded("t1"), broken], writes: [put("a", "2")] }));
+  t.throws(() => storage.commit({ records: [concluded("t1"), broken], writes: [put("a", "2")] }), /half-way/);
   t.same(storage.get("a"), { value: "1", version: VERSION });
   storage.close();
   const again = open();

@@ -1,7 +1,7 @@
 /** What every store promises of the calls that list and delete many keys, wherever its keys are. */
 
-import type { Test } from "tap";
 import type { Store } from "../../runtime/client.js";
+import type { Test } from "../tap.js";
 
 const KEYS = Array.from({ length: 150 }, (_, index) => `many/${String(index).padStart(3, "0")}`);
 

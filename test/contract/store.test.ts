@@ -1,8 +1,8 @@
 /** Runs the contract of `Store` in every engine and database. */
 
-import t from "tap";
 import { DATABASES } from "../runtime/jobs/joined.js";
 import { everywhere } from "../runtime/jobs/shops.js";
+import { t } from "../tap.js";
 import { storeContract } from "./store.js";
 
 everywhere(t, "the calls of a store", storeContract, DATABASES);

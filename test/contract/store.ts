@@ -64,7 +64,7 @@ rule("ranges, deletions and sums", async (t, [shop, other]) => {
   t.match(await write(), { outcome: "committed" });
   t.match(await write(other), { outcome: "committed" }, "also for a program that has not read it");
   await other.del(["seat", 2]);
-  for (const store of [shop, other]) t.match(await write(store), { outcome: "aborted", why: { range: {} } });
+  for (const store of [shop, other]) t.match(await write(store), { outcome: "aborted", why: { range: Object } });
   t.equal((await shop.get("sum")).value, 4);
   const rows = await Promise.all(Array.from({ length: 20 }, (_, row) => shop.scan({ prefix: ["row", row] })));
   const checks = rows.map(({ range, version }) => ({ range, is: "rangeUnchanged", version }) as const);

@@ -2,12 +2,12 @@
 
 import { connect, type Socket } from "node:net";
 import { connect as connectSecured } from "node:tls";
-import t, { type Test } from "tap";
 import { type Credentials, certifiedName } from "../../cli/compat/mutual-tls.js";
 import { TcpTransport } from "../../cli/compat/tcp.js";
 import { until } from "../../cli/terminal/polling.js";
 import { encodeHello } from "../../runtime/engines/cluster/node/transport/socket.js";
 import { encodeFrame } from "../../runtime/engines/transport/frames.js";
+import { contains, type Test, t } from "../tap.js";
 import { credentialsOf, newAuthority, signedFor } from "./certificates.js";
 import { envelope } from "./links.js";
 import { freePorts } from "./ports.js";
@@ -109,7 +109,10 @@ t.test("whoever listens where a peer should be, and cannot prove to be it, is no
   const other = await credentialsOf(CLUSTER, "x", authority);
   const pretender = await listener(t, "peer", ports, other);
   await until("the one that dials finds out", () => real.refused.some((why) => /but must be for/.test(why)));
-  t.match(real.refused.join(), 'the certificate is for "URI:ayes://abc/x", but must be for URI:ayes://abc/peer only');
+  t.match(
+    real.refused.join(),
+    contains('the certificate is for "URI:ayes://abc/x", but must be for URI:ayes://abc/peer only'),
+  );
   t.same([real.heard, pretender.heard], [[], []]);
 });
 

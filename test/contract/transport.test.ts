@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MessageChannel } from "node:worker_threads";
 import { crc32 } from "node:zlib";
-import t, { type Test } from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import { encodeHello, SocketTransport } from "../../runtime/engines/cluster/node/transport/socket.js";
 import { PortTransport } from "../../runtime/engines/cluster/node/transport/transport.js";
 import { encodeFrame, FRAME_LIMIT_BYTES, HEADER_BYTES } from "../../runtime/engines/transport/frames.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 import { envelope, Inbox } from "./links.js";
 import { type Exchange, transportContract } from "./transport.js";
 

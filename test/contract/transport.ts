@@ -1,10 +1,10 @@
 /** What every transport promises: order, nothing twice, and loss without an error. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Test } from "tap";
 import type { Message } from "../../actors/message.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Deliver, Transport } from "../../runtime/engines/cluster/node/transport/transport.js";
+import type { Test } from "../tap.js";
 import { envelope, Inbox } from "./links.js";
 
 /** A place where addresses can join and leave, as nodes start and die. */

@@ -1,11 +1,11 @@
 /** The checker of the crash tests must itself notice a broken promise. */
 
 import { join } from "node:path";
-import t from "tap";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
 import { open } from "../../runtime/client.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 import { violations } from "./invariants.js";
 import { type History, Load } from "./load.js";
 

@@ -1,8 +1,8 @@
 /** Real crashes at no point in particular: `kill -9` again and again, of everybody at once, and of one that stays down. */
 
-import t from "tap";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { until } from "../../cli/terminal/polling.js";
+import { t } from "../tap.js";
 import { killHard } from "./kill-hard.js";
 import { type Blow, survives } from "./scenario.js";
 

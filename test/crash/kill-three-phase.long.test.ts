@@ -1,7 +1,7 @@
 /** Real crashes: `kill -9` of node processes under load of three-phase commit, around its pre-commits. */
 
-import t from "tap";
 import { sample } from "../sample.js";
+import { t } from "../tap.js";
 import { pointBlows } from "./points.js";
 import { type Blow, survives } from "./scenario.js";
 

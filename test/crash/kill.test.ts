@@ -1,8 +1,8 @@
 /** Real crashes: `kill -9` of node processes under load, at every named point of two-phase commit. */
 
-import t from "tap";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { sample } from "../sample.js";
+import { t } from "../tap.js";
 import { pointBlows } from "./points.js";
 import { survives } from "./scenario.js";
 

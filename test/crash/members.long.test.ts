@@ -2,11 +2,11 @@
 
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
 import { open } from "../../runtime/client.js";
 import { rounds } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 import { runChild } from "./kill-loop.js";
 
 const PROGRAM = new URL("./members-program.js", import.meta.url);

@@ -1,12 +1,12 @@
 /** The whole program dies by SIGKILL, again and again: whoever opens the folder next finds all that was acknowledged. */
 
-import t from "tap";
 import { strayProcesses } from "../../cli/prove/torture/audit.js";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
 import { until } from "../../cli/terminal/polling.js";
 import { open } from "../../runtime/client.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 import { violations } from "./invariants.js";
 import type { History } from "./load.js";
 import { killAfterCommits } from "./program-killer.js";

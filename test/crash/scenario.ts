@@ -1,6 +1,5 @@
 /** A cluster under load that is struck again and again, with the invariants checked when it has outlived all of it. */
 
-import type { Test } from "tap";
 import type { ProtocolName } from "../../actors/transaction.js";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
@@ -10,6 +9,7 @@ import type { OpenOptions } from "../../runtime/api/cluster/open-options.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { open } from "../../runtime/client.js";
 import { temporaryFolder } from "../storage/folder.js";
+import type { Test } from "../tap.js";
 import { violations } from "./invariants.js";
 import { Load } from "./load.js";
 

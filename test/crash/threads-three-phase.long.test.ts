@@ -1,9 +1,9 @@
 /** The crash points of three-phase commit where nodes are threads, and a replica that leads. */
 
-import t from "tap";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { until } from "../../cli/terminal/polling.js";
 import { sample } from "../sample.js";
+import { t } from "../tap.js";
 import { pointBlows } from "./points.js";
 import { type Blow, survives } from "./scenario.js";
 

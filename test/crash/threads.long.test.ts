@@ -1,7 +1,7 @@
 /** The same crash points where nodes are threads: they stop themselves at the point, and come back. */
 
-import t from "tap";
 import { sample } from "../sample.js";
+import { t } from "../tap.js";
 import { pointBlows } from "./points.js";
 import { type Blow, survives } from "./scenario.js";
 

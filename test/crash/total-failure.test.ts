@@ -1,6 +1,5 @@
 /** All processes of a three-phase commit are killed, and return in some order: they decide when the last to fail is back. */
 
-import t, { type Test } from "tap";
 import { isEnd, type LogRecord } from "../../actors/record.js";
 import { lastGroup } from "../../actors/three-phase/up-set.js";
 import { settle } from "../../cli/prove/torture/health.js";
@@ -11,6 +10,7 @@ import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { sample } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 
 const NODES = ["c1", "n1", "n2"];
 const QUICK = { resendAfterMs: 100, inquireAfterMs: 100 };

@@ -1,7 +1,7 @@
 /** Ordinary days: people use a cluster, nothing is broken, and nothing may go wrong. `run.ts` plays other days. */
 
-import t from "tap";
 import { rounds, seeds } from "../sample.js";
+import { t } from "../tap.js";
 import { day } from "./day.js";
 
 /** Most of a day is waiting. */

@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import { createServer, get } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import t from "tap";
 import { Certificate } from "../../runtime/server/http/certificate.js";
 import { runAyes } from "../cli/ayes.js";
+import { t } from "../tap.js";
 import { textOf } from "./pages.js";
 
 t.test("an authority of one's own, and a certificate by it", async (t) => {

@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { createConnection } from "mysql2/promise";
 import { Client } from "pg";
-import t from "tap";
 import { serve } from "../../cli/commands/serving.js";
 import { open } from "../../cli/terminal/engine.js";
 import { MariadbServer, NO_MARIADB } from "../servers/mariadb-server.js";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
+import { t } from "../tap.js";
 import { allPages, ROOT } from "./pages.js";
 import { type Program, programsIn } from "./programs.js";
 

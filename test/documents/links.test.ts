@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, extname, join, normalize } from "node:path";
-import t from "tap";
+import { t } from "../tap.js";
 import { allPages, linksIn, ROOT, textOf, withoutBlocks } from "./pages.js";
 
 /** What a heading is called in a link, as the places that show Markdown do it. */

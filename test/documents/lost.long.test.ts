@@ -2,11 +2,11 @@
 
 import { spawnSync } from "node:child_process";
 import { realpathSync } from "node:fs";
-import t, { type Test } from "tap";
 import { open } from "../../runtime/client.js";
 import { freePorts } from "../contract/ports.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 import { commandsIn, isAsSaid, type Typed, typeAll } from "./console.js";
 import { textOf } from "./pages.js";
 
@@ -37,7 +37,7 @@ function section(heading: string): Typed[] {
 
 function compare(t: Test, typed: readonly Typed[], printed: readonly string[][]): void {
   for (const [index, { command, printed: said }] of typed.entries()) {
-    if (said[0] === "..." || isAsSaid(said, printed[index] ?? [])) t.pass(command);
+    if (isAsSaid(said, printed[index] ?? [])) t.pass(command);
     else t.same(printed[index], said, command);
   }
 }

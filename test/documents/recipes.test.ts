@@ -2,7 +2,7 @@
 
 import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
-import t from "tap";
+import { t } from "../tap.js";
 import { linksIn, ROOT, textOf } from "./pages.js";
 
 const PROJECTS = "test/examples/projects";

@@ -2,9 +2,9 @@
 
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { ERRORS } from "../../runtime/api/error-codes.js";
 import * as entry from "../../runtime/client.js";
+import { t } from "../tap.js";
 import { membersOf } from "./declarations.js";
 import { allPages, ROOT, textOf } from "./pages.js";
 import { codeTable, commandTable, pathTable, withTable } from "./reference.js";

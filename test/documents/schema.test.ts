@@ -1,8 +1,8 @@
 /** The SQL on the page about the schema runs, and the page names the tables and columns that exist. */
 
-import t from "tap";
 import { startDatabases } from "../runtime/participants/postgres/layout/databases.js";
 import { NO_POSTGRES } from "../servers/postgres-server.js";
+import { t } from "../tap.js";
 import { textOf } from "./pages.js";
 
 const PAGE = textOf("docs/operations/schema.md");

@@ -2,10 +2,10 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { LIMITS } from "../../runtime/api/limits.js";
 import { checkLimits } from "../../runtime/server/http/protocol/connection-limits.js";
 import { grouped, inUnits } from "../../runtime/support/text.js";
+import { contains, t } from "../tap.js";
 import { allPages, ROOT, textOf } from "./pages.js";
 
 const LIMITS_PAGE = "docs/reference/limits.md";
@@ -106,7 +106,7 @@ t.test("the packages that run a script, and the licences", async (t) => {
     .filter(([, { hasInstallScript }]) => hasInstallScript)
     .map(([path]) => path.replace(/.*node_modules\//, ""));
   t.same(scripts, ["lmdb", "msgpackr-extract"]);
-  for (const name of scripts) t.match(page, `\`${name}\``);
+  for (const name of scripts) t.match(page, contains(`\`${name}\``));
   for (const [path, { license = "none" }] of shipped) {
     // Of several we may choose.
     const choices = license.replaceAll(/[()]/g, "").split(" OR ");

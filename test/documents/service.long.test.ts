@@ -4,11 +4,11 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import { freePorts } from "../contract/ports.js";
 import { installAt } from "../package/installed.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 import { commandsIn } from "./console.js";
 import { textOf } from "./pages.js";
 

@@ -1,7 +1,7 @@
 /** Settings for other tools that the pages show can be read by these tools. */
 
-import t from "tap";
 import { parse } from "yaml";
+import { t } from "../tap.js";
 import { allPages, textOf } from "./pages.js";
 
 t.test("every example in YAML or JSON", async (t) => {

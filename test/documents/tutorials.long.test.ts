@@ -5,11 +5,11 @@ import { once } from "node:events";
 import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Pool } from "pg";
-import t, { type Test } from "tap";
 import { PATIENCE_MS, poll, until } from "../../cli/terminal/polling.js";
 import { skipWithout } from "../requirements.js";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 import { isAsSaid, onTerminal, shownOf, userIn } from "./console.js";
 import { ROOT, textOf } from "./pages.js";
 

@@ -2,9 +2,9 @@
 
 import { spawnSync } from "node:child_process";
 import { realpathSync } from "node:fs";
-import t from "tap";
 import { freePorts } from "../contract/ports.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 import { commandsIn, isAsSaid, typeAll } from "./console.js";
 import { textOf } from "./pages.js";
 

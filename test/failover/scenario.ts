@@ -4,9 +4,9 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { poll, until } from "../../cli/terminal/polling.js";
 import type { Breakpoint } from "../servers/breakpoint-proxy.js";
+import { type Test, t } from "../tap.js";
 import { SinglePostgres } from "./postgres.js";
 import type { Database, Replicated } from "./replicated.js";
 import { type Databases, type Order, type Roles, Shop } from "./shop.js";

@@ -3,12 +3,12 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import t from "tap";
 import { open } from "../../runtime/client.js";
 import { restore } from "../../runtime/engines/cluster/maintenance/backup/restore.js";
 import { VERSION } from "../../runtime/support/version.js";
 import { rerun } from "../runtime/engines/cluster/history/recorded.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 import { describeFormats } from "./description.js";
 import { expectAll, expectFolder, FORMATS, unpack } from "./golden.js";
 

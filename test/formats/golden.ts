@@ -6,11 +6,11 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gunzipSync, gzipSync } from "node:zlib";
-import type { Test } from "tap";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { open } from "../../runtime/client.js";
 import { readFolders, writeFolders } from "../../runtime/engines/cluster/folders/registry.js";
 import { writeBackup } from "../../runtime/engines/cluster/maintenance/backup/backup-file.js";
+import type { Test } from "../tap.js";
 
 /** A folder for each version. They are data, so they are where the sources are. */
 export const FORMATS = fileURLToPath(new URL("../../../test/formats", import.meta.url));

@@ -1,7 +1,7 @@
 /** The slice of every test run: some hundred hostile inputs of each kind. `npm run fuzz` does more. */
 
-import t from "tap";
 import { rounds, seed } from "../sample.js";
+import { t } from "../tap.js";
 import { PARTS } from "./parts.js";
 
 const RUNS: Readonly<Record<string, number>> = {

@@ -2,7 +2,6 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import fc, { type Arbitrary } from "fast-check";
-import t from "tap";
 import type { Concluded, Decided, Ended, LogRecord, Prepared } from "../../actors/record.js";
 import type { Write } from "../../actors/transaction.js";
 import {
@@ -16,6 +15,7 @@ import {
   type Part,
 } from "../../storage/codec.js";
 import { seed } from "../sample.js";
+import { t } from "../tap.js";
 import { anyText } from "./hostile.js";
 import { RECORDS } from "./log-records.js";
 

@@ -1,8 +1,8 @@
 /** Messages and forced writes of one transaction, for every number of participants and of no votes, are the formulas. */
 
-import t from "tap";
 import type { Begin } from "../../actors/message.js";
 import type { ProtocolName } from "../../actors/transaction.js";
+import { t } from "../tap.js";
 import { Stage } from "./stage.js";
 
 type Cost = { messages: number; forcedWrites: number };

@@ -1,7 +1,7 @@
 /** Every conversation in this folder goes as written: one file for each rule of the theory. */
 
 import { readdirSync, readFileSync } from "node:fs";
-import t from "tap";
+import { t } from "../tap.js";
 import { FOLDER } from "./folder.js";
 import { play } from "./script.js";
 

@@ -1,12 +1,12 @@
 /** A participant whose line is lost for a while has not crashed, and is not told as one that has. */
 
-import t from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import type { LogEntry } from "../../runtime/api/log.js";
 import { open } from "../../runtime/client.js";
 import { startParticipant } from "../../runtime/server/replica-server.js";
 import { FaultProxy } from "../servers/fault-proxy.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 
 t.test("it is cut off, and runs on", async (t) => {
   const folder = temporaryFolder(t);

@@ -2,7 +2,6 @@
 
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import { open } from "../../runtime/client.js";
 import { connectLink } from "../../runtime/connect-link.js";
@@ -10,6 +9,7 @@ import { dialPatiently } from "../../runtime/engines/transport/connection.js";
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
 import { fillUp, MIB, noDisk, smallDisk } from "../small-disk.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 
 const folder = temporaryFolder(t);
 const disk = smallDisk(t, 160);

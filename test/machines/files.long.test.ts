@@ -4,13 +4,13 @@ import { createHash, randomBytes } from "node:crypto";
 import { readdirSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import { connect } from "../../runtime/client.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 import { credentialsIn } from "./service.js";
 
 type Running = Awaited<ReturnType<typeof startAyes>>;

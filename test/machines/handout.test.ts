@@ -1,11 +1,11 @@
 /** The command lines of a laboratory's handout run on one computer, and for other computers the errors have the lines to type. */
 
 import { existsSync } from "node:fs";
-import t, { type Test } from "tap";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";
 import { textOf } from "../documents/pages.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 
 /** The words of each line that starts with `ayes`. */
 function commandsIn(text: string): string[][] {

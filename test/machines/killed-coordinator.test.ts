@@ -1,6 +1,5 @@
 /** A coordinator is killed between its decision and telling it: participants show what they saw, and it shows all later. */
 
-import t from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import type { Trace } from "../../runtime/api/cluster/tracing.js";
 import { open } from "../../runtime/client.js";
@@ -8,6 +7,7 @@ import { connectLink } from "../../runtime/connect-link.js";
 import { startParticipant } from "../../runtime/server/replica-server.js";
 import { startAyes } from "../cli/ayes.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { startsWith, t } from "../tap.js";
 
 const received = ({ steps }: Trace, node: string) =>
   steps
@@ -34,7 +34,7 @@ t.test("its decision holds, and the trace has no gap", async (t) => {
     (await atB.tracing.trace("TX4")).steps.some(({ messages }) => messages.some(({ body }) => body.kind === "inquire")),
   );
   const alone = await atB.tracing.trace("TX4");
-  t.match(received(alone, "B"), ["prepare"]);
+  t.match(received(alone, "B"), startsWith(["prepare"]));
   t.match(alone.lives, [{ node: "c1", state: "silent", reason: /no connection to its machine/ }]);
   t.match(await atB.tracing.traces(), [{ txn: "TX4", outcome: "undecided" }]);
 

@@ -1,7 +1,6 @@
 /** Processes of a cluster on machines of their own, with certificates: each is killed or stopped, and what then holds. */
 
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
@@ -9,6 +8,7 @@ import { connect } from "../../runtime/client.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import { freePorts } from "../contract/ports.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 import { credentialsIn } from "./service.js";
 
 type Running = Awaited<ReturnType<typeof startAyes>>;

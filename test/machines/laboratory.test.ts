@@ -3,8 +3,8 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import t from "tap";
 import { until } from "../../cli/terminal/polling.js";
+import { contains, t } from "../tap.js";
 import { Laboratory, type Machine, NO_MACHINES } from "./laboratory.js";
 
 /** Prints what arrives, and sends `ADDRESS TEXT`. */
@@ -69,8 +69,8 @@ t.test("machines hear each other, but for what is cut", { skip: NO_MACHINES }, a
   await until("all have arrived", () => atB.heard.length === 8);
   t.ok(performance.now() - began > 300, "5 kB take more than half a second at 64 kbit/s, but for the first of them");
 
-  t.match(spaces(), `ayes-test-${process.pid}-A`);
+  t.match(spaces(), contains(`ayes-test-${process.pid}-A`));
   endAll();
   await Promise.all([atA.ended(), atB.ended()]);
-  t.notMatch(spaces(), `ayes-test-${process.pid}`, "with the machines goes what runs there");
+  t.notMatch(spaces(), contains(`ayes-test-${process.pid}`), "with the machines goes what runs there");
 });

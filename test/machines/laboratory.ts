@@ -1,8 +1,8 @@
 /** Machines of their own: network namespaces with an address each, and a cable between each two. Needs root and `ip`. */
 
 import { spawnSync } from "node:child_process";
-import type { Test } from "tap";
 import type { Within } from "../cli/ayes.js";
+import type { Test } from "../tap.js";
 
 export type Machine = {
   name: string;

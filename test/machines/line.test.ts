@@ -2,9 +2,9 @@
 
 import { once } from "node:events";
 import { type AddressInfo, createServer, connect as dial, type Socket } from "node:net";
-import t, { type Test } from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import { Line } from "../../runtime/engines/transport/connection.js";
+import { type Test, t } from "../tap.js";
 
 /** Both ends of a connection. */
 async function connected(t: Test): Promise<[Socket, Socket]> {

@@ -1,7 +1,7 @@
 /** Clients on three machines whose links are cut and slow, and whose programs are killed: all that they saw fits together. */
 
-import t from "tap";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 import { NO_MACHINES } from "./laboratory.js";
 import { Service } from "./service.js";
 

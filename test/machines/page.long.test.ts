@@ -2,10 +2,10 @@
 
 import { spawnSync } from "node:child_process";
 import { realpathSync } from "node:fs";
-import t, { type Test } from "tap";
 import { commandsIn, isAsSaid, type Typed } from "../documents/console.js";
 import { textOf } from "../documents/pages.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 import { Laboratory, NO_MACHINES } from "./laboratory.js";
 import { Shell } from "./shell.js";
 

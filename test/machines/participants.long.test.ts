@@ -1,7 +1,6 @@
 /** A cluster whose replicas are participants of their own, reached over lines: what it does, refuses, and survives. */
 
 import { cpSync, statSync } from "node:fs";
-import t from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import type { Cluster } from "../../runtime/api/cluster/cluster.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
@@ -13,6 +12,7 @@ import { type BackupEntry, readBackup } from "../../runtime/engines/cluster/main
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
 import { requireProof } from "../../runtime/validation/machine-addresses.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 
 const folder = temporaryFolder(t);
 const data = `${folder}/a`;

@@ -1,6 +1,5 @@
 /** Machines with a register: the coordinator is killed after the votes, and the participants finish without it. */
 
-import t from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { connect } from "../../runtime/client.js";
@@ -9,6 +8,7 @@ import { startParticipant } from "../../runtime/server/replica-server.js";
 import { startAyes } from "../cli/ayes.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 
 /** Longer than this test: the votes never come. */
 const NEVER_MS = 600_000;

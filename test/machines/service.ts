@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { Test } from "tap";
 import { mergeHistories } from "../../cli/prove/bench/tape.js";
 import { checkHistory } from "../../cli/prove/history/check.js";
 import { readHistory } from "../../cli/prove/history/read.js";
@@ -15,6 +14,7 @@ import { until } from "../../cli/terminal/polling.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
 import { type Certificates, readCertificates } from "../../runtime/engines/transport/certificates.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
+import type { Test } from "../tap.js";
 import { Laboratory, type Machine } from "./laboratory.js";
 import type { ClientsAt, Seen } from "./load-client.js";
 

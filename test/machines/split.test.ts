@@ -1,7 +1,6 @@
 /** Replicas on several machines that hold different data, as after a split of three-phase commit: it is told, and the advice works. */
 
 import { rmSync } from "node:fs";
-import t from "tap";
 import { nodeOf } from "../../cli/prove/torture/nodes.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { LogEntry } from "../../runtime/api/log.js";
@@ -9,6 +8,7 @@ import { open } from "../../runtime/client.js";
 import { type RunningParticipant, startParticipant } from "../../runtime/server/replica-server.js";
 import { diverge } from "../runtime/engines/cluster/maintenance/damaged-cluster.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 
 t.test("a replica that differs is named, and gets a new store as advised", async (t) => {
   const folder = temporaryFolder(t);

@@ -1,6 +1,6 @@
 /** Every planted bug still fits the code, which changes: quick enough to be asked after each change of it. */
 
-import t from "tap";
+import { t } from "../tap.js";
 import { ALL } from "./all.js";
 import { checkFit } from "./lab.js";
 

@@ -1,7 +1,7 @@
 /** A slice of the mutants: those that are found within seconds. `npm run mutants` does them all. */
 
-import t from "tap";
 import { sample } from "../sample.js";
+import { t } from "../tap.js";
 import { ALL } from "./all.js";
 import { examine } from "./lab.js";
 

@@ -1,12 +1,12 @@
 /** The oldest version of each library that `peerDependencies` allows commits, rolls back, and survives a lost connection. */
 
 import { readFileSync } from "node:fs";
-import t, { type Test } from "tap";
 import { until } from "../../cli/terminal/polling.js";
 import { join, type Queue } from "../../runtime/client.js";
 import { skipUnlessChosen } from "../requirements.js";
 import { SKIP, startSqlServer } from "../servers/sql-servers.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 import { EMBEDDED, type Library, NO_LIBRARIES, ON_MARIADB, ON_POSTGRES, PACKAGE, type Query } from "./libraries.js";
 
 /** Prisma 5.0 has only native engines, which it downloads from outside of the npm registry. 5.11 also runs on WebAssembly. */
@@ -96,7 +96,10 @@ async function check(t: Test, library: Library, query: Query, disconnect?: () =>
   await inAyes("c", () => ++attempts === 1 && disconnect());
   t.ok(attempts > 1, "a transaction that has lost its connection is retried");
   await expect("a", "b", "c");
-  await t.rejects(inLibrary("lost", () => disconnect().then(() => library.crashesAfterLoss && NEVER)));
+  await t.rejects(
+    inLibrary("lost", () => disconnect().then(() => library.crashesAfterLoss && NEVER)),
+    Error,
+  );
   await inAyes("d");
   await expect("a", "b", "c", "d");
 }

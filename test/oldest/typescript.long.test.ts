@@ -4,9 +4,9 @@ import { spawnSync } from "node:child_process";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import t from "tap";
 import { ROOT } from "../documents/pages.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 import { NO_LIBRARIES, PACKAGE } from "./libraries.js";
 
 const COMPILER = fileURLToPath(new URL("node_modules/typescript/bin/tsc", PACKAGE));

@@ -4,10 +4,10 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
-import t from "tap";
 import { startAyes } from "../cli/ayes.js";
 import { ROOT } from "../documents/pages.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 
 const PROGRAM = `import { AyesError, connect, open } from "ayes";
 async function main() {

@@ -4,10 +4,10 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import nodeModule from "node:module";
 import { join } from "node:path";
-import t from "tap";
 import { VERSION } from "../../runtime/support/version.js";
 import { ROOT } from "../documents/pages.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 
 t.test("it is kept in the package alone", async (t) => {
   const folder = temporaryFolder(t);

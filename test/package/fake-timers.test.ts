@@ -2,10 +2,10 @@
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import t from "tap";
 import { inCluster } from "../runtime/jobs/shops.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
+import { t } from "../tap.js";
 import "../../cli/build/bundle.js";
 
 const LIBRARY = new URL("../../bundled/runtime-client.js", import.meta.url).href;

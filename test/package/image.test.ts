@@ -6,13 +6,13 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { validate } from "dockerfile-utils";
-import t from "tap";
 import { parse } from "yaml";
 import { createProgram } from "../../cli/program.js";
 import { open } from "../../runtime/client.js";
 import { addToken } from "../../runtime/server/access/token-desk.js";
 import { serve } from "../../runtime/server/http/server.js";
 import { newAuthority, serverCertificate } from "../contract/certificates.js";
+import { t } from "../tap.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const dockerfile = readFileSync(join(ROOT, ".docker", "Dockerfile"), "utf8");

@@ -3,9 +3,9 @@
 import { spawnSync } from "node:child_process";
 import { lstatSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { NO_SQLITE } from "../servers/sqlite-file.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 import { installAt } from "./installed.js";
 
 const MAX_BYTES = 50_000_000;

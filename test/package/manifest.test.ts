@@ -1,8 +1,8 @@
 /** The manual agrees with `package.json` about the version and the scripts. */
 
-import t from "tap";
 import { VERSION } from "../../runtime/support/version.js";
 import { allPages, textOf } from "../documents/pages.js";
+import { t } from "../tap.js";
 
 function mentions(pattern: RegExp): string[] {
   return [...new Set(allPages().flatMap((page) => textOf(page).match(pattern) ?? []))];

@@ -2,8 +2,8 @@
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { ROOT } from "../documents/pages.js";
+import { t } from "../tap.js";
 
 const SOURCE = join(ROOT, "cli", "dashboard");
 const BUILT = join(ROOT, "dist", "cli", "dashboard-page");

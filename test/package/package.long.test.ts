@@ -8,9 +8,9 @@ import { dirname, join } from "node:path";
 import { types } from "node:util";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { publint } from "publint";
-import t from "tap";
 import { VERSION } from "../../runtime/support/version.js";
 import { linksIn, ROOT } from "../documents/pages.js";
+import { t } from "../tap.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-package-"));
 t.teardown(() => rmSync(folder, { recursive: true, force: true }));

@@ -3,13 +3,13 @@
 import { join as joinPath } from "node:path";
 import { connect, join, open, postgres, type Store, sqlite } from "ayes";
 import { Pool } from "pg";
-import t, { type Test } from "tap";
 import { startAyes } from "../cli/ayes.js";
 import { storeContract } from "../contract/store.js";
 import { EtcdServer, NO_ETCD } from "../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
 import { NO_SQLITE, openSqlite } from "../servers/sqlite-file.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { type Test, t } from "../tap.js";
 
 async function withTwoInstances(t: Test, start: () => Promise<Store>): Promise<void> {
   await using first = await start();

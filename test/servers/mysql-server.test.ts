@@ -1,7 +1,7 @@
 /** The tests that name MySQL run against Oracle's server, although MariaDB installs a `mysqld` too. */
 
 import { createConnection } from "mysql2/promise";
-import t from "tap";
+import { t } from "../tap.js";
 import { MysqlServer, NO_MYSQL } from "./mysql-server.js";
 
 t.test("the server is MySQL, and takes its settings", { skip: NO_MYSQL }, async (t) => {

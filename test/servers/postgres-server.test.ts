@@ -3,8 +3,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
-import t from "tap";
 import { until } from "../../cli/terminal/polling.js";
+import { t } from "../tap.js";
 import { NO_POSTGRES } from "./postgres-server.js";
 
 /** The statements that end a test. */

@@ -2,8 +2,8 @@
 
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
-import type { Test } from "tap";
 import { mysql, type Participant, postgres } from "../../runtime/client.js";
+import type { Test } from "../tap.js";
 import { MariadbServer, NO_MARIADB } from "./mariadb-server.js";
 import { MysqlServer, NO_MYSQL } from "./mysql-server.js";
 import { NO_POSTGRES, PostgresServer } from "./postgres-server.js";

@@ -3,10 +3,10 @@
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { ContentReader } from "../../storage/contents/content-reader.js";
 import { contentsFolder, FolderContents, stagedFolder } from "../../storage/contents/contents.js";
 import { clearStaged, StagedFile, unstage } from "../../storage/contents/staging.js";
+import { type Test, t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
 const FIRST = "1".repeat(64);

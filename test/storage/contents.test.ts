@@ -3,8 +3,8 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { contentsFolder, FolderContents, mendingName, stagedFolder } from "../../storage/contents/contents.js";
+import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
 const DIGEST = "ab".repeat(32);

@@ -1,9 +1,9 @@
 /** The fence reads from LMDB's meta pages whether anybody has committed. This test ties that to the library's file layout. */
 
 import { closeSync, openSync } from "node:fs";
-import t from "tap";
 import { fileOf, lastCommitOf, openEnvironment, transact } from "../../storage/lmdb/environment.js";
 import { hasCommitAfter } from "../../storage/lmdb/free-pages.js";
+import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
 t.test("every commit except the last one has a later commit, on both meta pages", async (t) => {

@@ -1,8 +1,8 @@
 /** File systems by their numbers: those that lose what was acknowledged, and those that LMDB cannot use. */
 
 import { existsSync } from "node:fs";
-import t from "tap";
 import { fileSystemOf, kindOf } from "../../storage/file-system.js";
+import { t } from "../tap.js";
 
 /** Of a disk, and of what lies on none. */
 const [DISK, NONE] = [0xfe00, 0x2a];

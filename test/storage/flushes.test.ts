@@ -3,7 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
+import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
 const COMMITS = 640;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Test } from "tap";
+import type { Test } from "../tap.js";
 
 /** A new empty folder, removed when the test is over. */
 export function temporaryFolder(t: Test): string {

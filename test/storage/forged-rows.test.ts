@@ -1,10 +1,10 @@
 /** Forged rows: with a right checksum, but not written by Ayes. They are refused, and no core sees them. */
 
 import { crc32 } from "node:zlib";
-import t from "tap";
 import type { LogRecord } from "../../actors/record.js";
 import { decodeChanges, decodeRecords, decodeStored, encodeRecords, packed } from "../../storage/codec.js";
 import { concluded, prepared } from "../contract/records.js";
+import { t } from "../tap.js";
 
 const PLACE = "7";
 

@@ -3,7 +3,6 @@
 import fs, { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import type { Forgotten } from "../../actors/record.js";
 import type { Key } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
@@ -12,6 +11,7 @@ import { Snapshot } from "../../storage/maintenance/snapshot.js";
 import type { Storage } from "../../storage/storage.js";
 import { Lives } from "../contract/lives.js";
 import { concluded, living, prepared, put } from "../contract/records.js";
+import { type Test, t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
 const IDENTITY = { cluster: "abc", node: "n1" };

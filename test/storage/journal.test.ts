@@ -1,9 +1,9 @@
 /** The journal holds exactly what was flushed, whatever a power cut leaves of the rest. */
 
-import t from "tap";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
 import { framesIn, Journal, type JournalFile } from "../../storage/journal.js";
 import { seeds } from "../sample.js";
+import { t } from "../tap.js";
 
 const SECTOR = 512;
 const CAPACITY = 64 * 1024;

@@ -2,12 +2,12 @@
 
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { sealText } from "../../storage/codec.js";
 import { FORMAT, readMark } from "../../storage/guard.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import type { Storage } from "../../storage/storage.js";
 import { prepared, put } from "../contract/records.js";
+import { type Test, t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 import { inverted, snapshot } from "./snapshot.js";
 

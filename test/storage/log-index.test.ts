@@ -1,11 +1,11 @@
 /** What the log's rows hold after each commit: every living record, and none of a transaction that was forgotten. */
 
-import t from "tap";
 import type { LogRecord } from "../../actors/record.js";
 import type { TxnId } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
 import { LogIndex } from "../../storage/log-index.js";
 import { concluded, living, prepared } from "../contract/records.js";
+import { t } from "../tap.js";
 
 const COMMITS = 3000;
 const OPEN_MOST = 20;

@@ -2,8 +2,8 @@
 
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { MarkWriter, readMark } from "../../storage/guard.js";
+import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
 t.test("there is no file before the first commit, and never an empty one", async (t) => {

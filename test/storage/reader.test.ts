@@ -1,12 +1,12 @@
 /** A reader of a store sees what its owner has committed, wherever it stands, and only when it wants to. */
 
-import t from "tap";
 import { compareKeys } from "../../actors/data/key-order.js";
 import type { Key, Write } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { StoreReader } from "../../storage/reader.js";
 import type { Storage } from "../../storage/storage.js";
+import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
 const KEYS = 50_000;
@@ -75,7 +75,7 @@ t.test("a reader stays at its moment until it is renewed", async (t) => {
   renewed(reader, storage);
   t.equal(reader.get("a")?.version, "t2");
   reader.rest();
-  t.throws(() => reader.scan({}, 1), "one that rests has no moment");
+  t.throws(() => reader.scan({}, 1), /only what it has renewed/, "one that rests has no moment");
   reader.close();
   storage.close();
 });

@@ -1,11 +1,11 @@
 /** Data that waits in redo rows reads as if it were in its place, at every moment and after every opening. */
 
-import t from "tap";
 import type { Write } from "../../actors/transaction.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
 import { openEnvironment } from "../../storage/lmdb/environment.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import type { Storage } from "../../storage/storage.js";
+import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
 const KEYS = 60_000;

@@ -2,13 +2,13 @@
 
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { Broken } from "../../actors/protocol.js";
 import { randomFrom } from "../../cli/prove/simulation/random.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import type { Storage } from "../../storage/storage.js";
 import { concluded, put } from "../contract/records.js";
 import { rounds } from "../sample.js";
+import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
 const IDENTITY = { cluster: "abc", node: "n1" };

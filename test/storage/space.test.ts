@@ -4,7 +4,6 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { costAtMost } from "../../actors/disk-space.js";
 import type { LogRecord, Prepared } from "../../actors/record.js";
 import type { Write } from "../../actors/transaction.js";
@@ -16,6 +15,7 @@ import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { leftOf, longestIn } from "../../storage/lmdb/space.js";
 import type { Storage } from "../../storage/storage.js";
 import { fillUp, MIB, noDisk, smallDisk } from "../small-disk.js";
+import { t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
 const IDENTITY = { cluster: "abc", node: "n1" };

@@ -3,7 +3,6 @@
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { contentsFolder, FolderContents, stagedFolder } from "../../storage/contents/contents.js";
 import { MarkWriter, writeDurably } from "../../storage/guard.js";
 import {
@@ -15,6 +14,7 @@ import {
   replaceFile,
   socketPath,
 } from "../../storage/system.js";
+import { type Test, t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 
 type Call = "fsyncSync" | "linkSync" | "openSync" | "renameSync";

@@ -2,12 +2,12 @@
 
 import { readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { fileOf } from "../../storage/lmdb/environment.js";
 import { openLmdb } from "../../storage/lmdb/lmdb.js";
 import { isUntouched } from "../../storage/lmdb/untouched.js";
 import type { Storage } from "../../storage/storage.js";
 import { put } from "../contract/records.js";
+import { type Test, t } from "../tap.js";
 import { temporaryFolder } from "./folder.js";
 import { harm } from "./harm.js";
 

@@ -1,9 +1,9 @@
 /** The slice of every test run: some restarts leave nothing behind. `npm run test:restarts` does a thousand. */
 
 import { platform } from "node:os";
-import t from "tap";
 import { rounds } from "../sample.js";
 import { temporaryFolder } from "../storage/folder.js";
+import { t } from "../tap.js";
 import { leftovers } from "./leftovers.js";
 import { storm } from "./storm.js";
 

@@ -1,7 +1,7 @@
 /** Adds a short run of the workload for each of some setups to a test file. */
 
-import type { Test } from "tap";
 import { rounds, seed } from "../sample.js";
+import type { Test } from "../tap.js";
 import { failureOf, summaryOf } from "./driver/report.js";
 import { SETUPS, type SetupName } from "./driver/setups.js";
 import { runWorkload } from "./driver/workload.js";

@@ -1,6 +1,6 @@
 /** The job workload with the jobs in the deciding database, and in a database that votes. */
 
-import t from "tap";
+import { t } from "../tap.js";
 import { testSetups } from "./short-runs.js";
 
 testSetups(t, ["deciding", "voting"]);

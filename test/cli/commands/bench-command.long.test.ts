@@ -4,13 +4,13 @@ import { spawn } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { checkHistory } from "../../../cli/prove/history/check.js";
 import type { HistoryEvent } from "../../../cli/prove/history/history.js";
 import { parseLine } from "../../../cli/prove/history/lines.js";
 import { until } from "../../../cli/terminal/polling.js";
 import { open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 
 const temporary = mkdtempSync(join(tmpdir(), "ayes-bench-"));

@@ -7,12 +7,12 @@ import { createServer as createHttps } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { createServer, connect as dial, type TLSSocket } from "node:tls";
-import t, { type Test } from "tap";
 import { certifyAll } from "../../../cli/commands/cert/certificate-folder.js";
 import { machinesIn } from "../../../cli/commands/cert/machine.js";
 import { readCertificates } from "../../../runtime/engines/transport/certificates.js";
 import { newAuthority } from "../../contract/certificates.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { type Test, t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
 
 const folder = temporaryFolder(t);

@@ -4,13 +4,13 @@ import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import t from "tap";
 import { deal } from "../../../cli/statements/client.js";
 import { parse } from "../../../cli/statements/parsing/parse.js";
 import type { Summary } from "../../../cli/statements/tally.js";
 import { open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { contains, t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 
 const STREAMS = fileURLToPath(new URL("../../../../test/cli/streams/", import.meta.url));
@@ -151,7 +151,7 @@ t.test("a mistake in any file: all are named, and nothing runs", async (t) => {
   const bad = file("bad", ["put touched 1", "gett a", "", "watch 1 get a", "write(A)", "put a '"]);
   const ran = await ayesRun(["--clients", "2", good, bad, "-"], { stdin: "red(A)\n" });
   t.match(ran, { code: 2, out: "" });
-  for (const place of ["bad:2", "bad:4", "bad:5", "bad:6", "stdin:1"]) t.match(ran.err, `${place}: error: `);
+  for (const place of ["bad:2", "bad:4", "bad:5", "bad:6", "stdin:1"]) t.match(ran.err, contains(`${place}: error: `));
   t.equal(await held("touched"), undefined);
   t.match(await ayesRun(["--clients", "2", good, "nowhere"]), { code: 2, err: /nowhere.*no such file/ });
   t.match(await ayesRun(["--summary", good]), { code: 2, err: /requires --clients/ });
@@ -170,17 +170,18 @@ t.test("for people: one line each, and a summary", async (t) => {
   const rows = ran.out.split("\n").map((line) => line.split("\t"));
   t.match(rows, [
     ["client 1", "mixed:1", "noted", "-", /nothing is locked or written until you commit/],
-    ["client 1", "mixed:2", "noted"],
+    ["client 1", "mixed:2", "noted", "-", "1 to write"],
     ["client 1", "mixed:3", "committed", /^[0-9A-Z]{26}$/],
     ["client 1", "mixed:4", "read", rows[2]?.[3], "[1]"],
     ["client 1", "mixed:5", "aborted", /^[0-9A-Z]{26}$/, /cannot add to a value that is not a number/],
     ["client 1", "mixed:6", "done", "-", '{"key":"x"}'],
-    ["client 1", "open:1", "noted"],
-    ["client 1", "open:2", "noted"],
+    ["client 1", "open:1", "noted", "-", /^transaction open/],
+    ["client 1", "open:2", "noted", "-", "1 to write"],
     ["client 1", "open:2", "error", "-", /ended inside an open transaction, which was rolled back/],
     [/^1 client, 2 files, 8 statements, [\d.]+ s$/],
     ["committed 1, aborted 1 (1 not-a-number), unknown 0, errors 1 (1 invalid), read 1, not found 0, not issued 2"],
     [/^[\d.]+ commits\/s, p50 [\d.]+ ms, p99 [\d.]+ ms$/],
+    [""],
   ]);
   t.equal(await held("never"), undefined);
   const summary = await ayesRun(["--clients", "3", "--summary", file("three", ["put y 1"])]);
@@ -193,14 +194,16 @@ t.test("reads of several keys, of a range, and of a transaction that only reads"
   t.equal(ran.code, 1, "p3 is not there");
   const rows = ran.out.split("\n").map((line) => line.split("\t"));
   t.match(rows, [
-    ["client 1", "pairs:1", "committed"],
-    ["client 1", "pairs:2", "noted"],
+    ["client 1", "pairs:1", "committed", /^[0-9A-Z]{26}$/],
+    ["client 1", "pairs:2", "noted", "-", /^transaction open/],
     ["client 1", "pairs:3", "read", "-", '"p1" 1, "p2" "x"'],
     ["client 1", "pairs:4", "read", "-", '"p1" 1, "p2" "x"'],
     ["client 1", "pairs:5", "committed", "-"],
     ["client 1", "pairs:6", "read", "-", '"p1" 1, "p3" -'],
     [/^1 client/],
     ["committed 1, aborted 0, unknown 0, errors 0, read 4, not found 1"],
+    [/ commits\/s, /],
+    [""],
   ]);
   const json = await ayesRun(["--clients", "1", "--json", file("account", ["begin", "read p1 p2", "commit"])]);
   const commit = JSON.parse(json.out.split("\n")[2] ?? "");

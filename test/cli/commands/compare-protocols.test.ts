@@ -1,7 +1,7 @@
 /** `ayes compare-protocols`: the counts are the theory's, two-phase commit blocks, three-phase commit does not. */
 
-import t from "tap";
 import { compareProtocols } from "../../../cli/commands/proofs/compare-protocols.js";
+import { t } from "../../tap.js";
 
 t.test("measured on real clusters", async (t) => {
   const written = t.capture(process.stdout, "write", () => true);

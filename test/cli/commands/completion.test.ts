@@ -3,11 +3,11 @@
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { completionScript } from "../../../cli/commands/completion.js";
 import { createProgram } from "../../../cli/program.js";
 import { skipWithout } from "../../requirements.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 
 const folder = temporaryFolder(t);
 const program = createProgram(() => undefined);

@@ -13,7 +13,6 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { copyWithin } from "../../../cli/statements/families/files/copy.js";
 import { downloadFile, downloadFolder } from "../../../cli/statements/families/files/download.js";
 import { Landing } from "../../../cli/statements/families/files/landing.js";
@@ -23,6 +22,7 @@ import { uploadFolder } from "../../../cli/statements/families/files/upload.js";
 import { open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 import { contentsIn, contentsOf, make } from "../folders.js";
 

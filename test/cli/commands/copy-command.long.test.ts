@@ -3,8 +3,8 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 import { contentsOf, make } from "../folders.js";
 import { Shell } from "../shell.js";
 

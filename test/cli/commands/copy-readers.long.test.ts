@@ -4,12 +4,12 @@ import { once } from "node:events";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { downloadFolder } from "../../../cli/statements/families/files/download.js";
 import { Transfer } from "../../../cli/statements/families/files/transfer.js";
 import { uploadFolder } from "../../../cli/statements/families/files/upload.js";
 import { type Cluster, connect } from "../../../runtime/client.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 import { type Contents, contentsIn, contentsOf, make } from "../folders.js";
 import { Shell } from "../shell.js";
 

@@ -3,8 +3,8 @@
 import { mkdtempSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
+import { contains, t } from "../../tap.js";
 import { Shell } from "../shell.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-debug-"));
@@ -21,7 +21,7 @@ t.test("a folder and a recording", async (t) => {
   await shell.run(["put", "a", "1"]);
   const inUse = await shell.run(["debug", data]);
   t.match(inUse, { code: 2, err: /in use by process \d+\. Inspect the running cluster at / });
-  t.match(inUse.err, url, "it is the cluster that is meant here");
+  t.match(inUse.err, contains(url), "it is the cluster that is meant here");
   await until("all is over", async () => (await shell.run(["doubt"])).code === 0);
   await shell.stop();
 

@@ -1,6 +1,6 @@
 /** `ayes demo`: each order is whole or fully undone after its process was killed. */
 
-import t from "tap";
+import { t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
 
 t.test("two deaths, and all agree", async (t) => {

@@ -15,13 +15,13 @@ import {
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { generate } from "selfsigned";
-import t, { type Test } from "tap";
 import type { Check, CheckResult, Deployment } from "../../../cli/commands/doctor/check.js";
 import { flushes, space } from "../../../cli/commands/doctor/disk.js";
 import { lock, rights, stores } from "../../../cli/commands/doctor/folder.js";
 import { clock, clockVerdict, memoryVerdict, nodeVerdict } from "../../../cli/commands/doctor/machine.js";
 import { certificate, port, tokens } from "../../../cli/commands/doctor/reach.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { type Test, t } from "../../tap.js";
 import { MAIN, runAyes, startAyes } from "../ayes.js";
 
 const folder = temporaryFolder(t);

@@ -3,10 +3,10 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { diagramOf } from "../../../cli/diagram/diagram.js";
 import type { Saved } from "../../../cli/diagram/saved.js";
 import type { Trace } from "../../../runtime/api/cluster/tracing.js";
+import { contains, t } from "../../tap.js";
 import type { Answered } from "../repeated-program.js";
 import { repeater } from "../repeater.js";
 
@@ -108,5 +108,5 @@ t.test("a page that has nothing to play is not written, and that is said", async
   const page = join(folder, "none.html");
   const { code, err } = await explore("--participants", "1", "--crashes", "0", "--html", page);
   t.equal(code, 0);
-  t.match(err, "none.html was not written");
+  t.match(err, contains("none.html was not written"));
 });

@@ -1,7 +1,6 @@
 /** What `ayes import` takes besides lines of an export, and what it says of files that it does not take. */
 
 import { writeFileSync } from "node:fs";
-import t from "tap";
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { type FoundObject, objectsIn } from "../../../cli/commands/import/objects.js";
 import { jsonLine } from "../../../cli/statements/json.js";
@@ -9,6 +8,7 @@ import { jsonLines } from "../../../cli/statements/reply.js";
 import { open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
 
 const cluster = await open({ temporary: true, replicas: 1 });

@@ -5,7 +5,6 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
-import t, { type Test } from "tap";
 import { jobsText, jobText, queuesText } from "../../../cli/commands/jobs/output.js";
 import type { View } from "../../../cli/terminal/view.js";
 import { join, type Store, sqlite } from "../../../runtime/client.js";
@@ -14,6 +13,7 @@ import { NO_ETCD } from "../../servers/etcd-server.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { type Test, t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
 
 // Failed attempts are reported as warnings.
@@ -48,7 +48,9 @@ async function sendAndInspect(t: Test, ayes: Ayes, open: Place["open"]): Promise
   await ayes("send mails old --id late --at 2100-01-01T01:00+01:00 --priority -3");
   t.match(await mails.get("late"), { dueAt: Date.UTC(2100, 0), priority: -3 });
   await ayes("send mails new --id late --replace --delay 1d");
-  t.match(await mails.get("late"), { data: "new", dueAt: /^1/ });
+  const replaced = await mails.get("late");
+  t.match(replaced, { data: "new" });
+  t.equal(Math.round(((replaced?.dueAt ?? 0) - Date.now()) / 3_600_000), 24, "it is due in a day");
   for (const id of ["bad", "flaky"]) await mails.send(null, { id });
   await mails.drain(
     (job) => {
@@ -227,7 +229,7 @@ t.test("states, sagas and mistyped queues", async (t) => {
 
   const hint = /did you mean "mails"\?/i;
   t.match(await type("retry mail"), { code: 0, out: /^0 jobs/, err: hint });
-  t.match(await type("list mail --json"), { code: 0, out: '{"jobs":[]}', err: hint });
+  t.match(await type("list mail --json"), { code: 0, out: '{"jobs":[]}\n', err: hint });
   t.match(await type("cancel mail flaky"), { code: 1, err: hint });
   t.same(await type("retry mails"), { code: 0, out: "0 jobs will be retried\n", err: "" });
 
@@ -259,8 +261,8 @@ t.test("states, sagas and mistyped queues", async (t) => {
   for (const group of ["ann", "ann", "bob"]) await app.send("news", null, { group, delayMs: 1e9 });
   for (const wrong of ["remove news --state waiting", "remove news --all --grup ann", "cancel news x --group ann"])
     t.match(await type(wrong), { code: 2 }, wrong);
-  t.match(await type("remove news --all --dry-run"), { out: "3 jobs would be removed" });
-  t.match(await type("cancel news --group ann"), { out: "2 jobs were cancelled" });
+  t.match(await type("remove news --all --dry-run"), { out: "3 jobs would be removed\n" });
+  t.match(await type("cancel news --group ann"), { out: "2 jobs were cancelled\n" });
   t.same(await factsOf("run news --all"), { count: 1 });
   await type("pause news");
   t.match(await type("list"), { err: /paused: news/ });

@@ -2,7 +2,6 @@
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { exported } from "../../../cli/commands/export/exporter.js";
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { objectsIn } from "../../../cli/commands/import/objects.js";
@@ -11,6 +10,7 @@ import { open } from "../../../runtime/client.js";
 import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { silentUrl } from "../../contract/ports.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 import { Shell } from "../shell.js";
 
 const HOUR_MS = 3_600_000;

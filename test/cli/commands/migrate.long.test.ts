@@ -3,13 +3,13 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import t, { type Test } from "tap";
 import { join, type Stores, sqlite } from "../../../runtime/client.js";
 import { skipWithout } from "../../requirements.js";
 import { firstJob } from "../../runtime/participants/postgres/layout/databases.js";
 import { KINDS, type Kind, SKIP, type SqlServer, startSqlServer } from "../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { startsWith, type Test, t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
 
 type Subject = {
@@ -87,7 +87,7 @@ async function migrations(t: Test, create: () => Promise<Subject>, client: strin
   const runs = await Promise.all([1, 2, 3].map(() => ayes(db, "migrate --json")));
   t.match(runs, [{ code: 0 }, { code: 0 }, { code: 0 }], "concurrent runs succeed");
   const first = runs.map(({ out }) => JSON.parse(out)).find(({ previousVersion }) => previousVersion === 0);
-  t.match(first, { version: 2, created: ["ayes_changes", "ayes_decisions"] });
+  t.match(first, { version: 2, created: startsWith(["ayes_changes", "ayes_decisions"]) });
   const tables = await db.tables();
   await use(t, db.store());
   t.same(await db.tables(), tables, "the application needs no other table");

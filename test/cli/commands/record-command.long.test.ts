@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { silentUrl } from "../../contract/ports.js";
+import { t } from "../../tap.js";
 import { Shell } from "../shell.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-record-"));

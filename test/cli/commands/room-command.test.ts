@@ -1,9 +1,9 @@
 /** `ayes room`: on a cluster that runs, and on one of its own. */
 
 import { once } from "node:events";
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { Guest } from "../../runtime/server/room/room-guest.js";
+import { t } from "../../tap.js";
 import { Shell } from "../shell.js";
 
 const shell = new Shell(t, t.testdir({}));
@@ -35,7 +35,7 @@ t.test("a link to the room of a cluster that runs, until Ctrl-C", async (t) => {
   t.match(shown, /^POST \/v1\/room\/messages HTTP\/1\.1\nhost: 127\.0\.0\.1:\d+\n/m);
   child.kill("SIGINT");
   t.same(await once(child, "exit"), [0, null]);
-  await t.rejects(fetch(share), "the link has ended");
+  await t.rejects(fetch(share), /fetch failed/, "the link has ended");
   t.equal((await fetch(`${url}/healthz`)).status, 200, "the cluster has not");
   await shell.stop();
 });

@@ -3,11 +3,11 @@
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { Pool } from "pg";
-import t from "tap";
 import { join, postgres } from "../../../runtime/client.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 import { runAyes } from "../ayes.js";
 
 t.test("a PostgreSQL is a place for keys", { skip: NO_POSTGRES }, async (t) => {

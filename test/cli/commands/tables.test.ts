@@ -1,6 +1,5 @@
 /** Tables and records that go into a cluster with `ayes import --key`, and come back with `ayes export --csv`. */
 
-import t from "tap";
 import { tableOf } from "../../../cli/commands/export/table.js";
 import { Importer } from "../../../cli/commands/import/importer.js";
 import { recordsIn } from "../../../cli/commands/import/records.js";
@@ -8,6 +7,7 @@ import { keyIn } from "../../../cli/statements/parsing/arguments.js";
 import type { Key, Value } from "../../../runtime/api/operations.js";
 import { open } from "../../../runtime/client.js";
 import { type BackupEntry, readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
+import { t } from "../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 1 });
 t.teardown(() => cluster.close());

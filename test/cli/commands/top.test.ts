@@ -3,12 +3,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { topHeader, topLine, topText } from "../../../cli/commands/top.js";
 import { between, type Sample } from "../../../cli/statements/rates.js";
 import { open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { silentUrl } from "../../contract/ports.js";
+import { t } from "../../tap.js";
 import { Shell } from "../shell.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-top-"));
@@ -61,7 +61,7 @@ t.test("as a program: lines, JSON, and nobody there", async (t) => {
     committed: 0,
     p99: null,
     inDoubt: [],
-    nodes: [{ id: "c1", state: "up" }],
+    nodes: ["c1", "n1", "n2", "n3"].map((id) => ({ id, state: "up" })),
   });
   t.match(await shell.run(["top", await silentUrl()]), { code: 3, err: /error/ });
   t.match(await shell.run(["top", "--interval", "never"]), { code: 2 });

@@ -2,7 +2,6 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { type TraceFlags, trace } from "../../../cli/commands/trace.js";
 import { diagramOf } from "../../../cli/diagram/diagram.js";
 import { svgOf } from "../../../cli/diagram/svg.js";
@@ -14,6 +13,7 @@ import { until } from "../../../cli/terminal/polling.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import { open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { contains, t } from "../../tap.js";
 
 t.test("on a cluster", async (t) => {
   const cluster = await open({ temporary: true, trace: true });
@@ -50,7 +50,7 @@ t.test("on a cluster", async (t) => {
   t.match(picture.out, /\nmessages \d+ \(4n = 12\)/);
   t.match(picture.out, /client +c1 +n1 +n2 +n3/);
   t.match(picture.out, /■ decided committed/);
-  t.notMatch(picture.out, "\u001b", "nothing in it reaches the terminal as a command");
+  t.notMatch(picture.out, contains("\u001b"), "nothing in it reaches the terminal as a command");
   const list = await run(undefined, {});
   t.match(list.out, /aborted\tvetoed\t2pc/);
   t.match((await run(undefined, { outcome: "aborted", json: true })).out, /^\{"txn":.*"code":"vetoed".*\}\n$/);
@@ -59,8 +59,8 @@ t.test("on a cluster", async (t) => {
   t.match(await run(txn, { svg: file }), { code: 0, out: `saved to ${file}\n` });
   const svg = readFileSync(file, "utf8");
   t.match(svg, /^<svg xmlns/);
-  t.match(svg, "order &amp; &lt;7&gt;");
-  t.notMatch(svg, "<img");
+  t.match(svg, contains("order &amp; &lt;7&gt;"));
+  t.notMatch(svg, contains("<img"));
   t.notMatch(svg, /href|url\((?!#)/, "nothing is loaded from anywhere");
   t.match(await run("nope", {}), { code: 1, err: /there is no trace or log record of transaction nope/ });
   const credentials: TraceFlags & object = { json: false, ...{ tokenFile: "token", ca: "ca.pem" } };
@@ -101,5 +101,5 @@ t.test("a message that nobody took, a crash and its end are drawn", async (t) =>
       .slice(4)
       .every((line) => line.length < 150),
   );
-  t.match(svgOf(diagram), "up again");
+  t.match(svgOf(diagram), contains("up again"));
 });

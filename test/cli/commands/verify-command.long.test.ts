@@ -4,10 +4,10 @@ import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { silentUrl } from "../../contract/ports.js";
+import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 import type { Answered } from "../repeated-program.js";
 import { repeater } from "../repeater.js";
@@ -99,7 +99,7 @@ t.test("over HTTP both must be meant, and need no chaos", async (t) => {
   };
   t.match(await post("/v1/verify", "verify"), {
     status: 200,
-    body: { whole: true, nodes: [{ node: "c1" }, {}, {}, {}] },
+    body: { whole: true, nodes: [{ node: "c1" }, Object, Object, Object] },
   });
   t.match(await post("/v1/verify", "chaos"), { status: 403, body: { error: { next: /x-ayes: verify/ } } });
   t.match(await post("/v1/verify", "verify", "text/plain"), { status: 415 });

@@ -2,10 +2,10 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { type Cluster, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 
 async function opened(): Promise<Cluster> {

@@ -1,6 +1,5 @@
 /** Every frame's caption is true: for a commit, each kind of abort and each crash point of a real cluster, in both protocols. */
 
-import t, { type Test } from "tap";
 import type { ProtocolName } from "../../../actors/transaction.js";
 import { captionOf } from "../../../cli/diagram/captions.js";
 import { diagramOf } from "../../../cli/diagram/diagram.js";
@@ -11,6 +10,7 @@ import { poll, until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { CRASH_POINTS, type CrashPoint } from "../../../runtime/api/cluster/crash-points.js";
 import { open } from "../../../runtime/client.js";
+import { type Test, t } from "../../tap.js";
 import { errorsIn } from "./frames.js";
 
 const REPLICAS = ["n1", "n2", "n3"];

@@ -1,11 +1,11 @@
 /** No text of a picture touches another one, a lane or the edge: in files, on pages of any width, and as text. */
 
-import t from "tap";
 import type { Diagram } from "../../../cli/diagram/diagram.js";
 import { drawingOf, LANE_LEAST, type Shape, TEXT_SIZE } from "../../../cli/diagram/drawing.js";
 import { widthOf } from "../../../cli/diagram/fitting.js";
 import { folded } from "../../../cli/diagram/folding.js";
 import { textOf } from "../../../cli/diagram/text.js";
+import { t } from "../../tap.js";
 import { PROMISE, Story } from "./story.js";
 
 const VETO = {

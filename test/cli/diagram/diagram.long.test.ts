@@ -1,12 +1,12 @@
 /** The picture of a transaction holds what its nodes did, no more and no less, in an order that can have been. */
 
-import t from "tap";
 import type { Message } from "../../../actors/message.js";
 import { type Diagram, diagramOf } from "../../../cli/diagram/diagram.js";
 import { until } from "../../../cli/terminal/polling.js";
 import type { JournalLine } from "../../../runtime/api/cluster/journal.js";
 import type { Step, Trace } from "../../../runtime/api/cluster/tracing.js";
 import { type Cluster, open } from "../../../runtime/client.js";
+import { t } from "../../tap.js";
 
 const PROTOCOLS = ["2pc", "3pc"] as const;
 

@@ -1,6 +1,5 @@
 /** A transaction that plays: its moments, what each participant knows after them, and labels that keep clear of each other. */
 
-import t from "tap";
 import { captionOf } from "../../../cli/diagram/captions.js";
 import { type Diagram, diagramOf } from "../../../cli/diagram/diagram.js";
 import { type Film, filmOf } from "../../../cli/diagram/film.js";
@@ -11,6 +10,7 @@ import { planOf } from "../../../cli/prove/simulation/plan.js";
 import { simulate } from "../../../cli/prove/simulation/run.js";
 import { type Seen, tracesIn } from "../../../cli/prove/traces.js";
 import { summaryOf } from "../../../runtime/engines/cluster/tracing/trace-summary.js";
+import { contains, startsWith, t } from "../../tap.js";
 import { PROMISE, Story } from "./story.js";
 
 const YES = { kind: "vote", vote: "yes" };
@@ -194,7 +194,7 @@ t.test("a killed coordinator plays from the first message to the recovery, and n
   t.equal(film.moments.length, 13);
   t.equal(saysAt(film, 7).client, "waiting for a reply");
   t.equal(saysAt(film, 13).client, "outcome unknown", "its deadline is over");
-  t.match(film.diagram.end.sentence, "to commit. n1, n2 and n3 were blocked for 10 s, until c1 was back.");
+  t.match(film.diagram.end.sentence, contains("to commit. n1, n2 and n3 were blocked for 10 s, until c1 was back."));
   t.same(film.diagram.end.learned, [
     "n1, n2 and n3 asked for the outcome.",
     "n1, n2 and n3 did not know the outcome either.",
@@ -221,7 +221,7 @@ t.test("a participant claims nothing about nodes that it does not see", async (t
   const story = new Story().turn("n1", { takes: [["c1", prepare]], writes: [PROMISE], sends: [["c1", YES]] });
   story.becomes("c1", "silent").turn("n1", { takes: [["n2", INQUIRE]], sends: [["n2", UNDECIDED]] });
   const film = filmOf(story.told("c1", "n1", "n2"));
-  t.match(captionsOf(film), ["c1 sends PREPARE to n1", /n1 receives PREPARE/, "c1 is unreachable"]);
+  t.match(captionsOf(film), startsWith([/c1 sends PREPARE to n1/, /n1 receives PREPARE/, /c1 is unreachable/]));
   t.match(saysAt(film, film.moments.length), { c1: "unreachable", n2: "not traced here" });
   t.match(film.diagram.end.sentence, /because coordinator c1 is unreachable\. Its keys/);
   t.notOk(
@@ -239,7 +239,11 @@ t.test("a crash comes before the reaction to it, even if its time was noted late
   const steps = trace.steps.map((step) =>
     step.messages[0]?.body.kind === "inquire" ? { ...step, inputs: [report] } : step,
   );
-  t.match(captionsOf(filmOf(diagramOf({ ...trace, steps }))).slice(4), ["c1 crashes", "n1 sends “OUTCOME?”"]);
+  t.match(captionsOf(filmOf(diagramOf({ ...trace, steps }))).slice(4), [
+    /c1 crashes/,
+    /n1 sends “OUTCOME\?”/,
+    /n2 receives “OUTCOME\?”/,
+  ]);
 });
 
 t.test("a node that was never away is not up again", async (t) => {

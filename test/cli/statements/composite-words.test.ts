@@ -1,7 +1,7 @@
 /** Composite keys as they are typed. */
 
-import t from "tap";
 import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
+import { t } from "../../tap.js";
 
 t.test("a key in brackets is a composite key", async (t) => {
   t.same(parse('get ["a", 5.0, true]; del ["a"]; keys ["a"]; tx put ["a",1] [2], check ["b"] exists'), [

@@ -2,10 +2,10 @@
 
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { statementDesk } from "../../../cli/statements/desk.js";
 import { open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { t } from "../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 2 });
 const serving = await serve(cluster, { port: 0, chaos: false, extras: [statementDesk(cluster)] });

@@ -4,7 +4,6 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import t from "tap";
 import { copyWithin } from "../../../cli/statements/families/files/copy.js";
 import { downloadFile, downloadFolder } from "../../../cli/statements/families/files/download.js";
 import { Transfer } from "../../../cli/statements/families/files/transfer.js";
@@ -12,6 +11,7 @@ import { uploadFile, uploadFolder } from "../../../cli/statements/families/files
 import { connect, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 import { contentsIn, contentsOf, make } from "../folders.js";
 
 const folder = temporaryFolder(t);

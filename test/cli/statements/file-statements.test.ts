@@ -3,7 +3,6 @@
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable, Writable } from "node:stream";
-import t from "tap";
 import { embedded } from "../../../cli/statements/link.js";
 import { parse } from "../../../cli/statements/parsing/parse.js";
 import { Printer } from "../../../cli/statements/printer.js";
@@ -15,6 +14,7 @@ import { fileReader } from "../../../cli/terminal/values.js";
 import { connect, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 
 const folder = temporaryFolder(t);
 const cluster = await open({ temporary: true, replicas: 2 });

@@ -1,8 +1,8 @@
 /** What the bytes of a file mean as a value or a schema: JSON, text or bytes, and when a file is a mistake. */
 
-import t from "tap";
 import { loadJson, meaning } from "../../../cli/terminal/values.js";
 import type { Value } from "../../../runtime/api/operations.js";
+import { t } from "../../tap.js";
 
 /** With the mark that Windows puts in front. */
 const utf16 = (text: string) => Buffer.from(`\ufeff${text}`, "utf16le");

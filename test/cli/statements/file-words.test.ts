@@ -1,8 +1,8 @@
 /** Statements about files as they are typed: paths of the cluster, files of this computer, and texts. */
 
-import t from "tap";
 import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
 import { Problem } from "../../../cli/terminal/problem.js";
+import { t } from "../../tap.js";
 
 function only(text: string): unknown {
   const [statement] = parse(text);

@@ -1,12 +1,12 @@
 /** The language of the prompt: how text becomes words and words become statements, and how mistakes are told. */
 
-import t from "tap";
 import { COMMAND_NAMES, commandNamed, describe, helpText } from "../../../cli/statements/parsing/grammar.js";
 import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
 import { tokenize } from "../../../cli/statements/parsing/tokens.js";
 import { HANDLERS, respelled, type Statement } from "../../../cli/statements/statement.js";
 import { Problem, pointAt } from "../../../cli/terminal/problem.js";
 import { nearest } from "../../../runtime/encoding/text/nearest.js";
+import { contains, t } from "../../tap.js";
 
 function problemOf(text: string): Problem {
   try {
@@ -320,7 +320,7 @@ t.test("nearest", async (t) => {
 t.test("help shows every command, and its examples are understood", async (t) => {
   const overview = helpText();
   for (const name of COMMAND_NAMES) {
-    t.match(overview, name);
+    t.match(overview, contains(name));
     const [usage = ""] = helpText(name).split(`\n  ${describe(name).says}`);
     t.equal(usage.replaceAll("\n    ", " ").replaceAll("\n", " | "), describe(name).usage);
     for (const line of usage.split("\n")) t.ok(line.length <= 80, line);

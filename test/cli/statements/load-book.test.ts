@@ -2,10 +2,10 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { LoadBook } from "../../../cli/statements/load-book.js";
 import { type Counted, secondsOf } from "../../../cli/statements/rates.js";
 import type { Status } from "../../../runtime/api/cluster/status.js";
+import { t } from "../../tap.js";
 
 const HOUR_MS = 3_600_000;
 

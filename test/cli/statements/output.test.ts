@@ -1,7 +1,6 @@
 /** How replies look: for a terminal, for a pipe, and as JSON lines; and which exit code follows. */
 
 import { PassThrough } from "node:stream";
-import t from "tap";
 import { stepText } from "../../../cli/commands/lab.js";
 import { failureText } from "../../../cli/statements/failure.js";
 import { stateText } from "../../../cli/statements/families/status.js";
@@ -14,6 +13,7 @@ import type { Status } from "../../../runtime/api/cluster/status.js";
 import { ERRORS, type ErrorCode } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import type { ReadResult } from "../../../runtime/api/reads.js";
+import { contains, t } from "../../tap.js";
 
 const PIPE: View = { json: false, quiet: false, terminal: false, colour: false, prefix: "ayes " };
 const TERMINAL: View = { ...PIPE, terminal: true, prefix: "" };
@@ -122,7 +122,7 @@ t.test("status: a table for people, tabs for programs", async (t) => {
   };
   const piped = show(PIPE, { kind: "status", status }).out.split("\n");
   t.equal(piped[1], "n1\treplica\tthread\t7\t2\t1\tup\t-\t-\t-\t-");
-  t.match(piped.join("\n"), 'T1\t12 s\t"a"\tc1\tn1:prepared');
+  t.match(piped.join("\n"), contains('T1\t12 s\t"a"\tc1\tn1:prepared'));
   t.notMatch(piped[0], /validator/);
   const [first, second] = status.nodes;
   const nodes = [{ ...first, validator: { rule: "minimum", keys: "a/*", least: 0 } }, second] as Status["nodes"];
@@ -131,7 +131,7 @@ t.test("status: a table for people, tabs for programs", async (t) => {
   const shown = show(TERMINAL, { kind: "status", status }).out;
   t.match(shown, /NODE {2}ROLE/);
   t.match(shown, /n2: no disk/);
-  t.notMatch(shown, "\u001b");
+  t.notMatch(shown, contains("\u001b"));
 });
 
 t.test("quiet and colour", async (t) => {
@@ -160,8 +160,8 @@ t.test("exit codes", async (t) => {
 
 t.test("a tour has its findings in colour on a terminal", async (t) => {
   const step = { say: "Look.", found: [{ that: "c1 is \u001b[2Jdown", holds: true }], lines: [] };
-  t.match(stepText({ ...TERMINAL, colour: true }, step, 1), "\u001b[32m✓\u001b[39m c1 is \\u001b[2Jdown");
-  t.match(stepText(TERMINAL, step, 1), "   ✓ c1 is");
+  t.match(stepText({ ...TERMINAL, colour: true }, step, 1), contains("\u001b[32m✓\u001b[39m c1 is \\u001b[2Jdown"));
+  t.match(stepText(TERMINAL, step, 1), contains("   ✓ c1 is"));
 });
 
 t.test("a node that stays down is called down by people, and held by scripts", async (t) => {

@@ -1,7 +1,7 @@
 /** Scripts as files hold them: encodings, line ends, and where a file is no script. */
 
-import t from "tap";
 import { pieces } from "../../../cli/statements/parsing/pieces.js";
+import { t } from "../../tap.js";
 
 /** What is understood, and what is said of the rest: `LINE: message`. */
 async function understood(content: string | Uint8Array): Promise<unknown[]> {

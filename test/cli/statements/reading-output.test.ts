@@ -1,7 +1,6 @@
 /** How reads of several keys, ranges, and the accounts of transactions look; and what every abort says. */
 
 import { PassThrough } from "node:stream";
-import t from "tap";
 import type { Pending } from "../../../cli/statements/families/reads.js";
 import type { Account } from "../../../cli/statements/families/transaction.js";
 import { Printer } from "../../../cli/statements/printer.js";
@@ -10,6 +9,7 @@ import type { View } from "../../../cli/terminal/view.js";
 import { ERRORS } from "../../../runtime/api/error-codes.js";
 import { AyesError, explain, type Why } from "../../../runtime/api/errors.js";
 import type { Entry, ReadResult, ScanPage } from "../../../runtime/api/reads.js";
+import { contains, t } from "../../tap.js";
 
 const PIPE: View = { json: false, quiet: false, terminal: false, colour: false, prefix: "ayes " };
 const TERMINAL: View = { ...PIPE, terminal: true, prefix: "" };
@@ -106,7 +106,9 @@ t.test("an account is for people, and for JSON", async (t) => {
   t.equal(seen.out, "committed  T1\n");
   t.equal(seen.err.split("\n").length, 20 + 1 + 1 + 1 + 1);
   t.match(seen.err, /read "k19", version T0\n {2}… and 10 more\n {2}required a value of "a"\n {2}wrote "a"\n$/);
-  t.match(lines(reply), [{ outcome: "committed", txn: "T1", required: [{}], written: [{ value: { bytes: "AP8=" } }] }]);
+  t.match(lines(reply), [
+    { outcome: "committed", txn: "T1", required: [Object], written: [{ value: { bytes: "AP8=" } }] },
+  ]);
   const alone: Reply = { kind: "result", result: { outcome: "aborted", why: { code: "check-failed", key: "k1" } } };
   t.equal(show(PIPE, alone).out, "aborted - check-failed\n", "the fields keep their places without an id");
 });
@@ -129,7 +131,7 @@ t.test("every abort names what it is about, and says what to do", async (t) => {
   ];
   for (const why of about) {
     const { message: text } = AyesError.ofResult({ outcome: "aborted", txn: "T2", why });
-    t.match(text, ". Nothing was written. ");
+    t.match(text, contains(". Nothing was written. "));
     const reply: Reply = { kind: "result", result: { outcome: "aborted", txn: "T2", why } };
     const { out, err } = show(PIPE, reply);
     t.equal(out, `aborted T2 ${why.code}\n`);

@@ -1,7 +1,7 @@
 /** Reads of several keys and of ranges, and times to live, as they are typed. */
 
-import t from "tap";
 import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
+import { t } from "../../tap.js";
 
 function only(text: string): unknown {
   const [statement] = parse(text);

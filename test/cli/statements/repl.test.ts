@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ReadStream } from "node:tty";
-import t from "tap";
 import { complete, type Names } from "../../../cli/statements/complete.js";
 import { TypeAhead } from "../../../cli/statements/repl.js";
 import { PATIENCE_MS, until } from "../../../cli/terminal/polling.js";
 import type { Key } from "../../../runtime/api/operations.js";
+import { t } from "../../tap.js";
 import { MAIN } from "../ayes.js";
 
 const KEYS: Key[] = [["accounts", 5], ["accounts", 6, true], ["b"], "a", "user/1", "user/2", "with space", "#odd"];

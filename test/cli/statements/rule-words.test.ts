@@ -1,8 +1,8 @@
 /** Constraints and validators as they are typed. */
 
-import t from "tap";
 import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
 import { Problem } from "../../../cli/terminal/problem.js";
+import { t } from "../../tap.js";
 
 function problemOf(text: string): Problem {
   try {

@@ -1,7 +1,6 @@
 /** A missing separator between operations or statements is reported with the corrected line. */
 
 import { PassThrough } from "node:stream";
-import t from "tap";
 import { embedded } from "../../../cli/statements/link.js";
 import { parse, parseWords } from "../../../cli/statements/parsing/parse.js";
 import { Printer } from "../../../cli/statements/printer.js";
@@ -11,6 +10,7 @@ import { open } from "../../../cli/terminal/engine.js";
 import { Problem } from "../../../cli/terminal/problem.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import { viewOf } from "../../../cli/terminal/view.js";
+import { t } from "../../tap.js";
 
 function problemOf(read: () => unknown): Problem {
   try {

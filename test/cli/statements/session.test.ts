@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
-import t from "tap";
 import { Connection, embedded } from "../../../cli/statements/link.js";
 import { parse } from "../../../cli/statements/parsing/parse.js";
 import { Printer } from "../../../cli/statements/printer.js";
@@ -17,6 +16,7 @@ import { fileReader, meaning } from "../../../cli/terminal/values.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { open } from "../../../runtime/client.js";
+import { t } from "../../tap.js";
 
 const cluster: Cluster = await open({ temporary: true, replicas: 2, chaos: true });
 const folder = mkdtempSync(join(tmpdir(), "ayes-cli-"));
@@ -53,7 +53,7 @@ t.test("statements do what they say", async (t) => {
   t.match(await last(session, "check s1 exists"), { result: { outcome: "aborted", why: { code: "check-failed" } } });
   t.match(await last(session, "tx --id s1-once put s1 1, check s1 absent"), { result: { txn: "s1-once" } });
   t.match(await last(session, "outcome s1-once"), { kind: "outcome", answer: { outcome: "committed" } });
-  t.match(await last(session, "status"), { kind: "status", status: { nodes: [{ id: "c1" }, {}, {}] } });
+  t.match(await last(session, "status"), { kind: "status", status: { nodes: [{ id: "c1" }, Object, Object] } });
   t.match(await last(session, "keys s1"), { kind: "keys", keys: ["s1"], more: false });
   t.match(await last(session, "put s2 1; keys s --limit 1"), { kind: "keys", keys: ["s1"], more: true });
   t.match(await last(session, "log n1 1"), { kind: "log", records: [{ kind: "concluded" }] });
@@ -177,9 +177,9 @@ t.test("constraints are shown and changed, alone and from a file", async (t) => 
     { result: COMMITTED },
   ]);
   t.match(await run(session, "begin; constraint add c/ min 0; rollback"), [
-    {},
+    Object,
     { kind: "failed", error: { message: /a transaction is already open/ } },
-    {},
+    Object,
   ]);
 });
 
@@ -202,7 +202,7 @@ t.test("validators are shown and set, and what they refuse says why", async (t) 
     { result: COMMITTED },
   ]);
   t.match(await last(session, "validator n2"), { text: "n2: max-value-bytes 3" });
-  t.match(await last(session, "status"), { status: { nodes: [{}, {}, { id: "n2", validator }] } });
+  t.match(await last(session, "status"), { status: { nodes: [Object, Object, { id: "n2", validator }] } });
   t.match(await last(session, "cut n1 c1"), { text: "the link between n1 and c1 is cut. To undo, run: mend n1 c1" });
   t.match(await last(session, "tx --deadline 300 put a 1"), { kind: "result", result: { outcome: "aborted" } });
   t.match(await last(session, "delay n1 c1 5"), { text: /delayed by 5 ms/ });

@@ -1,7 +1,6 @@
 /** A transaction that reads at the prompt: one consistent snapshot, and no commit when something of it has changed. */
 
 import { PassThrough } from "node:stream";
-import t from "tap";
 import { embedded } from "../../../cli/statements/link.js";
 import { parse } from "../../../cli/statements/parsing/parse.js";
 import { Printer } from "../../../cli/statements/printer.js";
@@ -10,6 +9,7 @@ import { type Request, Session } from "../../../cli/statements/session.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import { connect, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { contains, t } from "../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 2 });
 const serving = await serve(cluster, { port: 0, chaos: false });
@@ -53,6 +53,7 @@ for (const [name, side] of [
       { kind: "read", read: { value: 1, version: String, replica: /^n/ } },
       { kind: "reads", reads: [{ value: 1 }, { key: "b1", value: undefined }] },
       { kind: "scan", page: { entries: [{ key: ["l", 1], value: 1 }] } },
+      ...[1, 2, 3].map((writes) => ({ kind: "note", facts: { reads: 3, writes } })),
     ]);
     t.same(session.pending, { reads: 3, checks: 0, writes: 3 });
     t.match(await run(session, 'scan ["l"]; read c1 a2'), [
@@ -82,8 +83,12 @@ for (const [name, side] of [
       'added 5 to ["l",1]',
       'deleted "a2"',
     ];
-    t.match(shown(reply), lines.map((line) => `  ${line}`).join("\n"));
-    t.match(JSON.parse(shown(reply, true)), { outcome: "committed", read: [{}, {}, {}], written: [{}, {}, {}] });
+    t.match(shown(reply), contains(lines.map((line) => `  ${line}`).join("\n")));
+    t.match(JSON.parse(shown(reply, true)), {
+      outcome: "committed",
+      read: [Object, Object, Object],
+      written: [Object, Object, Object],
+    });
     t.match((await side.get(["l", 1])).value, 6);
   });
 
@@ -118,10 +123,10 @@ for (const [name, side] of [
     t.match(await last(session, "put b4 1; commit"), { result: { outcome: "aborted", why: { key: "a4" } } });
     t.match(await last(session, "commit"), { kind: "failed", error: { message: /no transaction is open/ } });
     t.match(await run(session, "begin; get a4; get b4; put b4 1; commit"), [
-      {},
+      Object,
       { read: { value: 2 } },
       { read: { value: undefined } },
-      {},
+      Object,
       { result: { outcome: "committed" } },
     ]);
   });
@@ -141,7 +146,10 @@ for (const [name, side] of [
     await run(session, "put a5 1; begin; get a5; scan a5");
     await cluster.put("a5", 2);
     const reply = await last(session, "commit");
-    t.match(reply, { result: { outcome: "committed", txn: undefined }, account: { read: [{}, {}], written: [] } });
+    t.match(reply, {
+      result: { outcome: "committed", txn: undefined },
+      account: { read: [Object, Object], written: [] },
+    });
     t.equal(reply && exitCode(reply), 0);
     t.match(shown(reply), /^committed {2}-\n {2}read "a5", .*\n.*\n {2}all reads came from one consistent snapshot\n/);
     await run(session, "begin; get a5");
@@ -153,8 +161,8 @@ for (const [name, side] of [
   t.test(`${name}: rollback forgets, and reads in it take no options`, async (t) => {
     const session = newSession();
     t.match(await run(session, "begin; get a6; check a6 absent; put a6 1; rollback"), [
-      {},
-      {},
+      Object,
+      Object,
       { facts: { reads: 1, checks: 1, writes: 0 } },
       { text: "1 read, 1 to check, 1 to write" },
       { kind: "note", text: "rolled back (1 read, 1 to check, 1 to write). Nothing was written" },

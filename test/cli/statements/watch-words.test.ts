@@ -1,7 +1,7 @@
 /** The words of `watch`: a number repeats a statement, everything else is about changes. */
 
-import t from "tap";
 import { parse } from "../../../cli/statements/parsing/parse.js";
+import { t } from "../../tap.js";
 
 t.test("which changes to show", async (t) => {
   t.same(parse(`watch; watch accounts/ --since begin; watch --since=x.5 ["a",5]; watch '1'`), [

@@ -4,12 +4,12 @@ import { execFile, spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import t from "tap";
 import { serve } from "../../../cli/commands/serving.js";
 import { open } from "../../../cli/terminal/engine.js";
 import { onTerminal, userIn } from "../../documents/console.js";
 import { skipWithout } from "../../requirements.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 
 const RED = "\u001b[31m";
 const skip = skipWithout("script", spawnSync("script", ["--version"]).status === 0);

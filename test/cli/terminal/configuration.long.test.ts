@@ -3,7 +3,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
+import { t } from "../../tap.js";
 import { runAyes, startAyes } from "../ayes.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-configuration-"));

@@ -1,12 +1,12 @@
 /** Keys, values and reasons of others cannot move a terminal's cursor, add lines to a list, or end one in a log. */
 
 import { Writable } from "node:stream";
-import t from "tap";
 import { jsonLine } from "../../../cli/statements/json.js";
 import { Printer } from "../../../cli/statements/printer.js";
 import type { Reply } from "../../../cli/statements/reply.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import type { Doubt } from "../../../runtime/api/in-doubt.js";
+import { contains, t } from "../../tap.js";
 
 const BAD = "a\u001b]0;title\u0007\u001b[2J\u009b1A\u007f\r\nb\u2028c";
 const READING = { replica: "n1", read: "linearizable", waited: false, position: "x.1" } as const;
@@ -60,8 +60,8 @@ t.test("our own colours are no text", async (t) => {
   if (before === undefined) delete process.env.FORCE_COLOR;
   else process.env.FORCE_COLOR = before;
   for (const text of texts) {
-    t.match(text, "\u001b[", "it is coloured");
-    t.notMatch(text, "\\u001b");
+    t.match(text, contains("\u001b["), "it is coloured");
+    t.notMatch(text, contains("\\u001b"));
   }
 });
 

@@ -1,11 +1,11 @@
 /** A line of the log is one line, whoever had a say in it, and says no secret. */
 
-import t from "tap";
 import { LOG_FORMATS } from "../../../cli/commands/server/log.js";
 import { type LogOptions, loggerOf } from "../../../cli/terminal/logger.js";
 import { viewOf } from "../../../cli/terminal/view.js";
 import type { LogEntry } from "../../../runtime/api/log.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 import { Shell } from "../shell.js";
 
 const SECRET = `ayes_${"x".repeat(43)}`;

@@ -1,7 +1,7 @@
 /** A command that is asked to end between two pauses ends. */
 
-import t from "tap";
 import { Stopper } from "../../../cli/terminal/signals.js";
+import { t } from "../../tap.js";
 
 const HOUR_MS = 3_600_000;
 

@@ -1,11 +1,11 @@
 /** Columns on a terminal: letters of two columns, and characters that would turn or move what stands beside them. */
 
-import t from "tap";
 import { type Reply, textOf } from "../../../cli/statements/reply.js";
 import { pointAt } from "../../../cli/terminal/problem.js";
 import { table } from "../../../cli/terminal/table.js";
 import { colouredOnly, paint, type View, viewOf } from "../../../cli/terminal/view.js";
 import { widthOf, wrapped, wrappedExceptCommands } from "../../../cli/terminal/width.js";
+import { contains, t } from "../../tap.js";
 
 const TERMINAL: View = { json: false, quiet: false, terminal: true, colour: true, prefix: "" };
 const PIPE: View = { ...TERMINAL, terminal: false, colour: false };
@@ -57,7 +57,7 @@ t.test("a mark of direction is seen, and programs get the name as it is", async 
   t.equal(textOf(PIPE, reply).result, key);
   const files = [{ path: key, size: 1, digest: "", version: "", modifiedAt: 0 }];
   t.notMatch(textOf(TERMINAL, { kind: "files", files, more: false }).result, /\u202e/);
-  t.match(textOf(PIPE, { kind: "files", files, more: false }).result, key);
+  t.match(textOf(PIPE, { kind: "files", files, more: false }).result, contains(key));
 });
 
 t.test("an empty NO_COLOR is none", async (t) => {
@@ -112,7 +112,7 @@ t.test("a narrow table says once what rows have in common, unless that is nothin
   const header = ["id", "outcome", "why", "keys"];
   const row = (id: string) => [id, "committed", "-", `key-of-${id}`];
   t.match(table(narrow, header, [row("first"), row("second")]), /\nall: outcome\scommitted$/);
-  t.notMatch(table(narrow, header, [row("first")]), "all:");
+  t.notMatch(table(narrow, header, [row("first")]), contains("all:"));
 });
 
 t.test("a long last column is wrapped in its place", async (t) => {

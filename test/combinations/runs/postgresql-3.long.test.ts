@@ -1,6 +1,6 @@
 /** Runs the scenarios in shard 3 of the configurations whose first database is PostgreSQL. */
 
-import t from "tap";
+import { t } from "../../tap.js";
 import { testShard } from "../shards.js";
 
 testShard(t, "PostgreSQL", 3);

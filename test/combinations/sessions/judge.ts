@@ -3,10 +3,10 @@
  * on a new pool of one connection. The rows, the errors, the notifications and the session afterwards must be the same.
  */
 
-import type { Test } from "tap";
 import { open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { skipWithout } from "../../requirements.js";
+import type { Test } from "../../tap.js";
 import { type Client, HAS_LIBRARIES, type Library } from "../client.js";
 import { casesOf, nameOf } from "./cases.js";
 import { type Case, PREPARED_PATHS, type Stage, type Subject } from "./subject.js";

@@ -1,6 +1,6 @@
 /** Runs shard 1 of the session cases of PostgreSQL. */
 
-import t from "tap";
+import { t } from "../../tap.js";
 import { testSessions } from "./judge.js";
 import { POSTGRES } from "./postgres.js";
 

@@ -1,6 +1,5 @@
 /** Two processes with a job store each, and short forms of the calls that the rules of the contract make on one queue. */
 
-import type { Test } from "tap";
 import { poll } from "../../../cli/terminal/polling.js";
 import type { JobState } from "../../../runtime/api/jobs.js";
 import type { StoreTransaction } from "../../../runtime/api/store.js";
@@ -21,6 +20,7 @@ import type {
 import { KeyJobStore } from "../../../runtime/jobs/keys/key-job-store.js";
 import { Sagas } from "../../../runtime/jobs/sagas/sagas.js";
 import { EngineStore } from "../../../runtime/transactions/store.js";
+import type { Test } from "../../tap.js";
 import { type FlatStore, flatStore } from "./flat-store.js";
 
 export const KEEP_MS = 60_000;

@@ -1,6 +1,5 @@
 /** The contract of `JobStore`, for all implementations. Each kind starts one server, and each rule has a queue of its own. */
 
-import t, { type Test } from "tap";
 import { open } from "../../../runtime/client.js";
 import type { Engine } from "../../../runtime/engines/engine.js";
 import { openEtcdEngine } from "../../../runtime/engines/etcd/engine.js";
@@ -10,6 +9,7 @@ import { serve } from "../../../runtime/server/http/server.js";
 import { DATABASES, type Database } from "../../runtime/jobs/joined.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import { SKIP, startSqlServer } from "../../servers/sql-servers.js";
+import { type Test, t } from "../../tap.js";
 import { CHANGE_RULES } from "./changes.js";
 import { CLAIM_RULES } from "./claims.js";
 import { LEASE_RULES } from "./leases.js";
@@ -69,7 +69,7 @@ export function testJobStores(on: "keys" | "tables"): void {
       const openEngine = await start(t);
       const processes = new Processes([await openEngine(), await openEngine()], usesKeys);
       try {
-        if (name.startsWith("tables") && !processes.hasOwnStore) return;
+        if (name.startsWith("tables")) t.ok(processes.hasOwnStore, "the database keeps its jobs in tables");
         for (const [rule, test] of Object.entries({
           ...CLAIM_RULES,
           ...LEASE_RULES,

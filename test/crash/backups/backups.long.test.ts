@@ -1,8 +1,8 @@
 /** What was acknowledged before a backup began is in it, and each transaction whole or not at all, whoever dies meanwhile. */
 
-import t from "tap";
 import type { OpenOptions } from "../../../runtime/client.js";
 import { sample } from "../../sample.js";
+import { t } from "../../tap.js";
 import { backupRounds } from "./backup-rounds.js";
 
 const CLUSTERS: Record<string, OpenOptions> = {

@@ -1,11 +1,11 @@
 /** Nodes are killed at each named point while files are written: at every replica each file is exactly old or exactly new. */
 
-import t from "tap";
 import { nodeOf } from "../../../cli/prove/torture/nodes.js";
 import { until } from "../../../cli/terminal/polling.js";
 import { open } from "../../../runtime/client.js";
 import { sample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 import { pointBlows } from "../points.js";
 import { fileViolations, STORIES, tell, versions } from "./file-load.js";
 

@@ -2,9 +2,9 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { sample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 import { FileKiller } from "./file-killer.js";
 import { STEPS, seen } from "./file-steps.js";
 

@@ -6,7 +6,6 @@ import { once } from "node:events";
 import { readdirSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import t, { type Test } from "tap";
 import { SmallDisk } from "../../../cli/prove/torture/disk.js";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
@@ -15,6 +14,7 @@ import { connect, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { contentsFolder, stagedFolder } from "../../../storage/contents/contents.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { type Test, t } from "../../tap.js";
 
 const CLIENT = fileURLToPath(new URL("./files-client.js", import.meta.url));
 const MEGABYTE = 1024 * 1024;

@@ -1,7 +1,7 @@
 /** A program is killed in commits of a hundred files and a key: then all of them are exactly old, or all exactly new. */
 
-import t from "tap";
 import { rounds } from "../../sample.js";
+import { t } from "../../tap.js";
 import { killFolders } from "./folder-killer.js";
 
 const KILLS = rounds(6, 12);

@@ -1,8 +1,8 @@
 /** Kills real processes in the cells of the crash matrix. Which turns there are can differ on a busy machine, and is not compared. */
 
-import t from "tap";
 import { sample } from "../../sample.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 import { CASES, realCells } from "./matrix-real.js";
 
 t.test("no kill breaks a promise", async (t) => {

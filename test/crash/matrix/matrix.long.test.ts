@@ -1,8 +1,8 @@
 /** The published crash matrix says what both protocols do today. */
 
 import { readFileSync } from "node:fs";
-import t from "tap";
 import { sample } from "../../sample.js";
+import { contains, t } from "../../tap.js";
 import { countDoubles, singles } from "./matrix-cases.js";
 import { cellOf, MATRIX, saidIn, singleCellOf, TITLES } from "./matrix-text.js";
 
@@ -12,7 +12,7 @@ for (const protocol of ["2pc", "3pc"] as const) {
   t.test(`${protocol}: single and double faults come to what the page says`, async (t) => {
     const table = page.split(TITLES[protocol])[1]?.split("\n## ")[0] ?? "";
     const found = singles(protocol);
-    t.match(table, `${found.length} single faults`);
+    t.match(table, contains(`${found.length} single faults`));
     t.same(
       found.flatMap(({ ending }) => ending.wrong),
       [],

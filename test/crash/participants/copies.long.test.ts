@@ -2,11 +2,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { join, postgres } from "../../../runtime/client.js";
 import { rounds } from "../../sample.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import { t } from "../../tap.js";
 import { Child } from "../kill-loop.js";
 import type { Copy } from "./copy-program.js";
 

@@ -1,11 +1,11 @@
 /** Programs are killed and stopped in commits over several stores: all stores agree, with each other and with what was told. */
 
-import t, { type Test } from "tap";
 import { rounds, sample } from "../../sample.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_MARIADB } from "../../servers/mariadb-server.js";
 import { NO_POSTGRES } from "../../servers/postgres-server.js";
 import { NO_SQLITE } from "../../servers/sqlite-file.js";
+import { type Test, t } from "../../tap.js";
 import { killStores } from "./store-killer.js";
 import type { Decider } from "./store-lane.js";
 

@@ -1,9 +1,9 @@
 /** Every order ends whole or fully undone, with one charge at most, wherever its worker is killed. */
 
-import t from "tap";
 import { POINTS } from "../../../cli/commands/demo/saga/checkout.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES } from "../../servers/postgres-server.js";
+import { t } from "../../tap.js";
 import { killSagas } from "./killer.js";
 import { WAYS } from "./ways.js";
 

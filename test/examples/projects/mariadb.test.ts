@@ -37,7 +37,7 @@ test.skipIf(NO_MARIADB)("Drizzle over the connection of a transaction", async ()
       await inner.delete(items);
       inner.rollback();
     });
-    await expect(undone).rejects.toThrow();
+    await expect(undone).rejects.toThrow("Rollback");
     t.put("sold", "tea");
     const [tea] = await db.select().from(items);
     return tea?.n;

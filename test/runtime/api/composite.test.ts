@@ -1,6 +1,5 @@
 /** Composite keys: the order of their encoded form in UTF-8 is the order of their parts, and they come back as given. */
 
-import t from "tap";
 import { Random } from "../../../cli/prove/simulation/random.js";
 import { decodeComposite, encodeComposite, type KeyPart } from "../../../runtime/api/composite-keys.js";
 import { AyesError } from "../../../runtime/api/errors.js";
@@ -8,6 +7,7 @@ import { shownKey } from "../../../runtime/encoding/user-keys.js";
 import { checkKey, checkPrefix } from "../../../runtime/validation/keys.js";
 import { checkOperations } from "../../../runtime/validation/transactions.js";
 import { seed } from "../../sample.js";
+import { t } from "../../tap.js";
 
 type Parts = readonly KeyPart[];
 

@@ -3,11 +3,11 @@
 import { rmSync } from "node:fs";
 import { createPool } from "mysql2/promise";
 import { Client, Pool } from "pg";
-import t from "tap";
 import { ERRORS, type ErrorCode } from "../../../runtime/api/error-codes.js";
 import { AyesError, because, completeMessage, explain, type Why, withoutAdvice } from "../../../runtime/api/errors.js";
 import { connect, join, mysql, open, postgres } from "../../../runtime/client.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 
 const aborted = (why: Why) => AyesError.ofResult({ outcome: "aborted", txn: "T1", why }).message;
 const unknown = (why: Why) => AyesError.ofResult({ outcome: "unknown", txn: "T1", why }).message;

@@ -1,10 +1,10 @@
 /** Options that a call does not know: it goes on, as it always has, and says so once. */
 
-import t, { type Test } from "tap";
 import { OPEN_RULES } from "../../../runtime/api/cluster/open-options.js";
 import type { LogEntry } from "../../../runtime/api/log.js";
 import { connect, join, open, pglite, postgres } from "../../../runtime/client.js";
 import { warnOfOptions } from "../../../runtime/validation/options.js";
+import { type Test, t } from "../../tap.js";
 
 /** What is said of options of `open`. */
 function saidOf(options: object): string[] {
@@ -58,10 +58,10 @@ t.test("the program goes on, and hears it in its log, or once as a process warni
 t.test("so do connect, join and the stores", async (t) => {
   const db = { exec: async () => [], transaction: async () => undefined };
   const said = await warnings(t, async () => {
-    await t.rejects(connect("nowhere", { tokn: "secret" } as object));
-    await t.rejects(join({}, { abort: "throw" } as object));
+    await t.rejects(connect("nowhere", { tokn: "secret" } as object), { code: "invalid" });
+    await t.rejects(join({}, { abort: "throw" } as object), { code: "invalid" });
     pglite(db, { decide: true } as object);
-    t.throws(() => postgres({} as never, { decides: "yes" } as object));
+    t.throws(() => postgres({} as never, { decides: "yes" } as object), { code: "invalid" });
   });
   t.match(said, [
     /^connect: unknown option tokn \(did you mean token\?\)$/,

@@ -1,6 +1,5 @@
 /** Ranges and keys in words, as people would ask for them. */
 
-import t from "tap";
 import { encodeComposite } from "../../../runtime/api/composite-keys.js";
 import { AyesError, explain } from "../../../runtime/api/errors.js";
 import type { Range } from "../../../runtime/api/operations.js";
@@ -8,6 +7,7 @@ import { rangeText } from "../../../runtime/api/range-text.js";
 import type { ScanQuery } from "../../../runtime/api/reads.js";
 import { open } from "../../../runtime/client.js";
 import { shownText } from "../../../runtime/encoding/user-keys.js";
+import { t } from "../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 1 });
 t.teardown(() => cluster.close());

@@ -1,7 +1,7 @@
 /** Exponential backoff. */
 
-import t from "tap";
 import { backoffMs } from "../../../runtime/async/backoff.js";
+import { t } from "../../tap.js";
 
 t.test("the delay doubles up to the maximum, and stays there after any number of failures", async (t) => {
   const delays = [1, 2, 3, 4, 5, 5000].map((failures) => backoffMs({ firstMs: 50, maxMs: 500 }, failures));

@@ -1,8 +1,8 @@
 /** Deadlines: the caller gets the result of the work or a timeout, and no timer is left behind. */
 
-import t from "tap";
 import { TIMED_OUT, within, withinOrThrow } from "../../../runtime/async/deadline.js";
 import { deferred } from "../../../runtime/async/deferred.js";
+import { t } from "../../tap.js";
 
 const HOUR_MS = 3_600_000;
 const never = new Promise<never>(() => undefined);

@@ -5,9 +5,9 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { connect, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { t } from "../../tap.js";
 import { callsOf } from "../api/all-calls.js";
 
 const dir = join(t.testdir({ site: { "index.html": "old" } }), "site");

@@ -1,7 +1,7 @@
 /** An initialization runs once, and runs again after a failure or a reset. */
 
-import t from "tap";
 import { Lazy } from "../../../runtime/async/lazy.js";
+import { t } from "../../tap.js";
 
 t.test("a result is shared, and a failure is not kept", async (t) => {
   let runs = 0;

@@ -1,8 +1,8 @@
 /** Work in the background: no wake-up is lost, and never do two rounds run at once. */
 
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { Rounds } from "../../../runtime/async/background-loop.js";
+import { t } from "../../tap.js";
 
 const HOUR_MS = 3_600_000;
 

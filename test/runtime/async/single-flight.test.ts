@@ -1,8 +1,8 @@
 /** Concurrent callers share one run, and a run that has ended is forgotten. */
 
-import t from "tap";
 import { deferred } from "../../../runtime/async/deferred.js";
 import { SingleFlight } from "../../../runtime/async/single-flight.js";
+import { t } from "../../tap.js";
 
 t.test("callers share the run in progress, and a later caller starts a new one", async (t) => {
   const flight = new SingleFlight<string>();

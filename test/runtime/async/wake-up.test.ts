@@ -1,8 +1,8 @@
 /** Sleeps that end early. A lost wake-up would leave these tests waiting for an hour. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import t from "tap";
 import { Bell, sleepUnlessAborted, Waiters } from "../../../runtime/async/wake-up.js";
+import { t } from "../../tap.js";
 
 const HOUR_MS = 3_600_000;
 

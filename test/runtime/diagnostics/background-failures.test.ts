@@ -3,9 +3,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { type LogEntry, open } from "../../../runtime/client.js";
+import { contains, t } from "../../tap.js";
 
 t.test("expired keys that cannot be removed are logged", async (t) => {
   const entries: LogEntry[] = [];
@@ -21,7 +21,7 @@ t.test("expired keys that cannot be removed are logged", async (t) => {
   const failures = (): LogEntry[] => entries.filter(({ event }) => event === "background-failed");
   await until("the failure is logged", () => failures().length > 0);
   t.match(failures(), [{ level: "warn", says: /^expired keys cannot be removed: / }]);
-  t.notMatch(failures()[0]?.says, "session-", "the log contains no keys");
+  t.notMatch(failures()[0]?.says, contains("session-"), "the log contains no keys");
 });
 
 t.test("an empty path for the data folder is reported", async (t) => {

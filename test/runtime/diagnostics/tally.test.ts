@@ -1,7 +1,7 @@
 /** Counts of transactions say what their callers conclude. */
 
-import t from "tap";
 import { Tally } from "../../../runtime/diagnostics/transaction-counts.js";
+import { t } from "../../tap.js";
 
 t.test("a request that was refused counts as aborted, and its id may still commit", async (t) => {
   const tally = new Tally();

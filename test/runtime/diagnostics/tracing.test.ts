@@ -1,7 +1,7 @@
 /** An SDK whose copy of the API is too old for ours is reported, instead of silently getting no spans. */
 
-import t from "tap";
 import { isTraced } from "../../../runtime/diagnostics/tracing.js";
+import { contains, t } from "../../tap.js";
 import { takeWarning } from "../jobs/warnings.js";
 
 t.test("an SDK with an older API causes a warning", async (t) => {
@@ -9,5 +9,5 @@ t.test("an SDK with an older API causes a warning", async (t) => {
   const registration = { version: "1.0.4", trace: { getTracer: () => t.fail("no tracer may be requested") } };
   Reflect.set(globalThis, Symbol.for("opentelemetry.js.api.1"), registration);
   t.equal(isTraced(), false);
-  t.match(await takeWarning("Ayes creates no spans"), "your SDK uses @opentelemetry/api 1.0.4");
+  t.match(await takeWarning("Ayes creates no spans"), contains("your SDK uses @opentelemetry/api 1.0.4"));
 });

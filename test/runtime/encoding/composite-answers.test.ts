@@ -1,6 +1,5 @@
 /** Composite keys in a running cluster: they go in as lists everywhere, and every answer names them as lists. */
 
-import t from "tap";
 import { rangeVersion } from "../../../actors/data/key-order.js";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Key, Proposal } from "../../../runtime/api/operations.js";
@@ -11,6 +10,7 @@ import { serve } from "../../../runtime/server/http/server.js";
 import { checkKey } from "../../../runtime/validation/keys.js";
 import { openLmdb } from "../../../storage/lmdb/lmdb.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 
 const data = temporaryFolder(t);
 const cluster = await open({ data, chaos: true });

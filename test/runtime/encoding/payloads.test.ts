@@ -1,9 +1,9 @@
 /** What a payload is after it was stored, and what is refused. */
 
-import t from "tap";
 import type { Stored } from "../../../runtime/client.js";
 import { decodePayload, encodePayload } from "../../../runtime/encoding/payloads.js";
 import { encodeValue } from "../../../runtime/encoding/values.js";
+import { t } from "../../tap.js";
 
 const stored = <T>(value: T) => decodePayload(encodePayload(value, "the value")) as Stored<T>;
 

@@ -1,9 +1,9 @@
 /** Text from outside: how its bytes are read, which numbers are kept, and what is said of a text that cannot be read. */
 
-import t, { type Test } from "tap";
 import { bytesIn } from "../../../runtime/encoding/file-sources.js";
 import { decode, type Line, lines } from "../../../runtime/encoding/text/decoding.js";
 import { beginsAsJson, isExact, isKept, parseExactly, parseJson } from "../../../runtime/encoding/text/json.js";
+import { type Test, t } from "../../tap.js";
 
 const TEXT = 'put a "Grün 🐈"\nget a\n';
 

@@ -1,10 +1,10 @@
 /** Transaction functions with an id of their program: a repeated call is answered, and not done again. */
 
-import t from "tap";
 import { Exporter } from "../../../cli/commands/export/exporter.js";
 import { askedBy } from "../../../cli/commands/import/line.js";
 import { open, type StoreTransaction } from "../../../runtime/client.js";
 import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
+import { contains, t } from "../../tap.js";
 import { everywhere } from "./shops.js";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
@@ -54,7 +54,7 @@ everywhere(t, "a repeated call gets the first answer", async (t, [shop, other]) 
   const keys = (await shop.scan()).entries.map(({ key }) => key);
   t.same(keys, ["count", "d", "sold"], "answers are not among the keys");
   const { events } = await shop.changes({ since: "begin" });
-  t.notMatch(JSON.stringify(events), "hidden", "nor among the changes");
+  t.notMatch(JSON.stringify(events), contains("hidden"), "nor among the changes");
 });
 
 t.test("ids that tell their time, mistakes, and exports", async (t) => {

@@ -2,7 +2,6 @@
 
 import { AsyncResource } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { poll, until } from "../../../cli/terminal/polling.js";
 import { open } from "../../../runtime/client.js";
 import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
@@ -11,6 +10,7 @@ import { BATCH_SIZE } from "../../../runtime/jobs/key-requests.js";
 import { dataKey, waitingKey } from "../../../runtime/jobs/keys/layout.js";
 import { HEARTBEAT_MS } from "../../../runtime/jobs/worker/leases.js";
 import { flatStore } from "../../contract/jobs/flat-store.js";
+import { t } from "../../tap.js";
 import { everywhere } from "./shops.js";
 
 everywhere(t, "a burst of jobs takes few commits, and keeps its order", async (t, [other, shop]) => {

@@ -1,7 +1,7 @@
 /** Claiming ahead changes neither cancellation nor order. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
+import { t } from "../../tap.js";
 import { DATABASES } from "./joined.js";
 import { inDatabase } from "./shops.js";
 

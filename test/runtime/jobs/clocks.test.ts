@@ -1,6 +1,5 @@
 /** Schedules and delayed jobs, with processes whose clocks, time zones or releases differ. */
 
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Store } from "../../../runtime/client.js";
 import { hiddenKey } from "../../../runtime/encoding/hidden-keys.js";
@@ -8,6 +7,7 @@ import { jobsOf } from "../../../runtime/jobs/inspection.js";
 import { SCHEDULE, sentKey, waitingKey } from "../../../runtime/jobs/keys/layout.js";
 import { schedule } from "../../../runtime/jobs/schedule.js";
 import { checkSchedule } from "../../../runtime/jobs/validation.js";
+import { t } from "../../tap.js";
 import { everywhere, type Tried } from "./shops.js";
 
 const DAY_MS = 24 * 60 * 60 * 1000;

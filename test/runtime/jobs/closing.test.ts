@@ -1,9 +1,9 @@
 /** A handler can close its own worker, or the store, without waiting for itself. */
 
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import type { JobWorker } from "../../../runtime/client.js";
 import { queuesOf } from "../../../runtime/jobs/inspection.js";
+import { t } from "../../tap.js";
 import { everywhere, type Tried } from "./shops.js";
 
 const closingWorker: Tried = async (t, [shop]) => {

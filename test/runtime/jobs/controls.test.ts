@@ -1,7 +1,6 @@
 /** The options of single jobs, batches, failure notices, progress, pausing and health, in every engine. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { z } from "zod";
 import { until } from "../../../cli/terminal/polling.js";
 import { deferred } from "../../../runtime/async/deferred.js";
@@ -9,6 +8,7 @@ import type { FailureNotice, Queue, Store } from "../../../runtime/client.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
 import { pausedQueues } from "../../../runtime/jobs/pausing.js";
 import { failTicket, reportProgress, takeTickets } from "../../../runtime/jobs/tickets.js";
+import { type Test, t } from "../../tap.js";
 import { DATABASES } from "./joined.js";
 import { everywhere, type Tried } from "./shops.js";
 import "./warnings.js";

@@ -1,12 +1,12 @@
 /** Workers that die or freeze: their jobs move on, both sides say so, and a job that kills its process fails alone. */
 
 import { Pool } from "pg";
-import t, { type Test } from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { join, postgres, type Store } from "../../../runtime/client.js";
 import { Child } from "../../crash/kill-loop.js";
 import { NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import { type Test, t } from "../../tap.js";
 import { inCluster, inEtcd } from "./shops.js";
 import { takeWarning } from "./warnings.js";
 

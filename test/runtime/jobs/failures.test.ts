@@ -1,9 +1,9 @@
 /** A failed attempt is recorded with its reason, whatever the handler throws, and it leaves the data of its job unchanged. */
 
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Store } from "../../../runtime/client.js";
 import { jobsOf } from "../../../runtime/jobs/inspection.js";
+import { t } from "../../tap.js";
 import { ODD_VALUES } from "../api/odd-values.js";
 import { everywhere, type Tried } from "./shops.js";
 import { takeWarning } from "./warnings.js";

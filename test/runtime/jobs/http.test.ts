@@ -1,7 +1,6 @@
 /** Results, cancellation, listings, limits and schedules over HTTP. Each response is also checked against the OpenAPI document. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { open } from "../../../runtime/client.js";
 import { planKey } from "../../../runtime/jobs/schedule-keys.js";
@@ -11,9 +10,13 @@ import { serve } from "../../../runtime/server/http/server.js";
 import { Answers } from "../../fuzz/http-answers.js";
 import type { Document } from "../../fuzz/http-requests.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { contains, t } from "../../tap.js";
 
 type Listed = { ticket: string; id: string } & Record<string, unknown>;
-type Body = { status: number; jobs: Listed[]; queues: { queue: string }[] } & Record<string, unknown>;
+type Body = { status: number; jobs: Listed[]; queues: { queue: string; oldestMs?: number }[] } & Record<
+  string,
+  unknown
+>;
 
 const data = temporaryFolder(t);
 const client = (await addToken(data, { name: "client", role: "client" })).secret;
@@ -66,8 +69,8 @@ t.test("a result reaches a waiting reader, and done jobs are shown only on reque
   t.same((await ask("GET jobs/done")).jobs, []);
   t.same((await ask("GET jobs")).queues, []);
   const metrics = await (await fetchAs(reader, "/metrics")).text();
-  t.match(metrics, 'ayes_jobs_waiting{queue="done"} 0');
-  t.match(metrics, 'ayes_job_attempts_total{queue="done",outcome="done"} 1');
+  t.match(metrics, contains('ayes_jobs_waiting{queue="done"} 0'));
+  t.match(metrics, contains('ayes_job_attempts_total{queue="done",outcome="done"} 1'));
   const job = await cluster.queue("done").get("a");
   t.same((await ask("GET jobs/done?id=a&state=all")).jobs, [job]);
   t.same((await ask("GET jobs/done?state=done")).jobs, [job]);
@@ -163,7 +166,10 @@ t.test("a saga shows its steps and takes an event, and its compensation is claim
     t.match(await ask(`${method} jobs/saga?id=a`), { status: 404, error: { next: /with state=cancelled/ } });
   }
   const [job] = (await ask("GET jobs/saga?id=a&state=all")).jobs;
-  t.match(job, { compensation: "running", steps: [{ undo: { state: "waiting" } }, { result: "ok" }] });
+  t.match(job, {
+    compensation: "running",
+    steps: [{ undo: { state: "waiting" } }, { result: "ok" }, { name: "never" }],
+  });
   const key = (await cluster.queue("saga").get("a"))?.steps?.[0]?.key;
   const [undo] = await take("refund", { waitMs: 30_000 });
   t.strictSame(undo?.undoing, { step: "charge", key, queue: "saga", id: "a", resultBytes: "AQ==" });
@@ -182,7 +188,8 @@ t.test("schedules", async (t) => {
   const plan = { pattern: "0 3 * * *", timeZone: "UTC", dueAt: Date.now() - 3_600_000 };
   await cluster.put(planKey({ queue: "unattended", name: undefined }), plan);
   const status = (await ask("GET jobs")).queues.find(({ queue }) => queue === "unattended");
-  t.match(status, { waiting: 0, oldestMs: /^3\d{6}$/ }, "an overdue schedule shows that a worker is missing");
+  t.match(status, { waiting: 0 });
+  t.match(String(status?.oldestMs), /^3\d{6}$/, "an overdue schedule shows that a worker is missing");
 });
 
 t.test("the listing without a state has the fields and the order of earlier releases", async (t) => {
@@ -215,7 +222,7 @@ t.test("a wait for a result ends when its client leaves", async (t) => {
   const waiting = fetchAs(reader, "/v1/results/left?id=a&deadlineMs=60000", { signal: leaving.signal });
   await until("the server polls", async () => (await readsWithin(600)) > idle);
   leaving.abort();
-  await t.rejects(waiting);
+  await t.rejects(waiting, { name: "AbortError" });
   const started = performance.now();
   await until("the server has stopped polling", async () => (await readsWithin(600)) === idle);
   t.ok(performance.now() - started < 50_000, "the deadline did not end the wait");

@@ -1,6 +1,5 @@
 /** Filters, bulk actions and the reports on failures, in every engine. */
 
-import t, { type Test } from "tap";
 import { deferred } from "../../../runtime/async/deferred.js";
 import type { JobFilter, JobQuery, Queue, Store } from "../../../runtime/client.js";
 import { BulkRun } from "../../../runtime/jobs/bulk-actions.js";
@@ -9,6 +8,7 @@ import { jobsIn } from "../../../runtime/jobs/jobs.js";
 import { activityOf, causesOf } from "../../../runtime/jobs/observability/failures.js";
 import { overviewOf } from "../../../runtime/jobs/overview.js";
 import { causeIn } from "../../../runtime/jobs/selection/cause.js";
+import { contains, type Test, t } from "../../tap.js";
 import { DATABASES } from "./joined.js";
 import { everywhere } from "./shops.js";
 import "./warnings.js";
@@ -150,7 +150,7 @@ const CASES: Record<string, (t: Test, queue: Queue, app: Store) => Promise<void>
       (await overviewOf(app)).find((one) => one.queue === name),
       { blocked: { count: 2, groups: 1, by: "a" }, pausedAt: Number, recent: { donePerMinute: 0.2 } },
     );
-    t.match(await app.metrics(), `ayes_jobs_blocked{queue="${name}"} 2`);
+    t.match(await app.metrics(), contains(`ayes_jobs_blocked{queue="${name}"} 2`));
     t.match(await listing(app, name, { state: "ready", isBrief: true }), [{ blockedBy: "a", preview: "3 bytes" }]);
     t.match(await listing(app, name, { state: "done", isBrief: true }), [{ preview: /^"x{199}$/, data: undefined }]);
     t.equal(await queue.removeAll({ cause: causes.find(({ count }) => count === 2)?.cause ?? "" }), 2);

@@ -1,8 +1,8 @@
 /** Jobs: sent with a transaction, and worked until they are done. */
 
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Job, Store, Value } from "../../../runtime/client.js";
+import { t } from "../../tap.js";
 import { everywhere } from "./shops.js";
 
 /** A worker that notes what it gets. */

@@ -3,7 +3,6 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, Pool } from "pg";
-import t, { type Test } from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { connect, join, postgres } from "../../../runtime/client.js";
 import { freePorts } from "../../contract/ports.js";
@@ -11,6 +10,7 @@ import { BreakpointProxy } from "../../servers/breakpoint-proxy.js";
 import { EtcdProxy } from "../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import { type Test, t } from "../../tap.js";
 import "./warnings.js";
 
 const PATIENT = { deadlineMs: 60_000 };

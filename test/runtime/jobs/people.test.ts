@@ -1,8 +1,8 @@
 /** What people see of jobs and decide about them: commands and metrics. */
 
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { runAyes } from "../../cli/ayes.js";
+import { t } from "../../tap.js";
 import { readExposition, sumOf } from "../engines/cluster/exposed.js";
 import { inCluster } from "./shops.js";
 

@@ -1,12 +1,12 @@
 /** What `queue()` promises in every engine. Each case gets two instances of an application, and a queue name of its own. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Test } from "tap";
 import { z } from "zod";
 import { until } from "../../../cli/terminal/polling.js";
 import { deferred } from "../../../runtime/async/deferred.js";
 import type { Job, Queue, Store } from "../../../runtime/client.js";
 import { jobsOf } from "../../../runtime/jobs/inspection.js";
+import type { Test } from "../../tap.js";
 import { takeWarning, warningsWith } from "./warnings.js";
 
 type Scene = { app: Store; other: Store; queue: Queue; remote: Queue; name: string };

@@ -1,10 +1,10 @@
 /** Runs the cases of `queue()` in every engine, and checks what does not depend on the engine. */
 
-import t from "tap";
 import { z } from "zod";
 import { deferred } from "../../../runtime/async/deferred.js";
 import { type Job, type LogEntry, open, type Queue } from "../../../runtime/client.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 import { DATABASES } from "./joined.js";
 import { QUEUE_CASES } from "./queue-cases.js";
 import { everywhere, type Tried } from "./shops.js";

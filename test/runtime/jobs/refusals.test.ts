@@ -2,11 +2,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import t, { type Test } from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { join, postgres, type Store } from "../../../runtime/client.js";
 import { jobsOf, queuesOf } from "../../../runtime/jobs/inspection.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import { contains, type Test, t } from "../../tap.js";
 import { takeWarning, warningsWith } from "./warnings.js";
 
 const server = NO_POSTGRES ? undefined : await PostgresServer.start();
@@ -128,7 +128,7 @@ t.test("a failure is recorded although the database refuses its text", { skip: N
   for (const { queue, thrown, stored } of cases) {
     shop.work(queue, () => Promise.reject(thrown), { maxAttempts: 1 });
     await shop.send(queue, 1);
-    t.match(await takeWarning(`of queue ${queue} failed`), thrown, "the warning has the original text");
+    t.match(await takeWarning(`of queue ${queue} failed`), contains(thrown), "the warning has the original text");
     t.match(await jobsOf(shop, queue, 1), [{ state: "failed", error: stored }]);
   }
 });

@@ -1,11 +1,11 @@
 /** Public names that were renamed: the new names work, and the deprecated ones work as before, without a warning. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { type Cluster, connect, open, type WorkOptions } from "../../../runtime/client.js";
 import { readBackup } from "../../../runtime/engines/cluster/maintenance/backup/backup-format.js";
 import { restricted } from "../../../runtime/server/access/restricted.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { t } from "../../tap.js";
 import { warningsWith } from "./warnings.js";
 
 const opened = await open({ temporary: true, replicas: 1 });

@@ -1,9 +1,9 @@
 /** Schedules: each time is one job, however many programs there are. */
 
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Job } from "../../../runtime/client.js";
 import { jobsOf, queuesOf, remove } from "../../../runtime/jobs/inspection.js";
+import { t } from "../../tap.js";
 import { everywhere } from "./shops.js";
 
 everywhere(t, "each time is one job", async (t, [shop, other]) => {

@@ -1,9 +1,9 @@
 /** The ways to a store, each with two programs on the same keys: for tests of what works everywhere. */
 
-import type { Test } from "tap";
 import { connect, join, open, type Store } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { EtcdServer, NO_ETCD } from "../../servers/etcd-server.js";
+import type { Test } from "../../tap.js";
 import { type Database, PLAIN_POSTGRES } from "./joined.js";
 
 type Programs = readonly [Store, Store];

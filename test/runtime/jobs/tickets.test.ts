@@ -2,12 +2,12 @@
 
 import { request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { connect, open } from "../../../runtime/client.js";
 import { type RunningRow, runningKey, signKey } from "../../../runtime/jobs/keys/layout.js";
 import { addToken } from "../../../runtime/server/access/token-desk.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 
 type Body = Record<string, unknown> & { jobs: { ticket: string; id: string; attempt: number; data: unknown }[] };
 

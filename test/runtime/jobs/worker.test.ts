@@ -2,13 +2,13 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { deferred } from "../../../runtime/async/deferred.js";
 import { join, postgres } from "../../../runtime/client.js";
 import { jobsIn } from "../../../runtime/jobs/jobs.js";
 import { flatStore } from "../../contract/jobs/flat-store.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
+import { t } from "../../tap.js";
 import { takeWarning } from "./warnings.js";
 
 t.test("PostgreSQL", { skip: NO_POSTGRES }, async (t) => {

@@ -1,7 +1,7 @@
 /** Functions that join stores in different orders, with fewer connections than functions. */
 
-import t from "tap";
 import { join } from "../../../runtime/client.js";
+import { t } from "../../tap.js";
 import { DecidingStore, type Entries, PlainStore } from "./memory-participant.js";
 
 /** Gives out so many connections at a time, first come, first served, as pools do. */

@@ -1,7 +1,7 @@
 /** A store that keeps the contract of participants passes it, and each rule fails for a store that breaks it. */
 
-import t from "tap";
 import { type ParticipantSetup, participantContract } from "../../../runtime/client.js";
+import { t } from "../../tap.js";
 import { type Fault, FaultyStore, type Handle } from "./faulty-store.js";
 
 /** Faults, and the rule by which each is found, in a few words of its name. */

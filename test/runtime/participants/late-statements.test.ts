@@ -3,12 +3,12 @@
 import { join as joinPath } from "node:path";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
-import t, { type Test } from "tap";
 import type { Decider } from "../../../runtime/api/participants.js";
 import { join, mysql, postgres, sqlite } from "../../../runtime/client.js";
 import { MariadbServer, NO_MARIADB } from "../../servers/mariadb-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../servers/postgres-server.js";
 import { NO_SQLITE, openSqlite } from "../../servers/sqlite-file.js";
+import { type Test, t } from "../../tap.js";
 
 const CREATE = "create table entries (text varchar(10))";
 const INSERT = "insert into entries values ('tea')";

@@ -1,7 +1,6 @@
 /** Participants with `prepare` and `prepared`, with their deprecated names, and with both. That this file compiles is part of the test. */
 
 import { PGlite } from "@electric-sql/pglite";
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import {
   type AnyParticipant,
@@ -21,6 +20,7 @@ import {
 } from "../../../runtime/client.js";
 import { newId } from "../../../runtime/encoding/ids.js";
 import { newPglite } from "../../servers/pglite-folder.js";
+import { t } from "../../tap.js";
 import { FaultyStore } from "./faulty-store.js";
 import { DecidingStore, PlainStore } from "./memory-participant.js";
 
@@ -123,7 +123,10 @@ t.test("a participant with neither name is refused", async (t) => {
 t.test("a branch that gives no valid vote aborts the transaction", async (t) => {
   const cases = [
     [{}, 'participant "stock": the branch that begin() returned has no prepare() method'],
-    [{ prepare: async () => true }, 'participant "stock": prepare() must resolve with "prepared" or "unchanged"'],
+    [
+      { prepare: async () => true },
+      'participant "stock": prepare() must resolve with "prepared" or "unchanged", not true',
+    ],
   ] as const;
   for (const [methods, detail] of cases) {
     const [orders, ends] = [new DecidingStore(), [] as string[]];

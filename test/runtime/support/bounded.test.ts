@@ -1,7 +1,7 @@
 /** A map that lets its oldest entries go. */
 
-import t from "tap";
 import { Bounded } from "../../../runtime/support/bounded-map.js";
+import { t } from "../../tap.js";
 
 t.test("keeps the latest, and no more than it may", async (t) => {
   const bounded = new Bounded<number>(10);

@@ -1,7 +1,7 @@
 /** What is undefined is left out, and nothing else. */
 
-import t from "tap";
 import { compact } from "../../../runtime/support/defined-properties.js";
+import { t } from "../../tap.js";
 
 t.test("properties that are undefined are left out", async (t) => {
   t.strictSame(Object.keys(compact({ since: undefined, limit: 5 })), ["limit"]);

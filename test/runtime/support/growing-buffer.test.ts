@@ -1,8 +1,8 @@
 /** Bytes that come in pieces are the same bytes, whatever the pieces. */
 
 import { randomBytes } from "node:crypto";
-import t from "tap";
 import { GrowingBuffer } from "../../../runtime/support/growing-buffer.js";
+import { t } from "../../tap.js";
 
 /** Smaller and larger than a block, just one, and so large that they are kept as they came. */
 const SIZES = [1, 20, 1024, 1100, 16_384, 70_000];

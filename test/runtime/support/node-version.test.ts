@@ -3,11 +3,11 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { programOf } from "../../../runtime/support/entry-files.js";
 import { NODE_VERSIONS } from "../../../runtime/support/node-version.js";
 import { MAIN } from "../../cli/ayes.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 
 const LIBRARY = new URL("runtime-client.js", programOf(new URL("../../../runtime/client.js", import.meta.url))).href;
 const SAYS = /ayes does not run on Node [\d.]+: install Node 24, or at least 20\.19 or 22\.2/;

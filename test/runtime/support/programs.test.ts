@@ -4,8 +4,8 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } fro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import t from "tap";
 import { bundlesOf, digestOf, isCurrent, MADE_OF, programOf } from "../../../runtime/support/entry-files.js";
+import { t } from "../../tap.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-programs-"));
 t.teardown(() => rmSync(folder, { recursive: true, force: true }));

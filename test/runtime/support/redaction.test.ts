@@ -1,6 +1,5 @@
 /** The password of a URL is in no error, no failed job, no log and no output of a command. */
 
-import t from "tap";
 import { loggerOf } from "../../../cli/terminal/logger.js";
 import { viewOf } from "../../../cli/terminal/view.js";
 import { connect, open } from "../../../runtime/client.js";
@@ -8,6 +7,7 @@ import { redactUrls } from "../../../runtime/support/redaction.js";
 import { messageOf, reportOf } from "../../../runtime/support/thrown-values.js";
 import { CLOSED_URL, runAyes } from "../../cli/ayes.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { contains, t } from "../../tap.js";
 import { takeWarning } from "../jobs/warnings.js";
 
 const REST = `shop:sesame@${new URL(CLOSED_URL).host}/shop`;
@@ -61,8 +61,8 @@ t.test("a failed job, its warning and a refused connect", async (t) => {
   await using app = await open({ temporary: true, replicas: 1 });
   await app.send("mails", 1, { id: "a" });
   await app.queue("mails").drain(() => void new URL("smtp://shop:sesame#1@mail"), { maxAttempts: 1 });
-  t.notMatch(await takeWarning("job a of queue mails"), "sesame");
-  t.match((await app.queue("mails").get("a"))?.error, 'input: "smtp://shop:***@mail"');
+  t.notMatch(await takeWarning("job a of queue mails"), contains("sesame"));
+  t.match((await app.queue("mails").get("a"))?.error, contains('input: "smtp://shop:***@mail"'));
   await t.rejects(connect(`pg://${REST}`), { code: "invalid", message: /shop:\*\*\*@/ });
 });
 
@@ -75,7 +75,7 @@ t.test("the log of a server", async (t) => {
     write: (line) => lines.push(line),
   });
   log({ level: "info", event: "serving", says: `at pg://${REST}`, url: `pg://${REST}` });
-  t.match(JSON.parse(lines.join("")), { says: "shop:***@", url: "shop:***@" });
+  t.match(JSON.parse(lines.join("")), { says: contains("shop:***@"), url: contains("shop:***@") });
 });
 
 t.test("commands", async (t) => {

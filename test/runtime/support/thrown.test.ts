@@ -1,9 +1,9 @@
 /** Any thrown value becomes a text that has its reason, and the conversion itself never throws. */
 
-import t from "tap";
 import { asAyesError } from "../../../runtime/api/errors.js";
 import { open } from "../../../runtime/client.js";
 import { messageOf, reportOf, truncate } from "../../../runtime/support/thrown-values.js";
+import { contains, t } from "../../tap.js";
 import { ODD_VALUES } from "../api/odd-values.js";
 import { takeWarning, warningsWith } from "../jobs/warnings.js";
 
@@ -37,8 +37,8 @@ t.test("a report leaves out the credentials that clients attach to errors", asyn
     response: { headers: { a: "hunter2" }, data: "expired" },
   };
   const report = reportOf(Object.assign(new Error("refused"), attached, { apiKey: "hunter2" }));
-  t.match(report, 'refused { status: 401, response: { data: "expired" } }');
-  t.notMatch(report, "hunter2");
+  t.match(report, contains('refused { status: 401, response: { data: "expired" } }'));
+  t.notMatch(report, contains("hunter2"));
 });
 
 t.test("a truncated text is well formed", async (t) => {

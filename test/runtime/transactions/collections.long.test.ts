@@ -1,12 +1,12 @@
 /** Collections as a TypeScript program uses them: typed without a cast, checked by a schema, inside and outside of transactions. */
 
-import t, { type Test } from "tap";
 import { z } from "zod";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { ThrowingCluster } from "../../../runtime/api/cluster/throwing-cluster.js";
 import type { CollectionName, Schema } from "../../../runtime/api/collections.js";
 import { connect, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { type Test, t } from "../../tap.js";
 
 interface Order {
   item: string;

@@ -1,10 +1,10 @@
 /** How many keys there are, and one key changed by a function: embedded, over a connection, and with a token for prefixes. */
 
-import t from "tap";
 import type { Key } from "../../../runtime/api/operations.js";
 import { connect, open } from "../../../runtime/client.js";
 import { restricted } from "../../../runtime/server/access/restricted.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { t } from "../../tap.js";
 
 /** More than are counted at once. */
 const MANY = 12_000;

@@ -1,8 +1,8 @@
 /** Functions that end before something that they were to write. */
 
-import t from "tap";
 import { open, type Transaction } from "../../../runtime/client.js";
 import { temporaryFolder } from "../../storage/folder.js";
+import { t } from "../../tap.js";
 
 t.test("a write that nobody awaits aborts its transaction, and is named", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1, aborts: "throw" });

@@ -1,12 +1,12 @@
 /** Transaction functions, reads of several keys and scans, embedded and over a connection, on a real cluster. */
 
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Key } from "../../../runtime/api/operations.js";
 import { connect, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { sample } from "../../sample.js";
+import { t } from "../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 2, chaos: true });
 const serving = await serve(cluster, { port: 0, chaos: true });

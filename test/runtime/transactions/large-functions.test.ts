@@ -1,7 +1,7 @@
 /** Functions that read many keys, or much at once. */
 
-import t from "tap";
 import { open, type Transaction } from "../../../runtime/client.js";
+import { t } from "../../tap.js";
 
 t.test("a function reads a range in few pages, and again after a conflict, however large it is", async (t) => {
   const cluster = await open({ temporary: true, replicas: 1, aborts: "throw" });

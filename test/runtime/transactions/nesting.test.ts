@@ -2,8 +2,8 @@
 
 import { AsyncLocalStorage, executionAsyncResource } from "node:async_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import t from "tap";
 import { open } from "../../../runtime/client.js";
+import { t } from "../../tap.js";
 
 const NESTED = { code: "invalid", message: /transactions cannot be nested/ };
 
@@ -21,9 +21,15 @@ t.teardown(() => cluster.close());
 t.test("no hooks stay after a function", { skip: hadHooks && "the runner has hooks of its own" }, async (t) => {
   await cluster.transaction((t) => t.put("tea", 1));
   t.equal(await hasPromiseHooks(), false, "that commits");
-  await t.rejects(cluster.transaction(() => Promise.reject(new Error("no tea"))));
+  await t.rejects(
+    cluster.transaction(() => Promise.reject(new Error("no tea"))),
+    /no tea/,
+  );
   t.equal(await hasPromiseHooks(), false, "that throws");
-  await t.rejects(cluster.transaction(() => new Promise(() => {}), { deadlineMs: 20 }));
+  await t.rejects(
+    cluster.transaction(() => new Promise(() => {}), { deadlineMs: 20 }),
+    { code: "abandoned" },
+  );
   t.equal(await hasPromiseHooks(), false, "that never ends");
 });
 

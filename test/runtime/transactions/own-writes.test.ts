@@ -1,6 +1,5 @@
 /** Pages of scans in a transaction function that has written in their range, compared with a plain list. */
 
-import t from "tap";
 import type { Cluster } from "../../../runtime/api/cluster/cluster.js";
 import type { Json } from "../../../runtime/api/operations.js";
 import type { ScanQuery } from "../../../runtime/api/reads.js";
@@ -9,6 +8,7 @@ import { connect, open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
 import { nextRandom } from "../../random.js";
 import { sample } from "../../sample.js";
+import { t } from "../../tap.js";
 
 const ROUNDS = 40;
 

@@ -1,7 +1,7 @@
 /** A function that says no, or fails, on what has changed since runs again: its reason may not be true any more. */
 
-import t from "tap";
 import { open, type Transaction } from "../../../runtime/client.js";
+import { t } from "../../tap.js";
 import { PlainStore } from "../participants/memory-participant.js";
 
 t.test("a refusal is handed out only if all that was read still holds", async (t) => {

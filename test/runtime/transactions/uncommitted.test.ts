@@ -5,10 +5,10 @@ import { setImmediate } from "node:timers/promises";
 import { inspect } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import t, { type Test } from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { AyesError, type Cluster, connect, open, type Result, type ThrowingCluster } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { type Test, t } from "../../tap.js";
 
 setFlagsFromString("--expose-gc");
 const collect = runInNewContext("gc") as () => void;

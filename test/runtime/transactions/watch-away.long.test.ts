@@ -1,8 +1,8 @@
 /** A watch of an up-set goes on while one replica after the other is away, and each knows all changes afterwards. */
 
-import t from "tap";
 import { until } from "../../../cli/terminal/polling.js";
 import { open } from "../../../runtime/client.js";
+import { t } from "../../tap.js";
 import { QUICK } from "../engines/cluster/maintenance/damaged-cluster.js";
 
 const PATIENT = { deadlineMs: 120_000 };

@@ -1,8 +1,8 @@
 /** Watching goes on over crashes, restarts and lost connections, without a gap or a copy. */
 
-import t from "tap";
 import { open } from "../../../runtime/client.js";
 import { serve } from "../../../runtime/server/http/server.js";
+import { t } from "../../tap.js";
 import { linkedThroughProxy } from "../engines/remote/link-session.js";
 import { commits, opened, take } from "./watching.js";
 

@@ -4,9 +4,9 @@ import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { promisify } from "node:util";
-import t from "tap";
 import { serve } from "../../../runtime/server/http/server.js";
 import { MAIN } from "../../cli/ayes.js";
+import { t } from "../../tap.js";
 import { linked } from "../engines/remote/link-session.js";
 import { aged, outlive, take } from "./watching.js";
 

@@ -1,7 +1,7 @@
 /** Watching: every commit once and in order, from now on or from a position; and what is refused. */
 
-import t from "tap";
 import { open } from "../../../runtime/client.js";
+import { t } from "../../tap.js";
 import { commits, opened, take } from "./watching.js";
 
 t.test("each transaction is one event with what it wrote, in order, from now on or from a position", async (t) => {

@@ -1,8 +1,8 @@
 /** What tests of watching share: a cluster, events to take, and commits that happen whatever befalls. */
 
-import type { Test } from "tap";
 import type { OpenOptions } from "../../../runtime/api/cluster/open-options.js";
 import { type AyesError, type Cluster, open, type Watch, type WatchEvent } from "../../../runtime/client.js";
+import type { Test } from "../../tap.js";
 
 /** While a node is down. */
 const PAUSE_MS = 10;

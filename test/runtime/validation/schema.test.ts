@@ -1,8 +1,8 @@
 /** JSON Schema: what may be demanded, what is refused and why, and what cannot be judged. */
 
-import t, { type Test } from "tap";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { checkSchema, misfit } from "../../../runtime/validation/json-schema.js";
+import { type Test, t } from "../../tap.js";
 
 function refuses(t: Test, schema: unknown, code: string, reason: RegExp): void {
   try {

@@ -1,7 +1,6 @@
 /** Checks of input: limits, shapes, and copies of what is accepted. */
 
 import { runInNewContext } from "node:vm";
-import t, { type Test } from "tap";
 import type { ErrorCode } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
 import { decodeValue, encodeValue } from "../../../runtime/encoding/values.js";
@@ -14,6 +13,7 @@ import {
   checkOperations,
   checkTransaction,
 } from "../../../runtime/validation/transactions.js";
+import { type Test, t } from "../../tap.js";
 
 const MIB = 1024 * 1024;
 

@@ -1,6 +1,6 @@
 /** Each rule of the model accepts a correct history, and rejects that history after one change. */
 
-import t from "tap";
+import { contains, t } from "../../tap.js";
 import { SWEPT } from "./bulk-rules.js";
 import { check, historyOf, RULES } from "./check.js";
 import type { Answer, Call, Ending, Event, Fact, Outcome, Send, StoredError, StoredJob } from "./history.js";
@@ -370,5 +370,5 @@ t.test("the history of a job has the faults and the other sends of its id, but n
   const { events } = new Story("plain").send("a", ID).send("other").add(OUTAGE).complete("a").send("b", REPLACE);
   const text = historyOf(events, ["b"]).join("\n");
   t.match(text, /called .*"a".*outage.*started .*"a1".*called .*"b".*stored .*"done"/s);
-  t.notMatch(text, "other");
+  t.notMatch(text, contains("other"));
 });

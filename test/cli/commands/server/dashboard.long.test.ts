@@ -3,11 +3,11 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { Pool } from "pg";
-import t, { type Test } from "tap";
 import { poll } from "../../../../cli/terminal/polling.js";
 import { connect, join, postgres, sqlite } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { nameOf } from "../../../../runtime/participants/database/branch-name.js";
+import { type Test, t } from "../../../tap.js";
 import "../../../runtime/jobs/warnings.js";
 import {
   type Ask,

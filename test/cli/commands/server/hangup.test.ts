@@ -4,9 +4,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, openSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { type Test, t } from "../../../tap.js";
 import { MAIN } from "../../ayes.js";
 
 const UP = [MAIN, "up", "--data", "data", "--port", "0", "--replicas", "1"];

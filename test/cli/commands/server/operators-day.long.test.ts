@@ -4,12 +4,12 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { nodeOf } from "../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import { type Cluster, connect } from "../../../../runtime/client.js";
 import { killHard } from "../../../crash/kill-hard.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 import { MAIN, runAyes } from "../../ayes.js";
 import { Crowd } from "./crowd.js";
 

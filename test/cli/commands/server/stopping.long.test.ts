@@ -1,11 +1,11 @@
 /** `ayes up` under load is asked to stop: what it has acknowledged is there, what it refused is not, and it ends. */
 
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { sample } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 import { startAyes } from "../../ayes.js";
 import { Crowd } from "./crowd.js";
 

@@ -2,7 +2,7 @@
 
 import { chmodSync, existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
+import { t } from "../../../tap.js";
 import { CLOSED_URL } from "../../ayes.js";
 import { Shell } from "../../shell.js";
 

@@ -1,8 +1,8 @@
 /** Commits by votes of three participants, and under ids that others ask about and that come again. */
 
-import t from "tap";
 import { exploreCluster } from "../../../../cli/prove/exploration/report.js";
 import { rounds } from "../../../sample.js";
+import { t } from "../../../tap.js";
 
 t.test("whoever asks, and whatever comes again, it ends in one way", { timeout: 600_000 }, async (t) => {
   for (const bounds of [

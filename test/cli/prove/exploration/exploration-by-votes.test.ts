@@ -1,7 +1,7 @@
 /** Commits by votes: the explorer sees every order of votes, of what clients say, and of crashes and recoveries. */
 
-import t from "tap";
 import { exploreCluster } from "../../../../cli/prove/exploration/report.js";
+import { t } from "../../../tap.js";
 
 t.test("what a client says stands in the promises of all, and all is settled in the end", async (t) => {
   const { violation, distinctStates } = exploreCluster({ participants: 2, crashes: 2, byVotes: "always" });

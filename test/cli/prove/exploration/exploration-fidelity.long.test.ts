@@ -1,6 +1,5 @@
 /** What the explorer explores is what the shipped loop does, and what it leaves out makes no difference. */
 
-import t from "tap";
 import type { Actor } from "../../../../cli/prove/exploration/actor.js";
 import { explore, type Way } from "../../../../cli/prove/exploration/breadth-first.js";
 import { canonicalText, renamed } from "../../../../cli/prove/exploration/canonical.js";
@@ -13,6 +12,7 @@ import {
 import { conversation } from "../../../../cli/prove/exploration/rehearsal.js";
 import { play } from "../../../golden/script.js";
 import { rounds } from "../../../sample.js";
+import { t } from "../../../tap.js";
 
 const SMALL: ClusterOptions = { participants: 2, crashes: 1 };
 /** Of so many states one is rehearsed. */

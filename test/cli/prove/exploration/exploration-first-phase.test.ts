@@ -1,7 +1,7 @@
 /** PA10: votes that are asked for before the decision, in every order with it, with crashes and recoveries. */
 
-import t from "tap";
 import { exploreCluster, shortestWay } from "../../../../cli/prove/exploration/report.js";
+import { t } from "../../../tap.js";
 
 const SMALL = { participants: 2, crashes: 1 } as const;
 

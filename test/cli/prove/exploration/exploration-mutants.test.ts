@@ -1,7 +1,7 @@
 /** The explorer finds every broken rule, and the conversation that shows it is short. */
 
-import t from "tap";
 import { exploreCluster } from "../../../../cli/prove/exploration/report.js";
+import { t } from "../../../tap.js";
 import { EXPLORER_MUTANTS } from "./exploration-mutants.js";
 
 for (const { name, roles, violates, register = false } of EXPLORER_MUTANTS) {

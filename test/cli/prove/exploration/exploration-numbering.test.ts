@@ -1,8 +1,8 @@
 /** The explorer's memory loses no state, takes none for another, and keeps them in their order, however many there are. */
 
-import t from "tap";
 import { Numbering } from "../../../../cli/prove/exploration/numbering.js";
 import { exploreProcesses } from "../../../../cli/prove/exploration/report.js";
+import { t } from "../../../tap.js";
 
 const MANY = 1_000_000;
 

@@ -1,8 +1,8 @@
 /** One phase for one replica: the explorer sees every order of its messages, crashes and recoveries, mixed with two phases. */
 
-import t from "tap";
 import { exploreCluster } from "../../../../cli/prove/exploration/report.js";
 import { rounds } from "../../../sample.js";
+import { t } from "../../../tap.js";
 
 t.test("what a client is told stands at the replica, and all is settled in the end", async (t) => {
   for (const bounds of [

@@ -1,7 +1,7 @@
 /** With a register two-phase commit does not block: the explorer sees every order of its answers, crashes and recoveries. */
 
-import t from "tap";
 import { exploreCluster } from "../../../../cli/prove/exploration/report.js";
+import { t } from "../../../tap.js";
 
 t.test("no state blocks, and none splits", async (t) => {
   for (const bounds of [

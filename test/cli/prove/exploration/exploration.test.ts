@@ -1,12 +1,12 @@
 /** The explorer finds what is published, what the theory says, and no violation in the shipped core. */
 
-import t from "tap";
 import { explore } from "../../../../cli/prove/exploration/breadth-first.js";
 import type { ClusterOptions } from "../../../../cli/prove/exploration/cluster.js";
 import { exploreCluster, exploreSpecification } from "../../../../cli/prove/exploration/report.js";
 import type { TransitionSystem } from "../../../../cli/prove/exploration/transition-system.js";
 import { play } from "../../../golden/script.js";
 import { rounds } from "../../../sample.js";
+import { t } from "../../../tap.js";
 
 const SMALL: ClusterOptions = { participants: 2, crashes: 1 };
 
@@ -48,7 +48,7 @@ t.test("the shipped core keeps every invariant, in exactly so many states", asyn
   t.match(report, { distinctStates: 1189, transitions: 3834, depth: 19, violation: null });
   t.match(exploreCluster({ participants: 1, crashes: 2 }), { violation: null });
   t.match(exploreCluster({ participants: rounds(1, 2), crashes: 0, transactions: 2 }), { violation: null });
-  const { seconds: _, ...again } = exploreCluster(SMALL);
+  const { seconds: _, traces: __, ...again } = exploreCluster(SMALL);
   t.match(report, again, "the same again");
 });
 

@@ -1,6 +1,5 @@
 /** What is explored of three-phase commit is what the shipped loop does, and the shortcuts of the explorer lose nothing. */
 
-import t from "tap";
 import { explore, type Way } from "../../../../cli/prove/exploration/breadth-first.js";
 import { canonicalText } from "../../../../cli/prove/exploration/canonical.js";
 import { essence } from "../../../../cli/prove/exploration/three-phase/essence.js";
@@ -8,6 +7,7 @@ import { type Deed, Processes, type ProcessesState } from "../../../../cli/prove
 import { conversation } from "../../../../cli/prove/exploration/three-phase/rehearsal.js";
 import { play } from "../../../golden/script.js";
 import { rounds } from "../../../sample.js";
+import { t } from "../../../tap.js";
 import { Naive, type NaiveState } from "./three-phase-naive.js";
 
 t.test("what the explorer says is what the shipped loop does", async (t) => {

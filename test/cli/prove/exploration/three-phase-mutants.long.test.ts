@@ -1,11 +1,11 @@
 /** The explorer finds every broken rule of three-phase commit; what the theory warns of is kept as a conversation. */
 
 import { readdirSync, readFileSync } from "node:fs";
-import t from "tap";
 import { exploreProcesses } from "../../../../cli/prove/exploration/report.js";
 import { COUNTEREXAMPLES } from "../../../golden/folder.js";
 import { play } from "../../../golden/script.js";
 import { rounds } from "../../../sample.js";
+import { t } from "../../../tap.js";
 import { THREE_PHASE_MUTANTS } from "./three-phase-mutants.js";
 
 for (const { name, explored, member, violates, file } of THREE_PHASE_MUTANTS) {

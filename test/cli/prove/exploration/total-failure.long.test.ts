@@ -1,7 +1,7 @@
 /** After a total failure the group decides exactly when the last process to fail is back, whoever fails and returns when. */
 
-import t from "tap";
 import { sample } from "../../../sample.js";
+import { t } from "../../../tap.js";
 import { UP_SET_NOT_LOGGED } from "./three-phase-mutants.js";
 import { totalFailures } from "./total-failure.js";
 

@@ -1,8 +1,8 @@
 /** Each anomaly by its name, on the smallest history that has it, beside the history without it. */
 
-import t from "tap";
 import { checkHistory } from "../../../../cli/prove/history/check.js";
 import type { HistoryEvent, Micro } from "../../../../cli/prove/history/history.js";
+import { t } from "../../../tap.js";
 import { CASES } from "./anomalies.js";
 import { goodHistory, timeline } from "./histories.js";
 import { a, r } from "./spans.js";

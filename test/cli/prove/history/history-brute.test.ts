@@ -1,9 +1,9 @@
 /** The checker against trying every order: on thousands of tiny histories, right and wrong, they must agree. */
 
-import t from "tap";
 import { checkHistory } from "../../../../cli/prove/history/check.js";
 import type { HistoryEvent, Micro, Request } from "../../../../cli/prove/history/history.js";
 import { rounds, seeds } from "../../../sample.js";
+import { t } from "../../../tap.js";
 import { goodHistory, hasSerialOrder, Random, type Recipe } from "./histories.js";
 
 type Draw = Recipe["draw"];

@@ -4,10 +4,10 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { checkHistory } from "../../../../cli/prove/history/check.js";
 import { parseLine } from "../../../../cli/prove/history/lines.js";
 import { Problem } from "../../../../cli/terminal/problem.js";
+import { t } from "../../../tap.js";
 import { MAIN } from "../../ayes.js";
 import { goodHistory } from "./histories.js";
 

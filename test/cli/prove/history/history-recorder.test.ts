@@ -3,8 +3,8 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { type HistoryEvent, HistoryRecorder } from "../../../../cli/prove/history/history.js";
+import { t } from "../../../tap.js";
 
 const folder = mkdtempSync(join(tmpdir(), "ayes-history-"));
 const file = join(folder, "history.jsonl");

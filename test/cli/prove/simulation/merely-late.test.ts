@@ -3,8 +3,8 @@
  * would without that or with a true answer, all replicas agree, and nothing stays locked.
  */
 
-import t from "tap";
 import { sample } from "../../../sample.js";
+import { t } from "../../../tap.js";
 import { DEADLINE_MS, type Late, latePlaces, playLate, WAYS } from "./late-messages.js";
 
 /**

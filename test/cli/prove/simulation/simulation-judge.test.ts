@@ -1,6 +1,5 @@
 /** The judge of the simulator blames nobody for what may happen: small runs and evidence made by hand. */
 
-import t from "tap";
 import { fileKey } from "../../../../actors/data/file.js";
 import type { LogRecord } from "../../../../actors/record.js";
 import type { Key, NodeId, TxnId } from "../../../../actors/transaction.js";
@@ -12,6 +11,7 @@ import { FAIR_WEATHER } from "../../../../cli/prove/simulation/network.js";
 import type { Plan } from "../../../../cli/prove/simulation/plan.js";
 import { simulate } from "../../../../cli/prove/simulation/run.js";
 import type { TransactRequest } from "../../../../cli/prove/simulation/workload.js";
+import { t } from "../../../tap.js";
 
 /** An id with an order in time, so that a node may forget it. */
 const idOf = (number: number): TxnId => String(number).padStart(26, "0");

@@ -1,12 +1,12 @@
 /** The simulator: promises are kept over many seeds, a seed always gives the same run, and a smaller plan is as bad. */
 
-import t from "tap";
 import { MINIMUM } from "../../../../cli/prove/simulation/checks/rules.js";
 import { minimize } from "../../../../cli/prove/simulation/minimize.js";
 import { MIXES, type Plan, planOf } from "../../../../cli/prove/simulation/plan.js";
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import { simulate } from "../../../../cli/prove/simulation/run.js";
 import { rounds, seeds } from "../../../sample.js";
+import { t } from "../../../tap.js";
 
 /** The slice of every test run. `npm run simulate` does more. */
 const SEEDS = {

@@ -2,7 +2,6 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import type { LogRecord } from "../../../../actors/record.js";
 import type { Write } from "../../../../actors/transaction.js";
 import { HistoryRecorder } from "../../../../cli/prove/history/history.js";
@@ -18,6 +17,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { openLmdb } from "../../../../storage/lmdb/lmdb.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { type Test, t } from "../../../tap.js";
 
 const COMMITS = 100;
 

@@ -3,13 +3,13 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { type Damage, Detour } from "../../../../cli/prove/torture/proxy.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import { SocketTransport } from "../../../../runtime/engines/cluster/node/transport/socket.js";
 import { envelope, Inbox } from "../../../contract/links.js";
 import { type Exchange, transportContract } from "../../../contract/transport.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { type Test, t } from "../../../tap.js";
 
 const ADDRESSES = ["n1", "n2", "target", "a", "b", "c", "d"];
 const ONE_TO_TWO = [{ source: "n1", target: "n2" }];

@@ -1,6 +1,5 @@
 /** The plan of faults: the same for the same seed, and everything comes in turn. */
 
-import t from "tap";
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import {
   describeFault,
@@ -10,6 +9,7 @@ import {
   type Victims,
 } from "../../../../cli/prove/torture/faults.js";
 import { checkPlanFor } from "../../../../runtime/validation/requests.js";
+import { t } from "../../../tap.js";
 
 const COORDINATORS = ["c1", "c2"];
 const REPLICAS = ["n1", "n2", "n3"];
@@ -32,7 +32,7 @@ function plan(seed: number, victims = EVERYTHING, steps = 200): Fault[][] {
 
 t.test("the same seed gives the same plan, another one another", async (t) => {
   t.same(plan(7), plan(7));
-  t.notSame(plan(7), plan(8));
+  t.strictNotSame(plan(7), plan(8));
 });
 
 t.test("every kind comes once before any comes twice; several at once are of different kinds", async (t) => {

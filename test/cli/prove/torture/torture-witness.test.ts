@@ -1,12 +1,12 @@
 /** What a watch told is compared with the replicas: an honest one agrees, and every flaw in it is found. */
 
 import { join } from "node:path";
-import t from "tap";
 import type { End } from "../../../../cli/prove/torture/clerk.js";
 import { readStores } from "../../../../cli/prove/torture/stores.js";
 import { Testimony, Witness } from "../../../../cli/prove/torture/witness.js";
 import { open, type WatchEvent } from "../../../../runtime/client.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 
 t.test("a gap, a copy, another order, what was aborted, and the end of the watch", async (t) => {
   const data = join(temporaryFolder(t), "data");

@@ -4,8 +4,8 @@ import { spawn } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { strayProcesses } from "../../../../cli/prove/torture/audit.js";
+import { t } from "../../../tap.js";
 import { MAIN } from "../../ayes.js";
 
 const temporary = mkdtempSync(join(tmpdir(), "ayes-t-"));

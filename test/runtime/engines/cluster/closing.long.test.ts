@@ -3,10 +3,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { historyOfFolder } from "../../../../runtime/engines/cluster/history/folder-history.js";
+import { t } from "../../../tap.js";
 import { holds } from "./supervision/steps.js";
 
 const root = mkdtempSync(join(tmpdir(), "ayes-closing-"));

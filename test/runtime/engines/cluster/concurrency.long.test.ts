@@ -1,6 +1,5 @@
 /** Many clients at once: who wins, who is told whom he lost to, and that nothing is counted twice. */
 
-import t, { type Test } from "tap";
 import { settle } from "../../../../cli/prove/torture/health.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../../runtime/api/operations.js";
@@ -9,6 +8,7 @@ import { serve } from "../../../../runtime/server/http/server.js";
 import { violations } from "../../../crash/invariants.js";
 import { Load } from "../../../crash/load.js";
 import { rounds } from "../../../sample.js";
+import { type Test, t } from "../../../tap.js";
 
 async function cluster(t: Test, options: Parameters<typeof open>[0] = {}): Promise<Cluster> {
   const opened = await open({ temporary: true, ...options });

@@ -1,10 +1,10 @@
 /** Messages and forced writes of a transaction are what the theory says, and flushes are shared. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../runtime/client.js";
 import { sample } from "../../../sample.js";
+import { t } from "../../../tap.js";
 
 const CLIENTS = 64;
 const ROUNDS = 40;

@@ -4,9 +4,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import t from "tap";
 import { open } from "../../../../runtime/client.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 
 const CLIENT = new URL("../../../../runtime/client.js", import.meta.url).href;
 /** Tracing has its nodes tell much: some of it is on its way when nobody hears it any more. */

@@ -6,10 +6,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import t from "tap";
 import { open } from "../../../../runtime/client.js";
 import { rounds } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 
 const LEAVER = fileURLToPath(new URL("./leaver.js", import.meta.url));
 /** Without a guard about every second one would hang. */

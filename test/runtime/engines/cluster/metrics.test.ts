@@ -1,8 +1,8 @@
 /** What Prometheus is told is what was done: transactions by outcome and reason, phases, flushes, and nodes that restart. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
+import { t } from "../../../tap.js";
 import { type Exposed, readExposition, sumOf } from "./exposed.js";
 import { holds, letGo } from "./supervision/steps.js";
 import { COMMITTED } from "./validators/ruled-cluster.js";

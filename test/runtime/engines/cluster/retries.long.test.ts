@@ -1,10 +1,10 @@
 /** Writes while nodes die and come back: what certainly did not happen is tried again, once, and nothing else is. */
 
-import t from "tap";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { connect, open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { sample } from "../../../sample.js";
+import { t } from "../../../tap.js";
 
 /** A deadline that no test here reaches: a put that resolves has not waited for it. */
 const PATIENT = { deadlineMs: 600_000 };

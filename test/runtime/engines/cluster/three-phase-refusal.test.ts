@@ -1,10 +1,10 @@
 /** Three-phase commit between machines is off by default, and the refusal says how to turn it on and why it is off. */
 
-import t from "tap";
 import { AyesError, explain } from "../../../../runtime/api/errors.js";
 import { open } from "../../../../runtime/client.js";
 import { startParticipant } from "../../../../runtime/server/replica-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { contains, t } from "../../../tap.js";
 
 const folder = temporaryFolder(t);
 const participant = await startParticipant({ id: "B", listen: "127.0.0.1:0", data: `${folder}/b` });
@@ -19,8 +19,8 @@ t.test("the refusal names the flag, the option and the risk", async (t) => {
   t.equal(error.code, "invalid");
   const text = explain(error.why);
   t.match(text, /^three-phase commit \(3PC\) is off, because the coordinator was not started with --accept-unsafe-3pc/);
-  t.match(text, "`acceptUnsafe3pc` in code");
-  t.match(text, "one side can commit while the other aborts");
+  t.match(text, contains("`acceptUnsafe3pc` in code"));
+  t.match(text, contains("one side can commit while the other aborts"));
   t.match(text, /restart the coordinator with --accept-unsafe-3pc if you accept that risk$/);
   t.equal((await cluster.get("a")).value, undefined);
 });

@@ -1,10 +1,10 @@
 /** A store that cannot promise decides for keys and files, embedded and over a connection. */
 
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { connect, open, type ThrowingCluster } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { type Test, t } from "../../../tap.js";
 import { DecidingStore, PlainStore } from "../../participants/memory-participant.js";
 
 type Joined = { orders: DecidingStore; cart: DecidingStore; stock: PlainStore };

@@ -4,11 +4,11 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { type Cluster, connect, open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { sample } from "../../../sample.js";
+import { type Test, t } from "../../../tap.js";
 import { PlainStore } from "../../participants/memory-participant.js";
 
 type Scene = {

@@ -1,10 +1,10 @@
 /** A store decides for the replicas (STORE1): what the cluster tells its program, and people when that program is gone. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { StoreClaims } from "../../../../runtime/engines/cluster/routing/last-resource-decisions.js";
+import { t } from "../../../tap.js";
 
 const DECIDER = "orders/0123456789abcdef";
 

@@ -1,6 +1,5 @@
 /** Transactions over a cluster and stores of the program, embedded and over a connection. */
 
-import t, { type Test } from "tap";
 import { diagramOf } from "../../../../cli/diagram/diagram.js";
 import { textOf } from "../../../../cli/diagram/text.js";
 import { until } from "../../../../cli/terminal/polling.js";
@@ -8,6 +7,7 @@ import { AyesError, connect, open, type ThrowingCluster } from "../../../../runt
 import { addToken } from "../../../../runtime/server/access/token-desk.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { sample } from "../../../sample.js";
+import { type Test, t } from "../../../tap.js";
 import { Deadlock, PlainStore } from "../../participants/memory-participant.js";
 
 type Shop = ThrowingCluster<{ orders: PlainStore; stock: PlainStore }>;

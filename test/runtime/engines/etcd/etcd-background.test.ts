@@ -1,6 +1,5 @@
 /** With etcd: a commit that waits for a database which was removed, and the warning when etcd is down. */
 
-import t from "tap";
 import { doubtsText } from "../../../../cli/statements/families/doubt.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { View } from "../../../../cli/terminal/view.js";
@@ -9,6 +8,7 @@ import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";
 import { decisionOf } from "../../../../runtime/engines/etcd/key-layout.js";
 import { committedText } from "../../../../runtime/participants/database/decision-rows.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
+import { contains, t } from "../../../tap.js";
 
 /** The id of a transaction of the year 2024. */
 const OLD = "01JDXK7C9P3Q0000000000000A";
@@ -26,7 +26,7 @@ t.test("the wait for a removed database can be ended", { skip: NO_ETCD }, async 
   const doubts = await shop.doubt.list();
   const shown = (terminal: boolean): string =>
     JSON.stringify(doubtsText({ terminal, prefix: "ayes " } as View, doubts));
-  t.match(shown(true), `ayes doubt forget ${OLD}`, "a terminal shows the command");
+  t.match(shown(true), contains(`ayes doubt forget ${OLD}`), "a terminal shows the command");
   t.match(shown(false), /"remark":".*ayes doubt forget TXN --removed NAME"/, "and so does stderr beside a table");
   t.same(await shop.doubt.forget(OLD, { removed: ["archive"] }), { txn: OLD, nodes: doubts[0]?.waitingFor });
   t.same(await shop.doubt.list(), []);

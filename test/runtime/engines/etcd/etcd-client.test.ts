@@ -2,11 +2,11 @@
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import t from "tap";
 import { etcdAddress } from "../../../../runtime/engines/etcd/client/address.js";
 import { EtcdClient } from "../../../../runtime/engines/etcd/client/client.js";
 import { newAuthority, serverCertificate } from "../../../contract/certificates.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
+import { t } from "../../../tap.js";
 
 t.test("addresses", async (t) => {
   const address = etcdAddress("etcds://me:a%40b@10.0.0.1,10.0.0.2:99/shop");

@@ -1,12 +1,12 @@
 /** Keys in etcd that expire are gone at their moment, though their leases end later. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { connect, type EtcdUrl } from "../../../../runtime/client.js";
 import { openEtcdEngine } from "../../../../runtime/engines/etcd/engine.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
+import { t } from "../../../tap.js";
 
 t.test("what has expired", { skip: NO_ETCD }, async (t) => {
   const server = await EtcdServer.start();

@@ -1,10 +1,10 @@
 /** Decisions and keys in etcd while its members die, hang and lose answers, and while programs sleep. */
 
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { connect, type EtcdUrl, type Store } from "../../../../runtime/client.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
+import { type Test, t } from "../../../tap.js";
 import { PlainStore } from "../../participants/memory-participant.js";
 
 /** Adds to one key from several sides, and requires that what was told is true. */

@@ -1,7 +1,6 @@
 /** Keys in etcd: the calls of a cluster mean the same there. */
 
 import { Readable } from "node:stream";
-import t from "tap";
 import { exportedFrom } from "../../../../cli/commands/export/of-store.js";
 import { Importer, type Target } from "../../../../cli/commands/import/importer.js";
 import { objectsIn } from "../../../../cli/commands/import/objects.js";
@@ -13,6 +12,7 @@ import { runAyes } from "../../../cli/ayes.js";
 import { EtcdProxy, type EtcdRequest } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 import { DecidingStore, PlainStore } from "../../participants/memory-participant.js";
 
 t.test("keys in etcd", { skip: NO_ETCD }, async (t) => {

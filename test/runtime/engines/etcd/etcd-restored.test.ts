@@ -2,9 +2,9 @@
 
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { connect, type EtcdUrl } from "../../../../runtime/client.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
+import { type Test, t } from "../../../tap.js";
 
 /** Saves the state of etcd. Returns how to put it back, with the identity that it had, as a rollback of its disk does. */
 async function saved({ members: [member] }: EtcdServer): Promise<() => Promise<void>> {

@@ -1,9 +1,9 @@
 /** Connections to etcd that go silent without a reset, while new connections work. */
 
-import t from "tap";
 import { connect } from "../../../../runtime/client.js";
 import { EtcdProxy } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
+import { t } from "../../../tap.js";
 
 t.test("silent connections", { skip: NO_ETCD }, async (t) => {
   const server = await EtcdServer.start();

@@ -2,13 +2,13 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { connect, type EtcdUrl } from "../../../../runtime/client.js";
 import { EtcdClient } from "../../../../runtime/engines/etcd/client/client.js";
 import { EtcdProxy, TROUBLES } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { type Test, t } from "../../../tap.js";
 
 async function linked(t: Test, options?: Parameters<typeof EtcdServer.start>[1]) {
   const server = await EtcdServer.start(1, options);

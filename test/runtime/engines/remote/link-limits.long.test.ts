@@ -3,10 +3,10 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { crc32 } from "node:zlib";
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { encodeFrame, FRAME_LIMIT_BYTES } from "../../../../runtime/engines/transport/frames.js";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { type Test, t } from "../../../tap.js";
 import { linked, rawLink, startLinks } from "./link-session.js";
 
 const PATIENCE_MS = 400;
@@ -108,5 +108,8 @@ t.test("a frame that does not end, and a reader that takes nothing, end their li
 t.test("all this time others are served", async (t) => {
   const link = await linked(t, serving.url);
   t.match(await link.put("others", 1), { outcome: "committed" });
-  t.match(await cluster.status(), { nodes: [{ state: "up" }] });
+  t.same(
+    (await cluster.status()).nodes.filter(({ state }) => state !== "up"),
+    [],
+  );
 });

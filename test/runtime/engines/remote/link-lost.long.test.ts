@@ -3,13 +3,13 @@
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { connectLink } from "../../../../runtime/connect-link.js";
 import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame } from "../../../../runtime/engines/transport/frames.js";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { contains, t } from "../../../tap.js";
 import { hasNoticed, linked, linkedThroughProxy, passing, rawLink, startLinks } from "./link-session.js";
 
 const { cluster, serving } = await startLinks();
@@ -107,7 +107,10 @@ t.test("connecting fails with the address and the reason", async (t) => {
   await Promise.all([silent, web, newer].map((server) => server.listening || once(server, "listening")));
   const urlOf = (server: Server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   await t.rejects(connectLink(urlOf(web)), { code: "no-cluster", message: /status 200/ });
-  await t.rejects(connectLink(urlOf(newer)), { code: "other-version", message: `version ${LINK_VERSION + 1}` });
+  await t.rejects(connectLink(urlOf(newer)), {
+    code: "other-version",
+    message: contains(`version ${LINK_VERSION + 1}`),
+  });
   const gone = urlOf(silent);
   silent.close();
   await t.rejects(connectLink(gone), { code: "no-cluster", message: new RegExp(`${gone}.*ECONNREFUSED`) });

@@ -1,10 +1,10 @@
 /** `connect` through a reverse proxy: under a path, while nothing answers behind it, and when it does not pass on the upgrade. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { connect, open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
+import { t } from "../../../tap.js";
 
 const BAD_GATEWAY =
   "HTTP/1.1 502 Bad Gateway\r\nserver: nginx/1.2.3\r\nconnection: close\r\n\r\n<h1>502 Bad Gateway</h1>";

@@ -1,9 +1,9 @@
 /** A server that is stopped in order and started again: calls over a link take longer, and none fails. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { connect, open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { t } from "../../../tap.js";
 
 const WRITERS = 20;
 const RESTARTS = 3;

@@ -2,7 +2,6 @@
 
 import { request } from "node:http";
 import type { Socket } from "node:net";
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../runtime/api/errors.js";
@@ -11,6 +10,7 @@ import { connectLink } from "../../../../runtime/connect-link.js";
 import { FrameReader } from "../../../../runtime/engines/transport/frames.js";
 import { type Serving, serve } from "../../../../runtime/server/http/server.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
+import { type Test, t } from "../../../tap.js";
 
 /** One real cluster, served. */
 export type LinkSession = { cluster: Cluster; serving: Serving };

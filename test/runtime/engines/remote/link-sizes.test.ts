@@ -1,7 +1,7 @@
 /** The largest answers of a read, 32 MiB, fit into a frame of a link, whatever they are made of. */
 
-import t from "tap";
 import { sizeOf, WEIGHT_LIMIT } from "../../../../runtime/engines/remote/wire-format.js";
+import { t } from "../../../tap.js";
 
 const READ_BYTES = 32 * 1024 * 1024;
 

@@ -1,10 +1,10 @@
 /** The connection behind `connect`: the whole interface over one socket, within its limits, and only what is allowed. */
 
 import { request } from "node:http";
-import t from "tap";
 import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame } from "../../../../runtime/engines/transport/frames.js";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { t } from "../../../tap.js";
 import { linked, passing, rawLink, startLinks } from "./link-session.js";
 
 /** For thousands of calls at once, on a machine that does other things besides. */
@@ -45,8 +45,8 @@ t.test("the whole interface", async (t) => {
   t.strictSame(await link.keys("", 2), ["bytes", "count"]);
   t.strictSame(await link.keys("cou"), ["count"]);
   while ((await link.locks()).length > 0) await passing(5);
-  t.match(await link.log("n1", 1), [{}]);
-  t.match(await link.status(), { nodes: [{ state: "up" }], inDoubt: [] });
+  t.match(await link.log("n1", 1), [Object]);
+  t.match(await link.status(), { nodes: Array(4).fill({ state: "up" }), inDoubt: [] });
 });
 
 t.test("an abort is a result, bad input a rejection, and both have words", async (t) => {
@@ -58,7 +58,7 @@ t.test("an abort is a result, bad input a rejection, and both have words", async
   await t.rejects(link.put("a", Number.NaN), { code: "invalid", message: /NaN/ });
   t.match(await link.transact([]), { outcome: "committed" });
   await t.rejects(link.get("a", { replica: "n9" }), { code: "no-such-node", definite: true });
-  await t.rejects(link.log("n9"), { code: /./ });
+  await t.rejects(link.log("n9"), { code: "no-such-node" });
   await t.rejects(link.restart("n9"), { code: "no-such-node" });
   t.match(await link.get("taken"), { value: 1 });
 });

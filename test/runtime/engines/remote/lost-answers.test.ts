@@ -1,6 +1,5 @@
 /** Answers that are lost on their way back: nothing is done twice, whatever the caller does then. */
 
-import t from "tap";
 import type { Result } from "../../../../runtime/api/operations.js";
 import { facadeOf } from "../../../../runtime/async/handled-promises.js";
 import { openCluster } from "../../../../runtime/engines/cluster/open.js";
@@ -8,6 +7,7 @@ import type { Engine } from "../../../../runtime/engines/engine.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { EngineStore } from "../../../../runtime/transactions/store.js";
+import { t } from "../../../tap.js";
 import { hasNoticed, linkedThroughProxy, passing } from "./link-session.js";
 
 const embedded = await openCluster({ temporary: true, replicas: 2 });

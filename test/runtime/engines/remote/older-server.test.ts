@@ -2,10 +2,10 @@
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import t, { type Test } from "tap";
 import { connect } from "../../../../runtime/client.js";
 import { LINK_NAME, LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
 import { encodeFrame, FrameReader } from "../../../../runtime/engines/transport/frames.js";
+import { type Test, t } from "../../../tap.js";
 
 type Call = { id: number; method: string; args: unknown[] };
 

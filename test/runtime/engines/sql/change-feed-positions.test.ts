@@ -1,9 +1,9 @@
 /** Positions of the SQL change feed: their texts, and those that the release e813e223 has made. */
 
-import t from "tap";
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import { isExact, type Moment, momentIn, textOf } from "../../../../runtime/engines/sql/positions.js";
 import { seed } from "../../../sample.js";
+import { t } from "../../../tap.js";
 
 const SCOPE = "Zm9v-YmFy_YmF6MT";
 

@@ -1,11 +1,11 @@
 /** From any position, a watch reports each later commit once and in order, whatever happens to the numbers of the change feed. */
 
-import t from "tap";
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Group, Stores, WatchEvent } from "../../../../runtime/client.js";
 import { rounds, seeds } from "../../../sample.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { t } from "../../../tap.js";
 import { type Counts, History } from "./change-feed-history.js";
 
 const STEPS = 70;

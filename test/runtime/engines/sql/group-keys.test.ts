@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import t from "tap";
 import { join, postgres, type Transaction } from "../../../../runtime/client.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { t } from "../../../tap.js";
 import { PlainStore } from "../../participants/memory-participant.js";
 
 /** The machine may be busy. */

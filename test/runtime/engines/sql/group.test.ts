@@ -1,10 +1,10 @@
 /** Databases that commit together without a cluster. */
 
 import { once } from "node:events";
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { AyesError, type BranchId, join, open } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
+import { type Test, t } from "../../../tap.js";
 import { DecidingStore, PlainStore } from "../../participants/memory-participant.js";
 
 async function groupOf(t: Test) {

@@ -2,13 +2,13 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { checkHistory } from "../../../../cli/prove/history/check.js";
 import { HistoryRecorder, type Micro, type Request } from "../../../../cli/prove/history/history.js";
 import type { Store, Value } from "../../../../runtime/client.js";
 import { nextRandom } from "../../../random.js";
 import { rounds } from "../../../sample.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 import { DATABASES } from "../../jobs/joined.js";
 import { everywhere } from "../../jobs/shops.js";
 

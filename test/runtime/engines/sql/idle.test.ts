@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
-import t from "tap";
 import { join, postgres } from "../../../../runtime/client.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { t } from "../../../tap.js";
 
 /** By then, the first refresh after the last commit is over. */
 const SETTLE_MS = 6500;

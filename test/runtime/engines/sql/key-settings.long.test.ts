@@ -1,9 +1,9 @@
 /** Keys stay right under the settings that a database or a pool can have, or they are refused by name. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, type Transaction } from "../../../../runtime/client.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { t } from "../../../tap.js";
 import { ODD_VALUES } from "../../api/odd-values.js";
 
 const PATIENT = { deadlineMs: 60_000 };
@@ -109,10 +109,10 @@ for (const kind of KINDS) {
           (_, index) => ({ op: "put", key: [NAME, index], value: NAME }) as const,
         );
         await shop.transact(many, { checks: [{ key: NAME, is: "equals", value: { [NAME]: NAME } }] });
-        t.has(await shop.get(NAME), { value: { [NAME]: NAME }, version: txn }, how);
+        t.match(await shop.get(NAME), { value: { [NAME]: NAME }, version: txn }, how);
         t.equal((await shop.get([NAME, 7])).value, NAME);
         const { events } = await shop.changes({ since: position });
-        t.has(events[0], { txn, changes: [{ key: NAME, value: { [NAME]: NAME } }] });
+        t.match(events[0], { txn, changes: [{ key: NAME, value: { [NAME]: NAME } }] });
         t.equal(events[1]?.changes[0]?.value, NAME);
       }
     });

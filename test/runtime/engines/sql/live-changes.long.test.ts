@@ -1,9 +1,9 @@
 /** What an administrator or a migration changes under a running process: the process continues, or says what is wrong. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, type LogEntry } from "../../../../runtime/client.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { t } from "../../../tap.js";
 import { PlainStore } from "../../participants/memory-participant.js";
 
 const PATIENT = { deadlineMs: 60_000 };

@@ -1,9 +1,9 @@
 /** A process of the release e813e223 and one of this checkout share a database, as they do during a rolling deploy. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import * as current from "../../../../runtime/client.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
 
 const PATIENT = { deadlineMs: 60_000 };

@@ -1,7 +1,7 @@
 /** Reads of keys that share statements: each gets its own values, seen after it was asked for. */
 
-import t from "tap";
 import { SharedReads } from "../../../../runtime/engines/sql/shared-reads.js";
+import { t } from "../../../tap.js";
 
 /** The next statement begins after those have heard whose reads have ended. */
 const heard = () => new Promise((resolve) => setImmediate(resolve));

@@ -1,7 +1,6 @@
 /** What the key store promises beyond the contract: its cost in keys and requests, wrong clocks, and the limits of etcd. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { HIDDEN_ROWS } from "../../../../actors/data/key-order.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import { connect } from "../../../../runtime/client.js";
@@ -13,6 +12,7 @@ import type { ClaimedJob } from "../../../../runtime/jobs/job-store.js";
 import { REFUSED_RESULT } from "../../../../runtime/jobs/outcomes.js";
 import { dataOf, HOUR_MS, KEEP_MS, numbers, Processes, Scene } from "../../../contract/jobs/scene.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
+import { type Test, t } from "../../../tap.js";
 
 function sceneOn(t: Test, engine: Engine): Scene {
   const processes = new Processes([engine, engine], true);

@@ -1,9 +1,9 @@
 /** The release e813e223 and this checkout on one cluster or etcd. `jobs/upgrade/upgrade.long.test.ts` has the same for SQL. */
 
-import t, { type Test } from "tap";
 import * as current from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
+import { type Test, t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
 import { testUpgrades } from "./upgrades.js";
 

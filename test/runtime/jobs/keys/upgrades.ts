@@ -1,12 +1,12 @@
 /** Upgrades from the release e813e223, for every engine. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { FunctionResult, Store } from "../../../../runtime/client.js";
 import { hiddenKey } from "../../../../runtime/encoding/hidden-keys.js";
 import { numbers } from "../../../contract/jobs/scene.js";
+import type { Test } from "../../../tap.js";
 import "../warnings.js";
 
 /** `sharesJobs` is set where the workers of the release can claim the jobs that this checkout sends. */

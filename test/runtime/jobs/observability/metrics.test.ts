@@ -1,7 +1,6 @@
 /** `metrics()` in every engine, and while a database is unavailable. */
 
 import { Pool } from "pg";
-import t from "tap";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { type Job, join, open, postgres, type Store } from "../../../../runtime/client.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
@@ -10,6 +9,7 @@ import { queueStatsOf } from "../../../../runtime/jobs/observability/queue-stats
 import { recentOf } from "../../../../runtime/jobs/queue-status.js";
 import { flatStore } from "../../../contract/jobs/flat-store.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { t } from "../../../tap.js";
 import { readExposition, sumOf } from "../../engines/cluster/exposed.js";
 import { DATABASES } from "../joined.js";
 import { everywhere, type Tried } from "../shops.js";

@@ -2,12 +2,12 @@
 
 import { context, SpanKind, trace } from "@opentelemetry/api";
 import { Pool } from "pg";
-import t from "tap";
 import { join, open, postgres, sqlite } from "../../../../runtime/client.js";
 import { runNow } from "../../../../runtime/jobs/inspection.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { contains, t } from "../../../tap.js";
 import { type KeptSpan, keepSpans } from "../../engines/cluster/tracing/span-keeper.js";
 import { DATABASES } from "../joined.js";
 import { everywhere, type Tried } from "../shops.js";
@@ -135,5 +135,5 @@ t.test("a span processor that throws fails no send, step or job", async (t) => {
     t.match(job, { state: "done", attempt: 1, result: 7 });
     t.equal(job?.traceId !== undefined, failsAt === "end", "only a span that has started is stored");
   }
-  t.match(await takeWarning("the OpenTelemetry SDK threw"), "the processor broke");
+  t.match(await takeWarning("the OpenTelemetry SDK threw"), contains("the processor broke"));
 });

@@ -1,7 +1,7 @@
 /** Cancelling, pivots, retries of single steps, children, skipped delays and payloads, which all depend on the engine. */
 
-import t from "tap";
 import type { AyesError, Job } from "../../../../runtime/client.js";
+import { t } from "../../../tap.js";
 import { DATABASES } from "../joined.js";
 import { everywhere, type Tried } from "../shops.js";
 import { takeWarning } from "../warnings.js";
@@ -34,7 +34,10 @@ const CASES: Cases = {
     });
     await s.remote.cancel("a");
     t.same(await s.undoneSteps(), ["voucher"]);
-    t.match(await s.get(), { compensation: "done", steps: [{ undo: { state: "dropped" } }, { pivot: true }] });
+    t.match(await s.get(), {
+      compensation: "done",
+      steps: [{ undo: { state: "dropped" } }, { pivot: true }, { undo: { state: "done" } }, { name: "a week" }],
+    });
   },
 
   async "skipDelays ends delays, backoffs, sleeps and timeouts in the order of their times"(t, s) {

@@ -1,13 +1,13 @@
 /** Sagas in every state continue after they were exported from a table to a cluster, and from its backup into a table again. */
 
 import { writeFileSync } from "node:fs";
-import t from "tap";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { type Job, join, open, type Store } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { runAyes } from "../../../cli/ayes.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 import "../warnings.js";
 
 const IDS = ["waits", "notified", "blocked", "running"];

@@ -1,11 +1,11 @@
 /** Ordinary async code in a saga. These cases do not depend on the engine. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { type Job, open, type Store } from "../../../../runtime/client.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { digest, headKey, runOf, stepKey } from "../../../../runtime/jobs/sagas/layout.js";
+import { type Test, t } from "../../../tap.js";
 import { takeWarning, warningsWith } from "../warnings.js";
 import { HOUR_MS, Scene, SKIP } from "./scene.js";
 
@@ -102,7 +102,7 @@ scenario("a step is retried by itself, and its final failure is the same in ever
     await job.sleep("replay", HOUR_MS);
   }, SKIP);
   t.strictSame([ran, errors], [["card", "card", "card", "wallet"], Array(2).fill([true, "declined", 402, undefined])]);
-  t.match(await s.get(), { state: "done", attempt: 1, steps: [{ failures: 3 }, { failures: 1 }] });
+  t.match(await s.get(), { state: "done", attempt: 1, steps: [{ failures: 3 }, { failures: 1 }, { name: "replay" }] });
 });
 
 scenario("an uncaught final failure dead-letters the job, and a retry by hand repeats the step", async (t, s) => {

@@ -1,12 +1,12 @@
 /** Random handlers have the effects that they have on plain promises: when undisturbed, and with a replay after every step. */
 
 import { setImmediate } from "node:timers/promises";
-import t from "tap";
 import { Random } from "../../../../cli/prove/simulation/random.js";
 import { TIMED_OUT, within } from "../../../../runtime/async/deadline.js";
 import { type Deferred, deferred } from "../../../../runtime/async/deferred.js";
 import { type Job, open, type Store, type StoreTransaction } from "../../../../runtime/client.js";
 import { rounds, seeds } from "../../../sample.js";
+import { t } from "../../../tap.js";
 import "../warnings.js";
 import { type Leaf, type Program, programOf, resultOf, type Script, scriptOf } from "./random-handlers.js";
 

@@ -1,11 +1,11 @@
 /** Runs the cases of sagas in every engine, and checks what does not depend on the engine. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { z } from "zod";
 import { LIMITS } from "../../../../runtime/api/limits.js";
 import { type Job, open } from "../../../../runtime/client.js";
 import { failTicket, finishTicket, takeTickets } from "../../../../runtime/jobs/tickets.js";
+import { t } from "../../../tap.js";
 import { DATABASES } from "../joined.js";
 import { everywhere, type Tried } from "../shops.js";
 import { takeWarning } from "../warnings.js";

@@ -1,11 +1,11 @@
 /** Two instances of an application with a queue for sagas and one for compensations. */
 
-import type { Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { JobInfo, Queue, Store, Undoing } from "../../../../runtime/client.js";
 import { hiddenKey } from "../../../../runtime/encoding/hidden-keys.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { runOf } from "../../../../runtime/jobs/sagas/layout.js";
+import type { Test } from "../../../tap.js";
 
 export const HOUR_MS = 3_600_000;
 export const SKIP = { skipDelays: true, maxAttempts: 1 };

@@ -81,7 +81,7 @@ export const UNDO_CASES: Cases = {
     }
     t.equal(new Set(keys).size, 2);
     t.match(await s.undone(), { length: 1, 0: { data: "old", key: keys[0] } });
-    t.match(await s.get(), { compensation: undefined, steps: [{ key: keys[1], undo: { state: "held" } }, {}] });
+    t.match(await s.get(), { compensation: undefined, steps: [{ key: keys[1], undo: { state: "held" } }, Object] });
   },
 
   async "a failed call is undone, and an unfinished one only after its deadline"(t, s) {

@@ -34,7 +34,7 @@ export const WAIT_CASES: Cases = {
     await s.isSuspended("long");
     t.match(await s.get("long"), { attempt: 0, waitingFor: [{ kind: "sleep", name: "nap", until: Number }] });
     t.match(await s.queue.counts(), { running: 0, delayed: 1, done: 1 });
-    t.match((await s.get()).steps, [{}, { kind: "sleep", state: "done" }]);
+    t.match((await s.get()).steps, [Object, { kind: "sleep", state: "done" }]);
   },
 
   async "running a saga now skips its backoff, and only the waits that a deployment has removed"(t, s) {

@@ -1,10 +1,10 @@
 /** A batch that fails in its second statement leaves no job, even if the application then commits. */
 
-import t from "tap";
 import { join, sqlite } from "../../../../runtime/client.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 import { appOn, begin, drained, numbers } from "./scene.js";
 
 const FAILING = numbers(501).map((data) => ({ data, priority: data }));

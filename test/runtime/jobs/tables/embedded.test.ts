@@ -3,11 +3,11 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join as joinPath } from "node:path";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, pglite, sqlite } from "../../../../runtime/client.js";
 import { NO_PGLITE, newPglite } from "../../../servers/pglite-folder.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
+import { t } from "../../../tap.js";
 import { drained, numbers } from "./scene.js";
 
 t.test("SQLite", { skip: NO_SQLITE }, async (t) => {

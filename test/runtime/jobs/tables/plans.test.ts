@@ -1,10 +1,10 @@
 /** PostgreSQL keeps the plans of our functions. Whatever its statistics said when it made them, they must not read the backlog. */
 
 import { Pool } from "pg";
-import t from "tap";
 import { join, postgres } from "../../../../runtime/client.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { startSqlServer } from "../../../servers/sql-servers.js";
+import { t } from "../../../tap.js";
 import { numbers } from "./scene.js";
 
 const BACKLOG = 5000;

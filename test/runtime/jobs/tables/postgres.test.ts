@@ -1,12 +1,12 @@
 /** What only PostgreSQL has: `ayes_send`, other character sets, poolers, and claims that skip dead rows. */
 
 import { type Client, Pool } from "pg";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, postgres } from "../../../../runtime/client.js";
 import { NO_PGBOUNCER, PgBouncerServer } from "../../../servers/pgbouncer-server.js";
 import { NO_POSTGRES, type PostgresServer } from "../../../servers/postgres-server.js";
 import { startSqlServer } from "../../../servers/sql-servers.js";
+import { t } from "../../../tap.js";
 import { takeWarning } from "../warnings.js";
 import { appOn, begin, claim, complete, drained, numbers } from "./scene.js";
 

@@ -1,7 +1,7 @@
 /** The log behind `rateLimit`, compared with the exact times of the claims. */
 
-import t from "tap";
 import { ClaimLog } from "../../../../runtime/jobs/tables/rate-limit.js";
+import { t } from "../../../tap.js";
 
 t.test("no window has more claims than the limit, little of the limit is lost, and the log stays small", async (t) => {
   const limit = { max: 500, perMs: 10_000 };

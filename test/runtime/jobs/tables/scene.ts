@@ -2,12 +2,12 @@
 
 import { createConnection } from "mysql2/promise";
 import { Client } from "pg";
-import type { Test } from "tap";
 import { join } from "../../../../runtime/client.js";
 import type { ClaimedJob, ClaimRequest } from "../../../../runtime/jobs/job-store.js";
 import { jobsIn } from "../../../../runtime/jobs/jobs.js";
 import { type FlatStore, flatStore } from "../../../contract/jobs/flat-store.js";
 import type { Database } from "../../../servers/sql-servers.js";
+import type { Test } from "../../../tap.js";
 
 export type App = Awaited<ReturnType<typeof appOn>>;
 type Drainable = { drain(handler: (job: { data: unknown }) => void, options: object): Promise<unknown> };

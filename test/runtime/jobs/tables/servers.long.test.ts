@@ -1,7 +1,6 @@
 /** Jobs in the tables of each SQL server: next to open transactions, under each isolation level, and after the tables have changed. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import type { Participant } from "../../../../runtime/client.js";
@@ -12,6 +11,7 @@ import { q } from "../../../../runtime/participants/database/fragment.js";
 import { JOB_TABLES } from "../../../../runtime/participants/database/jobs/layout.js";
 import { sqlOf } from "../../../../runtime/participants/database/jobs/sql.js";
 import { type Handle, KINDS, type Kind, SKIP, type SqlServer, startSqlServer } from "../../../servers/sql-servers.js";
+import { type Test, t } from "../../../tap.js";
 // Workers warn while their tables are missing.
 import "../warnings.js";
 import { appOn, begin, claim, complete, drained, numbers, storeOf } from "./scene.js";

@@ -1,7 +1,6 @@
 /** The functions that send jobs in PostgreSQL: their limits, their deduplication, their upgrades, and a sequence that is behind. */
 
 import { writeFileSync } from "node:fs";
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join } from "../../../../runtime/client.js";
 import { dataKey, sentKey } from "../../../../runtime/jobs/keys/layout.js";
@@ -11,6 +10,7 @@ import { runAyes } from "../../../cli/ayes.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { type Database, type SqlServer, startSqlServer } from "../../../servers/sql-servers.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { type Test, t } from "../../../tap.js";
 import { appOn, begin, drained, numbers } from "./scene.js";
 
 const SEND = "ayes_send(text, text, text, interval, integer, text)";

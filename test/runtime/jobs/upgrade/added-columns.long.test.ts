@@ -1,6 +1,5 @@
 /** The upgrade of a job table that lacks some of the added columns. */
 
-import t, { type Test } from "tap";
 import type { Stores } from "../../../../runtime/api/participants.js";
 import { join, type LogEntry, type Store, sqlite } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
@@ -10,6 +9,7 @@ import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { type Database, KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { type Test, t } from "../../../tap.js";
 import { begin } from "../tables/scene.js";
 import { takeWarning } from "../warnings.js";
 

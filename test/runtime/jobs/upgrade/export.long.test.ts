@@ -1,13 +1,13 @@
 /** Export and import carry the jobs of a table through a cluster and back into a table. */
 
 import { writeFileSync } from "node:fs";
-import t, { type Test } from "tap";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { join, open, type Store } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { runAyes } from "../../../cli/ayes.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { type Test, t } from "../../../tap.js";
 import { keepSpans } from "../../engines/cluster/tracing/span-keeper.js";
 import "../warnings.js";
 

@@ -1,6 +1,5 @@
 /** `join()` with jobs in keys and in the table: a role that cannot create the table, and the adoption of a backlog. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { join, postgres } from "../../../../runtime/client.js";
@@ -16,6 +15,7 @@ import { EngineStore } from "../../../../runtime/transactions/store.js";
 import { flatStore } from "../../../contract/jobs/flat-store.js";
 import { numbers, Processes, Scene } from "../../../contract/jobs/scene.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
+import { t } from "../../../tap.js";
 import { startDatabases } from "../../participants/postgres/layout/databases.js";
 
 const JOB_TABLES = "ayes_jobs, ayes_job_leases, ayes_job_queues, ayes_migrations";

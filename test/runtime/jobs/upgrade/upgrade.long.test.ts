@@ -1,9 +1,9 @@
 /** The release e813e223 and this checkout on one SQL database: its jobs are keys, and new workers move them into the job table. */
 
-import t from "tap";
 import * as current from "../../../../runtime/client.js";
 import { KINDS, SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
+import { t } from "../../../tap.js";
 import { NO_HISTORY, released } from "../../released.js";
 import { testUpgrades } from "../keys/upgrades.js";
 

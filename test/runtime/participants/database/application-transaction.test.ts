@@ -6,13 +6,13 @@ import { createPool as mariadbPool } from "mariadb";
 import { createPool as callbackPool } from "mysql2";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
-import t, { type Test } from "tap";
 import { mysql, pglite, postgres, sqlite } from "../../../../runtime/client.js";
 import type { Connections } from "../../../../runtime/participants/database/connections.js";
 import { GUARDED_ZERO } from "../../../../runtime/participants/mysql/jobs/job-tables.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { MysqlServer, NO_MYSQL } from "../../../servers/mysql-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { type Test, t } from "../../../tap.js";
 import { connectionsOf } from "./connections-of.js";
 
 const CREATE = "create table notes (note varchar(100) primary key, zero integer)";

@@ -1,8 +1,8 @@
 /** Names of branches fit into what databases allow, and nothing else is taken for one. */
 
-import t from "tap";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { branchIn, nameOf } from "../../../../runtime/participants/database/branch-name.js";
+import { t } from "../../../tap.js";
 
 const branch = { scope: "0123456789abcdef", owner: "Ab-_12", txn: newId(), store: "orders" };
 

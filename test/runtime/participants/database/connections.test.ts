@@ -2,12 +2,12 @@
 
 import { existsSync } from "node:fs";
 import { Pool } from "pg";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, postgres, sqlite } from "../../../../runtime/client.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 
 t.test("all instances on one pool share one listener", { skip: NO_POSTGRES }, async (t) => {
   const server = await PostgresServer.start();

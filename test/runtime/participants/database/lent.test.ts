@@ -1,10 +1,10 @@
 /** A lent connection works like the driver's own until it is taken back, and errors are found in what wraps them. */
 
-import t from "tap";
 import { lend } from "../../../../runtime/participants/database/lent-connection.js";
 import { Gate } from "../../../../runtime/participants/database/statement-gate.js";
 import { causesOf } from "../../../../runtime/participants/error-causes.js";
 import { TOKENS } from "../../../../runtime/participants/postgres/dialect.js";
+import { t } from "../../../tap.js";
 
 class Connection {
   readonly sent: string[] = [];

@@ -4,12 +4,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createPool as mariadbPool } from "mariadb";
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
-import t from "tap";
 import { mysql, postgres } from "../../../../runtime/client.js";
 import type { Reserved } from "../../../../runtime/participants/database/connections.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { NO_PGBOUNCER, PgBouncerServer } from "../../../servers/pgbouncer-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { t } from "../../../tap.js";
 import { connectionsOf } from "./connections-of.js";
 
 const reserve = (adapter: object) => connectionsOf(adapter).reserve() as Reserved;

@@ -2,11 +2,11 @@
 
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
-import t, { type Test } from "tap";
 import type { Stores } from "../../../../runtime/api/participants.js";
 import { type AyesError, join, mysql, postgres } from "../../../../runtime/client.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { type Test, t } from "../../../tap.js";
 
 /** Reads, writes and deletes keys, and works a job. */
 async function use(stores: Stores): Promise<void> {

@@ -1,9 +1,9 @@
 /** Statements that would end the transaction of all stores become savepoints, and all others stay as they are. */
 
-import t from "tap";
 import { Savepoints } from "../../../../runtime/participants/database/savepoints.js";
 import { TOKENS as mysql } from "../../../../runtime/participants/mysql/dialect.js";
 import { TOKENS as postgres } from "../../../../runtime/participants/postgres/dialect.js";
+import { t } from "../../../tap.js";
 
 const TOKENS = { postgres, mysql };
 

@@ -1,9 +1,9 @@
 /** A rollback to a savepoint undoes the jobs of `t` since that savepoint. The libraries are in test/examples/projects/orms. */
 
-import t from "tap";
 import { join } from "../../../../runtime/client.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { startSqlServer } from "../../../servers/sql-servers.js";
+import { t } from "../../../tap.js";
 import { appOn, drained } from "../../jobs/tables/scene.js";
 
 /** A number writes a row and sends a job, and a text is a statement. */

@@ -2,12 +2,12 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Test } from "tap";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { FolderStatus } from "../../../../runtime/api/folders.js";
 import type { TransactionFunction } from "../../../../runtime/api/transactions.js";
 import { type OpenOptions, open } from "../../../../runtime/client.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import type { Test } from "../../../tap.js";
 
 export const text = (...path: string[]) => readFileSync(join(...path), "utf8");
 

@@ -3,11 +3,11 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { chmod, chown, readdir, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import type { TransactionFolder } from "../../../../runtime/api/folders.js";
 import { open } from "../../../../runtime/client.js";
 import { make } from "../../../cli/folders.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { type Test, t } from "../../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 1 });
 t.teardown(() => cluster.close());

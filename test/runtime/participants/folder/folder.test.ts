@@ -2,9 +2,9 @@
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { participantContract } from "../../../../runtime/client.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 import { startProgram } from "../promising-program.js";
 import { type FolderPlace, open, outside, write } from "./folder-entries.js";
 

@@ -2,8 +2,8 @@
 
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
+import { t } from "../../../tap.js";
 import { deploy, reopen, siteIn, status, text } from "./deployed-folder.js";
 
 /** Long enough for the function itself on a busy machine. */

@@ -3,9 +3,9 @@
 import { readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { mkdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 import { deploy, reopen, siteIn, status, text } from "./deployed-folder.js";
 
 /** On a busy machine, too, it is not run again. */

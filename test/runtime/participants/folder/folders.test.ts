@@ -5,12 +5,12 @@ import { existsSync, lstatSync, mkdirSync, readFileSync, rmSync, symlinkSync, wr
 import { chmod, readdir, rename, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import t, { type Test } from "tap";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { TransactionFolder } from "../../../../runtime/api/folders.js";
 import { connect, open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { type Test, t } from "../../../tap.js";
 
 const cluster: Cluster = await open({ temporary: true, replicas: 2 });
 t.teardown(() => cluster.close());
@@ -72,7 +72,7 @@ t.test("an abort changes nothing, and leaves nothing", async (t) => {
   t.equal(text(dir, "a"), "old");
   t.notOk(existsSync(join(dir, "b")));
   t.same(await readdir(join(dir, ".ayes", "staged")), []);
-  t.match(await cluster.folders.list(), [{}, { name, state: "ready", undo: undefined }]);
+  t.match(await cluster.folders.list(), [Object, { name, state: "ready", undo: undefined }]);
 });
 
 t.test("what another program has changed since it was read aborts it", async (t) => {
@@ -154,7 +154,7 @@ t.test("undo puts back the last transaction, once", async (t) => {
     await t.folder(name).write("made/here", "new");
     await t.folder(name).delete("gone");
   });
-  t.match(await cluster.folders.list(), [{}, {}, {}, {}, {}, { name, undo: { files: 3 } }]);
+  t.match(await cluster.folders.list(), [Object, Object, Object, Object, Object, { name, undo: { files: 3 } }]);
   writeFileSync(join(dir, "made/here"), "theirs");
   t.match(await cluster.folders.undo(name), { outcome: "aborted", why: { code: "check-failed", file: "made/here" } });
   t.equal(text(dir, "kept"), "new");

@@ -1,10 +1,10 @@
 /** The mariadb driver removes all listeners from a socket that fails, including those of Ayes. */
 
 import { createPool } from "mariadb";
-import t from "tap";
 import { TIMED_OUT, within } from "../../../../runtime/async/deadline.js";
 import { driverPoolOf } from "../../../../runtime/participants/mysql/drivers/pools.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { t } from "../../../tap.js";
 
 t.test("an abandoned connection counts as closed after its late answer", { skip: NO_MARIADB }, async (t) => {
   const server = await MariadbServer.start();

@@ -2,11 +2,11 @@
 
 import { existsSync } from "node:fs";
 import { createPool } from "mysql2/promise";
-import t from "tap";
 import { join, type LogEntry, mysql } from "../../../../runtime/client.js";
 import { freePorts } from "../../../contract/ports.js";
 import { skipWithout } from "../../../requirements.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { t } from "../../../tap.js";
 import { PlainStore } from "../memory-participant.js";
 
 const PROVIDER = "/usr/lib/galera/libgalera_smm.so";

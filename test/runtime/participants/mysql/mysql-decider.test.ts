@@ -2,12 +2,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { createPool } from "mysql2/promise";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, mysql } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { t } from "../../../tap.js";
 
 const OPTIONS = { deadlineMs: 20_000 };
 const DAY_S = 24 * 60 * 60;
@@ -99,7 +99,7 @@ t.test("a database that decides", { skip: NO_MARIADB }, async (t) => {
     await branch.handle.query("insert into orders values (4)");
     const { threadId } = branch.handle;
     await pool.query(`kill ${threadId}`);
-    await t.rejects(branch.commit(["stock"]));
+    await t.rejects(branch.commit(["stock"]), Error);
     t.equal(await decider.verdict(txn), "aborted");
     t.same(await orders(), [1]);
   });

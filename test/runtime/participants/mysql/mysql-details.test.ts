@@ -2,12 +2,12 @@
 
 import { createPool as createMariadbPool } from "mariadb";
 import { createPool, type Pool, type PoolConnection, type RowDataPacket } from "mysql2/promise";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { type BranchOptions, mysql } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { t } from "../../../tap.js";
 
 const SCOPE = "0123456789abcdef";
 
@@ -164,7 +164,7 @@ t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
     const promise = first.promise();
     await until("it has promised", async () => (await listed()) === 1);
     cutPromise();
-    await t.rejects(promise);
+    await t.rejects(promise, Error);
     t.equal(await listed(), 0);
     const [before] = await ask("select n from stock where id = 1");
     const second = await begin({}, mysql(far));

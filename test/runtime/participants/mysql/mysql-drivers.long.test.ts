@@ -1,7 +1,7 @@
 /** MariaDB keeps the contract over the other kinds of pools. */
 
-import t from "tap";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { t } from "../../../tap.js";
 import { DRIVERS } from "./mysql-entries.js";
 import { proveContract } from "./mysql-proof.js";
 

@@ -1,9 +1,9 @@
 /** Proves MariaDB by the contract of participants, over one kind of pool. */
 
 import { createPool } from "mysql2/promise";
-import type { Test } from "tap";
 import { participantContract } from "../../../../runtime/client.js";
 import type { MariadbServer } from "../../../servers/mariadb-server.js";
+import type { Test } from "../../../tap.js";
 import { startProgram } from "../promising-program.js";
 import { asked, type Driver, open, read, TABLE, write } from "./mysql-entries.js";
 

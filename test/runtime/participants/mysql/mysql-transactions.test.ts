@@ -3,9 +3,9 @@
 import { createPool as createMariadbPool } from "mariadb";
 import { createPool as createCallbackPool } from "mysql2";
 import { createPool, type Pool } from "mysql2/promise";
-import t from "tap";
 import { join, mysql, open } from "../../../../runtime/client.js";
 import { MariadbServer, NO_MARIADB } from "../../../servers/mariadb-server.js";
+import { t } from "../../../tap.js";
 
 t.test("MariaDB", { skip: NO_MARIADB }, async (t) => {
   const server = await MariadbServer.start();

@@ -1,9 +1,9 @@
 /** Keys and jobs work with a setting of MariaDB or MySQL, or `join` names that setting. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join } from "../../../../runtime/client.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import { startsWith, t } from "../../../tap.js";
 
 for (const kind of ["MariaDB", "MySQL"] as const) {
   t.test(kind, { skip: SKIP[kind] }, async (t) => {
@@ -29,7 +29,7 @@ for (const kind of ["MariaDB", "MySQL"] as const) {
       union select 3 from ayes_decisions where said like 'committed%'`;
     await until("all rows are deleted", async () => (await database.query(left)).length === 0);
     const own = await app.transaction(async (tx) => (await tx.join("db")).query("select @@sql_safe_updates as safe"));
-    t.match(own, [[{ safe: 1 }]], "the application keeps its setting");
+    t.match(own, startsWith([[{ safe: 1 }]]), "the application keeps its setting");
     await app.close();
     t.notMatch(said.join(), /safe update|binlog_format/);
 

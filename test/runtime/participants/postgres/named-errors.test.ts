@@ -2,10 +2,10 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { Pool, type PoolConfig } from "pg";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, postgres } from "../../../../runtime/client.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { t } from "../../../tap.js";
 
 const THROW = { aborts: "throw" } as const;
 

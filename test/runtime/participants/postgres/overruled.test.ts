@@ -1,8 +1,8 @@
 /** A program stands still between two promises, and another one rules its transaction out: then it does not commit. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
+import { t } from "../../../tap.js";
 import { PlainStore } from "../memory-participant.js";
 
 t.test("what was ruled out does not commit, also when all have promised since", async (t) => {

@@ -1,10 +1,10 @@
 /** PostgreSQL behind PgBouncer, which gives a connection to each client, or to each transaction. */
 
 import { Pool } from "pg";
-import t, { type Test } from "tap";
 import { join, postgres } from "../../../../runtime/client.js";
 import { NO_PGBOUNCER, PgBouncerServer } from "../../../servers/pgbouncer-server.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { type Test, t } from "../../../tap.js";
 import { PlainStore } from "../memory-participant.js";
 import { keepsContract } from "./postgres-contract.js";
 import { TABLE, write } from "./postgres-entries.js";

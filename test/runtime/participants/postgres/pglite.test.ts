@@ -2,9 +2,9 @@
 
 import { rmSync } from "node:fs";
 import type { PGlite } from "@electric-sql/pglite";
-import t from "tap";
 import { participantContract, pglite } from "../../../../runtime/client.js";
 import { NO_PGLITE, newPgliteFolder } from "../../../servers/pglite-folder.js";
+import { t } from "../../../tap.js";
 import { startProgram } from "../promising-program.js";
 import { openPglite, read, readBeside, write } from "./pglite-entries.js";
 

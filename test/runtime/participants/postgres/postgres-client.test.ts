@@ -3,12 +3,12 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { Pool, type PoolClient, type PoolConfig } from "pg";
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { type Branch, join, type Participant, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { FLUSHED } from "../../../../runtime/participants/postgres/connection.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { type Test, t } from "../../../tap.js";
 
 const DEADLINE_MS = 60_000;
 const SCOPE = "0123456789abcdef";
@@ -258,7 +258,7 @@ t.test("clients of PostgreSQL", { skip: NO_POSTGRES }, async (t) => {
     const { rows } = await branch.handle.query<{ pid: number }>("select pg_backend_pid() as pid");
     const pid = rows[0]?.pid ?? 0;
     process.kill(pid, "SIGSTOP");
-    const promising = t.rejects(branch.promise());
+    const promising = t.rejects(branch.promise(), Error);
     await branch.end("unknown");
     process.kill(pid, "SIGCONT");
     await promising;

@@ -1,9 +1,9 @@
 /** The contract of a participant, over a PostgreSQL that is reached directly or through a pooler. */
 
 import type { Pool, PoolConfig } from "pg";
-import type { Test } from "tap";
 import { type Finding, participantContract } from "../../../../runtime/client.js";
 import type { PostgresServer } from "../../../servers/postgres-server.js";
+import type { Test } from "../../../tap.js";
 import { startProgram } from "../promising-program.js";
 import { open, read, write } from "./postgres-entries.js";
 

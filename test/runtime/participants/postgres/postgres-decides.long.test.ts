@@ -7,7 +7,6 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { PGlite } from "@electric-sql/pglite";
 import { Pool } from "pg";
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { type Decider, join, type LogEntry, type Participant, pglite, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
@@ -15,6 +14,7 @@ import { PostgresDecider } from "../../../../runtime/participants/postgres/decid
 import { type Pool as AnyPool, PoolDatabase } from "../../../../runtime/participants/postgres/drivers/pg-pool.js";
 import { NO_PGLITE, newPgliteFolder } from "../../../servers/pglite-folder.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { type Test, t } from "../../../tap.js";
 import { PlainStore } from "../memory-participant.js";
 
 const DEADLINE_MS = 60_000;

@@ -1,7 +1,7 @@
 /** Errors of PostgreSQL as libraries wrap them: those due to others have a function run again, the rest is the caller's. */
 
-import t from "tap";
 import { explain, isRefusal, messageOf, stateOf } from "../../../../runtime/participants/postgres/errors.js";
+import { t } from "../../../tap.js";
 
 const server = (code: string, message: string) => Object.assign(new Error(message), { code, severity: "ERROR" });
 const busy = server("55P03", "canceling statement due to lock timeout");

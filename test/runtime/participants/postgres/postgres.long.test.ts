@@ -1,9 +1,9 @@
 /** PostgreSQL as a store of transactions, over a pool of `pg`, with a server of the test. */
 
 import { Pool } from "pg";
-import t from "tap";
 import { postgres } from "../../../../runtime/client.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { t } from "../../../tap.js";
 import { keepsContract } from "./postgres-contract.js";
 import { TABLE } from "./postgres-entries.js";
 

@@ -1,9 +1,9 @@
 /** Tries the cases in which a database fails, in one of its two roles, and compares both afterwards. */
 
-import t from "tap";
 import { sample } from "../../../sample.js";
 import { NO_MARIADB } from "../../../servers/mariadb-server.js";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
+import { t } from "../../../tap.js";
 import { casesOf, FailingServer, type Kind, type Role } from "./failing-server.js";
 
 export function failEverywhere(kind: Kind, role: Role): void {

@@ -1,10 +1,10 @@
 /** The connection breaks after a COMMIT has arrived. What the application does next must not repeat the committed work. */
 
 import { Pool } from "pg";
-import t, { type Test } from "tap";
 import { join, open, postgres } from "../../../../runtime/client.js";
 import { type Breakpoint, BreakpointProxy } from "../../../servers/breakpoint-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { type Test, t } from "../../../tap.js";
 
 const OUTAGE: Breakpoint = { statement: /./s, moment: "before", action: ({ cut }) => cut() };
 

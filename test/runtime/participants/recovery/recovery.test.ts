@@ -1,9 +1,9 @@
 /** What recovery ends, and what it says of stores that do not let it. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, type LogEntry, open } from "../../../../runtime/client.js";
+import { t } from "../../../tap.js";
 import { DecidingStore, PlainStore } from "../memory-participant.js";
 
 /** Long enough for some looks of recovery. */

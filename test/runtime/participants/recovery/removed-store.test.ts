@@ -1,11 +1,11 @@
 /** `ayes doubt forget --url` ends the wait of a commit for a database that was removed from a `join`. */
 
 import { Pool } from "pg";
-import t from "tap";
 import { join, postgres } from "../../../../runtime/client.js";
 import { openAsCluster } from "../../../../runtime/open-url.js";
 import { committedText } from "../../../../runtime/participants/database/decision-rows.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { contains, t } from "../../../tap.js";
 
 /** The id of a transaction of the year 2024. */
 const OLD = "01JDXK7C9P3Q0000000000000A";
@@ -23,7 +23,7 @@ t.test("the wait for a removed database can be ended", { skip: NO_POSTGRES }, as
   });
   await pool.query("insert into ayes_decisions values ($1, $2)", [OLD, committedText(["archive"])]);
   const [doubt] = await shop.doubt.list();
-  t.match(doubt?.objections.commit, `ayes doubt forget ${OLD}`);
+  t.match(doubt?.objections.commit, contains(`ayes doubt forget ${OLD}`));
   const refusal = { code: "contradicted", message: /"archive" may still be prepared.*--removed/ };
   await t.rejects(shell.doubt.forget(OLD), refusal, "a command lacks every database of the application");
   await t.rejects(shell.doubt.forget(OLD, { removed: ["billing"] }), refusal);

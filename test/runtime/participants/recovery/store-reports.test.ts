@@ -1,7 +1,7 @@
 /** What programs have last seen in their stores, for the list of doubts. */
 
-import t from "tap";
 import { StoreReports } from "../../../../runtime/participants/recovery/reports.js";
+import { t } from "../../../tap.js";
 
 t.test(
   "promises to others are shown for as long as a program looks, those to the cluster until one has looked",

@@ -1,11 +1,11 @@
 /** An error that does not prove a refusal: the server has done what it was asked, and the program hears otherwise. */
 
 import { Pool } from "pg";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, postgres } from "../../../../runtime/client.js";
 import { type Forgery, PostgresErrorProxy } from "../../../servers/postgres-error-proxy.js";
 import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { t } from "../../../tap.js";
 
 const FORGERIES: Readonly<Record<string, Forgery>> = {
   "a panic": { severity: "PANIC", code: "58030" },

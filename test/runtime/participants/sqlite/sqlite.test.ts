@@ -2,11 +2,11 @@
 
 import { join as pathOf } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, type SqliteDatabase, sqlite } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
 import { NO_SQLITE, openSqlite } from "../../../servers/sqlite-file.js";
+import { type Test, t } from "../../../tap.js";
 import { PlainStore } from "../memory-participant.js";
 
 const skip = NO_SQLITE;
@@ -89,7 +89,7 @@ t.test("a function cannot end the transaction of all stores", { skip }, async (t
   t.same(ids(), ["2"], "its own transactions are savepoints");
   await t.test("nor by an error that undoes it", async (t) => {
     const undone = sell("4", (orders) => {
-      t.throws(() => orders.exec("insert or rollback into orders values ('2', 'again')"));
+      t.throws(() => orders.exec("insert or rollback into orders values ('2', 'again')"), /UNIQUE constraint failed/);
       t.throws(() => orders.exec("insert into orders values ('5', 'alone')"), { code: "store-away" });
     });
     await t.rejects(undone, { message: /"orders": the transaction ended unexpectedly: UNIQUE constraint failed/ });

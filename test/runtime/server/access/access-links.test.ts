@@ -1,11 +1,11 @@
 /** Tokens on links: the same rules as over HTTP, and a removed token ends what its links may do. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../runtime/api/errors.js";
 import { connect } from "../../../../runtime/client.js";
 import { removeToken } from "../../../../runtime/server/access/token-desk.js";
+import { t } from "../../../tap.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
 const guarded = await GuardedCluster.start();

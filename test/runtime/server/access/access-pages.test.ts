@@ -1,7 +1,7 @@
 /** Requests of web pages: only the cluster's own pages may send them, with a session that ends. */
 
-import t from "tap";
 import { removeToken } from "../../../../runtime/server/access/token-desk.js";
+import { t } from "../../../tap.js";
 import { HttpSession } from "../http/http-session.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 

@@ -1,10 +1,10 @@
 /** Tokens with prefixes see nothing of other keys, over HTTP and links. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Key } from "../../../../runtime/api/operations.js";
 import { connect } from "../../../../runtime/client.js";
+import { t } from "../../../tap.js";
 import { COMMITTED } from "../../engines/cluster/validators/ruled-cluster.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
@@ -117,7 +117,7 @@ t.test("what people see of the cluster names nothing foreign", async (t) => {
   const { traffic: before } = await link.status();
   t.match([await link.put("mine/1", 1), await cluster.put("secret", 1)], [COMMITTED, COMMITTED]);
   const status = await link.status();
-  t.match(status, { data: "", nodes: [{ id: "c1", state: "up" }, {}, {}] });
+  t.match(status, { data: "", nodes: [{ id: "c1", state: "up" }, Object, Object] });
   t.equal(status.traffic.committed, before.committed + 1, "its own commits are counted, and no others");
   t.notOk(
     status.nodes.some(({ details }) => details),

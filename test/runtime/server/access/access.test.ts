@@ -2,12 +2,12 @@
 
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { connect } from "../../../../runtime/client.js";
 import type { Role } from "../../../../runtime/engines/calls/roles.js";
 import { removeToken } from "../../../../runtime/server/access/token-desk.js";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { t } from "../../../tap.js";
 import { type Asked, codeIn, GuardedCluster } from "./guarded-cluster.js";
 
 const guarded = await GuardedCluster.start();
@@ -120,7 +120,10 @@ t.test("without leave for faults, forcing an outcome is not there at all", async
       body: JSON.stringify({ order: "abort", reason: "x" }),
     });
     const isAdmin = secret === secrets.admin;
-    t.match([answer.status, await answer.json()], isAdmin ? [404, { error: { code: "no-chaos" } }] : [403]);
+    t.match(
+      [answer.status, await answer.json()],
+      isAdmin ? [404, { error: { code: "no-chaos" } }] : [403, { error: { code: "forbidden" } }],
+    );
   }
   const link = await connect(quiet.url, { token: secrets.admin });
   t.teardown(() => link.close());

@@ -1,8 +1,8 @@
 /** Certificates and tokens that end are told of before they do. */
 
-import t from "tap";
 import type { LogEntry } from "../../../../runtime/api/log.js";
 import { Endings } from "../../../../runtime/server/http/endings.js";
+import { t } from "../../../tap.js";
 
 const DAY = 24 * 60 * 60 * 1000;
 

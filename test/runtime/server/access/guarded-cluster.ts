@@ -1,11 +1,11 @@
 /** A cluster with a token for each role, served for one test file, and requests as each of them would send them. */
 
-import t from "tap";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../runtime/client.js";
 import type { Role } from "../../../../runtime/engines/calls/roles.js";
 import { addToken, type TokenRequest } from "../../../../runtime/server/access/token-desk.js";
 import { type Serving, serve } from "../../../../runtime/server/http/server.js";
+import { t } from "../../../tap.js";
 
 export type Answer = { status: number; headers: Headers; body: Record<string, unknown> };
 export type Asked = { method?: string; body?: unknown; headers?: Record<string, string> };

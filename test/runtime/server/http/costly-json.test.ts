@@ -1,7 +1,7 @@
 /** JSON that would keep a server busy is refused by a look at its text; all that a cluster can store is let through. */
 
-import t from "tap";
 import { requireParsable } from "../../../../runtime/server/http/protocol/costly-json.js";
+import { t } from "../../../tap.js";
 
 const MIB = 1024 * 1024;
 

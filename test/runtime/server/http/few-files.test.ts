@@ -3,13 +3,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect as dial, type Socket } from "node:net";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { connect } from "../../../../runtime/client.js";
 import { connectionsMost } from "../../../../runtime/server/http/protocol/connection-limits.js";
 import { MAIN } from "../../../cli/ayes.js";
 import { killHard } from "../../../crash/kill-hard.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 
 t.test("connections leave room for nodes", async (t) => {
   t.same([64, 128, 256, 1024, 20_000, Number.POSITIVE_INFINITY].map(connectionsMost), [

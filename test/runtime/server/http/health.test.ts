@@ -2,7 +2,6 @@
 
 import { once } from "node:events";
 import { request } from "node:http";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
 import { open } from "../../../../runtime/client.js";
@@ -13,6 +12,7 @@ import { STORE_METRICS } from "../../../../runtime/participants/recovery/metrics
 import { listenFirst } from "../../../../runtime/server/http/server.js";
 import { textOf } from "../../../documents/pages.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 import { readExposition, sumOf } from "../../engines/cluster/exposed.js";
 
 t.test("from before there is a cluster until after it", async (t) => {
@@ -127,6 +127,6 @@ t.test("from before there is a cluster until after it", async (t) => {
     slow.end('{"value":1}');
     t.ok([200, 503].includes((await answered) ?? 0), "two replicas are down, so it may be refused, but it is answered");
     await closing;
-    await t.rejects(ask("/healthz"), "now nobody listens");
+    await t.rejects(ask("/healthz"), /fetch failed/, "now nobody listens");
   });
 });

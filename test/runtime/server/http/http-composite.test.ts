@@ -1,6 +1,6 @@
 /** Composite prefixes and bounds in a query: as JSON, under names of their own. */
 
-import t from "tap";
+import { t } from "../../../tap.js";
 import { HttpSession } from "./http-session.js";
 
 const http = await HttpSession.start();
@@ -27,7 +27,7 @@ t.test("a scan by parts, and by a text that looks like parts", async (t) => {
   t.same(await scanned({ startJson: ["list", 2], endJson: ["lists"] }), KEYS.slice(1, 3));
   t.same(await scanned({ startJson: ["list", 2], end: "a" }), KEYS.slice(1), "a bound of each form");
   const first = await http.send(`/v1/scan?${query({ prefixJson: ["list"], limit: 2 })}`);
-  t.match(first.body, { entries: [{ key: ["list", 1] }, {}], range: { start: ["list"] } });
+  t.match(first.body, { entries: [{ key: ["list", 1] }, Object], range: { start: ["list"] } });
   t.same(await scanned(first.body.next as Record<string, unknown>), KEYS.slice(2, 3), "and the next page");
 });
 

@@ -1,7 +1,7 @@
 /** Files beside keys in one transaction over HTTP: staged first, or in its body. */
 
 import { randomBytes } from "node:crypto";
-import t from "tap";
+import { t } from "../../../tap.js";
 import { HttpSession } from "./http-session.js";
 
 const http = await HttpSession.start();

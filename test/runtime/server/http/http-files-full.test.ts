@@ -5,9 +5,9 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { t } from "../../../tap.js";
 
 const MIB = 1024 * 1024;
 const disk = mkdtempSync(join(tmpdir(), "ayes-disk-"));

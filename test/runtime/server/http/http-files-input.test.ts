@@ -3,7 +3,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import t, { type Test } from "tap";
+import { type Test, t } from "../../../tap.js";
 import { HttpSession } from "./http-session.js";
 
 const http = await HttpSession.start();

@@ -5,8 +5,8 @@ import { closeSync, existsSync, openSync, readdirSync, readlinkSync, writeSync }
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { type Test, t } from "../../../tap.js";
 import { HttpSession } from "./http-session.js";
 
 const MIB = 1024 * 1024;

@@ -1,7 +1,7 @@
 /** Files over HTTP on a real cluster: written, read in whole and in part, listed, deleted, and all that headers ask for. */
 
 import { createHash, randomBytes } from "node:crypto";
-import t from "tap";
+import { t } from "../../../tap.js";
 import { HttpSession } from "./http-session.js";
 
 const http = await HttpSession.start();

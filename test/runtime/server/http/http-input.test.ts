@@ -1,7 +1,7 @@
 /** Bad input over HTTP: every kind is refused with a sentence, changes nothing, and the next request is served. */
 
 import { connect as connectSocket } from "node:net";
-import t from "tap";
+import { t } from "../../../tap.js";
 import { HttpSession } from "./http-session.js";
 
 const http = await HttpSession.start();

@@ -4,11 +4,11 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
-import t, { type Test } from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../runtime/api/log.js";
 import { MEMORY_BYTES, Share } from "../../../../runtime/server/http/protocol/memory.js";
 import { type ServeOptions, type Serving, serve } from "../../../../runtime/server/http/server.js";
+import { type Test, t } from "../../../tap.js";
 import { linked } from "../../engines/remote/link-session.js";
 import { HttpSession } from "./http-session.js";
 

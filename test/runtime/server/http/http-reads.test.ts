@@ -1,6 +1,6 @@
 /** Scans and snapshots over HTTP, on a real cluster. */
 
-import t from "tap";
+import { t } from "../../../tap.js";
 import { HttpSession } from "./http-session.js";
 
 const http = await HttpSession.start();
@@ -56,7 +56,10 @@ t.test("keys alone, and all of them deleted", async (t) => {
 t.test("keys and ranges at one moment, if what was read before still holds", async (t) => {
   const scans = [{ prefix: "list/", limit: 2 }];
   const { body } = await http.post("/v1/snapshot", { keys: ["list/3", "none"], scans, read: "linearizable" });
-  t.match(body, { entries: [{ key: "list/3", value: 3 }, { key: "none" }], pages: [{ entries: [{ value: 0 }, {}] }] });
+  t.match(body, {
+    entries: [{ key: "list/3", value: 3 }, { key: "none" }],
+    pages: [{ entries: [{ value: 0 }, Object] }],
+  });
   const [page] = body.pages as { range: object; version: string }[];
   const held = [{ is: "rangeUnchanged", range: page?.range, version: page?.version }];
   t.match(await http.post("/v1/snapshot", { keys: ["list/3"], held }), { status: 200 });

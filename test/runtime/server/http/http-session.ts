@@ -1,10 +1,10 @@
 /** A cluster that serves HTTP for one test file, and a client that sends exactly what it is told. */
 
 import { request as httpRequest } from "node:http";
-import t, { type Test } from "tap";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../runtime/client.js";
 import { type Serving, serve } from "../../../../runtime/server/http/server.js";
+import { type Test, t } from "../../../tap.js";
 
 /** An answer, its body parsed. */
 export type Reply = {

@@ -2,9 +2,9 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { MAIN } from "../../../cli/ayes.js";
+import { t } from "../../../tap.js";
 import { HttpSession } from "./http-session.js";
 
 /** The events of a stream until there are so many: their ids and their data. */

@@ -1,7 +1,7 @@
 /** The HTTP interface over a real cluster: its table of requests, each with its answers and statuses. */
 
-import t from "tap";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { t } from "../../../tap.js";
 import { CHAOS, HttpSession } from "./http-session.js";
 
 const http = await HttpSession.start();
@@ -136,7 +136,10 @@ t.test("transactions", async (t) => {
   const failing = await http.post("/v1/transactions", { ...body, id: "order 2" });
   t.match(failing.body, { outcome: "aborted", txn: "order 2", why: { code: "check-failed", key: "t:a", node: /^n/ } });
   await http.refused(t, failing, 409, /./);
-  t.match(await http.send("/v1/transactions/order%202"), { status: 200, body: { outcome: "aborted", why: {} } });
+  t.match(await http.send("/v1/transactions/order%202"), {
+    status: 200,
+    body: { outcome: "aborted", why: { code: "check-failed" } },
+  });
   await http.refused(t, await http.send("/v1/transactions/never"), 404, /no record of a transaction/);
   t.match(await http.send("/v1/transactions/never"), { body: { outcome: "not-found", txn: "never" } });
   const checksOnly = { checks: [{ key: "t:a", is: "exists" }], operations: [] };
@@ -158,7 +161,7 @@ t.test("of many writers of one key one commits, and the losers name it", async (
 t.test("status, pages and methods", async (t) => {
   const { status, body } = await http.send("/v1/status");
   t.equal(status, 200);
-  t.match(body, { nodes: [{ id: String, role: String, host: "thread", state: "up" }], inDoubt: [] });
+  t.match(body, { nodes: Array(4).fill({ id: String, role: String, host: "thread", state: "up" }), inDoubt: [] });
   t.match(await http.send("/"), {
     status: 200,
     body: { name: "ayes", version: /^\d/, links: { status: "/v1/status" } },
@@ -266,7 +269,7 @@ t.test("validators", async (t) => {
   await http.refused(t, await http.send("/v1/nodes/n9/validator"), 404, /no node n9/);
   await http.refused(t, await http.post(path, rule), 405, /POST/);
   t.match(await http.send(path), { body: { validator: rule } }, "nothing has changed");
-  t.match(await http.send("/v1/status"), { body: { nodes: [{}, {}, { id: "n2", validator: rule }, {}] } });
+  t.match(await http.send("/v1/status"), { body: { nodes: [Object, Object, { id: "n2", validator: rule }, Object] } });
   t.match(await put({ rule: "always" }), { status: 200, body: { validator: { rule: "always" } } });
   t.match(await http.post("/v1/nodes/n3/crash", { at: "vote-no" }, CHAOS), { status: 200, body: { crash: "vote-no" } });
   t.match(await http.put("vetoed", "1"), { status: 409, body: { why: { code: "vetoed", node: "n3" } } });

@@ -1,13 +1,13 @@
 /** Clients that do not read their answers take no memory from small requests, and are cut off when others need it. */
 
 import { Writable } from "node:stream";
-import t from "tap";
 import {
   countUnread,
   MEMORY_BYTES,
   requireMemory,
   requireRoomToAnswer,
 } from "../../../../runtime/server/http/protocol/memory.js";
+import { t } from "../../../tap.js";
 
 const MIB = 1024 * 1024;
 

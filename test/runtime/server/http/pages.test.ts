@@ -4,9 +4,9 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
 import { brotliDecompressSync, gunzipSync } from "node:zlib";
-import t from "tap";
 import { open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { t } from "../../../tap.js";
 
 const HTML = "<!doctype html><title>page</title>";
 const SCRIPT = "export const answer = 42;\n".repeat(100);

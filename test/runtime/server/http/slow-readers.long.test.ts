@@ -2,9 +2,9 @@
 
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import t from "tap";
 import { open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
+import { contains, t } from "../../../tap.js";
 
 // Whoever hears the whole journal has each step told to everybody, however many there are.
 const cluster = await open({ temporary: true, replicas: 1, journal: () => undefined });
@@ -47,7 +47,7 @@ t.test("who looks on live is told how many events were missed", async (t) => {
   await write(3000, "k".repeat(1000), "1");
   t.match(await readUntil(socket, /event: missed\ndata: [1-9]\d*\n/), /^event: missed/);
   await cluster.put("after", 1);
-  t.match(await readUntil(socket, /after/), "after", "and goes on");
+  t.match(await readUntil(socket, /after/), contains("after"), "and goes on");
   socket.destroy();
 });
 
@@ -56,7 +56,7 @@ t.test("who watches misses nothing: what comes next is asked for when it is want
   const socket = await stalled(`GET /v1/watch?since=${position}\r\n\r\n`);
   await write(1000, "large", "x".repeat(20_000));
   await cluster.put("last", "the last one");
-  t.match(await readUntil(socket, /the last one/), "the last one");
+  t.match(await readUntil(socket, /the last one/), contains("the last one"));
   socket.destroy();
 });
 

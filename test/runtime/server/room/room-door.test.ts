@@ -1,11 +1,11 @@
 /** The link of `ayes room --share` leads to the room, and to nothing else. */
 
 import { request } from "node:http";
-import t from "tap";
 import { ownAddress } from "../../../../cli/commands/room/own-address.js";
 import { until } from "../../../../cli/terminal/polling.js";
 import { isPrivate } from "../../../../runtime/server/access/network.js";
 import { openDoor } from "../../../../runtime/server/http/room-door.js";
+import { contains, t } from "../../../tap.js";
 import { GuardedCluster } from "../access/guarded-cluster.js";
 import { Guest } from "./room-guest.js";
 
@@ -31,7 +31,7 @@ t.test("people with the link take part, without a token of the cluster", async (
   t.match(door.link, /^http:\/\/127\.0\.0\.1:\d+\/#[a-z2-9]{10}$/);
   const ann = await Guest.enter(door.link, "ann");
   await ann.post("messages", { text: "hi" });
-  t.match((await ann.hears("hi")).request, `host: ${new URL(origin).host}`, "the host that the page asked");
+  t.match((await ann.hears("hi")).request, contains(`host: ${new URL(origin).host}`), "the host that the page asked");
   t.equal((await ann.post("crash", { at: "now" })).status, 404, "and kills no node, although the door may");
 });
 

@@ -1,7 +1,7 @@
 /** The room: people vote, and a transaction of the cluster does what they say. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
+import { startsWith, t } from "../../../tap.js";
 import { HttpSession } from "../http/http-session.js";
 import { Guest } from "./room-guest.js";
 
@@ -110,7 +110,10 @@ t.test("it dies when all have voted: who has merely voted knows nothing", async 
     );
   });
   await cluster.restart("c1");
-  t.match(await ann.sees("committed"), { sentence: "Global commit: all voted commit.", learned: [/c1/, /n1/, merely] });
+  t.match(await ann.sees("committed"), {
+    sentence: "Global commit: all voted commit.",
+    learned: startsWith([/c1/, /n1/, merely]),
+  });
   t.match(await cluster.outcome(txn), { outcome: "committed" });
 });
 

@@ -1,11 +1,11 @@
 /** Many add to one key at once: none loses it to another, each has an end of its own, and all replicas tell the same. */
 
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../../runtime/api/operations.js";
 import { open } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
+import { t } from "../../../tap.js";
 
 const CALLERS = 40;
 

@@ -1,7 +1,7 @@
 /** When a coordinator has to lead what is on a key: while programs lose it again and again, and not after a single burst. */
 
-import t from "tap";
 import { HotKeys } from "../../../../runtime/engines/hot-keys.js";
+import { t } from "../../../tap.js";
 
 const PUT = { operations: [{ op: "put" as const, key: "a", value: "1" }], checks: [] };
 const OTHER = { operations: [{ op: "put" as const, key: "b", value: "1" }], checks: [] };

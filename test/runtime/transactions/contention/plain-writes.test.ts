@@ -2,12 +2,12 @@
 
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import t, { type Test } from "tap";
 import { type Cluster, connect, open, type Result } from "../../../../runtime/client.js";
 import { openCluster } from "../../../../runtime/engines/cluster/open.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { ClusterStore } from "../../../../runtime/transactions/cluster-store.js";
 import { WriteOrder } from "../../../../runtime/transactions/contention/write-order.js";
+import { type Test, t } from "../../../tap.js";
 
 /** Long enough for all that wait for each other, also on a busy machine. */
 const PATIENT = { deadlineMs: 120_000 };

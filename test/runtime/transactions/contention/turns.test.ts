@@ -1,12 +1,12 @@
 /** Functions that lose a key run again in turn, in one program and over connections, and none starves. */
 
-import t, { type Test } from "tap";
 import type { Place } from "../../../../runtime/api/cluster/turns.js";
 import { type Cluster, connect, open, type Transaction } from "../../../../runtime/client.js";
 import { TurnService } from "../../../../runtime/engines/cluster/key-queues/turn-service.js";
 import { restricted } from "../../../../runtime/server/access/restricted.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { TurnTaking } from "../../../../runtime/transactions/contention/turn-taking.js";
+import { type Test, t } from "../../../tap.js";
 
 /** Timers for which the process goes on. */
 function keptAlive(): number {

@@ -1,7 +1,7 @@
 /** Files that change while a transaction function reads them. */
 
-import t from "tap";
 import { open } from "../../../../runtime/client.js";
+import { t } from "../../../tap.js";
 
 t.test("a file that is deleted after it was seen: the function runs again", async (t) => {
   const cluster = await open({ temporary: true, replicas: 2 });

@@ -4,12 +4,12 @@ import { createHash, randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import t from "tap";
 import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { readingOf } from "../../../../runtime/transactions/files/reading.js";
 import { contentsFolder, stagedFolder } from "../../../../storage/contents/contents.js";
 import { temporaryFolder } from "../../../storage/folder.js";
+import { t } from "../../../tap.js";
 
 const data = temporaryFolder(t);
 const cluster = await open({ data, replicas: 3 });

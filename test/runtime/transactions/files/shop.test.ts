@@ -4,9 +4,9 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import t from "tap";
 import { runChild } from "../../../crash/kill-loop.js";
 import { rounds } from "../../../sample.js";
+import { t } from "../../../tap.js";
 
 const ROOT = new URL("../../../../../", import.meta.url).pathname;
 const KILLS = rounds(3, 10);

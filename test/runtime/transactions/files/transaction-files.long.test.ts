@@ -1,11 +1,11 @@
 /** Files and keys in one commit, as transaction functions change them: over threads, over processes, and over a connection. */
 
 import { randomBytes } from "node:crypto";
-import t, { type Test } from "tap";
 import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import { connect, open } from "../../../../runtime/client.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { sample } from "../../../sample.js";
+import { type Test, t } from "../../../tap.js";
 
 const LARGE = 200_000;
 

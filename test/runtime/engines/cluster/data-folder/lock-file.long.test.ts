@@ -4,7 +4,6 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_pr
 import { once } from "node:events";
 import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import {
   isDoubtfulCopy,
   lockFolder,
@@ -14,6 +13,7 @@ import {
   trustCopy,
 } from "../../../../../runtime/engines/cluster/data-folder/lock-file.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { type Test, t } from "../../../../tap.js";
 
 const LOCK = new URL("../../../../../runtime/engines/cluster/data-folder/lock-file.js", import.meta.url).href;
 const STORE = new URL("../../../../../storage/lmdb/lmdb.js", import.meta.url).href;

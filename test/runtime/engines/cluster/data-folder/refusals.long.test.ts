@@ -7,7 +7,6 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import type { ErrorCode } from "../../../../../runtime/api/error-codes.js";
@@ -18,6 +17,7 @@ import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
 import { runAyes } from "../../../../cli/ayes.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { inverted } from "../../../../storage/snapshot.js";
+import { type Test, t } from "../../../../tap.js";
 import { copyOf } from "../maintenance/damaged-cluster.js";
 
 const CLIENT = new URL("../../../../../runtime/client.js", import.meta.url).href;

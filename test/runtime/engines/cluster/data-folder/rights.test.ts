@@ -6,11 +6,11 @@ import { once } from "node:events";
 import { chmodSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
-import t from "tap";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { open } from "../../../../../runtime/client.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
 import { MAIN } from "../../../../cli/ayes.js";
+import { t } from "../../../../tap.js";
 
 const place = mkdtempSync(join(tmpdir(), "ayes-rights-"));
 const data = join(place, "data");

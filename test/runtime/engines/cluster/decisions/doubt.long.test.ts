@@ -1,6 +1,5 @@
 /** Transactions in doubt: what is listed and refused, what a person forces, and what becomes of it. */
 
-import t from "tap";
 import { doubtsText } from "../../../../../cli/statements/families/doubt.js";
 import { embedded } from "../../../../../cli/statements/link.js";
 import { parse } from "../../../../../cli/statements/parsing/parse.js";
@@ -14,6 +13,7 @@ import type { Doubt } from "../../../../../runtime/api/in-doubt.js";
 import { open } from "../../../../../runtime/client.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
+import { t } from "../../../../tap.js";
 
 const MEANT = { "content-type": "application/json", "x-ayes": "doubt" };
 const cluster = await open({ temporary: true, chaos: true });
@@ -86,7 +86,7 @@ t.test("a commit that the coordinator confirms is over without a trace", async (
   t.match(forced, { state: "forced", keys: [], forced: ["n1", "n2", "n3"].map((node) => ({ node, ...order })) });
   t.match(await cluster.get("a"), { value: "t2" });
   t.same(await cluster.locks(), []);
-  t.match((await cluster.status()).forced, [{ txn: "t2", node: "n1", ...order }, {}, {}]);
+  t.match((await cluster.status()).forced, [{ txn: "t2", node: "n1", ...order }, Object, Object]);
   t.match((await cluster.log("n1")).at(-1), { kind: "forced", txn: "t2", ...order });
   await cluster.restart("c1");
   await until("all know", async () => (await doubt.list()).length === 0);
@@ -161,7 +161,10 @@ t.test("a participant that has not voted rules out a commit", async (t) => {
   await cluster.cut("n1", "n3");
   await cluster.cut("n2", "n3");
   await block("t6", { at: "partial-vote-request", targets: ["n1", "n2"] });
-  t.match(await only(), { objections: { commit: "n3 has not voted yes" }, logs: [{}, {}, {}, { node: "n3" }] });
+  t.match(await only(), {
+    objections: { commit: "n3 has not voted yes" },
+    logs: [Object, Object, Object, { node: "n3" }],
+  });
   t.equal((await only()).objections.abort, undefined);
   const refused = { code: "contradicted", message: /n3 has not voted yes/ };
   await t.rejects(doubt.resolve("t6", "commit", { reason: "no" }), refused);

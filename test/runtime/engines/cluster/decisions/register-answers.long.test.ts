@@ -1,11 +1,11 @@
 /** The other side fails while it answers: whatever is said in place of the register, all replicas and the program agree. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { sample } from "../../../../sample.js";
 import { EtcdProxy, TROUBLES } from "../../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
+import { t } from "../../../../tap.js";
 
 /** What nodes ask of the register. */
 const STEPS: Readonly<Record<string, RegExp>> = {

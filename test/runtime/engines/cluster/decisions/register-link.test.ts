@@ -1,12 +1,12 @@
 /** The register in etcd: the first claim stands for all, and one that comes after its entry has gone writes nothing. */
 
-import t from "tap";
 import type { Claim, Message } from "../../../../../actors/message.js";
 import { REGISTER } from "../../../../../actors/two-phase/register.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { markOf, RegisterLink } from "../../../../../runtime/engines/cluster/node/transport/register-link.js";
 import { PortTransport } from "../../../../../runtime/engines/cluster/node/transport/transport.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
+import { t } from "../../../../tap.js";
 
 const CLUSTER = "abc";
 const ABOUT = { kind: "claim", txn: "t1", attempt: 1, coordinator: "c1" } as const;

@@ -1,11 +1,11 @@
 /** Nodes die, links to the register are cut, and etcd hangs: no replica disagrees with another one, or with its client. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../../runtime/client.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
+import { t } from "../../../../tap.js";
 
 const REPLICAS = ["n1", "n2", "n3"];
 const NODES = ["c1", ...REPLICAS];

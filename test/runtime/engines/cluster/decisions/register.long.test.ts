@@ -1,6 +1,5 @@
 /** A cluster whose decisions are in etcd: nobody waits for a dead coordinator, and a late one obeys. */
 
-import t, { type Test } from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
@@ -10,6 +9,7 @@ import { runAyes } from "../../../../cli/ayes.js";
 import { newAuthority, serverCertificate } from "../../../../contract/certificates.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { type Test, t } from "../../../../tap.js";
 
 const folder = temporaryFolder(t);
 const etcd = NO_ETCD ? undefined : await EtcdServer.start(1);

@@ -1,8 +1,8 @@
 /** A key ends with its last put, for reads and writes alike, whatever times to live it had before. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { open } from "../../../../../runtime/client.js";
+import { t } from "../../../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 2, aborts: "throw" });
 t.teardown(() => cluster.close());

@@ -1,7 +1,7 @@
 /** Keys that have expired are not read, counted or found in the way, although it takes time to remove them. */
 
-import t from "tap";
 import { open } from "../../../../../runtime/client.js";
+import { t } from "../../../../tap.js";
 
 const KEYS = 6000;
 

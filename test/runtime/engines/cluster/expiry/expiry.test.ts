@@ -1,9 +1,9 @@
 /** Keys with a time to live, on a real cluster. */
 
-import t, { type Test } from "tap";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../../runtime/client.js";
 import { sample } from "../../../../sample.js";
+import { type Test, t } from "../../../../tap.js";
 
 async function until(holds: () => Promise<boolean>): Promise<boolean> {
   for (const end = Date.now() + 60_000; Date.now() < end; ) {

@@ -1,9 +1,9 @@
 /** Contents that replicas have lost or damaged: never given out, answered from another replica, brought back. */
 
 import { rmSync } from "node:fs";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { sample } from "../../../../sample.js";
+import { t } from "../../../../tap.js";
 import {
   bytesOf,
   clusterOfFiles,

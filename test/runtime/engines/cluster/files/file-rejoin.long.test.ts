@@ -2,8 +2,8 @@
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
+import { t } from "../../../../tap.js";
 import { bytesOf, clusterOfFiles, isWhole, stagedIn, untilWhole } from "./stored-files.js";
 
 t.test("files that come and go while verify looks are no damage", async (t) => {

@@ -2,10 +2,10 @@
 
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
+import { t } from "../../../../tap.js";
 import { task } from "../maintenance/damaged-cluster.js";
 import {
   bytesOf,
@@ -26,7 +26,7 @@ t.test("a damaged content is named by verify, and mended by repair in its place"
   await cluster.files.write("sub/a", bytes);
   await cluster.files.write("b", other);
   await cluster.files.write("c", other);
-  t.match(await cluster.verify(), { whole: true, nodes: [{}, { contents: 2 }, { contents: 2 }, { contents: 2 }] });
+  t.match(await cluster.verify(), { whole: true, nodes: [Object, { contents: 2 }, { contents: 2 }, { contents: 2 }] });
   await t.rejects(cluster.repair("n2"), { code: "invalid" });
   const says = /missing|has \d+ bytes instead of|damaged in chunk [13] of 3/;
   for (const name of ["a byte of its last chunk flipped", "cut in the middle", "replaced by a FIFO"]) {

@@ -13,13 +13,13 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import type { Test } from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import { open } from "../../../../../runtime/client.js";
 import { sha256 } from "../../../../../runtime/encoding/file-contents.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import type { Test } from "../../../../tap.js";
 import { QUICK } from "../maintenance/damaged-cluster.js";
 
 const MIB = 1024 * 1024;

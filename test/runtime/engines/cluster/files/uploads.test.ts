@@ -3,11 +3,11 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { contentsFolder, stagedFolder } from "../../../../../storage/contents/contents.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
 
 const data = temporaryFolder(t);
 const cluster = await open({ data, replicas: 3, chaos: true });

@@ -3,12 +3,12 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { CHUNK_BYTES, type Content, sha256 } from "../../../../../runtime/encoding/file-contents.js";
 import { FolderKeeper } from "../../../../../runtime/engines/cluster/files/keeper.js";
 import { VerifiedContent } from "../../../../../runtime/engines/cluster/files/verified.js";
 import { contentsFolder } from "../../../../../storage/contents/contents.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { type Test, t } from "../../../../tap.js";
 
 const BYTES = randomBytes(2 * CHUNK_BYTES + 10);
 const CHUNKS = [0, 1, 2].map((index) => BYTES.subarray(index * CHUNK_BYTES, (index + 1) * CHUNK_BYTES));

@@ -1,12 +1,12 @@
 /** A recording at random turns: nodes, locks and values as an independent run of the same prefix has them. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { RecordingEntry } from "../../../../../runtime/api/cluster/recording.js";
 import { open } from "../../../../../runtime/client.js";
 import { historyOfRecording } from "../../../../../runtime/engines/cluster/history/recorded-history.js";
 import { Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
 import { entryIn } from "../../../../../runtime/engines/cluster/tracing/recording-format.js";
+import { t } from "../../../../tap.js";
 import { recorded, work } from "./recorded.js";
 
 async function* each(entries: readonly RecordingEntry[]): AsyncIterable<RecordingEntry> {

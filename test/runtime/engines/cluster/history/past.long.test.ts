@@ -3,13 +3,13 @@
 import { mkdtempSync, readFileSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Operation } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { historyOfFolder, traceOfFolder } from "../../../../../runtime/engines/cluster/history/folder-history.js";
 import type { History, PastValue } from "../../../../../runtime/engines/cluster/history/types.js";
+import { type Test, t } from "../../../../tap.js";
 
 const root = mkdtempSync(join(tmpdir(), "ayes-past-"));
 t.teardown(() => rmSync(root, { recursive: true, force: true }));
@@ -114,7 +114,7 @@ t.test("every key after random positions is what the transactions before made of
   checkSteps(t, history, committed);
   t.equal(present(history.at({ step: 0 }).values).length, 0, "at first there was nothing");
   const first = present(history.at({ step: 1 }).values);
-  t.match(first, [["untouched", "since the beginning"]]);
+  t.match(first, [["untouched", "since the beginning", String]]);
   const page = history.at({ step: history.past.steps, prefix: "k", limit: 3 });
   const rest = history.at({
     step: history.past.steps,

@@ -1,8 +1,8 @@
 /** Recordings that begin in the middle of a run, and those of an up-set. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
+import { t } from "../../../../tap.js";
 import { recorded, reportsOf, rerun, work } from "./recorded.js";
 
 t.test("from any moment of its life on, in the middle of transactions", async (t) => {

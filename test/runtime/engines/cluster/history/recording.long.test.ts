@@ -3,12 +3,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../../runtime/client.js";
 import { Rerun } from "../../../../../runtime/engines/cluster/history/rerun.js";
 import { entryIn } from "../../../../../runtime/engines/cluster/tracing/recording-format.js";
+import { startsWith, t } from "../../../../tap.js";
 import { recorded, reportsOf, rerun, work } from "./recorded.js";
 
 async function dataOf(cluster: Cluster): Promise<number> {
@@ -60,7 +60,11 @@ t.test("from the start, through crashes at points and at any moment", async (t) 
   await reopened.close();
   t.equal(reportsOf(again.lines).length, 4, "from what was there");
 
-  t.match(rerun(lines.slice(0, lines.length / 2)), [{ node: "c1" }], "a part of it is good as far as it goes");
+  t.match(
+    rerun(lines.slice(0, lines.length / 2)),
+    startsWith([{ node: "c1" }]),
+    "a part of it is good as far as it goes",
+  );
   const turns = lines.filter((line) => line.includes('{"record":{"kind":"prepared"'));
   const altered = (turn: string, change: (text: string) => string) =>
     rerun(lines.map((line) => (line === turn ? change(line) : line)));

@@ -2,7 +2,6 @@
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { connect, open } from "../../../../../runtime/client.js";
 import { writeBackup } from "../../../../../runtime/engines/cluster/maintenance/backup/backup-file.js";
@@ -10,6 +9,7 @@ import { restore } from "../../../../../runtime/engines/cluster/maintenance/back
 import { verifyBackup } from "../../../../../runtime/engines/cluster/maintenance/backup/verified-backup.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
 
 const TASK = { what: "restore", done: 0, of: 0 };
 const HOUR_MS = 3_600_000;
@@ -82,7 +82,11 @@ t.test("from one membership to the other and back", async (t) => {
   await restore(back, all, { membership: "all" }, TASK);
   const second = await open({ data: all });
   t.teardown(() => second.close());
-  t.match(await second.status(), { membership: "all", protocol: "2pc", nodes: [{ id: "c1" }, {}, {}, { id: "n3" }] });
+  t.match(await second.status(), {
+    membership: "all",
+    protocol: "2pc",
+    nodes: [{ id: "c1" }, Object, Object, { id: "n3" }],
+  });
   t.match(await second.transact(asked, { id: "mine" }), { outcome: "committed" });
   t.match(await second.put("written", "without n1", { id: "next" }), { outcome: "committed" });
   t.match(await second.get("written"), { value: "without n1" });

@@ -1,6 +1,5 @@
 /** A replica of an up-set that is behind: nothing is copied from it, and it is neither called right nor wrong. */
 
-import t, { type Test } from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { embedded } from "../../../../../cli/statements/link.js";
 import { parse } from "../../../../../cli/statements/parsing/parse.js";
@@ -11,6 +10,7 @@ import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../../runtime/client.js";
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { contains, type Test, t } from "../../../../tap.js";
 import { flip, journalOf, QUICK, task } from "./damaged-cluster.js";
 
 const LAST = "the-last-one";
@@ -72,7 +72,7 @@ t.test("whoever writes or reads meanwhile hears for whom it waits, and that noth
   const soon = { deadlineMs: 300 };
   t.match(await cluster.put("a", 2, soon), { outcome: "aborted", why });
   t.match(await cluster.put("a", 2, { ...soon, id: "the-one" }), { outcome: "unknown", why }, "it may have run before");
-  await t.rejects(cluster.get("a", soon), { code: "unavailable", message: "n1 is waiting for n2" });
+  await t.rejects(cluster.get("a", soon), { code: "unavailable", message: contains("n1 is waiting for n2") });
   t.match(await cluster.get("a", { read: "committed" }), { value: 1 });
   const session = new Session(embedded(cluster), fileReader(undefined));
   const say = (text: string) => session.run(parse(text)[0] as Request);

@@ -2,13 +2,13 @@
 
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import type { Operation } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { compactFolder } from "../../../../../runtime/engines/cluster/maintenance/compaction.js";
 import { fillUp, noDisk, smallDisk } from "../../../../small-disk.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
 
 const LARGE = "x".repeat(100_000);
 const KEYS = Array.from({ length: 60 }, (_, index) => `large/${index}`);

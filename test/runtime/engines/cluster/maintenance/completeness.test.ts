@@ -1,8 +1,8 @@
 /** Which replicas of an up-set are behind, told from what their stores say. */
 
-import t from "tap";
 import { behindIn, type UpSet } from "../../../../../runtime/engines/cluster/maintenance/completeness.js";
 import type { Damage } from "../../../../../storage/maintenance/scrub.js";
+import { t } from "../../../../tap.js";
 
 const NODES = ["n1", "n2", "n3"];
 const STOPPED: UpSet = { founders: NODES, running: [], serving: [] };

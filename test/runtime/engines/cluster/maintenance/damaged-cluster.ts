@@ -2,7 +2,6 @@
 
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Test } from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Task } from "../../../../../runtime/api/cluster/repair.js";
@@ -12,6 +11,7 @@ import { readMark } from "../../../../../storage/guard.js";
 import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { inverted } from "../../../../storage/snapshot.js";
+import { startsWith, type Test } from "../../../../tap.js";
 
 export const QUICK = { resendAfterMs: 100, inquireAfterMs: 100 };
 const PAGE_BYTES = 4096;
@@ -180,7 +180,7 @@ async function heals(t: Test, data: string, hosts: "threads" | "processes", dama
     "verify names them",
   );
   for (const { node, damages, next } of named) {
-    t.match(damages, [{ message: /./ }], damages[0]?.message ?? "");
+    t.match(damages, startsWith([{ message: /./ }]), damages[0]?.message ?? "");
     t.match(next, new RegExp(`ayes repair ${node}`));
   }
   const cluster = await open({ data, hosts, settings: QUICK });

@@ -2,7 +2,6 @@
 
 import { join } from "node:path";
 import { MessageChannel } from "node:worker_threads";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { readShape } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
@@ -14,6 +13,7 @@ import { Supervisor } from "../../../../../runtime/engines/cluster/supervision/s
 import { stamped, vouchFor } from "../../../../../storage/lmdb/untouched.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { harm } from "../../../../storage/harm.js";
+import { t } from "../../../../tap.js";
 
 t.test("the node is given up, and the others serve on", async (t) => {
   const data = temporaryFolder(t);

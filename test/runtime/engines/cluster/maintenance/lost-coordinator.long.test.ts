@@ -2,7 +2,6 @@
 
 import { existsSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
@@ -13,6 +12,7 @@ import { type History, receiptOf } from "../../../../crash/load.js";
 import { killAfterCommits } from "../../../../crash/program-killer.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { type Test, t } from "../../../../tap.js";
 
 const COMMITS = 100;
 const QUICK = { inquireAfterMs: 100, resendAfterMs: 100 };

@@ -1,8 +1,8 @@
 /** Members change in an up-set of processes, and under each protocol; a recording of it can be run again. */
 
-import t from "tap";
 import type { Status } from "../../../../../runtime/api/cluster/status.js";
 import { open } from "../../../../../runtime/client.js";
+import { t } from "../../../../tap.js";
 import { recorded, reportsOf } from "../history/recorded.js";
 import { Writers } from "./members.js";
 

@@ -3,13 +3,13 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Status } from "../../../../../runtime/api/cluster/status.js";
 import { connect, open } from "../../../../../runtime/client.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
 import { Writers } from "./members.js";
 
 const LARGE = 200_000;

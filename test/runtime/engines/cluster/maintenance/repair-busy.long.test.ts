@@ -1,11 +1,11 @@
 /** Repair while transactions are in doubt, and under load. */
 
 import { truncateSync } from "node:fs";
-import t from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { type Blow, survives } from "../../../../crash/scenario.js";
 import { sample } from "../../../../sample.js";
+import { t } from "../../../../tap.js";
 import { fileOf, makeTemplate, opened } from "./damaged-cluster.js";
 
 const template = await makeTemplate(t);

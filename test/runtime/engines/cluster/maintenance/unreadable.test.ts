@@ -2,7 +2,6 @@
 
 import { chmodSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { asAyesError } from "../../../../../runtime/api/errors.js";
 import { readEpochs, readShape, writeEpochs } from "../../../../../runtime/engines/cluster/data-folder/cluster-file.js";
 import { readFolders, writeFolders } from "../../../../../runtime/engines/cluster/folders/registry.js";
@@ -12,6 +11,7 @@ import { readRules, writeRules } from "../../../../../runtime/engines/cluster/va
 import { readTokens } from "../../../../../runtime/server/access/token-file.js";
 import { readMark } from "../../../../../storage/guard.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { type Test, t } from "../../../../tap.js";
 
 const READERS: Readonly<Record<string, (folder: string) => unknown>> = {
   "cluster.json": (folder) => readShape(folder, {}),

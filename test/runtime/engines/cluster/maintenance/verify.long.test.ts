@@ -1,7 +1,6 @@
 /** Verify: what is compared, what is excused, and a cluster that is written all the time. */
 
 import { join } from "node:path";
-import t from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
@@ -9,6 +8,7 @@ import { readShape } from "../../../../../runtime/engines/cluster/data-folder/cl
 import { verifyFolder } from "../../../../../runtime/engines/cluster/maintenance/verify.js";
 import { Load } from "../../../../crash/load.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
 import { copyOf, diverge, fileOf, flip, makeTemplate, QUICK, task } from "./damaged-cluster.js";
 
 const template = await makeTemplate(t);
@@ -105,7 +105,10 @@ t.test("a damaged coordinator is named, with what to do", async (t) => {
   const data = copyOf(t, template);
   flip(fileOf(data, "c1"), "deletion-of-nothing");
   const { nodes } = await verifyFolder(data, task());
-  t.match(nodes, [{ node: "c1", whole: false, damages: [{ code: "corrupt-log" }], next: /`ayes repair c1`/ }]);
+  t.match(
+    nodes.filter(({ whole }) => !whole),
+    [{ node: "c1", damages: [{ code: "corrupt-log" }], next: /`ayes repair c1`/ }],
+  );
   await using cluster = await open({ data });
   const [c1] = (await cluster.status()).nodes;
   t.match(c1, { id: "c1", state: "gave-up" }, "it opens without that one, to be read and repaired");

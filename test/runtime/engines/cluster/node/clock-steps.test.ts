@@ -1,9 +1,9 @@
 /** The time of the day jumps: what is waited for goes on, and what is kept or shown goes by the new time. */
 
-import t, { type Test } from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { dateBy, PausableClock, SystemClock } from "../../../../../runtime/engines/cluster/node/clock.js";
+import { type Test, t } from "../../../../tap.js";
 
 const HOUR = 60 * 60 * 1000;
 

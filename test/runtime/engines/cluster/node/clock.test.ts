@@ -1,9 +1,9 @@
 /** The system clock has one alarm, which can be postponed, brought forward and cancelled. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { SystemClock } from "../../../../../runtime/engines/cluster/node/clock.js";
+import { t } from "../../../../tap.js";
 
 const HOUR = 60 * 60 * 1000;
 

@@ -1,6 +1,5 @@
 /** Crash plans: the point, the transaction, the n-th time. */
 
-import t from "tap";
 import type { Message } from "../../../../../actors/message.js";
 import type { Output } from "../../../../../actors/protocol.js";
 import type { LogRecord } from "../../../../../actors/record.js";
@@ -8,6 +7,7 @@ import { CRASH_POINTS, type CrashPoint } from "../../../../../runtime/api/cluste
 import { FaultPlan } from "../../../../../runtime/engines/cluster/node/fault-plan.js";
 import { pointsOf } from "../../../../../runtime/validation/crash-points.js";
 import { concluded, decided, prepared } from "../../../../contract/records.js";
+import { t } from "../../../../tap.js";
 import { vote } from "./stage.js";
 
 function output(records: LogRecord[], ...bodies: Message[]): Output {

@@ -1,7 +1,6 @@
 /** On a real disk that is slow or refuses to flush: no vote and no answer precedes its flush, and nothing is lost. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t, { type Test } from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { readStores, storeViolations } from "../../../../../cli/prove/torture/stores.js";
 import { until } from "../../../../../cli/terminal/polling.js";
@@ -11,6 +10,7 @@ import { open } from "../../../../../runtime/client.js";
 import { violations } from "../../../../crash/invariants.js";
 import { Load } from "../../../../crash/load.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { type Test, t } from "../../../../tap.js";
 import { afflict, compileFaultyDisk } from "./faulty-disk.js";
 
 const SLOW_MS = 150;

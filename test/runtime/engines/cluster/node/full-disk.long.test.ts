@@ -2,7 +2,6 @@
 
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { COPIES } from "../../../../../actors/disk-space.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../../runtime/api/errors.js";
@@ -11,6 +10,7 @@ import { open } from "../../../../../runtime/client.js";
 import { fileOf } from "../../../../../storage/lmdb/environment.js";
 import { sample } from "../../../../sample.js";
 import { fillUp, noDisk, smallDisk } from "../../../../small-disk.js";
+import { type Test, t } from "../../../../tap.js";
 
 type Way = {
   write(cluster: Cluster, name: string, text: string): Promise<Result>;

@@ -1,9 +1,9 @@
 /** The turn: persist, then send; and nothing at all after a failure or a crash. */
 
-import t from "tap";
 import type { Message } from "../../../../../actors/message.js";
 import type { Check } from "../../../../../actors/transaction.js";
 import { MemoryDisk } from "../../../../../storage/memory-disk.js";
+import { t } from "../../../../tap.js";
 import { begin, decide, prepare, Stage, vote } from "./stage.js";
 
 t.test("whatever is promised, decided, applied or given up is durable before anybody hears of it", async (t) => {

@@ -1,9 +1,9 @@
 /** The mailbox: order, epochs that are over, and its bound. */
 
-import t from "tap";
 import type { Message } from "../../../../../actors/message.js";
 import { Mailbox } from "../../../../../runtime/engines/cluster/node/mailbox.js";
 import { ack, envelope } from "../../../../contract/links.js";
+import { t } from "../../../../tap.js";
 
 const CAPACITY = 100_000;
 

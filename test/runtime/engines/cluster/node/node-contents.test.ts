@@ -2,7 +2,6 @@
 
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { fileKey, markKey } from "../../../../../actors/data/file.js";
 import { LockTable } from "../../../../../actors/locks.js";
 import type { Output } from "../../../../../actors/protocol.js";
@@ -12,6 +11,7 @@ import { NodeContents } from "../../../../../runtime/engines/cluster/node/node-c
 import { contentsFolder, FolderContents, stagedFolder } from "../../../../../storage/contents/contents.js";
 import { openLmdb } from "../../../../../storage/lmdb/lmdb.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { type Test, t } from "../../../../tap.js";
 
 const DIGEST = "cd".repeat(32);
 const ROW = fileKey("a");

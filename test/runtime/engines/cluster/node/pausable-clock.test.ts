@@ -1,8 +1,8 @@
 /** A clock that stands: what rings meanwhile, and where time goes on. */
 
-import t from "tap";
 import type { Clock } from "../../../../../runtime/engines/cluster/node/clock.js";
 import { dateBy, PausableClock } from "../../../../../runtime/engines/cluster/node/clock.js";
+import { t } from "../../../../tap.js";
 
 /** Time that is moved by hand. */
 class Sundial implements Clock {

@@ -3,12 +3,12 @@
 import { once } from "node:events";
 import { serialize } from "node:v8";
 import { MessageChannel } from "node:worker_threads";
-import t from "tap";
 import type { Begin, Envelope, Message } from "../../../../../actors/message.js";
 import type { Check, Operation } from "../../../../../actors/transaction.js";
 import { prepareOf, requestOf } from "../../../../../actors/two-phase/vote-count.js";
 import { hearFrom, PortSender } from "../../../../../runtime/engines/cluster/node/transport/port.js";
 import { envelope } from "../../../../contract/links.js";
+import { t } from "../../../../tap.js";
 
 const VALUES = ['"x"', "", "é\ud800", new Uint8Array([0, 255])];
 
@@ -162,7 +162,7 @@ t.test("an envelope that cannot be copied does not corrupt later envelopes", asy
   const uncopyable = { kind: "lapsed", callback: () => undefined } as Message;
   const received = await receivedAfter((sender) => {
     sender.send(before);
-    t.throws(() => sender.send({ ...after, bodies: [prepare, uncopyable] }));
+    t.throws(() => sender.send({ ...after, bodies: [prepare, uncopyable] }), { name: "DataCloneError" });
     sender.send(after);
   });
   t.strictSame(received, [before, after]);

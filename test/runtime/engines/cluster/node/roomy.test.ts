@@ -2,8 +2,8 @@
 
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import t from "tap";
 import { roomy } from "../../../../../runtime/engines/cluster/node/hosts/thread.js";
+import { t } from "../../../../tap.js";
 
 /** Tells how much memory the thread has for new objects. */
 const PROGRAM = `

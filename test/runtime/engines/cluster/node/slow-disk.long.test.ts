@@ -1,7 +1,6 @@
 /** Disks that take long to flush: nobody is taken for dead, and nobody asks, sends or gives up again and again for it. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
@@ -10,6 +9,7 @@ import type { NodeStatus } from "../../../../../runtime/api/cluster/status.js";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { open } from "../../../../../runtime/client.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
 import { afflict, compileFaultyDisk } from "./faulty-disk.js";
 
 /** Longer than the default time-outs of nodes. */

@@ -3,7 +3,6 @@
  * than a write waits. `merely-late.test.ts` does the same with each kind of message, in simulation.
  */
 
-import t, { type Test } from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
@@ -11,6 +10,7 @@ import { open } from "../../../../../runtime/client.js";
 import { startParticipant } from "../../../../../runtime/server/replica-server.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { type Test, t } from "../../../../tap.js";
 
 const QUICK = { resendAfterMs: 50, inquireAfterMs: 50 };
 const SLOW_MS = 150;

@@ -2,8 +2,8 @@
 
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import t from "tap";
 import { WriteGate } from "../../../../../runtime/engines/cluster/node/hosts/write-gate.js";
+import { t } from "../../../../tap.js";
 
 const MODULE = new URL("../../../../../runtime/engines/cluster/node/hosts/write-gate.js", import.meta.url).href;
 

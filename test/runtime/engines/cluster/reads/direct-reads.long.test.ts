@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
-import t, { type Test } from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { type Cluster, type OpenOptions, open, type SharedCluster } from "../../../../../runtime/client.js";
 import { sample } from "../../../../sample.js";
+import { type Test, t } from "../../../../tap.js";
 import {
   COUNTERS,
   copiesOf,

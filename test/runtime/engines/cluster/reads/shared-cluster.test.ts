@@ -2,7 +2,6 @@
 
 import { once } from "node:events";
 import { MessageChannel, Worker } from "node:worker_threads";
-import t, { type Test } from "tap";
 import { PATIENCE_MS, until } from "../../../../../cli/terminal/polling.js";
 import {
   attach,
@@ -13,6 +12,7 @@ import {
   type SharedCluster,
 } from "../../../../../runtime/client.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
+import { type Test, t } from "../../../../tap.js";
 import type { Findings, SharerData } from "./sharer.js";
 
 async function opened(t: Test, options: OpenOptions = {}): Promise<Cluster> {

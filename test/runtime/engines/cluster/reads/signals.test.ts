@@ -1,9 +1,9 @@
 /** What a replica shows the other threads of its program is never ahead of what they can read. */
 
-import t from "tap";
 import type { LogRecord } from "../../../../../actors/record.js";
 import { placeOf, Signals, SignalWriter } from "../../../../../runtime/engines/cluster/node/signals.js";
 import { concluded, prepared, put } from "../../../../contract/records.js";
+import { t } from "../../../../tap.js";
 
 const turnOf = (record: LogRecord, ...keys: string[]) => {
   return { records: [{ record, forced: true }], writes: keys.map((key) => put(key, '"v"')) };

@@ -1,11 +1,11 @@
 /** A program that counts the votes itself: what it was told stays true, whichever node dies meanwhile. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Result } from "../../../../../runtime/api/operations.js";
 import { sample } from "../../../../sample.js";
+import { t } from "../../../../tap.js";
 import { opened } from "../validators/ruled-cluster.js";
 
 const VICTIMS = ["c1", "n2", "c1", "n3"];

@@ -1,10 +1,10 @@
 /** What a program does with the parts of a joint commit when nobody says how that has ended. */
 
-import t from "tap";
 import type { OutcomeReport } from "../../../../../actors/message.js";
 import { jointCommits } from "../../../../../runtime/engines/cluster/routing/joint-commits.js";
 import type { Demand } from "../../../../../runtime/engines/cluster/routing/router.js";
 import { VoteCounter } from "../../../../../runtime/engines/cluster/routing/vote-counter.js";
+import { t } from "../../../../tap.js";
 
 const demand = (txn: string): Demand => ({
   ...{ txn, protocol: "2pc", deadlineMs: 100, fresh: true },

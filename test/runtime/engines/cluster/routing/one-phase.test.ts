@@ -1,9 +1,9 @@
 /** With one replica a commit takes one phase, whatever restarts, and both phases where people want to see them. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { type NodeStatus, open, type TraceSummary } from "../../../../../runtime/client.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
 
 t.test("one message there, one flush, one message back", async (t) => {
   await using cluster = await open({ temporary: true, replicas: 1, trace: true, chaos: true });

@@ -1,8 +1,8 @@
 /** ONE5: a program asks the only replica itself, so its commits need no other node, and nothing is lost when that one dies. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
+import { t } from "../../../../tap.js";
 import { COMMITTED, opened } from "../validators/ruled-cluster.js";
 
 t.test("a coordinator that hangs holds up nothing", async (t) => {

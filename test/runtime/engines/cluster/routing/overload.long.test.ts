@@ -1,9 +1,9 @@
 /** Too much at once is refused at once: by the router as a whole, and for a node that takes nothing any more. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { asAyesError } from "../../../../../runtime/api/errors.js";
 import { open } from "../../../../../runtime/client.js";
+import { t } from "../../../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 2, chaos: true, hosts: "processes" });
 t.teardown(() => cluster.close());

@@ -1,6 +1,5 @@
 /** An id is executed once, however many others have come since; and no fast clock keeps others from writing. */
 
-import t, { type Test } from "tap";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Why } from "../../../../../runtime/api/errors.js";
 import { connect, open } from "../../../../../runtime/client.js";
@@ -8,6 +7,7 @@ import { newId } from "../../../../../runtime/encoding/ids.js";
 import { underFreshId } from "../../../../../runtime/encoding/results.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
 import { sample } from "../../../../sample.js";
+import { type Test, t } from "../../../../tap.js";
 
 const SHORT = { settings: { retainedOutcomes: 20 } };
 

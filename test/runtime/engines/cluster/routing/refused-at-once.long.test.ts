@@ -1,6 +1,6 @@
 /** A program that tries again at once, in a loop, still hears when the node is back. */
 
-import t from "tap";
+import { t } from "../../../../tap.js";
 import { aged, commits, opened, outlive, take } from "../../../transactions/watching.js";
 
 const PATIENCE_MS = 60_000;

@@ -1,8 +1,8 @@
 /** One replica is up and says nothing: whoever has not named it reads elsewhere. */
 
-import t from "tap";
 import { connect, open } from "../../../../../runtime/client.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
+import { t } from "../../../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 3, hosts: "processes", chaos: true });
 const serving = await serve(cluster, { port: 0, chaos: false });

@@ -1,9 +1,9 @@
 /** What a client that counts votes tells the replicas, its coordinator and its program. */
 
-import t from "tap";
 import type { Message, VoteReport } from "../../../../../actors/message.js";
 import type { Why } from "../../../../../actors/transaction.js";
 import { type End, VoteCounter } from "../../../../../runtime/engines/cluster/routing/vote-counter.js";
+import { t } from "../../../../tap.js";
 
 const CONFLICT: Why = { code: "conflict", node: "n2", key: "a" };
 

@@ -1,11 +1,11 @@
 /** Faults that a running cluster is given: a node that stops for a while, a link that is cut or slow; and counts. */
 
-import t from "tap";
 import type { Result } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
 import { spanOf, Tally } from "../../../../../runtime/diagnostics/transaction-counts.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
+import { t } from "../../../../tap.js";
 import { CHAOS } from "../../../server/http/http-session.js";
 
 const cluster = await open({ temporary: true, hosts: "processes", chaos: true });
@@ -67,7 +67,7 @@ t.test("over HTTP, when it is meant", async (t) => {
   t.match(await send("/v1/nodes/n1/pause", {}), { status: 200, body: { node: "n1", paused: true } });
   t.match(await send("/v1/nodes/n1/resume", {}), { status: 200, body: { node: "n1", paused: false } });
   t.match(await (await fetch(`${serving.url}/v1/locks`)).json(), { locks: [] });
-  t.match(await (await fetch(`${serving.url}/v1/nodes/n1/log?limit=1`)).json(), { node: "n1", records: [{}] });
+  t.match(await (await fetch(`${serving.url}/v1/nodes/n1/log?limit=1`)).json(), { node: "n1", records: [Object] });
 });
 
 t.test("refused: a thread cannot be paused, and nothing of it happens without leave", async (t) => {

@@ -4,12 +4,12 @@
  */
 
 import { truncateSync } from "node:fs";
-import t, { type Test } from "tap";
 import { permutations } from "../../../../../cli/prove/exploration/symmetry.js";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import { open } from "../../../../../runtime/client.js";
 import { sample } from "../../../../sample.js";
+import { type Test, t } from "../../../../tap.js";
 import { fileOf, QUICK } from "../maintenance/damaged-cluster.js";
 
 type Orders = {

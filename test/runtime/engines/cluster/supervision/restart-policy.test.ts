@@ -1,7 +1,7 @@
 /** What becomes of a node that ends again and again: some reasons pass, and others need a person. */
 
-import t from "tap";
 import { fateOf } from "../../../../../runtime/engines/cluster/supervision/restart-policy.js";
+import { t } from "../../../../tap.js";
 
 /** One that has ended twenty times in twenty seconds. */
 const often = {

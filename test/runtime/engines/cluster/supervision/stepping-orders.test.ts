@@ -1,9 +1,9 @@
 /** Stepping one transaction among others: who passes, what goes first, and what is refused. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
+import { t } from "../../../../tap.js";
 import { reasonOf } from "../validators/people.js";
 import { COMMITTED, opened } from "../validators/ruled-cluster.js";
 import { holds, idOf, letGo, lockedAt } from "./steps.js";

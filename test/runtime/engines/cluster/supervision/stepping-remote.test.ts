@@ -1,6 +1,5 @@
 /** Stepping over a link, over HTTP, and at the prompt. */
 
-import t from "tap";
 import { embedded } from "../../../../../cli/statements/link.js";
 import { parse } from "../../../../../cli/statements/parsing/parse.js";
 import { exitCode, jsonLines, type Reply, textOf } from "../../../../../cli/statements/reply.js";
@@ -8,6 +7,7 @@ import { type Request, Session } from "../../../../../cli/statements/session.js"
 import { until } from "../../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../../cli/terminal/values.js";
 import { viewOf } from "../../../../../cli/terminal/view.js";
+import { t } from "../../../../tap.js";
 import { CHAOS, HttpSession } from "../../../server/http/http-session.js";
 import { linked } from "../../remote/link-session.js";
 import { COMMITTED } from "../validators/ruled-cluster.js";
@@ -121,5 +121,6 @@ t.test("words", async (t) => {
   ] as const) {
     t.same(parse(text), [statement], text);
   }
-  for (const text of ["step 0", "step off now", "step 3 4", "step {}"]) t.throws(() => parse(text), text);
+  for (const text of ["step 0", "step off now", "step 3 4", "step {}"])
+    t.throws(() => parse(text), { name: "Problem" }, text);
 });

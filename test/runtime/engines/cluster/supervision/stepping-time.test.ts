@@ -1,8 +1,8 @@
 /** Stepping, deaths and time: what is held dies with its node, what is in doubt stays so, and no patience ends. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
+import { t } from "../../../../tap.js";
 import { COMMITTED, opened } from "../validators/ruled-cluster.js";
 import { heldAt, holds, idOf, kindsIn, letGo } from "./steps.js";
 

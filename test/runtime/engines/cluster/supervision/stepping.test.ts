@@ -1,7 +1,7 @@
 /** Commits by hand: what waits, what each release does, and what is true in between. */
 
-import t from "tap";
 import { sample } from "../../../../sample.js";
+import { t } from "../../../../tap.js";
 import { COMMITTED, opened } from "../validators/ruled-cluster.js";
 import { holds, kindsIn, letGo, lockedAt } from "./steps.js";
 

@@ -2,7 +2,6 @@
 
 import { cpSync, existsSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
 import { SETTINGS } from "../../../../../actors/timeouts.js";
 import { nodeOf } from "../../../../../cli/prove/torture/nodes.js";
 import { until } from "../../../../../cli/terminal/polling.js";
@@ -15,6 +14,7 @@ import type { NodeSpec } from "../../../../../runtime/engines/cluster/node/node-
 import { Supervisor } from "../../../../../runtime/engines/cluster/supervision/supervisor.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { type Test, t } from "../../../../tap.js";
 
 const SPEC: NodeSpec = {
   cluster: "abc",

@@ -1,10 +1,10 @@
 /** What an operator is told of nodes and transactions: each thing once, by the same names. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { open } from "../../../../../runtime/client.js";
 import { OperatorLog } from "../../../../../runtime/engines/cluster/tracing/operator-log.js";
+import { t } from "../../../../tap.js";
 
 t.test("a node that dies and comes back, and one that is kept down", async (t) => {
   const told: LogEntry[] = [];

@@ -1,9 +1,9 @@
 /** A restarted node logs what it has replayed, and what it does about each unfinished transaction. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Log } from "../../../../../runtime/api/log.js";
 import { open } from "../../../../../runtime/client.js";
+import { t } from "../../../../tap.js";
 
 t.test("a participant in doubt, and then its coordinator", async (t) => {
   const lines: string[] = [];

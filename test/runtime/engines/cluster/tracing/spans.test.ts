@@ -1,10 +1,10 @@
 /** Each transaction is a span below that of its caller, with its phases below it: in this program, and over HTTP. */
 
 import { context, trace } from "@opentelemetry/api";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
+import { t } from "../../../../tap.js";
 import { COMMITTED } from "../validators/ruled-cluster.js";
 import { type KeptSpan, keepSpans } from "./span-keeper.js";
 

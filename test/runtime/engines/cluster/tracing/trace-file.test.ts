@@ -2,11 +2,11 @@
 
 import { appendFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import type { Life, Step } from "../../../../../runtime/api/cluster/tracing.js";
 import { TraceBook } from "../../../../../runtime/engines/cluster/tracing/trace-book.js";
 import { livesIn } from "../../../../../runtime/engines/cluster/tracing/trace-file.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
 
 const asked = (txn: string, value: string): Step["inputs"][number] => {
   const body = { kind: "begin", protocol: "2pc", txn, operations: [{ op: "put", key: txn, value }], checks: [] };

@@ -1,9 +1,9 @@
 /** A trace tells how a transaction ended, and not what a person has forced. */
 
-import t from "tap";
 import type { LogRecord } from "../../../../../actors/record.js";
 import { provenStep, summaryOf } from "../../../../../runtime/engines/cluster/tracing/trace-summary.js";
 import { concluded, prepared } from "../../../../contract/records.js";
+import { t } from "../../../../tap.js";
 
 const NODES = ["c1", "n1", "n2"];
 const about = { txn: "t1", attempt: 1 };

@@ -1,8 +1,8 @@
 /** A trace is named by what its transaction did, and the transactions of workers are hidden unless they are asked for. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
+import { t } from "../../../../tap.js";
 
 t.test("the list names what the application did, and hides what a worker did", async (t) => {
   const app = await open({ temporary: true, replicas: 1, trace: true });

@@ -1,12 +1,12 @@
 /** Traces have whole transactions, the same ones at all nodes, and slow nothing down for long. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { TraceEvent } from "../../../../../runtime/api/cluster/tracing.js";
 import { connect, open } from "../../../../../runtime/client.js";
 import { filtered, isAmong, type TraceFilter } from "../../../../../runtime/engines/cluster/node/trace-filter.js";
 import { Tracer } from "../../../../../runtime/engines/cluster/tracing/tracer.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
+import { t } from "../../../../tap.js";
 
 t.test("the latest transactions, filtered, over a link and HTTP too; bad questions are refused", async (t) => {
   const cluster = await open({ temporary: true, trace: true, chaos: true });

@@ -1,6 +1,5 @@
 /** Votes by people over a link, over HTTP, and at the prompt. */
 
-import t from "tap";
 import { ballotsText } from "../../../../../cli/statements/families/ballots.js";
 import { jsonLine } from "../../../../../cli/statements/json.js";
 import { embedded } from "../../../../../cli/statements/link.js";
@@ -10,6 +9,7 @@ import { type Request, Session } from "../../../../../cli/statements/session.js"
 import { until } from "../../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../../cli/terminal/values.js";
 import { viewOf } from "../../../../../cli/terminal/view.js";
+import { t } from "../../../../tap.js";
 import { HttpSession } from "../../../server/http/http-session.js";
 import { linked } from "../../remote/link-session.js";
 import { COMMITTED, vetoed } from "./ruled-cluster.js";
@@ -41,7 +41,13 @@ t.test("over a link", async (t) => {
   const proposed = link.transact(operations, { id: "l", checks, ...LONG });
   await oneWaits();
   const [ballot] = await link.ballots("n2");
-  t.match(ballot, { txn: "l", node: "n2", operations: operations.slice(0, 1), checks, leftMs: Number });
+  t.match(ballot, {
+    txn: "l",
+    node: "n2",
+    operations: [operations[0], { key: "l2" }, { path: "l3.txt" }],
+    checks,
+    leftMs: Number,
+  });
   t.same(ballot?.operations.slice(1).map(bytesIn), ["00ff", Buffer.from("small").toString("hex")]);
   await t.rejects(link.ballots("n9"), { code: "no-such-node" });
   await t.rejects(link.castVote("l", "n1", true), { code: "not-waiting" });

@@ -1,10 +1,10 @@
 /** Votes by people while nodes, coordinators and programs restart. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { open } from "../../../../../runtime/client.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
 import { LONG, PERSON, reasonOf, waiting, withPeople } from "./people.js";
 import { COMMITTED, opened } from "./ruled-cluster.js";
 

@@ -1,7 +1,7 @@
 /** Votes by people: the transactions that wait, the effect of answers, and missing answers. */
 
-import t from "tap";
 import { sample } from "../../../../sample.js";
+import { t } from "../../../../tap.js";
 import { LONG, reasonOf, waiting, withPeople } from "./people.js";
 import { COMMITTED, opened, vetoed } from "./ruled-cluster.js";
 

@@ -1,9 +1,9 @@
 /** Small clusters with constraints, and what comes of them. */
 
-import type { Test } from "tap";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import { open } from "../../../../../runtime/client.js";
+import type { Test } from "../../../../tap.js";
 
 export const COMMITTED = { outcome: "committed" } as const;
 

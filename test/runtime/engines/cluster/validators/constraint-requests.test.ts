@@ -1,9 +1,9 @@
 /** Constraints as they are asked for: over a link and HTTP, beside validators, and what is refused. */
 
-import t from "tap";
 import type { ConstraintRules } from "../../../../../runtime/api/cluster/constraints.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
+import { t } from "../../../../tap.js";
 import { COMMITTED, opened, violated } from "./constrained.js";
 
 t.test("over a link and HTTP it is the same", async (t) => {

@@ -1,7 +1,7 @@
 /** A rule for many keys is compared with them beside the writes of others, and holds for those, too. */
 
-import t from "tap";
 import { open } from "../../../../../runtime/client.js";
+import { t } from "../../../../tap.js";
 
 const KEYS = 5000;
 

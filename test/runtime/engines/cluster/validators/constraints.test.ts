@@ -1,11 +1,11 @@
 /** Constraints on real clusters: under both protocols, under load, over crashes and restarts. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Result } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
 import { COMMITTED, opened, violated } from "./constrained.js";
 
 for (const protocol of sample(["2pc", "3pc"] as const, { first: 1 })) {
@@ -55,8 +55,8 @@ t.test("a constraint outlives nodes and programs", async (t) => {
   t.same(await again.constraints(), [{ prefix: "a/", min: 0 }]);
   t.match(await again.put("a/1", -1), violated("a/1", "min 0 on a/"));
   t.same(await again.keys(), [], "it is no key of a user");
-  t.match(await again.verify(), { whole: true, nodes: [{}, { keys: 0 }, { keys: 0 }] });
-  t.match((await again.status()).nodes, [{}, { details: { keys: 0 } }, {}]);
+  t.match(await again.verify(), { whole: true, nodes: [Object, { keys: 0 }, { keys: 0 }] });
+  t.match((await again.status()).nodes, [Object, { details: { keys: 0 } }, Object]);
 });
 
 t.test("a replica that comes back to an up-set judges by what changed meanwhile, alone too", async (t) => {

@@ -1,9 +1,9 @@
 /** Small clusters whose votes are ruled, and what comes of it. */
 
-import type { Test } from "tap";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { OpenOptions } from "../../../../../runtime/api/cluster/open-options.js";
 import { open } from "../../../../../runtime/client.js";
+import type { Test } from "../../../../tap.js";
 
 /** A cluster of two replicas that ends with its test. */
 export async function opened(t: Test, options: OpenOptions): Promise<Cluster> {

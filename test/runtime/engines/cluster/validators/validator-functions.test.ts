@@ -1,10 +1,10 @@
 /** Functions that vote, in threads and in processes: what they see, how they say no, and what becomes of late answers. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Proposal } from "../../../../../runtime/api/operations.js";
 import { sample } from "../../../../sample.js";
+import { t } from "../../../../tap.js";
 import { COMMITTED, opened, vetoed } from "./ruled-cluster.js";
 
 for (const hosts of sample(["threads", "processes"] as const)) {

@@ -2,11 +2,11 @@
 
 import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import type { Rule } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { sealText } from "../../../../../storage/codec.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
 import { COMMITTED, opened, vetoed } from "./ruled-cluster.js";
 
 t.test("what is refused changes nothing", async (t) => {

@@ -2,13 +2,13 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Cluster } from "../../../../../runtime/api/cluster/cluster.js";
 import type { Rule } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import { t } from "../../../../tap.js";
 import { COMMITTED, opened, vetoed } from "./ruled-cluster.js";
 
 for (const hosts of sample(["threads", "processes"] as const, { first: 1 })) {

@@ -1,12 +1,12 @@
 /** New databases on one PostgreSQL server, for tests of where the tables of Ayes are. */
 
 import { Pool, type PoolConfig } from "pg";
-import type { Test } from "tap";
 import type { Log } from "../../../../../runtime/api/log.js";
 import { join, postgres } from "../../../../../runtime/client.js";
 import { runAyes } from "../../../../cli/ayes.js";
 import { PostgresServer } from "../../../../servers/postgres-server.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
+import type { Test } from "../../../../tap.js";
 
 export const TABLES = [
   "ayes_changes",

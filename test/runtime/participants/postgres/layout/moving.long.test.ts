@@ -1,10 +1,10 @@
 /** `ayes migrate --schema` moves existing tables, and no process can start a second installation in their place. */
 
-import t from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import { type AyesError, join, postgres } from "../../../../../runtime/client.js";
 import { newId } from "../../../../../runtime/encoding/ids.js";
 import { NO_POSTGRES } from "../../../../servers/postgres-server.js";
+import { t } from "../../../../tap.js";
 import { NO_HISTORY, released } from "../../../released.js";
 import { firstJob, startDatabases, TABLES } from "./databases.js";
 
@@ -60,11 +60,11 @@ t.test("PostgreSQL", { skip: NO_POSTGRES || NO_HISTORY }, async (t) => {
     for (const app of busy) await app.put("a", 1);
     t.match(await db.ayes("migrate --schema ayes"), { code: 0 });
     for (const app of [...idle, ...busy]) {
-      await t.rejects(app.put("a", 2));
-      await t.rejects(app.send("mails", 1));
+      await t.rejects(app.put("a", 2), /ayes_|moved to the schema/);
+      await t.rejects(app.send("mails", 1), /ayes_|moved to the schema/);
       await app.close();
     }
-    await t.rejects(old.join({ db: old.postgres(db.pool) }, options));
+    await t.rejects(old.join({ db: old.postgres(db.pool) }, options), /without its table/);
     const message = /moved to the schema "ayes".*Pass \{ schema: "ayes" \}/;
     await t.rejects(db.join(), { code: "invalid", message });
     await t.rejects(db.join("public"), { code: "invalid", message });

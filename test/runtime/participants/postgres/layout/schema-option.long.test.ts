@@ -2,12 +2,12 @@
 
 import { createPool } from "mysql2/promise";
 import { Pool } from "pg";
-import t from "tap";
 import type { LogEntry } from "../../../../../runtime/api/log.js";
 import { type AyesError, connect, join, mysql, open, pglite, postgres, sqlite } from "../../../../../runtime/client.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 import { NO_PGLITE, newPglite } from "../../../../servers/pglite-folder.js";
 import { NO_POSTGRES } from "../../../../servers/postgres-server.js";
+import { t } from "../../../../tap.js";
 import { firstJob, startDatabases, TABLES } from "./databases.js";
 
 t.test("other databases and unusable names are refused", async (t) => {

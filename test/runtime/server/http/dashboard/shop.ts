@@ -1,8 +1,8 @@
 /** An application with something for the dashboard to show, and a client for the dashboard's HTTP API. */
 
-import type { Test } from "tap";
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { Store } from "../../../../../runtime/client.js";
+import { startsWith, type Test } from "../../../../tap.js";
 
 export type Shop = Pick<Store, "put" | "get" | "send" | "queue" | "work" | "dashboard">;
 
@@ -54,7 +54,7 @@ export async function checkReads(t: Test, ask: Ask): Promise<void> {
     "/v1/jobs/mails?error=elsewhere": { jobs: { length: 0 } },
     "/v1/counts/reports": { delayed: 1 },
     "/v1/schedules": { schedules: [] },
-    "/v1/scan?prefix=orders/": { entries: [{ key: "orders/7", value: { total: 70 } }] },
+    "/v1/scan?prefix=orders/": { entries: startsWith([{ key: "orders/7", value: { total: 70 } }]) },
     "/v1/keys/orders/7": { value: { total: 70 } },
     "/v1/doubt": { doubts: [] },
     "/metrics": /^ayes_jobs_failed\{queue="mails"\} 1$/m,
