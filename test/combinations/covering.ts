@@ -5,7 +5,7 @@ import { allConfigurations, type Configuration, DIMENSIONS, type Dimension } fro
 import { refusalOf } from "./model.js";
 import { queueScenariosOf } from "./queues/scenarios.js";
 import type { QueueScenario } from "./queues/scene.js";
-import { type Scenario, scenariosOf } from "./scenarios.js";
+import { CALLERS, type Scenario, scenariosOf } from "./scenarios.js";
 
 const NAMES = Object.keys(DIMENSIONS) as Dimension[];
 
@@ -35,7 +35,7 @@ const PAIRS_WITH_KEYS: readonly Dimension[][] = [
 ];
 
 /** One configuration of this many runs a scenario. A scenario in a job takes about three times as much processor time. */
-const TURNS = { transaction: 5, "job.transaction": 15 };
+const TURNS = { transaction: 10, "job.transaction": 15, queue: 3 };
 const DEMANDING: Scenario = { number: 0, touches: "everything", ending: "commit", caller: "job.transaction" };
 
 /** Whether Ayes commits a function that touches everything. A refusal would hide what the other values of a configuration do. */
@@ -55,29 +55,34 @@ export function coveringArray(): Configuration[] {
 export type Plan = { configuration: Configuration; scenarios: Scenario[]; queueScenarios: QueueScenario[] };
 
 /**
- * Lists what CI runs. Every configuration runs the scenarios that touch everything. The configurations take turns at the other
+ * Lists what CI runs. Every configuration runs the scenarios that `isAlwaysRun` names. The configurations take turns at the other
  * scenarios, so 15 consecutive seeds run every scenario everywhere. If the turns of a seed miss a label, the first configuration
  * with that label runs the scenario too.
  */
 export function plansOfCi(): Plan[] {
   const turns = coveringArray().map((configuration, place) => {
     const all = scenariosOf(configuration);
-    const own = Object.entries(TURNS).flatMap(([caller, stride]) => {
+    const own = CALLERS.flatMap((caller) => {
+      const stride = TURNS[caller];
       const called = all.filter((one) => one.caller === caller);
       return sample(called, { stride, first: place % stride });
     });
     return { configuration, all, own };
   });
   const staged = new Set(turns.flatMap(({ configuration, own }) => own.flatMap((one) => labelsOf(configuration, one))));
-  return turns.map(({ configuration, all, own }) => {
+  return turns.map(({ configuration, all, own }, place) => {
     const scenarios = all.filter((one) => {
       const before = staged.size;
       for (const label of labelsOf(configuration, one)) staged.add(label);
-      // Scenario 0 is the first use of the databases, during which play.ts exhausts the pool for longer.
-      return staged.size > before || one.number === 0 || one.touches === "everything" || own.includes(one);
+      return staged.size > before || isAlwaysRun(one) || own.includes(one);
     });
-    return { configuration, scenarios, queueScenarios: queueScenariosFor(configuration, staged) };
+    return { configuration, scenarios, queueScenarios: queueScenariosFor(configuration, place, staged) };
   });
+}
+
+function isAlwaysRun({ number, touches, ending, caller }: Scenario): boolean {
+  // Scenario 0 is the first use of the databases, during which play.ts exhausts the pool for longer.
+  return number === 0 || (touches === "everything" && (caller === "transaction" || ending === "commit"));
 }
 
 /** Lists what a scenario must meet under every seed. A scenario in a job is expensive, so it has only one label. */
@@ -93,20 +98,25 @@ function labelsOf(configuration: Configuration, { number, caller }: Scenario): s
 }
 
 /**
- * A scenario of queues that writes rows runs everywhere. Any other depends only on where the jobs are, so it runs in the first
- * configuration that keeps them with an engine, a library or a setting, and a scenario that does not wait also with a pair of these.
+ * A scenario of queues runs in the first configuration that keeps the jobs with an engine, a library or a setting. A scenario that
+ * does not wait also runs with each pair of these. If it writes rows, it depends on the other dimensions too, so all configurations
+ * take turns at it.
  */
-function queueScenariosFor(configuration: Configuration, staged: Set<string>): QueueScenario[] {
+function queueScenariosFor(configuration: Configuration, place: number, staged: Set<string>): QueueScenario[] {
   const { entry, keys, second, database, library, pool } = configuration;
   const settings = NAMES.filter((name) => name !== "second").map((name) => `${name}=${configuration[name]}`);
   const elsewhere = [keys === "second" ? second : entry];
   const labels = keys === "first" ? [...settings, `${database} ${pool}`] : elsewhere;
   const pairs = keys === "first" ? [...settings.map((one) => `${database} ${one}`), `${library} ${pool}`] : [];
   const all = queueScenariosOf(configuration);
-  const needed = all.filter(({ title, writesRows, waits }) => {
+  const writing = all.filter(({ writesRows, waits }) => writesRows && !waits);
+  // The first scenario can be the first use of jobs, which check.ts tests in every configuration.
+  const own = [all[0], ...sample(writing, { stride: TURNS.queue, first: place % TURNS.queue })];
+  const needed = all.filter((scenario) => {
+    const { title, waits } = scenario;
     const before = staged.size;
     for (const label of waits ? labels : [...labels, ...pairs]) staged.add(`${title} ${label}`);
-    return staged.size > before || (writesRows && !waits);
+    return staged.size > before || own.includes(scenario);
   });
   return takesAll ? all : needed;
 }

@@ -1,6 +1,6 @@
-/** The job workload on a cluster, alone and with a database. */
+/** The job workload on a cluster. */
 
 import { t } from "../tap.js";
 import { testSetups } from "./short-runs.js";
 
-testSetups(t, ["cluster", "cluster-postgres"]);
+testSetups(t, ["cluster"]);

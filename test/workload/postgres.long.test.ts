@@ -1,6 +1,6 @@
-/** The job workload on PostgreSQL, with a driver and through an ORM. */
+/** The job workload on PostgreSQL, alone and with a cluster. CI runs this file on two versions of PostgreSQL. */
 
 import { t } from "../tap.js";
 import { testSetups } from "./short-runs.js";
 
-testSetups(t, ["postgres", "drizzle"]);
+testSetups(t, ["postgres", "cluster-postgres"]);
