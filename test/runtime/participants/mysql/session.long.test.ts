@@ -1,9 +1,9 @@
 /** What the cases in combinations/sessions cannot compare with a plain transaction: refusals, short timeouts and large messages. */
 
 import { createPool, type Pool, type PoolConnection } from "mysql2/promise";
-import type { Test } from "tap";
 import { join, mysql } from "../../../../runtime/client.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
+import type { Test } from "../../../tap.js";
 import { t } from "../../../tap.js";
 import { PlainStore } from "../memory-participant.js";
 
