@@ -3,7 +3,7 @@
  * time limits can expire on a busy machine. Never add a file that checks invariants: a violation may show in one run of many.
  */
 
-import { relative } from "node:path";
+import { relative, sep } from "node:path";
 
 export const RETRIED: readonly string[] = [
   "test/browser/dashboard.long.test.ts",
@@ -22,5 +22,9 @@ export const RETRIED: readonly string[] = [
 
 /** `file` is the path of a source file or of its compiled form. */
 export function isRetried(file: string): boolean {
-  return RETRIED.includes(relative("", file).replace(/^dist\/(.*)\.m?js$/, "$1.ts"));
+  return RETRIED.includes(
+    relative("", file)
+      .replaceAll(sep, "/")
+      .replace(/^dist\/(.*)\.m?js$/, "$1.ts"),
+  );
 }

@@ -1,7 +1,7 @@
 /** Reads the command line of the test runner, and selects the files to run. README.md describes the options. */
 
-import { existsSync, readdirSync } from "node:fs";
-import { join, relative } from "node:path";
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { shardOf } from "./shard.js";
@@ -30,7 +30,7 @@ const OPTIONS = {
 } as const;
 
 export const USAGE =
-  "usage: npm test -- [FILE... | --long | --examples | --all | --changed [REV]] [--shard K/N] [--every-case] [--list]";
+  "usage: npm test -- [FILE_OR_FOLDER... | --long | --examples | --all | --changed [REV]] [--shard K/N] [--every-case] [--list]";
 
 type Chosen = { file: string; reason?: string };
 /** `chosen` is in the order in which the files begin. `revision` is that of `--changed`. */
@@ -54,7 +54,14 @@ export function selectionOf(args: string[]): Selection {
     if (values.all || (values.changed && !values.long && !values.examples)) return true;
     return values.examples ? isExample(file) : !isExample(file) && file.endsWith(".long.test.ts") === values.long;
   };
-  const files = (named.length > 0 ? named : allFiles().filter(isWanted)).sort();
+  // No shell of Windows expands `*`, so a folder stands for the files that would run without it.
+  const filesOf = (path: string): string[] =>
+    statSync(path).isDirectory()
+      ? allFiles().filter((file) => isWanted(file) && file.startsWith(`${portable(path)}/`))
+      : [path.replaceAll(sep, "/")];
+  const empty = named.filter((path) => filesOf(path).length === 0);
+  if (empty.length > 0) throw new Error(`No test file to run in ${empty.join(", ")}.`);
+  const files = (named.length > 0 ? [...new Set(named.flatMap(filesOf))] : allFiles().filter(isWanted)).sort();
   const ordered = revision === undefined ? longestFirst(files) : affectedAmong(files, revision);
   const chosen = shardOf(ordered, values.shard);
   return { chosen, revision, isNamed: named.length > 0, takesAll: values["every-case"], onlyLists: values.list };
@@ -66,7 +73,12 @@ function allFiles(): string[] {
   );
   // The compiler keeps the output of a source that was deleted.
   const sources = compiled.map((name) => join(ROOT, "test", `${name.slice(0, -3)}.ts`)).filter(existsSync);
-  return [...sources, ...exampleFiles()].map((file) => relative("", file));
+  return [...sources, ...exampleFiles()].map(portable);
+}
+
+/** A path from the working folder, with slashes on every system. */
+function portable(path: string): string {
+  return relative("", path).replaceAll(sep, "/");
 }
 
 function longestFirst(files: readonly string[]): Chosen[] {
@@ -75,9 +87,9 @@ function longestFirst(files: readonly string[]): Chosen[] {
 }
 
 function affectedAmong(files: readonly string[], revision: string): Chosen[] {
-  const tests = files.map((file) => relative(ROOT, file));
+  const tests = files.map((file) => relative(ROOT, file).replaceAll(sep, "/"));
   return affectedTests(ROOT, revision, tests).map(({ file, reason }) => ({
-    file: relative("", join(ROOT, file)),
+    file: portable(join(ROOT, file)),
     reason,
   }));
 }

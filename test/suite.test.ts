@@ -147,6 +147,26 @@ t.test("AYES_TEST_DATABASE skips the tests of the other databases", async (t) =>
   t.match(misspelled.stderr, contains('AYES_TEST_DATABASE is "postgre", but it must be one of postgres, '));
 });
 
+t.test("a folder stands for its test files, so that no script needs a shell that expands a pattern", async (t) => {
+  const listed = (...words: string[]): string[] =>
+    runSuite(ROOT, ["--list", ...words])
+      .stdout.trim()
+      .split("\n")
+      .sort();
+  const inPackage = listed("--all").filter((file) => file.startsWith("test/package/"));
+  t.same(listed("test/package/", "--all"), inPackage);
+  t.same(
+    listed("test/package", "test/package/manifest.test.ts"),
+    inPackage.filter((file) => !file.includes(".long.")),
+  );
+  t.match(runSuite(ROOT, ["docs"]), { status: 2, stderr: /No test file to run in docs/ });
+  const { scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  t.notMatch(Object.values(scripts).join("\n"), /\*/);
+  for (const script of [scripts.check, scripts["test:portable"]]) {
+    t.match(runSuite(ROOT, ["--list", ...script.split("npm test -- ")[1].split(" ")]), { status: 0, stderr: "" });
+  }
+});
+
 t.test("a file is named by its source path", async (t) => {
   const { status, stdout } = runSuite(ROOT, ["test/actors/value.test.ts"]);
   t.equal(status, 0);

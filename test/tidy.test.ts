@@ -1,7 +1,7 @@
 /** The style guide that runs: what the compiler cannot hold, this does. */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { basename, dirname, join, normalize } from "node:path";
+import { basename, dirname, join, normalize } from "node:path/posix";
 import { fileURLToPath } from "node:url";
 import { t } from "./tap.js";
 
@@ -304,6 +304,7 @@ t.test("no test uses a loose assertion", async (t) => {
 
 function read(folder: string): Source[] {
   return readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" })
+    .map((name) => name.replaceAll("\\", "/"))
     .filter((name) => /\.tsx?$/.test(name) && !name.endsWith(".d.ts") && !name.includes("node_modules"))
     .map((name) => {
       const text = readFileSync(join(ROOT, folder, name), "utf8");

@@ -1,7 +1,7 @@
 /** The Next.js recipe in a production build, and across hot reloads of the development server. */
 
-import { appendFileSync, cpSync, mkdirSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { appendFileSync, cpSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
 import { describe, expect, test } from "vitest";
 import { NO_POSTGRES } from "../../../servers/postgres-server.js";
 import { checkDashboard } from "../dashboard/check.js";
@@ -19,9 +19,9 @@ import {
 
 const NEXT = [process.execPath, resolve("node_modules/next/dist/bin/next")];
 const LOOPBACK = ["--hostname", "127.0.0.1"];
-/** The recipe's configuration, without the check for upgrades. */
+/** The recipe's configuration, without the check for upgrades. Only the build is told to write a standalone server. */
 const CONFIG = `import recipe from "./recipe.config.mjs";
-export default { ...recipe, agentRules: false, experimental: { agentUpgrade: false } };`;
+export default { ...recipe, output: process.env.OUTPUT, agentRules: false, experimental: { agentUpgrade: false } };`;
 const CHECK_ROUTE = `import { check } from "../../../lib/check";
 export const PUT = async (request: Request) => Response.json(await check(await request.json()));`;
 /** Responds with the version of `lib/ayes.ts`, and with the version that first saw this instance of Ayes. */
@@ -51,7 +51,7 @@ describe.skipIf(NO_POSTGRES)("Next.js", { timeout: 2 * TIMEOUT_MS }, () => {
   test("a production build needs no database, and its route handler sends each job once", async () => {
     const folder = copyRecipe(CHECK_ROUTE);
     // With CI set, Next.js does not install packages that it misses.
-    const unreachable = { CI: "1", DATABASE_URL: `postgres://localhost/none?host=${folder}` };
+    const unreachable = { CI: "1", OUTPUT: "standalone", DATABASE_URL: `postgres://localhost/none?host=${folder}` };
     expect(await run([...NEXT, "build"], unreachable, folder)).toMatchObject({ status: 0 });
     const database = await createDatabase(ORDERS);
     const env = { ...database.env, AYES_URL: await startCluster() };
@@ -67,6 +67,15 @@ describe.skipIf(NO_POSTGRES)("Next.js", { timeout: 2 * TIMEOUT_MS }, () => {
 
     for (const entry of ["join", "connect", "open"])
       expect(await put("extra", entry), entry).toEqual([200, "tea paid"]);
+
+    // Outside the project, the standalone server finds only the files that the build has traced.
+    const deployed = temporaryFolder();
+    cpSync(join(folder, ".next/standalone"), deployed, { recursive: true, verbatimSymlinks: true });
+    const [server = ""] = readdirSync(deployed, { recursive: true, encoding: "utf8" }).filter((path) =>
+      path.endsWith(join(basename(folder), "server.js")),
+    );
+    const standalone = await startServer([process.execPath, server], { ...env, HOSTNAME: "127.0.0.1" }, deployed);
+    expect(await standalone.put("extra", "open")).toEqual([200, "tea paid"]);
   });
 
   test("a hot reload keeps the instance", async () => {

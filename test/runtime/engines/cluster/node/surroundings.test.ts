@@ -11,7 +11,7 @@ import { SocketTransport } from "../../../../../runtime/engines/cluster/node/tra
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 
-const onUnix = { skip: process.platform === "win32" && "Windows has no socket files, and keeps a working folder" };
+const onUnix = { skip: process.platform === "win32" && "the test needs the files and folders of Unix" };
 const PATIENT = { deadlineMs: 60_000 };
 
 t.test("a node in a process rejoins after the temporary folder was removed", onUnix, async (t) => {
@@ -66,7 +66,7 @@ t.test("a relative data folder is refused when the working folder was removed", 
   t.match(refusal, { code: "invalid", message: /working folder, which was removed/ });
 });
 
-t.test("on macOS, a node thread enters its storage only while a semaphore is left", async (t) => {
+t.test("on macOS, a node thread enters its storage only while a semaphore is left", onUnix, async (t) => {
   const app = await open({ temporary: true, replicas: 1, chaos: true });
   t.teardown(() => app.close());
   // The lock of the data folder is taken by now. Only the host of a restarted node asks for the platform.
