@@ -1,0 +1,115 @@
+/** Generates programs of file calls. A program is plain data, so that a failure can print it. */
+
+import fc, { type Arbitrary } from "fast-check";
+import { LIMITS } from "../../runtime/api/limits.js";
+import { CHUNK_BYTES } from "../../runtime/encoding/file-contents.js";
+
+/** `piped` is a new stream in each attempt of a transaction, fed by one stream that all attempts share. */
+export type SourceKind = "string" | "buffer" | "array" | "generator" | "node stream" | "web stream" | "piped";
+export type Defect = "fails at once" | "fails halfway" | "stalls";
+export type SourcePlan = {
+  kind: SourceKind;
+  size: number;
+  /** Selects the bytes. */
+  variant: number;
+  chunkBytes: number;
+  /** Only streams and generators can have a defect. */
+  defect?: Defect;
+  declaresSize: boolean;
+  /** Whether a stream is created before the transaction, and not by each attempt. */
+  isShared: boolean;
+};
+
+export type Call =
+  | { call: "write"; path: string; source: SourcePlan }
+  | { call: "rename" | "copy"; path: string; target: string }
+  | { call: "read" | "delete" | "list"; path: string };
+
+export type Ending = "commit" | "abort" | "retry";
+/** Without `transaction`, each call commits by itself. With `together`, no call awaits the previous one. */
+export type Step = { calls: Call[]; together: boolean; transaction?: Ending };
+
+/** What a target can express. */
+export type Vocabulary = {
+  calls: readonly Call["call"][];
+  sources: readonly SourceKind[];
+  defects: readonly Defect[];
+  endings: readonly Ending[];
+  together: boolean;
+};
+
+export const EVERYTHING: Vocabulary = {
+  calls: ["write", "rename", "copy", "read", "delete", "list"],
+  sources: ["string", "buffer", "array", "generator", "node stream", "web stream", "piped"],
+  defects: ["fails at once", "fails halfway", "stalls"],
+  endings: ["commit", "abort", "retry"],
+  together: true,
+};
+
+const NAMES = fc.oneof(
+  { weight: 8, arbitrary: fc.constantFrom("a", "b") },
+  { weight: 4, arbitrary: fc.constantFrom("A", "a/b", "a/b/c", "A/b", "a.txt") },
+  { weight: 3, arbitrary: fc.constantFrom("caf\u00e9", "cafe\u0301") },
+  { weight: 1, arbitrary: fc.constantFrom("./a", "a//b", "b/../a", "a/") },
+);
+
+const around = (size: number): Arbitrary<number> => fc.constantFrom(size - 1, size, size + 1);
+/** The large sizes are the chunks in flight, the largest message of an upload, and the interval of its checks for disk space. */
+const SIZES = fc.oneof(
+  { weight: 40, arbitrary: fc.constantFrom(1, 0, 2, 100, 5000) },
+  { weight: 16, arbitrary: around(LIMITS.inlineBytes) },
+  { weight: 8, arbitrary: fc.constant(200_000) },
+  { weight: 4, arbitrary: around(CHUNK_BYTES) },
+  { weight: 1, arbitrary: fc.constantFrom(4, 8, 16).chain((chunks) => around(chunks * CHUNK_BYTES)) },
+);
+export const LARGEST_BYTES = 16 * CHUNK_BYTES + 1;
+export const VARIANTS = 1000;
+
+export function isStream({ kind }: SourcePlan): boolean {
+  return kind !== "string" && kind !== "buffer" && kind !== "array";
+}
+
+export function isChange({ call }: Call): boolean {
+  return call !== "read" && call !== "list";
+}
+
+function sources({ sources: kinds, defects }: Vocabulary): Arbitrary<SourcePlan> {
+  const plans = fc.record({
+    kind: fc.constantFrom(...kinds),
+    size: SIZES,
+    variant: fc.noShrink(fc.noBias(fc.nat(VARIANTS - 1))),
+    chunkBytes: fc.constantFrom(16_384, 1, LIMITS.inlineBytes, CHUNK_BYTES + 1),
+    declaresSize: fc.boolean(),
+    isShared: fc.boolean(),
+  });
+  const defect = fc.oneof({ weight: 4, arbitrary: fc.constant(undefined) }, fc.constantFrom(...defects));
+  return fc.tuple(plans, defect).map(([plan, defect]) => {
+    // A pipe does not pass on the failure of its source.
+    return defect && isStream(plan) && plan.kind !== "piped" ? { ...plan, defect } : { ...plan };
+  });
+}
+
+function calls(vocabulary: Vocabulary): Arbitrary<Call> {
+  const writes = fc.record({ call: fc.constant("write" as const), path: NAMES, source: sources(vocabulary) });
+  const others = vocabulary.calls.flatMap((call): Arbitrary<Call>[] => {
+    if (call === "write") return [];
+    if (call === "list") return [fc.constantFrom("", "a", "a/", "cafe\u0301").map((path) => ({ call, path }))];
+    if (call === "read" || call === "delete") return [NAMES.map((path) => ({ call, path }))];
+    return [fc.tuple(NAMES, NAMES).map(([path, target]) => ({ call, path, target }))];
+  });
+  return fc.oneof({ weight: others.length - 1, arbitrary: writes }, ...others);
+}
+
+export function filePrograms(vocabulary: Vocabulary): Arbitrary<Step[]> {
+  const step = fc
+    .tuple(
+      fc.array(calls(vocabulary), { minLength: 1, maxLength: 5 }),
+      vocabulary.together ? fc.boolean() : fc.constant(false),
+      fc.constantFrom(undefined, undefined, "commit" as const, ...vocabulary.endings),
+    )
+    .map(([calls, together, transaction]): Step => {
+      // A read does not wait for writes that nobody has awaited, so it could see any of them.
+      return { calls: together ? calls.filter(isChange) : calls, together, ...(transaction && { transaction }) };
+    });
+  return fc.array(step, { minLength: 1, maxLength: 5 });
+}

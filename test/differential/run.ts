@@ -1,0 +1,34 @@
+/** `npm run differential`: runs generated programs with fresh seeds for some minutes, or with one seed. */
+
+import { randomInt } from "node:crypto";
+import { parseArgs } from "node:util";
+import { withParts } from "./with-parts.js";
+
+const { values } = parseArgs({
+  options: {
+    minutes: { type: "string", default: "10" },
+    programs: { type: "string", default: "100" },
+    "hang-seconds": { type: "string", default: "100" },
+    seed: { type: "string" },
+    part: { type: "string", multiple: true },
+  },
+});
+const until = performance.now() + 60_000 * Number(values.minutes);
+const run = { programs: Number(values.programs), hangMs: 1000 * Number(values["hang-seconds"]) };
+
+await withParts(async (parts) => {
+  do {
+    for (const name of values.part ?? Object.keys(parts)) {
+      const part = parts[name];
+      if (!part) throw new Error(`There is no part "${name}". The parts are ${Object.keys(parts).join(", ")}.`);
+      const seed = Number(values.seed ?? randomInt(2 ** 31));
+      const beganAt = performance.now();
+      const report = await part({ ...run, seed });
+      const seconds = Math.round((performance.now() - beganAt) / 1000);
+      console.log(
+        `${name}: ${report ? `FAILED with ${report}` : `seed ${seed}, ${run.programs} programs agree, ${seconds} s`}`,
+      );
+      if (report) process.exitCode = 1;
+    }
+  } while (values.seed === undefined && !process.exitCode && performance.now() < until);
+});
