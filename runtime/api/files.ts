@@ -4,7 +4,10 @@ import type { Result, TransactOptions } from "./operations.js";
 import type { OptionRules } from "./option-rules.js";
 import type { ReadOptions } from "./reads.js";
 
-/** The content of a new file: bytes, a string (stored as UTF-8), or a stream of bytes such as a `Readable`. */
+/**
+ * The content of a new file: bytes, a string (stored as UTF-8), or a stream of bytes such as a `Readable`. Bytes are copied at the
+ * call, and each chunk of a stream is copied when it is read, so you can reuse your buffers.
+ */
 export type FileSource = Uint8Array | string | Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
 /** The metadata of a file. */
@@ -151,7 +154,7 @@ export interface TransactionFiles {
  * segment, empty segment or NUL. Bad input rejects with `invalid` or `too-large`, and nothing is written.
  */
 export interface Files {
-  /** Creates or replaces a file atomically. Of two concurrent writers, the one that finishes its upload last wins. */
+  /** Creates or replaces a file atomically. Among the unconditional writes of one process, the last call wins. */
   write(
     path: string,
     source: FileSource | StagedContent,
@@ -178,10 +181,13 @@ export interface Files {
    */
   rename(source: string, target: string, options?: TransactOptions): Promise<Result>;
   /** Uploads content for use in a later transaction. Call `release()` if no transaction uses it. */
-  stage(source: FileSource, options?: WriteFileOptions & Pick<UploadOptions, "inline">): Promise<StagedContent>;
+  stage(source: FileSource, options?: StageFileOptions): Promise<StagedContent>;
   /** Discards staged content. */
   release(content: StagedContent): Promise<void>;
 }
+
+/** Options of `files.stage()`. When `signal` is aborted, the call rejects with `cancelled`. */
+export type StageFileOptions = WriteFileOptions & Pick<UploadOptions, "inline"> & Pick<ReadOptions, "signal">;
 
 /** Options for starting an upload. */
 export type UploadOptions = {

@@ -50,6 +50,8 @@ export const LIMITS = {
 
 /** How long a call waits unless its caller says. */
 export const DEFAULT_DEADLINE_MS = 5000;
+/** An upload, or its staged content, is dropped when it has not been used for this long. */
+export const UPLOAD_IDLE_MS: number = 10 * 60_000;
 /** Entries of a page unless its caller says. */
 export const DEFAULT_ENTRIES = 100;
 /** By default, a job id that the application has chosen deduplicates for this long after the send, and for as long as its job is unfinished. */

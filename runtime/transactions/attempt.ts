@@ -33,12 +33,12 @@ import { refusing } from "../participants/database/statement-gate.js";
 import { describe } from "../support/json-shape.js";
 import { checkKey } from "../validation/keys.js";
 import { checkScan, scanOf } from "../validation/reads.js";
-import { asArgument, checkChecks } from "../validation/transactions.js";
 import { AfterCommit } from "./after-commit.js";
 import { clearIn } from "./clear.js";
 import { DraftCollection, type During } from "./collections.js";
 import { Enlisted } from "./enlisted.js";
-import { AttemptFiles, type Rows, type Stagings } from "./files/transaction-files.js";
+import type { Stagings } from "./files/stagings.js";
+import { AttemptFiles, type Rows } from "./files/transaction-files.js";
 import { NOTHING, Reads, readsTooMuch, together, type Wanted } from "./read-set.js";
 import { entriesOf, keysOf, pageOf } from "./scans.js";
 import { Draft } from "./write-set.js";
@@ -144,10 +144,10 @@ export class Attempt implements Transaction {
   folder(name: string): TransactionFolder {
     this.#requireOpen();
     const folder = this.#enlisted.folders.of(name);
-    const noted = (method: "write" | "delete"): Method => {
-      return (...asked) => this.#during(`t.folder().${method}`, Reflect.apply(folder[method], folder, asked));
-    };
-    return facadeOf(folder, { write: noted("write"), delete: noted("delete") });
+    const write: TransactionFolder["write"] = (path, source) =>
+      this.#during("t.folder().write", folder.write(path, this.#stagings.sources.take(source, { folder: name, path })));
+    const remove: TransactionFolder["delete"] = (path) => this.#during("t.folder().delete", folder.delete(path));
+    return facadeOf(folder, { write: write as Method, delete: remove as Method });
   }
 
   join(name: string, options?: JoinOptions): Promise<never> {
@@ -171,9 +171,13 @@ export class Attempt implements Transaction {
   }
 
   async #delSeen(key: Key): Promise<boolean> {
-    const { value } = await this.get(key);
+    const checked = checkKey(key);
+    const written = this.#draft.leavesValue(checked);
+    // The delete takes its place at once, so that it cannot undo a later write that has not awaited it.
+    const reading = written === undefined ? handled(this.get(key)) : undefined;
     this.del(key);
-    return value !== undefined;
+    await reading;
+    return written ?? this.#reads.key(checked)?.value !== undefined;
   }
 
   clear(query: ClearQuery): Promise<number> {
@@ -206,11 +210,7 @@ export class Attempt implements Transaction {
 
   check(check: Check): void {
     this.#requireOpen();
-    try {
-      checkChecks([check]);
-    } catch (error) {
-      throw asArgument(error);
-    }
+    this.#draft.reserve(check);
     this.#checks.push(copyOf(check));
   }
 
@@ -234,6 +234,7 @@ export class Attempt implements Transaction {
       page: (query) => this.scan(query),
       write: (operation) => this.write(operation),
       written: (path) => this.#draft.file(path),
+      forget: (path) => this.#draft.forgetFile(path),
       during: this.#during,
       spoil: (path) => {
         this.#flaw ??= { code: "check-failed", file: path, detail: "the file has changed since it was read" };

@@ -18,7 +18,7 @@ import {
   type TransactionCollection,
 } from "../api/collections.js";
 import { AyesError } from "../api/errors.js";
-import type { DelOptions, Key, PutOptions, Value } from "../api/operations.js";
+import type { DelOptions, Key, PutOptions, Result, Value } from "../api/operations.js";
 import type { ReadOptions, ReadResult, ScanPage, ScanQuery } from "../api/reads.js";
 import type { ClearOptions, FunctionOptions, Transaction } from "../api/transactions.js";
 import type { WatchEvent, WatchOptions } from "../api/watches.js";
@@ -101,6 +101,13 @@ class Layout<T, Input> {
     return this.#accept(await this.#schema?.["~standard"].validate(value), value, key);
   }
 
+  /** Like `fit`, but returns a promise only if the schema is asynchronous. */
+  fitSoon(value: unknown, key: Key): { value: T } | Promise<T> {
+    const answer = this.#schema?.["~standard"].validate(value);
+    if (!answer || !("then" in answer)) return { value: this.#accept(answer, value, key) };
+    return handled(Promise.resolve(answer).then((later) => this.#accept(later, value, key)));
+  }
+
   fitAtOnce(value: unknown, key: Key): T {
     const answer = this.#schema?.["~standard"].validate(value);
     if (answer instanceof Promise) {
@@ -158,13 +165,18 @@ class Layout<T, Input> {
 /** Calls of the cluster that a collection uses. */
 type Ground = Pick<Cluster, "get" | "put" | "del" | "scan" | "watch" | "transaction">;
 
+/** Like `put`, for a value that is still being validated. The write keeps its place among the writes of its key. */
+type PutLater = (key: Key, value: Promise<Value>, options?: PutOptions) => Promise<Result>;
+
 /** A collection of a cluster, whose calls answer or throw as those of the cluster do. */
 export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
   readonly #ground: Ground;
+  readonly #putLater: PutLater;
   readonly layout: Layout<T, Input>;
 
-  constructor(ground: Ground, name: CollectionName, schema?: Schema<Input, T>) {
+  constructor(ground: Ground, putLater: PutLater, name: CollectionName, schema?: Schema<Input, T>) {
     this.#ground = ground;
+    this.#putLater = putLater;
     this.layout = new Layout(name, schema);
   }
 
@@ -178,7 +190,9 @@ export class ClusterCollection<T, Input = T> implements Collection<T, Input> {
 
   async put(id: CollectionId, value: Input, options?: PutOptions) {
     const key = this.key(id);
-    return this.#ground.put(key, (await this.layout.fit(value, key)) as Value, options);
+    const fitting = this.layout.fitSoon(value, key);
+    if (fitting instanceof Promise) return this.#putLater(key, fitting as Promise<Value>, options);
+    return this.#ground.put(key, fitting.value as Value, options);
   }
 
   async update(id: CollectionId, change: (value: T | undefined) => Input | Promise<Input>, options?: FunctionOptions) {

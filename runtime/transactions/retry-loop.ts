@@ -29,7 +29,7 @@ import { TurnTaking } from "./contention/turn-taking.js";
 import { Deadline } from "./deadline.js";
 import { Enlisted } from "./enlisted.js";
 import { FolderDrafts } from "./files/folder-drafts.js";
-import { Stagings } from "./files/transaction-files.js";
+import { Stagings } from "./files/stagings.js";
 import { writeJobs } from "./job-transaction.js";
 import { NOTHING, type Wanted } from "./read-set.js";
 
@@ -38,7 +38,7 @@ type Settings = Omit<FunctionOptions, "maxAttempts" | "deadlineMs"> & { maxAttem
 const FIELDS = ["protocol", "maxAttempts", "deadlineMs", "replica", "signal"];
 const DEFAULT_ATTEMPTS = 100;
 const MOST_ATTEMPTS = 10_000;
-const DEFAULT_MS = 10_000;
+export const DEFAULT_FUNCTION_MS = 10_000;
 
 /** `key` is one that it will read and write for certain. */
 export async function runFunction<T>(
@@ -73,6 +73,7 @@ export async function runFunction<T>(
       if (isLast) last = { run, result: { ...ended, attempts } };
       else if ("why" in ended) {
         expected = run.reads;
+        stagings.endAttempt();
         await unlessAborted(signal, turns.wait(ended.why, expected.keys, pause, deadline.leftMs), () => undefined);
       }
     }
@@ -261,7 +262,7 @@ function lateAfter({ deadlineMs: ms, signal }: Settings): Why {
 function checkFunctionOptions(options: unknown = {}): Settings {
   const record = requireObject(options, "the options");
   requireFields(record, FIELDS, "the options");
-  const { protocol, maxAttempts = DEFAULT_ATTEMPTS, deadlineMs = DEFAULT_MS, replica, signal } = record;
+  const { protocol, maxAttempts = DEFAULT_ATTEMPTS, deadlineMs = DEFAULT_FUNCTION_MS, replica, signal } = record;
   return {
     maxAttempts: checkInteger(maxAttempts, "maxAttempts", 1, MOST_ATTEMPTS),
     deadlineMs: checkDeadline(deadlineMs),

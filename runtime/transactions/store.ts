@@ -40,12 +40,14 @@ import type {
 import type { ChangesPage, ChangesQuery, Watch, WatchOptions } from "../api/watches.js";
 import { readUnlessAborted } from "../async/abort-signals.js";
 import { newId } from "../encoding/ids.js";
+import { shownKey } from "../encoding/user-keys.js";
 import type { Capabilities, ClusterEngine, Engine } from "../engines/engine.js";
 import { fileTrafficOf, missingCapability } from "../engines/engine.js";
 import { Jobs } from "../jobs/jobs.js";
 import type { AttemptMeter } from "../jobs/observability/attempt-meter.js";
 import { checkClose } from "../jobs/validation.js";
 import { compact } from "../support/defined-properties.js";
+import { checkKey } from "../validation/keys.js";
 import { asArgument, OPTION_FIELDS, requireFields } from "../validation/transactions.js";
 import { checkWatcher } from "../validation/watches.js";
 import { clear } from "./clear.js";
@@ -56,7 +58,7 @@ import { Answers } from "./idempotent-functions.js";
 import { EngineMetrics } from "./metrics.js";
 import { JobQueue, type StoreQueue } from "./queue.js";
 import { ReadMethods } from "./read-methods.js";
-import { runFunction, type Shared } from "./retry-loop.js";
+import { DEFAULT_FUNCTION_MS, runFunction, type Shared } from "./retry-loop.js";
 import { send } from "./sends.js";
 import { Watcher } from "./watch.js";
 
@@ -76,7 +78,7 @@ export type StoreOptions = {
 
 export class EngineStore extends ReadMethods implements Store {
   readonly #engine: Engine;
-  readonly #writeOrder: WriteOrder | undefined;
+  readonly #writeOrder: WriteOrder;
   readonly #dashboard: StoreOptions["dashboard"];
   readonly #answers = new Answers();
   /** A cluster counts its transactions itself. */
@@ -85,7 +87,7 @@ export class EngineStore extends ReadMethods implements Store {
   #isClosed = false;
   readonly jobs: Jobs;
   readonly doubt: Doubts;
-  readonly files: Files = new ClusterFiles(this);
+  readonly files: Files;
   readonly traffic: FileTraffic;
   readonly folders: Folders;
   readonly count: Capabilities["count"];
@@ -98,9 +100,10 @@ export class EngineStore extends ReadMethods implements Store {
     const { count, maxLockedKeys } = engine.capabilities;
     this.#engine = engine;
     this.#dashboard = dashboard;
-    this.#writeOrder = ordersWrites ? new WriteOrder(engine) : undefined;
+    this.#writeOrder = new WriteOrder(engine, ordersWrites);
     this.doubt = engine.doubt;
     this.traffic = fileTrafficOf(engine);
+    this.files = new ClusterFiles(this, this.#writeOrder);
     this.folders = missingCapability("attached folders", engine);
     this.count = count && ((prefix, options) => readUnlessAborted(options, (how) => count(prefix, how)));
     this.maxLockedKeys = maxLockedKeys;
@@ -126,7 +129,10 @@ export class EngineStore extends ReadMethods implements Store {
   }
 
   transact(operations: readonly Operation[], options?: TransactOptions): Promise<Result> {
-    const running = (this.#writeOrder ?? this.#engine).transact(operations, options);
+    return this.#counted(this.#writeOrder.transact(operations, options));
+  }
+
+  #counted(running: Promise<Result>): Promise<Result> {
     const tally = this.#metrics?.tally;
     if (!tally) return running;
     const startedAt = performance.now();
@@ -166,7 +172,13 @@ export class EngineStore extends ReadMethods implements Store {
   }
 
   del(key: Key, { existed, ...options }: DelOptions = {}): Promise<Result> {
-    return existed ? this.#delSeen(key, options) : this.#write({ op: "del", key }, options);
+    return existed ? this.#delInOrder(key, options) : this.#write({ op: "del", key }, options);
+  }
+
+  async #delInOrder(key: Key, options: TransactOptions): Promise<Result> {
+    const checked = checkKey(key);
+    const how = { deadlineMs: DEFAULT_FUNCTION_MS, ...compact(options) };
+    return this.#writeOrder.run(checked, how, (rest) => this.#delSeen(shownKey(checked), rest));
   }
 
   async #delSeen(key: Key, { checks = [], retry, ...options }: TransactOptions): Promise<Result> {
@@ -243,7 +255,17 @@ export class EngineStore extends ReadMethods implements Store {
   }
 
   collection<T, Input = T>(name: CollectionName, schema?: Schema<Input, T>): Collection<T, Input> {
-    return new ClusterCollection(this, name, schema);
+    return new ClusterCollection(this, (...put) => this.#putLater(...put), name, schema);
+  }
+
+  async #putLater(key: Key, value: Promise<Value>, { ttlMs, ...options }: PutOptions = {}): Promise<Result> {
+    const prepare = async (): Promise<Operation> => ({ op: "put", key, value: await value, ...compact({ ttlMs }) });
+    try {
+      requireFields(options, PUT_FIELDS, "the options");
+      return await this.#counted(this.#writeOrder.transactLater(checkKey(key), prepare, options));
+    } catch (error) {
+      throw asArgument(error);
+    }
   }
 
   transaction<T>(work: TransactionFunction<T>, options?: FunctionOptions): Promise<FunctionResult<T>> {

@@ -1,18 +1,20 @@
 /** The writes of a transaction function, and how its own reads see them. */
 
+import { isUint8Array } from "node:util/types";
 import { compareKeys, isWithin, type RangeQuery } from "../../actors/data/key-order.js";
 import { addTo } from "../../actors/data/value.js";
 import type { ClientOperation as CoreOperation, Value as CoreValue } from "../../actors/transaction.js";
 import { AyesError } from "../api/errors.js";
 import type { FileOperation } from "../api/files.js";
-import type { Operation, Value } from "../api/operations.js";
+import type { Check, Operation, Value } from "../api/operations.js";
 import type { ScanPage } from "../api/reads.js";
 import { shownEntry, shownKey } from "../encoding/user-keys.js";
-import { decodeValue, encodeValue } from "../encoding/values.js";
+import { copyOf, decodeValue, encodeValue } from "../encoding/values.js";
 import { isFileOperation } from "../validation/file-operations.js";
 import { checkKey } from "../validation/keys.js";
 import { nextAfter } from "../validation/reads.js";
-import { asArgument, checkOperations, checkRange } from "../validation/transactions.js";
+import { TransactionSize } from "../validation/transaction-size.js";
+import { asArgument, checkChecks, checkOperations, checkRange, requireCount } from "../validation/transactions.js";
 
 /** Only files are copied. */
 type KeyOperation = Exclude<CoreOperation, { op: "copy" }>;
@@ -20,25 +22,38 @@ type KeyOperation = Exclude<CoreOperation, { op: "copy" }>;
 export class Draft {
   readonly #operations = new Map<string, KeyOperation>();
   readonly #files = new Map<string, FileOperation>();
+  readonly #total = new TransactionSize();
 
-  /** Adds an operation: the last one on a key counts, and sums add up. */
+  /** Adds an operation: the last one on a key counts, and sums add up. Throws `too-large` as soon as the transaction exceeds a limit. */
   write(operation: Operation): void {
     if (isFileOperation(operation)) {
-      this.#files.set(operation.path, operation);
+      this.#total.replace(weighed(this.#files.get(operation.path)), weighed(operation));
+      this.#files.set(operation.path, copyOf(operation));
       return;
     }
-    for (const checked of this.#check(operation)) {
+    for (const checked of asArguments(() => checkOperations([operation])) as KeyOperation[]) {
       const before = this.#operations.get(checked.key);
-      this.#operations.set(checked.key, before ? after(before, checked) : checked);
+      const merged = before ? after(before, checked) : checked;
+      if (!before) requireCount(this.#operations.size + 1, "operations");
+      this.#total.replace(before, merged);
+      this.#operations.set(checked.key, merged);
     }
   }
 
-  #check(operation: Operation): KeyOperation[] {
-    try {
-      return checkOperations([operation]).filter(({ op }) => op !== "copy") as KeyOperation[];
-    } catch (error) {
-      throw asArgument(error);
-    }
+  /** Validates a check, and counts it towards the size of the transaction. */
+  reserve(check: Check): void {
+    for (const checked of asArguments(() => checkChecks([check]))) this.#total.add(checked);
+  }
+
+  forgetFile(path: string): void {
+    this.#total.replace(weighed(this.#files.get(path)), undefined);
+    this.#files.delete(path);
+  }
+
+  /** Whether the key exists after these writes. Undefined if they do not touch it. */
+  leavesValue(key: string): boolean | undefined {
+    const operation = this.#operations.get(key);
+    return operation && operation.op !== "del";
   }
 
   get size(): number {
@@ -97,6 +112,25 @@ export class Draft {
   #nothingAt(key: string): null | undefined {
     return this.#operations.get(key)?.op === "del" ? undefined : null;
   }
+}
+
+function asArguments<T>(check: () => T): T {
+  try {
+    return check();
+  } catch (error) {
+    throw asArgument(error);
+  }
+}
+
+/** Stands for a file operation in the size of a transaction. The commit counts its row, which is somewhat larger. */
+function weighed(operation: FileOperation | undefined): CoreOperation | undefined {
+  if (!operation) return undefined;
+  const content = operation.op === "writeFile" ? operation.content : "";
+  return {
+    op: "put",
+    key: String(operation.path),
+    value: typeof content === "string" || isUint8Array(content) ? content : "",
+  };
 }
 
 function after(before: KeyOperation, next: KeyOperation): KeyOperation {

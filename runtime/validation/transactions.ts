@@ -17,7 +17,6 @@ import { shownSubject } from "../encoding/user-keys.js";
 import { encodeValue } from "../encoding/values.js";
 import { compact } from "../support/defined-properties.js";
 import { describe } from "../support/json-shape.js";
-import { inUnits } from "../support/text.js";
 import { mustBe } from "./expectations.js";
 import {
   type ContentOf,
@@ -31,6 +30,7 @@ import {
 import { checkBound, checkKey, checkReadableKey } from "./keys.js";
 import { checkName, ULID } from "./names.js";
 import { checkInteger } from "./numbers.js";
+import { TransactionSize } from "./transaction-size.js";
 
 const PROTOCOLS = ["2pc", "3pc"] as const satisfies readonly ProtocolName[];
 const OPERATION_FIELDS: Record<Operation["op"], readonly string[]> = {
@@ -73,9 +73,9 @@ export function checkTransaction(
   contentOf: ContentOf = NOTHING_STAGED,
 ): CheckedTransaction {
   const how = checkOptions(options);
-  const checked = { operations: checkOperations(operations, contentOf), ...how };
-  requireTotal(checked.operations, checked.checks);
-  return checked;
+  const total = new TransactionSize();
+  for (const check of how.checks) total.add(check);
+  return { operations: checkOperations(operations, contentOf, total), ...how };
 }
 
 /** Checks the options of a transaction, and fills in defaults. */
@@ -104,7 +104,11 @@ function checkDecision(decision: unknown, id: unknown): DecisionOptions {
 }
 
 /** Checks operations. Each key may occur once: otherwise their order would matter. */
-export function checkOperations(operations: unknown, contentOf: ContentOf = NOTHING_STAGED): CoreOperation[] {
+export function checkOperations(
+  operations: unknown,
+  contentOf: ContentOf = NOTHING_STAGED,
+  total: TransactionSize = new TransactionSize(),
+): CoreOperation[] {
   const list = requireList(operations, "operations", LIMITS.fileOperations);
   requireList(
     list.filter((operation) => !isFileOperation(Object(operation))),
@@ -120,9 +124,9 @@ export function checkOperations(operations: unknown, contentOf: ContentOf = NOTH
       throw new AyesError("invalid", detail, shownSubject(operation.key));
     }
     first.set(operation.key, index);
+    total.add(operation);
     checked.push(operation);
   }
-  requireTotal(checked, []);
   return checked;
 }
 
@@ -134,10 +138,12 @@ export function checkChecks(checks: unknown, name = "checks"): CoreCheck[] {
     const limit = `the limit is ${LIMITS.checks}, not counting keys that were read with t.scan`;
     throw new AyesError("too-large", `the transaction has ${list.length} checks or keys that it has read; ${limit}`);
   }
-  const checked: CoreCheck[] = [];
-  for (let index = 0; index < list.length; index += 1) checked.push(checkCheck(list[index], `${name}[${index}]`));
-  requireTotal([], checked);
-  return checked;
+  const total = new TransactionSize();
+  return Array.from(list, (check, index) => {
+    const checked = checkCheck(check, `${name}[${index}]`);
+    total.add(checked);
+    return checked;
+  });
 }
 
 function checkOperation(operation: unknown, name: string, contentOf: ContentOf): CoreOperation {
@@ -247,8 +253,12 @@ function checkDelta(delta: unknown, name: string): number {
 /** Requires a list, within its limit. */
 export function requireList(list: unknown, name: string, limit = LIMITS.operations): readonly unknown[] {
   if (!Array.isArray(list)) throw mustBe(name, "an array", list);
-  if (list.length <= limit) return list;
-  throw new AyesError("too-large", `there are ${list.length} ${name}; the limit is ${limit}`);
+  requireCount(list.length, name, limit);
+  return list;
+}
+
+export function requireCount(count: number, name: string, limit: number = LIMITS.operations): void {
+  if (count > limit) throw new AyesError("too-large", `there are ${count} ${name}; the limit is ${limit}`);
 }
 
 /** Requires an object, without other fields than the known ones if these are given. */
@@ -275,31 +285,6 @@ export function requireFields(record: Record<string, unknown>, known: readonly s
     const hint = didYouMean(field, known) || (known.length > 0 ? `. Expected one of: ${known.join(", ")}` : "");
     throw new AyesError("invalid", `unknown field ${describe(field)} in ${name}${hint}`);
   }
-}
-
-function requireTotal(operations: readonly CoreOperation[], checks: readonly CoreCheck[]): void {
-  const limit = LIMITS.transactionBytes;
-  const extra = Math.max(0, operations.length - LIMITS.lightOperations) * LIMITS.extraBytes;
-  let total = 0;
-  for (const entry of [...operations, ...checks]) {
-    total += keyOf(entry).length + ("value" in entry ? entry.value.length : 0);
-  }
-  if (total * 3 + extra <= limit) return;
-  total = extra;
-  for (const entry of [...operations, ...checks]) {
-    total += Buffer.byteLength(keyOf(entry)) + ("value" in entry ? Buffer.byteLength(entry.value) : 0);
-  }
-  if (total <= limit) return;
-  const many =
-    extra > 0
-      ? `, including ${extra} bytes of overhead for the operations after the first ${LIMITS.lightOperations}`
-      : "";
-  const detail = `the transaction has ${total} bytes of keys and values${many}; the limit is ${limit} (${inUnits(limit)})`;
-  throw new AyesError("too-large", detail);
-}
-
-function keyOf(entry: CoreOperation | CoreCheck): string {
-  return "key" in entry ? entry.key : `${entry.range.start ?? ""}${entry.range.end ?? ""}`;
 }
 
 /** A mistake in the only operation or check of a call, as its caller would name it: `value`, not `operations[0].value`. */

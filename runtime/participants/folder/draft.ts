@@ -3,6 +3,8 @@
 import { AyesError, type Why } from "../../api/errors.js";
 import type { FileSource } from "../../api/files.js";
 import type { FolderFileStat, TransactionFolder } from "../../api/folders.js";
+import { KeyedQueue } from "../../async/keyed-queue.js";
+import { Source } from "../../encoding/source.js";
 import { checkPathPrefix, noFile } from "../../validation/file-paths.js";
 import type { AttachedFolder } from "./attached-folder.js";
 import { type Layout, onDisk } from "./layout.js";
@@ -15,6 +17,8 @@ export class FolderDraft implements TransactionFolder {
   readonly folder: AttachedFolder;
   readonly #stagings: FolderStagings;
   readonly #spellings: Spellings;
+  /** Changes to one path apply in the order of their calls. */
+  readonly #changes = new KeyedQueue();
   /** The digest of each file when it was first looked at. `null`: there was none. */
   readonly seen = new Map<string, string | null>();
   /** The new file at each path. `null`: it is deleted. */
@@ -68,18 +72,23 @@ export class FolderDraft implements TransactionFolder {
   }
 
   async write(path: string, source: FileSource): Promise<void> {
+    const taken = Source.of(source);
     const checked = checkFolderPath(path);
-    await this.#lookBeforeWrite(checked);
-    const staged = await this.#stagings.take(await this.#layout(), checked, source);
-    this.#requireOpen();
-    this.writes.set(checked, staged);
+    await this.#changes.run([checked], async () => {
+      await this.#lookBeforeWrite(checked);
+      const staged = await this.#stagings.take(await this.#layout(), checked, taken);
+      this.#requireOpen();
+      this.writes.set(checked, staged);
+    });
   }
 
   async delete(path: string): Promise<void> {
     const checked = checkFolderPath(path);
-    if (!(await this.exists(checked))) throw noFile(checked);
-    this.#requireOpen();
-    this.writes.set(checked, null);
+    await this.#changes.run([checked], async () => {
+      if (!(await this.exists(checked))) throw noFile(checked);
+      this.#requireOpen();
+      this.writes.set(checked, null);
+    });
   }
 
   end(): void {

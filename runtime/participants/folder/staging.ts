@@ -1,12 +1,12 @@
 /** Stages files in attached folders for the attempts of one function: on disk, and not visible yet. */
 
 import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { AyesError } from "../../api/errors.js";
-import type { FileSource } from "../../api/files.js";
-import { piecesOf } from "../../encoding/file-sources.js";
 import { newId } from "../../encoding/ids.js";
+import type { Source } from "../../encoding/source.js";
 import { giveSecondName } from "./attributes.js";
 import { type Layout, onDisk } from "./layout.js";
 
@@ -19,8 +19,8 @@ export type Moving = <T>(work: (count: (bytes: number) => void) => Promise<T>) =
 export class FolderStagings {
   readonly moving: Moving;
 
-  /** A stream can be taken only once, and the function may run again. */
-  readonly #taken = new Map<string, Map<FileSource, Promise<Staged>>>();
+  /** A stream can be read only once, but a retry or a second path may need its content again. */
+  readonly #streams = new Map<Source, { layout: Layout; path: string; staged: Promise<Staged> }>();
   readonly #all: { layout: Layout; name: string }[] = [];
   #isOver = false;
 
@@ -29,13 +29,17 @@ export class FolderStagings {
   }
 
   /** Takes the whole source. */
-  take(layout: Layout, path: string, source: FileSource): Promise<Staged> {
-    if (typeof source === "string" || source instanceof Uint8Array) return this.#write(layout, source);
-    const place = join(layout.dir, path);
-    const taken = this.#taken.get(place) ?? new Map<FileSource, Promise<Staged>>();
-    const staged = taken.get(source) ?? this.#write(layout, source);
-    this.#taken.set(place, taken.set(source, staged));
-    return staged;
+  async take(layout: Layout, path: string, source: Source): Promise<Staged> {
+    const first = this.#streams.get(source);
+    if (!first) {
+      const staged = this.#write(layout, source);
+      if (!source.isInMemory) this.#streams.set(source, { layout, path, staged });
+      return staged;
+    }
+    const staged = await first.staged;
+    if (first.layout.dir === layout.dir && first.path === path) return staged;
+    // The commit renames a staged file, so another path needs a copy.
+    return this.#write(layout, chunksOf(join(first.layout.staged, staged.name)));
   }
 
   /** Takes a file that is on disk already. */
@@ -45,7 +49,7 @@ export class FolderStagings {
     return { name, digest };
   }
 
-  /** When the function has ended for good. What is promised stays. A source that has not ended is ended by its next piece. */
+  /** When the function has ended for good. What is promised stays. */
   release(isPromised: (layout: Layout, name: string) => boolean): Promise<unknown> | undefined {
     this.#isOver = true;
     const left = this.#all.filter(({ layout, name }) => !isPromised(layout, name));
@@ -54,16 +58,16 @@ export class FolderStagings {
     return Promise.all(left.map(({ layout, name }) => rm(join(layout.staged, name), { force: true }).catch(() => {})));
   }
 
-  #write(layout: Layout, source: FileSource): Promise<Staged> {
+  #write(layout: Layout, source: AsyncIterable<Uint8Array>): Promise<Staged> {
     return this.moving((count) => this.#writeAll(layout, source, count));
   }
 
-  async #writeAll(layout: Layout, source: FileSource, count: (bytes: number) => void): Promise<Staged> {
+  async #writeAll(layout: Layout, source: AsyncIterable<Uint8Array>, count: (bytes: number) => void): Promise<Staged> {
     const name = this.#name(layout);
     const handle = await open(join(layout.staged, name), "wx").catch(onDisk);
     try {
       const hash = createHash("sha256");
-      for await (const piece of piecesOf(source)) {
+      for await (const piece of source) {
         if (this.#isOver)
           throw new AyesError(
             "invalid",
@@ -85,4 +89,9 @@ export class FolderStagings {
     this.#all.push({ layout, name });
     return name;
   }
+}
+
+/** Opens the file at the first read, so that an error has a listener. */
+async function* chunksOf(file: string): AsyncGenerator<Uint8Array> {
+  yield* createReadStream(file);
 }

@@ -12,17 +12,21 @@ import {
   type ListFilesQuery,
   type ReadFileOptions,
   type StagedContent,
-  type UploadOptions,
+  type StageFileOptions,
   WRITE_FILE_RULES,
   type WriteFileOptions,
 } from "../../api/files.js";
 import type { Result, TransactOptions } from "../../api/operations.js";
 import type { ReadOptions, ScanPage, ScanQuery, Snapshot, SnapshotQuery } from "../../api/reads.js";
+import { readUnlessAborted } from "../../async/abort-signals.js";
+import { handled } from "../../async/handled-promises.js";
 import { describedBy } from "../../encoding/file-contents.js";
 import { type Sent, send, stage } from "../../encoding/file-sources.js";
+import { Source } from "../../encoding/source.js";
 import { noFile } from "../../validation/file-paths.js";
 import { warnOfOptions } from "../../validation/options.js";
-import { asArgument } from "../../validation/transactions.js";
+import { asArgument, checkOperations } from "../../validation/transactions.js";
+import type { WriteOrder } from "../contention/write-order.js";
 import { pageOf } from "../scans.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";
 import { readingOf } from "./reading.js";
@@ -31,16 +35,17 @@ import { readingOf } from "./reading.js";
 export type FileGround = {
   readonly traffic: FileTraffic;
   snapshot(query: SnapshotQuery, options?: ReadOptions): Promise<Snapshot>;
-  transact(operations: readonly FileOperation[], options?: TransactOptions): Promise<Result>;
 };
 
 const PAGE = 1000;
 
 export class ClusterFiles implements Files {
   readonly #ground: FileGround;
+  readonly #order: WriteOrder;
 
-  constructor(ground: FileGround) {
+  constructor(ground: FileGround, order: WriteOrder) {
     this.#ground = ground;
+    this.#order = order;
   }
 
   async write(
@@ -48,22 +53,28 @@ export class ClusterFiles implements Files {
     source: FileSource | StagedContent,
     options: WriteFileOptions & TransactOptions = {},
   ): Promise<Result> {
-    const { path: checked } = rowKey(path);
-    const { digest, size, onProgress, type, modifiedAt, mode, ...how } = options;
-    const row = describedBy({ type, modifiedAt, mode });
-    const write = async (content: Sent) => {
-      try {
-        return await this.#ground.transact([{ op: "writeFile", path: checked, content, ...row }], how);
-      } catch (error) {
-        throw asArgument(error);
-      }
-    };
-    if (isStaged(source)) return write(source);
-    const sent = await send(this.#ground.traffic, source, { digest, size, onProgress });
+    const taken = isStaged(source) ? source : Source.of(source);
+    let sending: Promise<Sent> | undefined;
+    let sent: Sent | undefined;
     try {
-      return await write(sent);
+      const { path: checked, key } = rowKey(path);
+      const { digest, size, onProgress, type, modifiedAt, mode, ...how } = options;
+      const operation = { op: "writeFile", path: checked, ...describedBy({ type, modifiedAt, mode }) } as const;
+      if (isStaged(taken)) return await this.#order.transact([{ ...operation, content: taken }], how);
+      // A mistake in the options must not use up a stream.
+      if (!taken.isInMemory) checkOperations([{ ...operation, content: "" }]);
+      const upload = async (): Promise<FileOperation> => {
+        sending = send(this.#ground.traffic, taken, { digest, size, onProgress });
+        sent = await sending;
+        return { ...operation, content: sent };
+      };
+      return await this.#order.transactLater(key, upload, how);
+    } catch (error) {
+      throw asArgument(error);
     } finally {
-      await this.#letGo(sent);
+      if (!isStaged(taken)) taken.stop();
+      if (sent) await this.#letGo(sent);
+      else this.#letGoLater(sending);
     }
   }
 
@@ -107,9 +118,21 @@ export class ClusterFiles implements Files {
     return this.#existing(path, [moved, { op: "deleteFile", path }], options);
   }
 
-  stage(source: FileSource, options: WriteFileOptions & Pick<UploadOptions, "inline"> = {}): Promise<StagedContent> {
-    warnOfOptions("files.stage", options, { ...WRITE_FILE_RULES, inline: "checked" });
-    return stage(this.#ground.traffic, source, options);
+  async stage(source: FileSource, options: StageFileOptions = {}): Promise<StagedContent> {
+    const taken = Source.of(source);
+    let staging: Promise<StagedContent> | undefined;
+    try {
+      warnOfOptions("files.stage", options, { ...WRITE_FILE_RULES, inline: "checked", signal: "checked" });
+      return await readUnlessAborted(options, (how = {}) => {
+        staging = stage(this.#ground.traffic, taken, how);
+        return staging;
+      });
+    } catch (error) {
+      this.#letGoLater(staging);
+      throw error;
+    } finally {
+      taken.stop();
+    }
   }
 
   async release({ staged }: StagedContent): Promise<void> {
@@ -118,10 +141,10 @@ export class ClusterFiles implements Files {
 
   /** Runs an operation that needs this file to exist. Rejects with `not-found` when it does not. */
   async #existing(path: string, operations: FileOperation[], options: TransactOptions): Promise<Result> {
-    const checks = [...(options.checks ?? []), { path, is: "exists" } as const];
-    const result = await this.#ground.transact(operations, { ...options, checks });
+    const result = await this.#order.transact(operations, options, [{ path, is: "exists" }]);
     const isAbsent = result.outcome === "aborted" && result.why.code === "check-failed" && result.why.file === path;
-    if (isAbsent && (await this.#isAbsent(path))) throw noFile(path);
+    // Without checks of the caller, only our own check can have failed. A later write may already have created the file.
+    if (isAbsent && (!options.checks?.length || (await this.#isAbsent(path)))) throw noFile(path);
     return result;
   }
 
@@ -135,6 +158,11 @@ export class ClusterFiles implements Files {
   /** Drops staged contents that no transaction has taken. */
   async #letGo(sent: Sent): Promise<void> {
     if (isStaged(sent)) await this.#ground.traffic.dropUpload(sent.staged).catch(() => undefined);
+  }
+
+  /** A cancelled call does not wait for its upload, which may be stalled. */
+  #letGoLater(sending: Promise<Sent> | undefined): void {
+    if (sending) handled(sending.then((sent) => this.#letGo(sent)));
   }
 }
 

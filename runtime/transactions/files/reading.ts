@@ -135,3 +135,7 @@ class OpenReading implements FileReading {
     return all;
   }
 }
+
+export function isReading(source: unknown): boolean {
+  return source instanceof OpenReading;
+}

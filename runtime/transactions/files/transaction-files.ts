@@ -8,7 +8,6 @@ import {
   type FileReading,
   type FileSource,
   type FileStat,
-  type FileTraffic,
   type ListFilesQuery,
   type StagedContent,
   type TransactionFiles,
@@ -16,14 +15,16 @@ import {
   type WriteFileOptions,
 } from "../../api/files.js";
 import type { ReadResult, ScanPage, ScanQuery } from "../../api/reads.js";
+import { handled } from "../../async/handled-promises.js";
+import { KeyedQueue } from "../../async/keyed-queue.js";
 import { describedBy, sha256 } from "../../encoding/file-contents.js";
-import { type Sent, send } from "../../encoding/file-sources.js";
 import { noFile } from "../../validation/file-paths.js";
 import { warnOfOptions } from "../../validation/options.js";
 import type { During } from "../collections.js";
 import { isStaged } from "./files.js";
 import { filesIn, rowKey, scanFor, statIn } from "./listing.js";
 import { readingOf } from "./reading.js";
+import type { Stagings } from "./stagings.js";
 
 /** The parts of an attempt that its files need. */
 export type Rows = {
@@ -32,66 +33,19 @@ export type Rows = {
   write(operation: FileOperation): void;
   /** The operation that the attempt has for a file, if any. */
   written(path: string): FileOperation | undefined;
+  /** Removes the operation that the attempt has for a file. */
+  forget(path: string): void;
   /** Fails the attempt because a file has changed. */
   spoil(path: string): void;
   /** Notes a call that writes in the end. */
   during: During;
 };
 
-/** Contents staged by all attempts of one function: a source that can be read only once is staged once. */
-export class Stagings {
-  readonly #traffic: () => Promise<FileTraffic>;
-  readonly #sent = new Map<FileSource, Promise<Sent>>();
-  readonly #staged: StagedContent[] = [];
-  #isOver = false;
-
-  constructor(traffic: () => Promise<FileTraffic>) {
-    this.#traffic = traffic;
-  }
-
-  send(source: FileSource, options: WriteFileOptions): Promise<Sent> {
-    const known = this.#sent.get(source);
-    if (known) return known;
-    const sent = this.#traffic().then((traffic) => this.#send(traffic, source, options));
-    this.#sent.set(source, sent);
-    return sent;
-  }
-
-  async #send(traffic: FileTraffic, source: FileSource, options: WriteFileOptions): Promise<Sent> {
-    const upload: FileTraffic["upload"] = async (id, bytes) => {
-      if (this.#isOver)
-        throw new AyesError("invalid", "the transaction function ended before the upload of a file had finished");
-      await traffic.upload(id, bytes);
-    };
-    const sent = await send({ ...traffic, upload }, source, options);
-    if (isStaged(sent)) this.#staged.push(sent);
-    if (this.#isOver) await this.release();
-    return sent;
-  }
-
-  /** The uploads and downloads to use. */
-  traffic(): Promise<FileTraffic> {
-    return this.#traffic();
-  }
-
-  /**
-   * Releases what no transaction has taken, when the function has ended for good. A source may never end by itself, so
-   * its next piece ends it.
-   */
-  release(): Promise<void> | undefined {
-    this.#isOver = true;
-    return this.#staged.length > 0 ? this.#drop(this.#staged.splice(0)) : undefined;
-  }
-
-  async #drop(staged: readonly StagedContent[]): Promise<void> {
-    const traffic = await this.#traffic();
-    await Promise.all(staged.map(({ staged: id }) => traffic.dropUpload(id).catch(() => undefined)));
-  }
-}
-
 export class AttemptFiles implements TransactionFiles {
   readonly #rows: Rows;
   readonly #stagings: Stagings;
+  /** Changes to one path apply in the order of their calls, also if an earlier upload takes longer. */
+  readonly #changes = new KeyedQueue();
 
   constructor(rows: Rows, stagings: Stagings) {
     this.#rows = rows;
@@ -103,10 +57,14 @@ export class AttemptFiles implements TransactionFiles {
   }
 
   async #write(path: string, source: FileSource | StagedContent, options: WriteFileOptions = {}): Promise<void> {
+    const taken = isStaged(source) ? source : this.#stagings.sources.take(source, { path });
     warnOfOptions("t.files.write", options, WRITE_FILE_RULES);
     const { path: checked } = rowKey(path);
-    const content = isStaged(source) ? source : await this.#stagings.send(source, options);
-    this.#rows.write({ op: "writeFile", path: checked, content, ...describedBy(options) });
+    const description = describedBy(options);
+    const sending = isStaged(taken) ? taken : handled(this.#stagings.send(taken, { ...options }));
+    await this.#changes.run([checked], async () => {
+      this.#rows.write({ op: "writeFile", path: checked, content: await sending, ...description });
+    });
   }
 
   async read(path: string, options: { range?: ByteRange } = {}): Promise<FileReading> {
@@ -156,30 +114,31 @@ export class AttemptFiles implements TransactionFiles {
 
   async #delete(path: string): Promise<void> {
     const { path: checked } = rowKey(path);
-    await this.stat(checked);
-    this.#rows.write({ op: "deleteFile", path: checked });
+    await this.#changes.run([checked], async () => {
+      await this.stat(checked);
+      this.#rows.write({ op: "deleteFile", path: checked });
+    });
   }
 
   copy(source: string, target: string): Promise<void> {
-    return this.#rows.during("t.files.copy", this.#copy(source, target));
-  }
-
-  async #copy(source: string, target: string): Promise<void> {
-    const { path } = rowKey(source);
-    const to = rowKey(target).path;
-    await this.stat(path);
-    const written = this.#rows.written(path);
-    if (!written) this.#rows.write({ op: "copyFile", path: to, source: path });
-    else if (written.op !== "deleteFile") this.#rows.write({ ...written, path: to });
+    return this.#rows.during("t.files.copy", this.#transfer(source, target, "copy"));
   }
 
   rename(source: string, target: string): Promise<void> {
-    return this.#rows.during("t.files.rename", this.#rename(source, target));
+    return this.#rows.during("t.files.rename", this.#transfer(source, target, "rename"));
   }
 
-  async #rename(source: string, target: string): Promise<void> {
-    await this.#copy(source, target);
-    this.#rows.write({ op: "deleteFile", path: rowKey(source).path });
+  async #transfer(source: string, target: string, kind: "copy" | "rename"): Promise<void> {
+    const [from, to] = [rowKey(source).path, rowKey(target).path];
+    await this.#changes.run([from, to], async () => {
+      await this.stat(from);
+      if (from === to) return;
+      const operation = this.#rows.written(from) ?? { op: "copyFile", source: from };
+      // A copy reads the committed file, so a file that comes back to its own path is unchanged.
+      if (operation.op === "copyFile" && operation.source === to) this.#rows.forget(to);
+      else this.#rows.write({ ...operation, path: to });
+      if (kind === "rename") this.#rows.write({ op: "deleteFile", path: from });
+    });
   }
 
   async #committed(path: string): Promise<FileStat> {

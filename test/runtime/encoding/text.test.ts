@@ -1,6 +1,6 @@
 /** Text from outside: how its bytes are read, which numbers are kept, and what is said of a text that cannot be read. */
 
-import { bytesIn } from "../../../runtime/encoding/file-sources.js";
+import { bytesIn } from "../../../runtime/encoding/source.js";
 import { decode, type Line, lines } from "../../../runtime/encoding/text/decoding.js";
 import { beginsAsJson, isExact, isKept, parseExactly, parseJson } from "../../../runtime/encoding/text/json.js";
 import { type Test, t } from "../../tap.js";

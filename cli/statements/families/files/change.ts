@@ -8,7 +8,7 @@ import { LIMITS } from "../../../../runtime/api/limits.js";
 import type { FileOperation, Operation } from "../../../../runtime/api/operations.js";
 import { mayPass, retryBackoffMs } from "../../../../runtime/engines/retries.js";
 import { Attempt } from "../../../../runtime/transactions/attempt.js";
-import { Stagings } from "../../../../runtime/transactions/files/transaction-files.js";
+import { Stagings } from "../../../../runtime/transactions/files/stagings.js";
 import { checkPath } from "../../../../runtime/validation/file-paths.js";
 import { Problem } from "../../../terminal/problem.js";
 import type { Ending } from "../transaction.js";

@@ -2,7 +2,7 @@
 
 import { AyesError } from "../../../api/errors.js";
 import type { FileTraffic, StagedContent } from "../../../api/files.js";
-import { LIMITS } from "../../../api/limits.js";
+import { LIMITS, UPLOAD_IDLE_MS } from "../../../api/limits.js";
 import { handled } from "../../../async/handled-promises.js";
 import { type Content, checkDigest } from "../../../encoding/file-contents.js";
 import { newId } from "../../../encoding/ids.js";
@@ -15,8 +15,6 @@ import { Upload } from "./upload.js";
 
 /** Uploads, and staged contents, at once. */
 const MOST = 10_000;
-/** An upload that is not used for so long is dropped. */
-const IDLE_MS = 10 * 60_000;
 const SWEEP_MS = 30_000;
 /** After so many bytes an upload checks whether there is room for as many. */
 const CHECK_BYTES = 16 * 1024 * 1024;
@@ -101,7 +99,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
     if (content) return content;
     throw new AyesError(
       "no-content",
-      `staged content ${JSON.stringify(id.slice(0, 40))} was not found. It may have been released, or it expired after ${IDLE_MS / 60_000} minutes without use`,
+      `staged content ${JSON.stringify(id.slice(0, 40))} was not found. It may have been released, or it expired after ${UPLOAD_IDLE_MS / 60_000} minutes without use`,
     );
   }
 
@@ -128,7 +126,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
       return Promise.reject(
         new AyesError(
           "not-found",
-          `the upload has failed, or it expired after ${IDLE_MS / 60_000} minutes without use`,
+          `the upload has failed, or it expired after ${UPLOAD_IDLE_MS / 60_000} minutes without use`,
           { next: "upload the file again" },
         ),
       );
@@ -159,7 +157,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
   }
 
   #sweep(): void {
-    const before = performance.now() - IDLE_MS;
+    const before = performance.now() - UPLOAD_IDLE_MS;
     for (const [id, { touchedAt }] of this.#entries) if (touchedAt < before) handled(this.dropUpload(id));
   }
 }

@@ -1,0 +1,254 @@
+/**
+ * Takes over the source of a file at the moment of the call. Every write of a file reads its source through this class, so that
+ * the stored bytes are those that the caller gave, and a source that fails or stalls affects only its own call.
+ */
+
+import { Readable } from "node:stream";
+import { isUint8Array } from "node:util/types";
+import { AyesError } from "../api/errors.js";
+import type { FileSource } from "../api/files.js";
+import { handled } from "../async/handled-promises.js";
+import { describe, isWellFormed } from "../support/json-shape.js";
+import { CHUNK_BYTES } from "./file-contents.js";
+
+type Stream = Iterable<unknown> | AsyncIterable<unknown>;
+type Reader = {
+  next(): Promise<{ done?: boolean | undefined; value?: unknown }>;
+  /** Ends the stream before its last chunk. `isWaiting` tells whether a call of `next` is pending. */
+  cancel(isWaiting: boolean): Promise<unknown>;
+};
+
+/** The streams that a write has begun to read, and whether they have delivered any bytes. */
+const opened = new WeakMap<object, boolean>();
+const ignore = (): void => {};
+
+export class Source implements AsyncIterable<Uint8Array> {
+  /** A string, or copies of the caller's buffers. A stream has no content in memory. */
+  readonly #content: string | readonly Uint8Array[] | undefined;
+  readonly #given: unknown;
+  /** Whether the stream must deliver something, because an empty result would only mean that it is used up. */
+  readonly #wasRead: boolean = false;
+  #reader: Reader | undefined;
+  #stopped: { reason: unknown } | undefined;
+  /** Rejects the read that is pending. */
+  #interrupt: ((reason: unknown) => void) | undefined;
+  #size = 0;
+  #state: "new" | "reading" | "complete" | "failed" = "new";
+  readonly #onEnd: (() => void)[] = [];
+  /** Runs before the first chunk is read. Its result runs after the last chunk, and can refuse the content by rejecting. */
+  guard: (() => (size: number) => Promise<void>) | undefined;
+
+  /** Never throws. A source that is not valid fails when it is read. */
+  static of(given: FileSource): Source {
+    return given instanceof Source ? given : new Source(given);
+  }
+
+  private constructor(given: unknown) {
+    const chunks = chunksIn(given);
+    this.#content = typeof given === "string" ? given : chunks && copiesOf(chunks);
+    if (this.#content !== undefined) return;
+    this.#given = given;
+    this.#wasRead = isDisturbed(given);
+    if (!isNodeStream(given)) return;
+    // An error without a listener would end the process. The second listener keeps a flowing stream from losing chunks.
+    given.on("error", (error) => this.#interruptWith(error)).on("readable", ignore);
+  }
+
+  /** Whether it can be read more than once. */
+  get isInMemory(): boolean {
+    return this.#content !== undefined;
+  }
+
+  /** Whether a stream has been read to its end. */
+  get isComplete(): boolean {
+    return this.#state === "complete";
+  }
+
+  get isPartlyRead(): boolean {
+    return this.#state === "reading";
+  }
+
+  /** Whether the buffers that this source has copied still hold the same bytes. A stream always matches itself. */
+  matches(given: FileSource): boolean {
+    const [copies, chunks] = [this.#content, chunksIn(given)];
+    if (typeof copies !== "object" || !chunks) return given === (this.#content ?? this.#given);
+    const isSame = (chunk: Uint8Array, index: number) => Buffer.compare(chunk, copies[index] as Uint8Array) === 0;
+    return chunks.length === copies.length && chunks.every(isSame);
+  }
+
+  /** Yields chunks of at most 1 MiB, which share no memory with the caller. */
+  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
+    const content = this.#content;
+    if (content === undefined) return yield* this.#read();
+    for (const bytes of typeof content === "string" ? [bytesIn(content)] : content) {
+      for (const slice of slicesOf(bytes)) {
+        this.#requireRunning();
+        yield slice;
+      }
+    }
+  }
+
+  /**
+   * Makes the pending read and all later reads reject, and ends a stream that is partly read. A stream that was never read stays
+   * as it is, so that the caller can still use it. Call this when the source is no longer needed, whatever has happened.
+   */
+  stop(reason?: unknown): void {
+    const isWaiting = this.#interrupt !== undefined;
+    this.#interruptWith(reason);
+    if (isNodeStream(this.#given)) this.#given.removeListener("readable", ignore);
+    if (this.#state !== "reading") return;
+    this.#end("failed");
+    if (this.#reader) handled(this.#reader.cancel(isWaiting));
+  }
+
+  /** Resolves with the whole size of a stream, and reads it if nobody has. A stream that has failed halfway has an infinite size. */
+  async measure(): Promise<number> {
+    if (this.#state === "new") await drain(this.#read()).catch(ignore);
+    if (this.#state === "reading") await new Promise<void>((resolve) => this.#onEnd.push(resolve));
+    return this.isComplete || this.#size === 0 ? this.#size : Number.POSITIVE_INFINITY;
+  }
+
+  async *#read(): AsyncGenerator<Uint8Array> {
+    this.#requireRunning();
+    const stream = requireStream(this.#given);
+    if (this.#state !== "new" || (opened.has(stream) && isOneShot(stream))) throw usedUp();
+    const mustDeliver = this.#wasRead || opened.get(stream) === true;
+    const reader = readerOf(stream);
+    opened.set(stream, mustDeliver);
+    this.#reader = reader;
+    this.#state = "reading";
+    const verify = this.guard?.();
+    try {
+      for (let next = await this.#wait(reader.next()); !next.done; next = await this.#wait(reader.next())) {
+        for (const slice of slicesOf(requireBytes(next.value))) {
+          if (this.#size === 0) opened.set(stream, true);
+          this.#size += slice.length;
+          yield Buffer.from(slice);
+          this.#requireRunning();
+        }
+      }
+      if (mustDeliver && this.#size === 0) throw usedUp();
+      if (verify) await this.#wait(verify(this.#size));
+      this.#end("complete");
+    } catch (error) {
+      this.stop(error);
+      throw error;
+    } finally {
+      this.stop();
+    }
+  }
+
+  /** A race with one promise for the whole stream would keep every chunk in memory. */
+  #wait<T>(work: Promise<T>): Promise<T> {
+    return new Promise<T>((resolve, reject) => {
+      this.#interrupt = reject;
+      work.then(resolve, reject);
+      if (this.#stopped) reject(this.#stopped.reason ?? abandoned());
+    }).finally(() => {
+      this.#interrupt = undefined;
+    });
+  }
+
+  #interruptWith(reason: unknown): void {
+    this.#stopped ??= { reason };
+    this.#interrupt?.(this.#stopped.reason ?? abandoned());
+  }
+
+  #end(state: "complete" | "failed"): void {
+    this.#state = state;
+    for (const notify of this.#onEnd.splice(0)) notify();
+  }
+
+  #requireRunning(): void {
+    if (this.isComplete) throw usedUp();
+    if (this.#stopped) throw this.#stopped.reason ?? abandoned();
+  }
+}
+
+/** A text in UTF-8. Throws `invalid` for one that would become another text. */
+export function bytesIn(text: string): Uint8Array {
+  if (isWellFormed(text)) return Buffer.from(text);
+  throw new AyesError("invalid", "the string contains a lone surrogate, so it cannot be encoded as UTF-8");
+}
+
+/** The buffers of a source that is all in memory. */
+function chunksIn(given: unknown): readonly Uint8Array[] | undefined {
+  if (isUint8Array(given)) return [given];
+  const chunks: unknown[] | undefined = Array.isArray(given) || given instanceof Set ? [...given] : undefined;
+  return chunks?.every(isUint8Array) ? chunks : undefined;
+}
+
+/** A buffer that a list repeats is copied once. */
+function copiesOf(chunks: readonly Uint8Array[]): Uint8Array[] {
+  const copies = new Map([...new Set(chunks)].map((chunk) => [chunk, Buffer.from(chunk)]));
+  return chunks.map((chunk) => copies.get(chunk) as Uint8Array);
+}
+
+function* slicesOf(bytes: Uint8Array): Iterable<Uint8Array> {
+  for (let start = 0; start < bytes.length; start += CHUNK_BYTES) yield bytes.subarray(start, start + CHUNK_BYTES);
+}
+
+function readerOf(stream: Stream): Reader {
+  if (isWebStream(stream)) {
+    const reader = stream.getReader();
+    return { next: () => reader.read(), cancel: () => reader.cancel() };
+  }
+  const chunks = (async function* () {
+    yield* stream;
+  })();
+  return {
+    next: () => chunks.next(),
+    cancel(isWaiting) {
+      // `return` waits for the pending chunk. Destroying the request of an HTTP server would also close the socket for its response.
+      if (isWaiting && isNodeStream(stream) && typeof Object(stream).method !== "string") stream.destroy?.();
+      return chunks.return();
+    },
+  };
+}
+
+async function drain(chunks: AsyncIterator<unknown>): Promise<void> {
+  while (!(await chunks.next()).done);
+}
+
+/** Streams of the packages readable-stream and minipass do not inherit from Node's class. */
+function isNodeStream(given: unknown): given is Readable {
+  const { on, pipe, read } = Object(given) as Partial<Readable>;
+  return typeof on === "function" && typeof pipe === "function" && typeof read === "function";
+}
+
+function isWebStream(given: unknown): given is ReadableStream<unknown> {
+  return typeof (Object(given) as Partial<ReadableStream>).getReader === "function";
+}
+
+/** Other iterables may start from the beginning each time. */
+function isOneShot(stream: Stream): boolean {
+  return isNodeStream(stream) || isWebStream(stream) || "next" in stream;
+}
+
+function isDisturbed(given: unknown): boolean {
+  return (isNodeStream(given) || isWebStream(given)) && Readable.isDisturbed(given as Readable);
+}
+
+function requireStream(given: unknown): Stream {
+  const { [Symbol.asyncIterator]: asynchronous, [Symbol.iterator]: synchronous } = Object(given);
+  if (typeof asynchronous === "function" || typeof synchronous === "function") return Object(given) as Stream;
+  throw new AyesError(
+    "invalid",
+    `the source of a file must be a string, a Uint8Array or a stream of bytes, not ${describe(given)}`,
+  );
+}
+
+function requireBytes(chunk: unknown): Uint8Array {
+  if (isUint8Array(chunk)) return chunk;
+  throw new AyesError("invalid", `each chunk of a stream must be a Uint8Array, not ${describe(chunk)}`);
+}
+
+function usedUp(): AyesError {
+  return new AyesError("invalid", "the stream has already been read, so the file was not written", {
+    next: "create a new stream for each write",
+  });
+}
+
+function abandoned(): AyesError {
+  return new AyesError("invalid", "the call that was reading the source of the file has ended. Nothing was written");
+}

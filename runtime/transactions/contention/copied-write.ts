@@ -1,0 +1,35 @@
+/** Copies a write at the call, because the caller may change its values and buffers while the write waits or is retried. */
+
+import { isUint8Array } from "node:util/types";
+import { LIMITS } from "../../api/limits.js";
+import type { Check, Operation, TransactOptions } from "../../api/operations.js";
+import { decodeValue, encodeValue } from "../../encoding/values.js";
+
+export type Write = { operations: Operation[]; options: TransactOptions };
+
+/** Returns undefined for a write that is not valid or too large. The engine says what is wrong with it. */
+export function copiedWrite(operations: readonly Operation[], options: TransactOptions = {}): Write | undefined {
+  let room = LIMITS.transactionBytes;
+  const copyOfValue = (value: unknown): unknown => {
+    const encoded = encodeValue(value);
+    room -= encoded.length;
+    if (room < 0) throw new RangeError();
+    return isUint8Array(encoded) ? encoded : decodeValue(encoded);
+  };
+  const copy = <Entry extends Operation | Check>(entry: Entry): Entry => {
+    const { key, value, content } = entry as { key?: unknown; value?: unknown; content?: unknown };
+    return {
+      ...entry,
+      ...(Array.isArray(key) && { key: [...key] }),
+      ...(typeof value === "object" && value !== null && { value: copyOfValue(value) }),
+      ...(isUint8Array(content) && { content: copyOfValue(content) }),
+    };
+  };
+  try {
+    if (typeof options !== "object" || Array.isArray(options)) return undefined;
+    const { checks } = options;
+    return { operations: operations.map(copy), options: { ...options, ...(checks && { checks: checks.map(copy) }) } };
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,75 @@
+/** Uploads the contents of files for all attempts of one transaction function. A retry does not upload the same content again. */
+
+import { AyesError } from "../../api/errors.js";
+import type { FileTraffic, StagedContent, WriteFileOptions } from "../../api/files.js";
+import { requireDeclared, type Sent, send } from "../../encoding/file-sources.js";
+import type { Source } from "../../encoding/source.js";
+import { isStaged } from "./files.js";
+import { FunctionSources } from "./function-sources.js";
+
+export class Stagings {
+  readonly #traffic: () => Promise<FileTraffic>;
+  readonly #sent = new WeakMap<Source, Promise<Sent>>();
+  readonly #staged: StagedContent[] = [];
+  #sources: FunctionSources | undefined;
+  #isOver = false;
+
+  constructor(traffic: () => Promise<FileTraffic>) {
+    this.#traffic = traffic;
+  }
+
+  /** The sources of the function, also those for attached folders. */
+  get sources(): FunctionSources {
+    this.#sources ??= new FunctionSources();
+    return this.#sources;
+  }
+
+  async send(source: Source, options: WriteFileOptions): Promise<Sent> {
+    const known = this.#sent.get(source);
+    if (known) {
+      const sent = await known;
+      requireDeclared(sent, options);
+      return sent;
+    }
+    const sending = this.#send(source, options);
+    this.#sent.set(source, sending);
+    // After a failure, another write can read the source again, or gets the reason why it cannot.
+    sending.catch(() => this.#sent.delete(source));
+    return sending;
+  }
+
+  async #send(source: Source, options: WriteFileOptions): Promise<Sent> {
+    const traffic = await this.#traffic();
+    const upload: FileTraffic["upload"] = async (id, bytes) => {
+      if (this.#isOver)
+        throw new AyesError("invalid", "the transaction function ended before the upload of a file had finished");
+      await traffic.upload(id, bytes);
+    };
+    const sent = await send({ ...traffic, upload }, source, options);
+    if (isStaged(sent)) this.#staged.push(sent);
+    if (this.#isOver) await this.release();
+    return sent;
+  }
+
+  /** The uploads and downloads to use. */
+  traffic(): Promise<FileTraffic> {
+    return this.#traffic();
+  }
+
+  /** Must be called before the function is retried. */
+  endAttempt(): void {
+    this.#sources?.endAttempt();
+  }
+
+  /** Ends the streams, and releases what no transaction has taken, when the function has ended for good. */
+  release(): Promise<void> | undefined {
+    this.#isOver = true;
+    this.#sources?.stop();
+    return this.#staged.length > 0 ? this.#drop(this.#staged.splice(0)) : undefined;
+  }
+
+  async #drop(staged: readonly StagedContent[]): Promise<void> {
+    const traffic = await this.#traffic();
+    await Promise.all(staged.map(({ staged: id }) => traffic.dropUpload(id).catch(() => undefined)));
+  }
+}

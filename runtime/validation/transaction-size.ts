@@ -1,0 +1,45 @@
+/** Adds up the size of a transaction entry by entry, so that one beyond the limit is refused before all of it is in memory. */
+
+import type { Check, ClientOperation } from "../../actors/transaction.js";
+import { AyesError } from "../api/errors.js";
+import { LIMITS } from "../api/limits.js";
+import { inUnits } from "../support/text.js";
+
+type Entry = ClientOperation | Check;
+
+export class TransactionSize {
+  #bytes = 0;
+  #operations = 0;
+
+  /** Throws `too-large`. */
+  add(entry: Entry): void {
+    this.replace(undefined, entry);
+  }
+
+  /** Throws `too-large`, and then counts neither change. */
+  replace(before: Entry | undefined, after: Entry | undefined): void {
+    const bytes = this.#bytes - bytesOf(before) + bytesOf(after);
+    const operations = this.#operations - operationsIn(before) + operationsIn(after);
+    const overhead = Math.max(0, operations - LIMITS.lightOperations) * LIMITS.extraBytes;
+    if (bytes + overhead > LIMITS.transactionBytes) throw tooLarge(bytes + overhead, overhead);
+    this.#bytes = bytes;
+    this.#operations = operations;
+  }
+}
+
+function operationsIn(entry: Entry | undefined): number {
+  return entry && "op" in entry ? 1 : 0;
+}
+
+function bytesOf(entry: Entry | undefined): number {
+  if (!entry) return 0;
+  const key = "key" in entry ? entry.key : `${entry.range.start ?? ""}${entry.range.end ?? ""}`;
+  return Buffer.byteLength(key) + ("value" in entry ? Buffer.byteLength(entry.value) : 0);
+}
+
+function tooLarge(total: number, overhead: number): AyesError {
+  const limit = LIMITS.transactionBytes;
+  const including = `, including ${overhead} bytes of overhead for the operations after the first ${LIMITS.lightOperations}`;
+  const size = `at least ${total} bytes of keys and values${overhead > 0 ? including : ""}`;
+  return new AyesError("too-large", `the transaction has ${size}; the limit is ${limit} (${inUnits(limit)})`);
+}
