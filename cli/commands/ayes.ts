@@ -38,6 +38,8 @@ export function addAyes(program: Command): void {
       const [first] = words;
       if (first === undefined) return openAndPrompt(flags);
       if (!CALL.test(first)) refuseUnknown(program, words);
+      // A statement goes to a running cluster, as with `ayes exec`, so options for opening a cluster would be ignored.
+      refuseIgnoredOptions(program, program.commands.find((command) => command.name() === "exec") as Command);
       return runTexts(words, flags);
     });
   script(program);

@@ -7,7 +7,7 @@ import type { Check, Key, Operation } from "../../runtime/api/operations.js";
 import type { ReadOptions, ReadResult, ScanQuery } from "../../runtime/api/reads.js";
 import { isAbout } from "../../runtime/engines/retries.js";
 import { Attempt, type Look } from "../../runtime/transactions/attempt.js";
-import { Stagings } from "../../runtime/transactions/files/transaction-files.js";
+import { Stagings } from "../../runtime/transactions/files/stagings.js";
 import { Problem } from "../terminal/problem.js";
 import type { FileStep } from "./families/files.js";
 import type { Pending, PendingPage } from "./families/reads.js";
@@ -17,12 +17,19 @@ import { type Bodies, changeFile, SentContents } from "./steps.js";
 /** Numbers of keys and files. */
 export type Size = Readonly<{ reads: number; checks: number; writes: number }>;
 
+const FAILED_STATEMENT: Why = {
+  code: "abandoned",
+  detail: "a statement between `begin` and `commit` failed or was skipped",
+  next: "correct that statement, and enter the transaction again from `begin`",
+};
+
 /** Makes the reads of a session one consistent snapshot, in the way in which a transaction function reads. */
 export class OpenTransaction {
   readonly #options: TxnOptions;
   readonly #attempt: Attempt;
   readonly #contents: SentContents;
   #changed: Why | undefined;
+  #hasFailed = false;
 
   constructor(options: TxnOptions, cluster: () => Promise<Cluster>, bodies: Bodies) {
     const { deadlineMs } = options;
@@ -35,6 +42,15 @@ export class OpenTransaction {
 
   get size(): Size {
     return this.#attempt.size;
+  }
+
+  /** Whether one of its statements has failed, so that it can only abort. */
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
+  fail(): void {
+    this.#hasFailed = true;
   }
 
   write(operation: Operation): void {
@@ -87,6 +103,7 @@ export class OpenTransaction {
 
   async #end(cluster: Cluster, { read, required, written }: Account): Promise<Ending> {
     if (this.#changed) return { outcome: "aborted", why: this.#changed };
+    if (this.#hasFailed) return { outcome: "aborted", why: FAILED_STATEMENT };
     if (this.#attempt.onlyReads) return { outcome: "committed" };
     const checks = [...read, ...required];
     return cluster.transact(written, { ...this.#options, retry: false, ...(checks.length > 0 && { checks }) });

@@ -89,7 +89,8 @@ export class Repl {
   get #prompt(): string {
     const { link, runner } = this.#parts;
     const { pending } = runner.session;
-    const open = pending && ["tx", sizeText(pending)].filter(Boolean).join(": ");
+    const open =
+      pending && ["tx", runner.session.open?.hasFailed ? "failed" : sizeText(pending)].filter(Boolean).join(": ");
     const state = [open, !link.connected && "not connected"].filter(Boolean);
     return state.length > 0 ? `ayes (${state.join(", ")})> `.replace("ayes (tx", "ayes(tx") : "ayes> ";
   }

@@ -8,6 +8,7 @@ import { EXIT, exitCodeOf, type Failure, failureOf } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
 import type { Typed } from "./failure.js";
 import { interruptionText } from "./families/watch.js";
+import type { OpenTransaction } from "./open-transaction.js";
 import { parse } from "./parsing/parse.js";
 import type { Printer } from "./printer.js";
 import { exitCode, type Reply } from "./reply.js";
@@ -25,6 +26,9 @@ const REMARKS = 20;
 const READS: readonly string[] = ["get", "read", "scan"] satisfies Request["kind"][];
 const LONG_READ_MS = 1000;
 const WAITS = "(still waiting: an undecided transaction may have locked the key. `status` lists in-doubt transactions)";
+const FAILED = "(the open transaction has failed, and will write nothing. End it with `rollback` or `commit`)";
+/** Finds the statements that open or end a transaction in a text that cannot be parsed. */
+const TRANSACTION_WORDS = /(?:^|[;\n])\s*(?:ayes>?\s+)?(begin|commit|rollback|abort)\b/gi;
 
 type RunnerOptions = {
   /** The prompt itself reports a lost connection. */
@@ -40,6 +44,8 @@ export class Runner {
   readonly #isInteractive: boolean;
   #timing = false;
   #remarks = 0;
+  /** The last transaction whose failure has been reported. */
+  #announced: OpenTransaction | undefined;
   #interrupted = new AbortController();
 
   constructor(session: Session, printer: Printer, { atPrompt = false, isInteractive = false }: RunnerOptions = {}) {
@@ -60,17 +66,41 @@ export class Runner {
     } catch (error) {
       const failure = failureOf(error);
       if ("unfinished" in failure && failure.unfinished) throw failure;
-      this.#printer.fail(failure, typed);
-      return { code: EXIT.usage, quit: false };
+      return this.refuse(failure, typed);
     }
     this.#interrupted = new AbortController();
     return this.runAll(statements, keepGoing, typed.place);
   }
 
+  /** Reports a text that could not be parsed. */
+  refuse(failure: Failure, typed: Typed): Ran {
+    this.#printer.fail(failure, typed);
+    const last = [...typed.text.matchAll(TRANSACTION_WORDS)].at(-1);
+    this.session.skip(last?.[1]?.toLowerCase() === "begin");
+    this.#announceFailure();
+    return { code: EXIT.usage, quit: false };
+  }
+
+  #skip(statements: readonly Statement[]): void {
+    const last = statements.findLast(({ kind }) => kind === "begin" || kind === "commit" || kind === "rollback");
+    this.session.skip(last?.kind === "begin");
+    this.#announceFailure();
+  }
+
+  #announceFailure(): void {
+    const { open } = this.session;
+    if (!open?.hasFailed || open === this.#announced) return;
+    this.#announced = open;
+    if (!this.#printer.view.json) this.#printer.say(FAILED);
+  }
+
   /** Runs statements in order. */
   async runAll(statements: readonly Statement[], keepGoing: boolean, place?: string): Promise<Ran> {
     const refusal = this.#refusalOf(statements, place);
-    return refusal ? { code: this.#failed(refusal, place), quit: false } : this.#runEach(statements, keepGoing, place);
+    if (!refusal) return this.#runEach(statements, keepGoing, place);
+    const code = this.#failed(refusal, place);
+    this.#skip(statements);
+    return { code, quit: false };
   }
 
   /** A statement with a place comes from a file, so it is part of a script even at a terminal. */
@@ -87,10 +117,11 @@ export class Runner {
       this.#printer.warnIfAmbiguous(statement, place);
       const code = await this.#one(statement, place);
       worst = Math.max(worst, code);
+      this.#announceFailure();
       const left = statements.length - index - 1;
-      if (this.#interrupted.signal.aborted || (code !== EXIT.done && !keepGoing)) {
-        if (left > 0)
-          this.#printer.say(`(skipped the remaining ${left === 1 ? "statement" : `${left} statements`} on this line)`);
+      if (left > 0 && (this.#interrupted.signal.aborted || (code !== EXIT.done && !keepGoing))) {
+        this.#printer.say(`(skipped the remaining ${left === 1 ? "statement" : `${left} statements`} on this line)`);
+        this.#skip(statements.slice(index + 1));
         break;
       }
     }

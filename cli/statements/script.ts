@@ -21,17 +21,17 @@ export async function runLines(
 ): Promise<number> {
   let worst: number = EXIT.done;
   let place: string | undefined;
-  const fail = (problem: Problem, text: string) => {
-    printer.fail(problem, { text, ...(place !== undefined && { place }) });
-    return { code: EXIT.usage, quit: false };
-  };
+  const typed = (text: string) => ({ text, ...(place !== undefined && { place }) });
   for await (const { line, text, problem, statements } of pieces(source)) {
     place = name === undefined ? undefined : `${name}:${line}`;
-    const { code, quit } = problem ? fail(problem, text) : await runner.runAll(statements, keepGoing, place);
+    const { code, quit } = problem
+      ? runner.refuse(problem, typed(text))
+      : await runner.runAll(statements, keepGoing, place);
     worst = Math.max(worst, code);
     if (quit || (code !== EXIT.done && !keepGoing)) return worst;
   }
   if (runner.session.pending === undefined) return worst;
   const message = "the input ended inside an open transaction, which was rolled back. End it with `commit`";
-  return Math.max(worst, fail(new Problem(message), "").code);
+  printer.fail(new Problem(message), typed(""));
+  return Math.max(worst, EXIT.usage);
 }

@@ -5,7 +5,7 @@ import { AyesError, asAyesError } from "../../runtime/api/errors.js";
 import type { Check, Key, Operation } from "../../runtime/api/operations.js";
 import type { Watch, WatchOptions } from "../../runtime/api/watches.js";
 import type { Confirm } from "../terminal/confirm.js";
-import { failureOf } from "../terminal/exit.js";
+import { type Failure, failureOf } from "../terminal/exit.js";
 import { Problem } from "../terminal/problem.js";
 import type { FileReader } from "../terminal/values.js";
 import type { FileStep } from "./families/files.js";
@@ -88,8 +88,18 @@ export class Session {
     } catch (error) {
       const failure = failureOf(error);
       if (failure instanceof AyesError) this.#link.failed(failure);
+      if (spoilsTransaction(statement, failure)) this.#open?.fail();
       return { kind: "failed", error: failure };
     }
+  }
+
+  /**
+   * Notes that statements were not run, so that the open transaction cannot commit without them. If one of them was `begin`, the
+   * statements that follow belong to a failed transaction, and must not commit one by one.
+   */
+  skip(opensTransaction: boolean): void {
+    if (opensTransaction && !this.#open) this.begin({});
+    this.#open?.fail();
   }
 
   begin(options: TxnOptions): Reply {
@@ -106,7 +116,8 @@ export class Session {
 
   async commit(): Promise<Reply> {
     const open = this.#requireOpen();
-    if (sizeText(open.size) === "") throw new Problem("the transaction is empty. Add an operation, or type `rollback`");
+    if (sizeText(open.size) === "" && !open.hasFailed)
+      throw new Problem("the transaction is empty. Add an operation, or type `rollback`");
     const cluster = await this.cluster();
     try {
       const { result, account } = await open.commit(cluster);
@@ -217,6 +228,12 @@ export class Session {
     }
     return { operations, checks };
   }
+}
+
+/** A read that finds nothing has its answer. A `commit` that was refused has lost no statement, and can be repeated. */
+function spoilsTransaction({ kind }: Request, failure: Failure): boolean {
+  const isMissing = failure instanceof AyesError && failure.code === "not-found";
+  return kind !== "commit" && !(isMissing && kind !== "step" && kind !== "steps");
 }
 
 function note(text: string, facts: object): Reply {

@@ -63,6 +63,7 @@ export const TRANSACTION = {
         "Writes and checks are buffered. Nothing is locked or written until you type `commit`.",
         "`get`, `scan`, `read`, `ls` and `stat` see one consistent snapshot.",
         "If another transaction changes what you have read, the next read fails and `commit` aborts, naming what changed.",
+        "After a statement has failed, the transaction can only abort. A read that finds nothing is no failure.",
       ],
       examples: ["begin", "get a", "put a 1", "add b -1", "commit"],
       options: TXN_OPTIONS,

@@ -54,6 +54,20 @@ function endOfCall(text: string): number | undefined {
   return undefined;
 }
 
+/** Parses the call at `start` of a longer text, where it ends with its matching parenthesis. Undefined if there is no call. */
+export function callAt(text: string, start: number): { call: Statement; end: number } | undefined {
+  const rest = text.slice(start);
+  if (!CALL.test(rest)) return undefined;
+  const [line = ""] = rest.split("\n", 1);
+  const length = endOfCall(line);
+  if (length === undefined) throw new Problem("this parenthesis is never closed", start + rest.indexOf("("));
+  try {
+    return { call: parseCall(line.slice(0, length)) as Statement, end: start + length };
+  } catch (error) {
+    throw error instanceof Problem ? new Problem(error.message, start + (error.position ?? 0)) : error;
+  }
+}
+
 /** Returns a statement that means the same as the call, with its arguments in quotes. */
 export function quotedCall(text: string): string {
   const call = parseCall(text);

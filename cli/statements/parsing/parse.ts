@@ -115,6 +115,7 @@ function parseTokens(tokens: readonly Token[], around: readonly string[] = []): 
     if (commandNamed(rest[0].text) !== undefined) return parseTokens(rest, around);
     throw new Problem(`${quote(rest[0].text)} is not a statement of this prompt. Try it in a shell`, rest[0].start);
   }
+  if (first?.call) return wholeCall(first.call, rest, SEPARATE_STATEMENTS);
   const name = first?.kind === "word" ? commandNamed(first.text) : undefined;
   if (!first || name === undefined) throw unknownCommand(first);
   const command = describe(name);
@@ -137,6 +138,11 @@ function parseTokens(tokens: readonly Token[], around: readonly string[] = []): 
   return statement;
 }
 
+function wholeCall<T>(call: T, [more]: readonly Token[], advice: string): T {
+  if (more) throw new Problem(`unexpected ${quote(more.text)} after the parenthesis. ${advice}`, more.start);
+  return call;
+}
+
 function unknownCommand(command: Token | undefined): Problem {
   const text = command?.text ?? "";
   if (SHELL_COMMANDS.includes(text)) {
@@ -152,6 +158,7 @@ function unknownCommand(command: Token | undefined): Problem {
 function parseStep([command, ...rest]: readonly Token[], all: Arguments): Step {
   // An empty place between commas is complained about where the line lacks a word.
   const first = command ?? all.take("an operation");
+  if (first.call?.kind === "step") return wholeCall(first.call.step, rest, SEPARATE_OPERATIONS);
   const name = commandNamed(first.text);
   const { usage = "", options = {}, step } = name ? describe(name) : {};
   if (!step) {

@@ -121,8 +121,9 @@ function lineOf(statements: readonly (readonly Token[])[], inShell: boolean): st
 }
 
 /** A token with the space before it, quoted if the prompt would otherwise read it differently. */
-function typed({ kind, text, bare }: Token): string {
+function typed({ kind, text, bare, call }: Token): string {
   if (kind === "comma") return ",";
+  if (call) return ` ${text}`;
   const isLiteral = bare && /^([{[].*|".*"|[^\s;'"\\]+)$/s.test(text);
   return ` ${isLiteral ? text : JSON.stringify(text)}`;
 }

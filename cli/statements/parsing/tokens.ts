@@ -3,6 +3,8 @@
 import { afterString } from "../../../runtime/encoding/text/json.js";
 import { LINE_END } from "../../../runtime/encoding/text/unreadable.js";
 import { Problem } from "../../terminal/problem.js";
+import type { Statement } from "../statement.js";
+import { callAt } from "./file-calls.js";
 
 /** A word of a statement. Positions count characters of the whole text. */
 export type Token = {
@@ -16,6 +18,8 @@ export type Token = {
   behindOptions?: true;
   /** How it was typed, in the curly quotes that a chat makes of plain ones. */
   curly?: string;
+  /** The meaning of a whole call such as `writeFile(a, text)`, whose arguments are not cut into words. */
+  call?: Statement;
   start: number;
   end: number;
 };
@@ -63,8 +67,7 @@ class Scanner {
         this.#endStatement();
         this.#at += 1;
       } else if (this.#atComment(char)) this.#skipLine();
-      else if (this.#atCall()) this.#call();
-      else this.#current.push(this.#token(char));
+      else if (!this.#beginsCommand() || !this.#takeCall()) this.#current.push(this.#token(char));
     }
     if (this.#expectsMore()) throw new Problem("expected another operation after the comma", this.#text.length, true);
     this.#endStatement();
@@ -101,12 +104,25 @@ class Scanner {
     this.#at = end < 0 ? this.#text.length : this.#at + end;
   }
 
-  /** Whether a command, or an operation of a `tx`, with brackets begins here. */
-  #atCall(): boolean {
+  /** Whether a command, or an operation of a `tx`, begins here. */
+  #beginsCommand(): boolean {
     const last = this.#current.at(-1);
-    CALL.lastIndex = this.#at;
-    const begins = !last || (/^(tx|race)$/i.test(last.text) && this.#current.length === 1) || last.kind === "comma";
-    return begins && CALL.test(this.#text);
+    return !last || (/^(tx|race)$/i.test(last.text) && this.#current.length === 1) || last.kind === "comma";
+  }
+
+  /** Takes a command with brackets, if there is one here. */
+  #takeCall(): boolean {
+    const start = this.#at;
+    const file = callAt(this.#text, start);
+    CALL.lastIndex = start;
+    if (file) {
+      const { call, end } = file;
+      this.#current.push({ kind: "word", text: this.#text.slice(start, end), bare: true, call, start, end });
+      this.#at = end;
+    } else if (CALL.test(this.#text)) this.#call();
+    else return false;
+    this.#endCall();
+    return true;
   }
 
   /** Cuts `put(a, 1)` into the words of `put a 1`. */
@@ -124,6 +140,9 @@ class Scanner {
     }
     this.#isInCall = false;
     this.#at += 1;
+  }
+
+  #endCall(): void {
     if (this.#text[this.#at] === ",") this.#current.push(this.#comma());
     else if (!this.#endsWord(this.#at)) {
       throw new Problem("expected a space after the parenthesis. Quote text that contains parentheses", this.#at);
