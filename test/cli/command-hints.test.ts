@@ -62,6 +62,8 @@ t.test("a mistake in a statement's own option is still reported as that", async 
 t.test("an option before the command is refused if the command would ignore it", async (t) => {
   const advice = {
     "--port 7500 del a": "--url http://127.0.0.1:7500",
+    "--data shop put(a,2)": "`ayes up --data shop`",
+    "--port 7500 del(a)": "--url http://127.0.0.1:7500",
     "--data shop jobs retry mails": "`ayes up --data shop`",
     "--protocol 3pc put a 1": "`ayes tx --protocol 3pc ...`",
     "--protocol 3pc tx put a 1": "Put it after the command",

@@ -1,6 +1,6 @@
 /** Generated programs do the same in Ayes as with `node:fs`, or with a `Map`. */
 
-import t from "tap";
+import t from "../tap.js";
 import { rounds, seeds } from "../sample.js";
 import { withParts } from "./with-parts.js";
 

@@ -132,16 +132,19 @@ for (const [name, side] of [
     const session = newSession();
     await run(session, `write ${name}/old "old"; put ${name} 1`);
     await run(session, `begin; get ${name}; add ${name} 1; write ${name}/new ${local("large.bin")}; rm ${name}/old`);
-    t.match(await run(session, `stat ${name}/new; read ${name}/new; read ${name}/old`), [
+    t.match(await run(session, `stat ${name}/new; stat ${name}/old`), [
       { stat: { size: LARGE.length, version: "" } },
-      { kind: "failed", error: { message: /cannot be read until the transaction has committed/ } },
-      { kind: "failed" },
+      { kind: "failed", error: { code: "not-found" } },
     ]);
     await t.rejects(cluster.files.stat(`${name}/new`), { code: "not-found" }, "nothing is there before commit");
     t.match(await last(session, "commit"), COMMITTED);
     t.equal((await cluster.get(name)).value, 2);
     t.same(Buffer.from(await (await cluster.files.read(`${name}/new`)).bytes()), LARGE);
-    await run(session, `begin; read ${name}/new > ${local("again")}; put ${name} 3`);
+    t.match(await last(session, `begin; rm ${name}/new; read ${name}/new`), {
+      kind: "failed",
+      error: { message: /cannot be read until the transaction has committed/ },
+    });
+    await run(session, `rollback; begin; read ${name}/new > ${local("again")}; put ${name} 3`);
     await cluster.files.write(`${name}/new`, "changed");
     t.match(await last(session, "commit"), { result: { outcome: "aborted", why: { code: "check-failed" } } });
     t.match(await last(session, `tx write ${name}/t "t", put ${name} 4, rm ${name}/none`), {

@@ -132,11 +132,11 @@ t.test("a transaction is collected, shown to its own reads, and sent at commit",
   t.equal((await cluster.get("t2")).value, undefined, "nothing was sent");
   // A replica may hear of the put after its client.
   await until("nothing is locked", async () => (await cluster.locks()).length === 0);
-  t.match(await last(session, "begin"), { kind: "failed", error: { message: /already open/ } });
-  t.match(await last(session, "tx put t9 1"), { kind: "failed" });
   t.match(await last(session, "commit"), { result: { outcome: "committed" } });
   t.equal(session.pending, undefined);
   t.match(await run(session, "get t1; get t2"), [{ read: { value: 5 } }, { read: { value: "y" } }]);
+  t.match(await last(session, "begin; begin"), { kind: "failed", error: { message: /already open/ } });
+  t.match(await last(session, "tx put t9 1"), { kind: "failed", error: { message: /already open/ } });
 });
 
 t.test("composite keys", async (t) => {
@@ -239,9 +239,9 @@ t.test("rollback, refusals, and what is left of a transaction after them", async
   ]);
   t.same(session.pending, { reads: 0, checks: 0, writes: 1 }, "what is refused is no part of it");
   const large = "x".repeat(1_000_000);
-  for (let index = 0; index < 17; index += 1) await session.run(parse(`put many/${index} ${large}`)[0] as Request);
-  t.match(await last(session, "commit"), { kind: "failed", error: { code: "too-large" } });
-  t.match(session.pending, { writes: 18 }, "refused before it was a transaction: it stays open");
+  for (let index = 0; index < 16; index += 1) await session.run(parse(`put many/${index} ${large}`)[0] as Request);
+  t.match(await last(session, `put many/16 ${large}`), { kind: "failed", error: { code: "too-large" } });
+  t.match(session.pending, { writes: 17 }, "it stays open until it is ended");
   await run(session, "rollback; begin; check u1 exists; put u2 1");
   t.match(await last(session, "commit"), { result: { outcome: "aborted", why: { code: "check-failed" } } });
   t.equal(session.pending, undefined, "an aborted transaction is over");

@@ -177,7 +177,7 @@ for (const [name, side] of [
       await run(session, "rollback");
     }
     t.match(await last(session, "begin; scan a --start b"), { kind: "failed", error: { code: "invalid" } });
-    t.match(await last(session, "commit"), { kind: "failed", error: { message: /empty/ } });
+    t.match(await last(session, "commit"), { result: { outcome: "aborted", why: { code: "abandoned" } } });
   });
 }
 

@@ -233,7 +233,7 @@ t.test("a transaction as a whole", async (t) => {
     t,
     () => checkTransaction(heavy),
     "too-large",
-    /including 9216000 bytes of overhead for the operations after the first 1000/,
+    /at least 16778639 bytes of keys and values, including 7952384 bytes of overhead for the operations after the first 1000/,
   );
   t.equal(checkTransaction(heavy.slice(0, 5000)).operations.length, 5000);
   const checks = many.slice(0, 1001).map(({ key }) => ({ key, is: "exists" }));

@@ -1,0 +1,62 @@
+/** After a line between `begin` and `commit` has failed, nothing of that transaction is written. */
+
+import { PassThrough, Readable } from "node:stream";
+import { embedded } from "../../../cli/statements/link.js";
+import { Printer } from "../../../cli/statements/printer.js";
+import { Runner } from "../../../cli/statements/runner.js";
+import { runLines } from "../../../cli/statements/script.js";
+import { Session } from "../../../cli/statements/session.js";
+import { fileReader } from "../../../cli/terminal/values.js";
+import { viewOf } from "../../../cli/terminal/view.js";
+import { open } from "../../../runtime/client.js";
+import t from "../../tap.js";
+
+const cluster = await open({ temporary: true, replicas: 1 });
+t.teardown(() => cluster.close());
+
+const BEGIN = "begin --deadline 120000";
+const NEXT = [BEGIN, "put next 1", "commit"];
+
+/** Resolves with the keys that the lines leave, and with what was printed. */
+async function enter(way: "script" | "paste", lines: string[]): Promise<{ keys: unknown[]; printed: string }> {
+  await cluster.clear({ prefix: "" }, { deadlineMs: 120_000 });
+  const output = new PassThrough();
+  const printer = new Printer(viewOf({}, {}, ""), output, output);
+  const session = new Session(embedded(cluster), fileReader(undefined));
+  const runner = new Runner(session, printer, { isInteractive: way === "paste" });
+  if (way === "script") await runLines(Readable.from([lines.join("\n")]), runner, printer, { keepGoing: true });
+  else for (const text of lines) await runner.run({ text });
+  return { keys: (await cluster.scan()).entries.map(({ key }) => key), printed: String(output.read()) };
+}
+
+const FAILING = {
+  "a typing error": [BEGIN, "put a 1", "add b 5O", "put c 1"],
+  "an unknown command": [BEGIN, "put a 1", "ptu b 1"],
+  "a refused operation": [BEGIN, "put a text", "add a 1"],
+  "a missing file": [BEGIN, "put a 1", "rm missing"],
+  "a refused read": [BEGIN, "put a 1", "get a --replica n1"],
+  "a second begin": [BEGIN, "put a 1", BEGIN, "put b 1"],
+  "a mistake in the line of begin": ["begin; put a 1; add b 5O", "put c 1"],
+  "a mistake in begin itself": ["begin --protocol 4pc", "put a 1"],
+};
+
+for (const way of ["script", "paste"] as const) {
+  t.test(`in a ${way}, a failed line fails its transaction, and the next transaction commits`, async (t) => {
+    for (const [name, lines] of Object.entries(FAILING)) {
+      const { keys, printed } = await enter(way, [...lines, "commit", ...NEXT]);
+      t.same(keys, ["next"], name);
+      t.match(printed, /the open transaction has failed[\s\S]*aborted - abandoned\n.*a statement between/, name);
+    }
+  });
+
+  t.test(`in a ${way}, a read that finds nothing is no failure`, async (t) => {
+    const { keys } = await enter(way, [BEGIN, "get missing", "read missing", "put a 1", "commit"]);
+    t.same(keys, ["a"]);
+  });
+}
+
+t.test("statements that are skipped on a line fail their transaction", async (t) => {
+  for (const line of ["begin; get missing; put a 1", "get missing; begin; put a 1"]) {
+    t.same((await enter("paste", [line, "put b 1", "commit", ...NEXT])).keys, ["next"], line);
+  }
+});

@@ -1,0 +1,68 @@
+/** The order of one process's writes when calls run out of time or end as unknown. `test/differential` has the ordinary cases. */
+
+import { open } from "../../../../runtime/client.js";
+import t from "../../../tap.js";
+
+const PATIENT = { deadlineMs: 120_000 };
+const app = await open({ temporary: true, replicas: 2, chaos: true });
+t.teardown(() => app.close());
+
+t.test("a write whose turn does not come is aborted, and those behind it still wait", async (t) => {
+  await app.pause("n2");
+  const first = app.put("slow", 1, PATIENT);
+  const hurried = app.put("slow", 2, { deadlineMs: 50 });
+  const last = app.put("slow", 3, PATIENT);
+  t.match(await hurried, { outcome: "aborted", why: { code: "conflict", key: "slow", detail: /earlier writes/ } });
+  await app.resume("n2");
+  t.match(await Promise.all([first, last]), [{ outcome: "committed" }, { outcome: "committed" }]);
+  t.equal((await app.get("slow", PATIENT)).value, 3);
+});
+
+t.test("a burst that outlasts its deadline never ends with an older value", async (t) => {
+  const results = await Promise.all(Array.from({ length: 2000 }, (_, step) => app.put("burst", step, { deadlineMs: 500 })));
+  const latest = results.map(({ outcome }) => outcome).lastIndexOf("committed");
+  const { value = -1 } = await app.get<number>("burst", PATIENT);
+  t.ok(value === latest || (value > latest && results[value]?.outcome === "unknown"), `${value} after ${latest}`);
+});
+
+t.test("a write waits for the outcome of an earlier one that was cancelled on its way", async (t) => {
+  await app.pause("n2");
+  const cancel = new AbortController();
+  const first = app.put("cancelled", 1, { ...PATIENT, signal: cancel.signal });
+  cancel.abort();
+  const { outcome, txn } = await first;
+  t.equal(outcome, "unknown");
+  t.match(await app.put("cancelled", 2, { deadlineMs: 100 }), {
+    outcome: "aborted",
+    why: { winner: txn, detail: /earlier writes/ },
+  });
+  const last = app.put("cancelled", 3, PATIENT);
+  await app.resume("n2");
+  t.match(await last, { outcome: "committed" });
+  t.equal((await app.get("cancelled", PATIENT)).value, 3);
+});
+
+t.test("a write that waits or is retried stores what it was given at the call", async (t) => {
+  const content = Buffer.from("given");
+  const writes = ["earlier", content].map((content) => app.transact([{ op: "writeFile", path: "given", content }], PATIENT));
+  content.fill("!");
+  t.match(await Promise.all(writes), [{ outcome: "committed" }, { outcome: "committed" }]);
+  t.equal(await (await app.files.read("given")).text(), "given");
+  await app.crash("n2");
+  const value = { text: "given" };
+  const checked = app.put("given", value, { ...PATIENT, checks: [{ key: "never", is: "absent" }] });
+  value.text = "changed";
+  t.match(await checked, { outcome: "committed" });
+  t.same((await app.get("given", PATIENT)).value, { text: "given" });
+});
+
+t.test("in a function, a delete that reports whether the key existed keeps its place", async (t) => {
+  await app.put("session", "old", PATIENT);
+  const ended = await app.transaction((t) => {
+    const existed = t.del("session", { existed: true });
+    t.put("session", "new");
+    return existed;
+  }, PATIENT);
+  t.match(ended, { outcome: "committed", value: true });
+  t.equal((await app.get("session", PATIENT)).value, "new");
+});

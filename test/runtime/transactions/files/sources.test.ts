@@ -1,0 +1,210 @@
+/** The cases of sources that the generated programs in `test/differential` do not reach. */
+
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer, request } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { PassThrough, Readable } from "node:stream";
+import { mock } from "node:test";
+import { createGzip, gunzipSync } from "node:zlib";
+import { UPLOAD_IDLE_MS } from "../../../../runtime/api/limits.js";
+import { deferred } from "../../../../runtime/async/deferred.js";
+import { open, type Transaction } from "../../../../runtime/client.js";
+import { temporaryFolder } from "../../../storage/folder.js";
+import t from "../../../tap.js";
+
+const PATIENT = { deadlineMs: 120_000 };
+const LARGE = randomBytes(300_000);
+const USED_UP = { code: "invalid", message: /already been read|seems to be used up/ };
+
+const site = temporaryFolder(t);
+const app = await open({ temporary: true, replicas: 1, aborts: "throw" });
+t.teardown(() => app.close());
+await app.folders.attach("site", site);
+
+const stored = async (path: string) => Buffer.from(await (await app.files.read(path)).bytes());
+const streamOf = (...texts: string[]) => Readable.from(texts.map((text) => Buffer.from(text)));
+
+/** Runs the function twice, because a key that it has read changes during its first attempt. */
+function retried(work: (t: Transaction, attempt: number) => Promise<unknown>): Promise<void> {
+  let attempt = 0;
+  return app.transaction(async (t) => {
+    await t.get("rival");
+    attempt += 1;
+    if (attempt === 1) await app.put("rival", 1, PATIENT);
+    await work(t, attempt);
+    t.put("done", true);
+  }, PATIENT);
+}
+
+t.test("a used-up stream never replaces a file", async (t) => {
+  const streams = {
+    node: () => streamOf("new"),
+    web: () => new Blob(["new"]).stream(),
+    generator: () => streamOf("new")[Symbol.asyncIterator](),
+    "an iterable over one iterator": () => {
+      const iterator = [Buffer.from("new")].values();
+      return { [Symbol.iterator]: () => iterator };
+    },
+  };
+  for (const [name, make] of Object.entries(streams)) {
+    const stream = make();
+    await app.files.write("kept", stream, PATIENT);
+    await t.rejects(app.files.write("kept", stream, PATIENT), USED_UP, name);
+    await t.rejects(
+      app.transaction((t) => t.folder("site").write("kept", stream), PATIENT),
+      USED_UP,
+      name,
+    );
+    t.equal(String(await stored("kept")), "new", name);
+  }
+  for (const stream of [streams.node(), streams.web()]) {
+    for await (const _ of stream);
+    await t.rejects(app.files.write("kept", stream, PATIENT), USED_UP, "the application has read it");
+  }
+});
+
+t.test("an iterable that starts anew can be written again", async (t) => {
+  const twice = { [Symbol.iterator]: () => [Buffer.from("again")].values() };
+  for (const path of ["first", "second"]) await app.files.write(path, twice, PATIENT);
+  t.equal(String(await stored("second")), "again");
+});
+
+t.test("a refused call leaves its stream unread", async (t) => {
+  const stream = streamOf("whole");
+  await t.rejects(app.files.write("../outside", stream), { code: "invalid" });
+  await t.rejects(app.files.write("unread", stream, { mode: -1 }), { code: "invalid" });
+  await t.rejects(app.files.write("unread", stream, { deadlineMs: 0 }), { code: "invalid" });
+  await t.rejects(app.files.write("unread", stream, { signal: AbortSignal.abort() }), { code: "cancelled" });
+  await app.files.write("unread", stream, PATIENT);
+  t.equal(String(await stored("unread")), "whole");
+});
+
+t.test("a stream that also feeds a listener loses no chunk", async (t) => {
+  const stream = new PassThrough().end(LARGE);
+  let heard = 0;
+  await app.transaction((t) => {
+    stream.on("data", (chunk) => {
+      heard += chunk.length;
+    });
+    return t.folder("site").write("flowing", stream);
+  }, PATIENT);
+  t.ok(readFileSync(join(site, "flowing")).equals(LARGE));
+  t.equal(heard, LARGE.length);
+});
+
+t.test("a retry refuses a pipe from a used-up stream, also under another path", async (t) => {
+  const upload = streamOf("this ", "week");
+  const writing = retried((t, attempt) => t.files.write(`report-${attempt}.gz`, upload.pipe(createGzip())));
+  await t.rejects(writing, USED_UP);
+  t.same((await app.files.list({ prefix: "report" })).files, []);
+});
+
+t.test("a retry refuses the rest of a stream whose beginning the first attempt took", async (t) => {
+  const upload = new PassThrough();
+  upload.write(LARGE);
+  const writing = retried(async (t, attempt) => {
+    const begun = deferred();
+    const written = t.files.write("halved", upload.pipe(new PassThrough()), { onProgress: () => begun.resolve() });
+    if (attempt === 2) upload.end(LARGE);
+    await (attempt === 1 ? begun.promise.then(() => t.get("other")) : written);
+  });
+  await t.rejects(writing, USED_UP);
+  await t.rejects(app.files.stat("halved"), { code: "not-found" });
+});
+
+t.test("a retry may write a new stream of another length", async (t) => {
+  for (const [first, second] of [
+    ["10", "9"],
+    ["x".repeat(5000), "x".repeat(2000)],
+  ]) {
+    await retried((t, attempt) => t.files.write("shorter", streamOf((attempt === 1 ? first : second) as string)));
+    t.equal(String(await stored("shorter")), second);
+  }
+  await app.files.write("original", LARGE, PATIENT);
+  await retried(async (t, attempt) => {
+    await t.files.write("copy", await t.files.read("original"));
+    if (attempt === 1) await app.files.write("original", "", PATIENT);
+  });
+  t.equal((await stored("copy")).length, 0, "a file of the cluster may have become empty");
+});
+
+t.test("a stream from outside the function reaches every path that it is written to", async (t) => {
+  const [packed, plain] = [streamOf("this ", "week").pipe(createGzip()), streamOf("plain")];
+  await retried(async (t, attempt) => {
+    await t.files.write(`outside-${attempt}.gz`, packed);
+    for (const path of [`one-${attempt}`, "two"]) await t.folder("site").write(path, plain);
+  });
+  t.equal(String(gunzipSync(await stored("outside-2.gz"))), "this week");
+  t.same(
+    ["one-2", "two"].map((path) => readFileSync(join(site, path), "utf8")),
+    ["plain", "plain"],
+  );
+});
+
+t.test("a retry uploads an unchanged buffer once, and still checks what is declared", async (t) => {
+  const uploads = new Set<number>();
+  await retried((t, attempt) => t.files.write("once", LARGE, { onProgress: () => uploads.add(attempt) }));
+  t.same([...uploads], [1]);
+  const lying = app.transaction(async (t) => {
+    await t.files.write("once", LARGE);
+    await t.files.write("twice", LARGE, { size: 1 });
+  }, PATIENT);
+  await t.rejects(lying, { code: "invalid", message: /declared size is 1/ });
+});
+
+t.test("a signal ends a stalled stream", async (t) => {
+  for (const call of ["write", "stage"]) {
+    const stream = new PassThrough();
+    stream.write(LARGE);
+    const cancel = new AbortController();
+    const options = { signal: cancel.signal, onProgress: () => void setImmediate(() => cancel.abort()) };
+    const ending = call === "write" ? app.files.write("stalled", stream, options) : app.files.stage(stream, options);
+    await t.rejects(ending, { code: "cancelled" }, call);
+    if (!stream.closed) await new Promise((resolve) => stream.once("close", resolve));
+  }
+});
+
+t.test("a server can still answer the request whose upload it has cancelled", async (t) => {
+  const server = createServer(async (incoming, response) => {
+    const cancel = new AbortController();
+    const options = { signal: cancel.signal, onProgress: () => void setTimeout(() => cancel.abort(), 50) };
+    response.end(await app.files.write("stalled", incoming, options).catch(({ code }) => code));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const upload = request({ host: "127.0.0.1", port: (server.address() as AddressInfo).port, method: "PUT" });
+  upload.write(LARGE);
+  const [response] = await once(upload, "response");
+  t.equal((await response.toArray()).join(""), "cancelled");
+  upload.destroy();
+  server.close();
+});
+
+t.test("an upload that stalls for longer than the cluster keeps it fails by itself", async (t) => {
+  const timers = mock.method(globalThis, "setTimeout");
+  const writing = app.files.write("stalled", new PassThrough(), { size: LARGE.length });
+  timers.mock.restore();
+  const [expire] = timers.mock.calls.filter((call) => call.arguments[1] === UPLOAD_IDLE_MS);
+  expire?.arguments[0]();
+  await t.rejects(writing, { code: "no-content", message: /delivered nothing for 10 minutes/ });
+});
+
+t.test("a stalled write lets later writes of its file go ahead, and is then aborted", async (t) => {
+  const stream = new PassThrough();
+  const stalled = app.files.write("contested", stream);
+  // On a busy machine, the first of these can run out of time.
+  while (!(await app.files.write("contested", "later", { deadlineMs: 2000 }).catch(() => false)));
+  await t.rejects(stalled, { code: "conflict", message: /a later write of this process went ahead/ });
+  t.equal(String(await stored("contested")), "later");
+});
+
+t.test("a write that was passed by a failing call still commits", async (t) => {
+  const stream = new PassThrough();
+  const slow = app.files.write("passed", stream, PATIENT);
+  await t.rejects(app.files.copy("missing", "passed", { deadlineMs: 2000 }), { code: /not-found|conflict/ });
+  stream.end("slow");
+  await slow;
+  t.equal(String(await stored("passed")), "slow");
+});
