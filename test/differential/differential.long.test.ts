@@ -1,7 +1,7 @@
 /** Generated programs do the same in Ayes as with `node:fs`, or with a `Map`. */
 
-import t from "../tap.js";
 import { rounds, seeds } from "../sample.js";
+import { t } from "../tap.js";
 import { withParts } from "./with-parts.js";
 
 const [seed = 1] = seeds(1);

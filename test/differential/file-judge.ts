@@ -1,6 +1,6 @@
 /**
  * Runs programs with `node:fs/promises` on a plain folder, one call after the other. Ayes must agree with the answers and the tree,
- * except for these differences, which docs/guides/files.md describes:
+ * except for these differences, which the manual describes:
  *
  * 1. Folders are implicit. They come with their first file and go with their last one, and a folder is no file to read or move.
  * 2. A write is atomic. If its source fails, is cancelled or is used up, the old file stays.

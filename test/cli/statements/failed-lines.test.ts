@@ -9,7 +9,7 @@ import { Session } from "../../../cli/statements/session.js";
 import { fileReader } from "../../../cli/terminal/values.js";
 import { viewOf } from "../../../cli/terminal/view.js";
 import { open } from "../../../runtime/client.js";
-import t from "../../tap.js";
+import { t } from "../../tap.js";
 
 const cluster = await open({ temporary: true, replicas: 1 });
 t.teardown(() => cluster.close());

@@ -2,7 +2,7 @@
 
 import { LIMITS } from "../../../runtime/api/limits.js";
 import { open, type Transaction } from "../../../runtime/client.js";
-import t from "../../tap.js";
+import { t } from "../../tap.js";
 
 const app = await open({ temporary: true, replicas: 1, aborts: "throw" });
 t.teardown(() => app.close());

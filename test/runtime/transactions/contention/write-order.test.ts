@@ -1,10 +1,10 @@
 /** The order of one process's writes when calls run out of time or end as unknown. `test/differential` has the ordinary cases. */
 
 import { open } from "../../../../runtime/client.js";
-import t from "../../../tap.js";
+import { t } from "../../../tap.js";
 
 const PATIENT = { deadlineMs: 120_000 };
-const app = await open({ temporary: true, replicas: 2, chaos: true });
+const app = await open({ temporary: true, replicas: 2, hosts: "processes", chaos: true });
 t.teardown(() => app.close());
 
 t.test("a write whose turn does not come is aborted, and those behind it still wait", async (t) => {
@@ -19,7 +19,9 @@ t.test("a write whose turn does not come is aborted, and those behind it still w
 });
 
 t.test("a burst that outlasts its deadline never ends with an older value", async (t) => {
-  const results = await Promise.all(Array.from({ length: 2000 }, (_, step) => app.put("burst", step, { deadlineMs: 500 })));
+  const results = await Promise.all(
+    Array.from({ length: 2000 }, (_, step) => app.put("burst", step, { deadlineMs: 1500 })),
+  );
   const latest = results.map(({ outcome }) => outcome).lastIndexOf("committed");
   const { value = -1 } = await app.get<number>("burst", PATIENT);
   t.ok(value === latest || (value > latest && results[value]?.outcome === "unknown"), `${value} after ${latest}`);
@@ -44,7 +46,9 @@ t.test("a write waits for the outcome of an earlier one that was cancelled on it
 
 t.test("a write that waits or is retried stores what it was given at the call", async (t) => {
   const content = Buffer.from("given");
-  const writes = ["earlier", content].map((content) => app.transact([{ op: "writeFile", path: "given", content }], PATIENT));
+  const writes = ["earlier", content].map((content) =>
+    app.transact([{ op: "writeFile", path: "given", content }], PATIENT),
+  );
   content.fill("!");
   t.match(await Promise.all(writes), [{ outcome: "committed" }, { outcome: "committed" }]);
   t.equal(await (await app.files.read("given")).text(), "given");

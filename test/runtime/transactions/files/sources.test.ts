@@ -13,7 +13,7 @@ import { UPLOAD_IDLE_MS } from "../../../../runtime/api/limits.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { open, type Transaction } from "../../../../runtime/client.js";
 import { temporaryFolder } from "../../../storage/folder.js";
-import t from "../../../tap.js";
+import { t } from "../../../tap.js";
 
 const PATIENT = { deadlineMs: 120_000 };
 const LARGE = randomBytes(300_000);
@@ -124,10 +124,11 @@ t.test("a retry may write a new stream of another length", async (t) => {
     t.equal(String(await stored("shorter")), second);
   }
   await app.files.write("original", LARGE, PATIENT);
-  await retried(async (t, attempt) => {
-    await t.files.write("copy", await t.files.read("original"));
-    if (attempt === 1) await app.files.write("original", "", PATIENT);
-  });
+  await app.transaction(async (t) => {
+    const original = await t.files.read("original");
+    await t.files.write("copy", original);
+    if (original.size > 0) await app.files.write("original", "", PATIENT);
+  }, PATIENT);
   t.equal((await stored("copy")).length, 0, "a file of the cluster may have become empty");
 });
 
@@ -162,7 +163,7 @@ t.test("a signal ends a stalled stream", async (t) => {
     const cancel = new AbortController();
     const options = { signal: cancel.signal, onProgress: () => void setImmediate(() => cancel.abort()) };
     const ending = call === "write" ? app.files.write("stalled", stream, options) : app.files.stage(stream, options);
-    await t.rejects(ending, { code: "cancelled" }, call);
+    await t.rejects(ending as Promise<unknown>, { code: "cancelled" }, call);
     if (!stream.closed) await new Promise((resolve) => stream.once("close", resolve));
   }
 });
