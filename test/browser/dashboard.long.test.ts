@@ -74,7 +74,7 @@ if (browser) {
     await visit.miss(".notice");
     await visit.see('tr[data-node="n3"] [data-state="up"]');
     t.ok(
-      [...visit.asked].every((target) => target.startsWith(stage.url)),
+      visit.asked.size > 0 && [...visit.asked].every((target) => target.startsWith(stage.url)),
       "and never asked anybody else",
     );
   });

@@ -85,7 +85,10 @@ if (browser) {
       "A job in orphans has been ready for 1 min 30 s.",
       "6 sagas in checkout are dead-lettered.",
     ]);
-    t.match(await visit.texts(".dead-letters .card"), [/checkout \/ g.*not approved/s, /and compensated/]);
+    t.match(await visit.texts(".dead-letters .card"), [
+      /checkout \/ g.*not approved/s,
+      ...Array(4).fill(/and compensated/),
+    ]);
     await visit.see(".dead-letters", "and 2 more");
     t.ok(await fits());
     await page.unrouteAll({ behavior: "wait" });

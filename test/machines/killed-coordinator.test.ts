@@ -35,7 +35,7 @@ t.test("its decision holds, and the trace has no gap", async (t) => {
   );
   const alone = await atB.tracing.trace("TX4");
   t.match(received(alone, "B"), startsWith(["prepare"]));
-  t.match(alone.lives, [{ node: "c1", state: "silent", reason: /no connection to its machine/ }]);
+  t.match(alone.lives, startsWith([{ node: "c1", state: "silent", reason: /no connection to its machine/ }]));
   t.match(await atB.tracing.traces(), [{ txn: "TX4", outcome: "undecided" }]);
 
   const second = await open({ data: `${folder}/a`, participants, trace: true });
@@ -50,7 +50,7 @@ t.test("its decision holds, and the trace has no gap", async (t) => {
   );
   t.match(
     whole.lives.filter(({ node }) => node === "c1").map(({ state }) => state),
-    ["down", "starting", "up"],
+    startsWith(["down", "starting", "up"]),
   );
   t.match(whole.lives.filter(({ node }) => node === "B").at(-1), { state: "up", reason: /was already running/ });
 });

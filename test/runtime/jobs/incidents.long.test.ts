@@ -151,7 +151,10 @@ const CASES: Record<string, (t: Test, queue: Queue, app: Store) => Promise<void>
       { blocked: { count: 2, groups: 1, by: "a" }, pausedAt: Number, recent: { donePerMinute: 0.2 } },
     );
     t.match(await app.metrics(), contains(`ayes_jobs_blocked{queue="${name}"} 2`));
-    t.match(await listing(app, name, { state: "ready", isBrief: true }), [{ blockedBy: "a", preview: "3 bytes" }]);
+    t.match(
+      await listing(app, name, { state: "ready", isBrief: true }),
+      ["a2", "a3"].map((id) => ({ id, blockedBy: "a", preview: "3 bytes" })),
+    );
     t.match(await listing(app, name, { state: "done", isBrief: true }), [{ preview: /^"x{199}$/, data: undefined }]);
     t.equal(await queue.removeAll({ cause: causes.find(({ count }) => count === 2)?.cause ?? "" }), 2);
     t.strictSame(await idsOf(queue, { state: "failed" }), ["c"]);

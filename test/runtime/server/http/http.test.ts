@@ -1,5 +1,6 @@
 /** The HTTP interface over a real cluster: its table of requests, each with its answers and statuses. */
 
+import { until } from "../../../../cli/terminal/polling.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { t } from "../../../tap.js";
 import { CHAOS, HttpSession } from "./http-session.js";
@@ -146,11 +147,13 @@ t.test("transactions", async (t) => {
   t.match(await http.post("/v1/transactions", checksOnly), { status: 200, body: { outcome: "committed" } });
 });
 
-t.test("of many writers of one key one commits, and the losers name it", async (t) => {
+t.test("of many writers of one key, the key keeps the value of one that committed", async (t) => {
   const writers = Array.from({ length: 20 }, (_, index) => http.put("contended", String(index)));
   const replies = await Promise.all(writers);
   const winners = replies.filter(({ status }) => status === 200).map(({ body }) => body.txn);
-  t.ok(winners.length >= 1);
+  const { version } = await http.cluster.get("contended");
+  t.ok(winners.includes(version), `${version} is among ${winners}`);
+  // The server retries conflicts, so a writer loses only if it runs out of attempts.
   for (const { status, body } of replies) {
     if (status === 200) continue;
     t.equal(status, 409);
@@ -159,6 +162,7 @@ t.test("of many writers of one key one commits, and the losers name it", async (
 });
 
 t.test("status, pages and methods", async (t) => {
+  await until("the earlier writes have ended", async () => (await http.cluster.status()).inDoubt.length === 0);
   const { status, body } = await http.send("/v1/status");
   t.equal(status, 200);
   t.match(body, { nodes: Array(4).fill({ id: String, role: String, host: "thread", state: "up" }), inDoubt: [] });

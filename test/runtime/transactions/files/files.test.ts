@@ -254,7 +254,7 @@ t.test("names that are no paths are refused everywhere, before anything is taken
   t.match(await files.stat("\u00e9"), { path: "\u00e9" }, "one name, however it is typed");
 });
 
-t.test("of many who write one file at once, somebody does, and others are told of a conflict", async (t) => {
+t.test("of many who write one file at once, one who commits leaves the whole file", async (t) => {
   for (let round = 0; round < 10; round += 1) {
     const all = [1, 2, 3, 4].map(() => randomBytes(round % 2 ? 100 : LARGE));
     const results = await Promise.all(all.map((bytes) => files.write("contended", bytes)));

@@ -5,7 +5,6 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { sample } from "../../../../sample.js";
 import { temporaryFolder } from "../../../../storage/folder.js";
 import { t } from "../../../../tap.js";
 
@@ -20,7 +19,7 @@ const programs = ["threads", "processes"].map((hosts) => {
   return { hosts, ended: Promise.all([text(child.stdout), once(child, "exit")]) };
 });
 
-for (const { hosts, ended } of sample(programs, { first: 1 })) {
+for (const { hosts, ended } of programs) {
   t.test(`nodes in ${hosts}`, async (t) => {
     const [said, [code]] = await ended;
     const names = said

@@ -1,5 +1,6 @@
 /** Faults that a running cluster is given: a node that stops for a while, a link that is cut or slow; and counts. */
 
+import { until } from "../../../../../cli/terminal/polling.js";
 import type { Result } from "../../../../../runtime/api/operations.js";
 import { open } from "../../../../../runtime/client.js";
 import { connectLink } from "../../../../../runtime/connect-link.js";
@@ -66,6 +67,7 @@ t.test("over HTTP, when it is meant", async (t) => {
   t.match(await send("/v1/links", { between: ["n1", "n2"], delayMs: 60_001 }), { status: 400 });
   t.match(await send("/v1/nodes/n1/pause", {}), { status: 200, body: { node: "n1", paused: true } });
   t.match(await send("/v1/nodes/n1/resume", {}), { status: 200, body: { node: "n1", paused: false } });
+  await until("the replicas have released their locks", async () => (await cluster.locks()).length === 0);
   t.match(await (await fetch(`${serving.url}/v1/locks`)).json(), { locks: [] });
   t.match(await (await fetch(`${serving.url}/v1/nodes/n1/log?limit=1`)).json(), { node: "n1", records: [Object] });
 });

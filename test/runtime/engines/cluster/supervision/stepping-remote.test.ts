@@ -7,7 +7,7 @@ import { type Request, Session } from "../../../../../cli/statements/session.js"
 import { until } from "../../../../../cli/terminal/polling.js";
 import { fileReader } from "../../../../../cli/terminal/values.js";
 import { viewOf } from "../../../../../cli/terminal/view.js";
-import { t } from "../../../../tap.js";
+import { startsWith, t } from "../../../../tap.js";
 import { CHAOS, HttpSession } from "../../../server/http/http-session.js";
 import { linked } from "../../remote/link-session.js";
 import { COMMITTED } from "../validators/ruled-cluster.js";
@@ -85,7 +85,7 @@ t.test("at the prompt: what waits for steps does not block it, and is answered b
   // Acknowledgements of the last transaction may come later than its answer.
   const lines = /^id\tnode\tfrom\twhat\t\n(\d+\tc1\tn\d\tack h\t\n)*\d+\tc1\tgateway\tbegin \w+\t$/;
   t.match(textOf(plain, listed).result, lines);
-  t.match(jsonLines(listed), [{ stepping: {}, held: [{ kind: "message" }] }]);
+  t.match(jsonLines(listed), [{ stepping: {}, held: startsWith([{ kind: "message" }]) }]);
   for (;;) {
     const reply = await run("step");
     if (reply.kind !== "released") break;

@@ -175,8 +175,9 @@ t.test("faults are only for clusters that allow them", async (t) => {
 });
 
 t.test("a node that is about to start when the cluster is closed is stopped as well", async (t) => {
-  for (const hosts of sample(["threads", "processes"] as const)) {
-    for (const waitMs of sample([0, 30, 60, 120, 200], { outerStride: 2 })) {
+  // Only a process can be seen to outlive its cluster, so every seed takes both hosts.
+  for (const [first, hosts] of (["processes", "threads"] as const).entries()) {
+    for (const waitMs of sample([0, 30, 60, 120, 200], { stride: 3, first })) {
       const cluster = await open({ temporary: true, hosts, chaos: true, replicas: 1 });
       await cluster.crash("n1");
       const pids = async () => (await cluster.status()).nodes.map(({ pid }) => pid);

@@ -1,6 +1,6 @@
 /** An application with something for the dashboard to show, and a client for the dashboard's HTTP API. */
 
-import { until } from "../../../../../cli/terminal/polling.js";
+import { poll, until } from "../../../../../cli/terminal/polling.js";
 import type { Store } from "../../../../../runtime/client.js";
 import { startsWith, type Test } from "../../../../tap.js";
 
@@ -56,11 +56,16 @@ export async function checkReads(t: Test, ask: Ask): Promise<void> {
     "/v1/schedules": { schedules: [] },
     "/v1/scan?prefix=orders/": { entries: startsWith([{ key: "orders/7", value: { total: 70 } }]) },
     "/v1/keys/orders/7": { value: { total: 70 } },
-    "/v1/doubt": { doubts: [] },
     "/metrics": /^ayes_jobs_failed\{queue="mails"\} 1$/m,
     "/v1/openapi.json": { paths: { "/v1/retries": Object } },
   };
   for (const [path, body] of Object.entries(expected)) t.match(await ask("GET", path), { status: 200, body }, path);
+  // Background work prepares transactions of its own for a moment.
+  const doubts = await poll(
+    () => ask("GET", "/v1/doubt"),
+    ({ body }) => JSON.stringify(body).includes('"doubts":[]'),
+  );
+  t.match(doubts, { status: 200, body: { doubts: [] } });
   t.match(await ask("POST", "/v1/snapshot", { keys: ["orders/7"] }), { body: { entries: [{ value: { total: 70 } }] } });
   t.match(await ask("GET", "/v1/files"), { status: 404 });
   t.match(await ask("GET", "/", undefined, { accept: "text/html" }), { status: 200, body: /<title>Ayes/ });
