@@ -69,12 +69,22 @@ t.test("mistakes", async (t) => {
 });
 
 t.test("a call means the same alone, after another statement, and as an operation", async (t) => {
-  const calls = ["writeFile(a.txt, notes)", 'write(a b, "two, (words)" --file x)', "write (a,)", "delete(a)", "deleteFile(a b)"];
+  const calls = [
+    "writeFile(a.txt, notes)",
+    'write(a b, "two, (words)" --file x)',
+    "write (a,)",
+    "delete(a)",
+    "deleteFile(a b)",
+  ];
   for (const call of calls) {
     const alone = step(call);
     t.same(parse(`put k 1; ${call}`)[1], { kind: "step", step: alone }, call);
     for (const list of ["tx", "race"]) {
-      t.match(parse(`${list} ${call}, put k 1, ${call}`), [{ steps: [alone, { kind: "put" }, alone] }], `${list} ${call}`);
+      t.match(
+        parse(`${list} ${call}, put k 1, ${call}`),
+        [{ steps: [alone, { kind: "put" }, alone] }],
+        `${list} ${call}`,
+      );
     }
   }
   t.throws(() => parse("tx writeFile(a, b) c"), { message: /unexpected "c" after the parenthesis/ });
