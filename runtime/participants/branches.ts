@@ -11,6 +11,7 @@ import type { Coordinator } from "./coordinator.js";
 import { type KeyBranch, keyBranchOf, tablesOf } from "./database/adapter.js";
 import { AdapterBranch } from "./database/branch.js";
 import { namedError, withTotalWait } from "./error-labels.js";
+import { keepAliveWhileStopped } from "./keep-alive.js";
 import { LastResource } from "./last-resource.js";
 import { afterStatements, requireAllSent } from "./late-statements.js";
 import { eitherOf, type Member } from "./member.js";
@@ -52,6 +53,7 @@ export class Branches {
   #closedStore: string | undefined;
   /** For each participant that has failed to begin in every attempt so far: when the first of these attempts asked for it. */
   readonly #failingSince: Map<string, number>;
+  #stopKeepingAlive: (() => void) | undefined;
   #isOver = false;
   #isEnded = false;
 
@@ -150,6 +152,7 @@ export class Branches {
   /** Refuses all further calls. */
   close(): void {
     this.#isOver = true;
+    this.#stopKeepingAlive?.();
   }
 
   /** The first step of every commit: waits for statements in flight. Throws if a branch would be missing from the commit. */
@@ -210,7 +213,9 @@ export class Branches {
       const label = this.coordinator.labelOf(name);
       const note = (is: StoreStep["is"]) => void this.#steps.push({ store: name, at: Date.now(), is });
       const writeKeys = keys?.store === name ? keys.write : undefined;
-      const branch = new VotingBranch(begun, { label, note, writeKeys, leftMs: this.#leftMs });
+      const noteRelease = (error: unknown) =>
+        this.coordinator.noteTask(name, "committing a read-only transaction", error);
+      const branch = new VotingBranch(begun, { label, note, noteRelease, writeKeys, leftMs: this.#leftMs });
       return { name, label, branch, explain: (error) => this.coordinator.explain(name, error) };
     });
   }
@@ -266,6 +271,7 @@ export class Branches {
       if (this.#isEnded) throw errors.alreadyEnded();
       if (begun === TIMED_OUT || !member) throw errors.noResponse(this.coordinator.labelOf(name), withinMs);
       this.#begun.set(name, begun);
+      if (!this.#isOver) this.#stopKeepingAlive ??= keepAliveWhileStopped(this.#begun, this.#leftMs);
       this.#failingSince.delete(name);
       if ("commit" in begun) this.#deciding = this.#lastResource(member, begun);
       else this.#voting.set(name, begun);

@@ -17,7 +17,10 @@ export type Voter = {
   name?: string;
   /** What messages call it, such as `database "orders"`. */
   label: string;
-  branch: Pick<CustomBranch<unknown>, "prepare" | "end">;
+  branch: Pick<CustomBranch<unknown>, "prepare" | "end"> & {
+    /** Is called in phase two after the vote "unchanged". It never rejects. */
+    release?(ending: Ending | "unknown"): Promise<void>;
+  };
   explain?(error: unknown): Why | undefined;
 };
 
@@ -36,6 +39,7 @@ export class TwoPhaseCommit {
   readonly #voters: readonly Voter[];
   readonly #hooks: Hooks | undefined;
   #prepared: readonly Voter[] = [];
+  #unchanged: readonly Voter[] = [];
 
   constructor(txn: string, voters: readonly Voter[], hooks?: Hooks) {
     this.#txn = txn;
@@ -53,6 +57,7 @@ export class TwoPhaseCommit {
     // Most transactions use only the deciding database, so nobody votes.
     const votes = this.#voters.length > 0 ? await Promise.all(this.#voters.map(voteOf)) : [];
     this.#prepared = this.#voters.filter((_, index) => votes[index] === "prepared");
+    this.#unchanged = this.#voters.filter((_, index) => votes[index] === "unchanged");
     const refusal = votes.find((vote) => typeof vote === "object");
     try {
       if (!refusal) this.#hooks?.afterVotes();
@@ -65,6 +70,8 @@ export class TwoPhaseCommit {
   /** Phase two: commits or rolls back the prepared participants. With an unknown outcome they stay prepared, for recovery. */
   async finish<End extends Ended>(decision: End): Promise<End> {
     const haveEnded = this.#prepared.length === 0 || (await endAll(this.#prepared, decision.outcome));
+    // A notification must not arrive before the rows that it announces are visible.
+    if (this.#unchanged.length > 0) await this.#release(decision.outcome);
     const ending = this.#hooks?.afterEnd(haveEnded ? decision.outcome : "unknown", this.prepared);
     if (ending) await ending;
     return decision;
@@ -77,9 +84,14 @@ export class TwoPhaseCommit {
   /** Phase two after an error, which it rethrows. It rolls back only if the error proves that no decision was written. */
   readonly fail = async (error: unknown): Promise<never> => {
     await endAll(this.#prepared, asAyesError(error).definite ? "aborted" : "unknown");
+    await this.#release("aborted");
     await this.#hooks?.afterEnd("unknown", []);
     throw error;
   };
+
+  async #release(ending: Ending | "unknown"): Promise<void> {
+    await Promise.all(this.#unchanged.map(({ branch }) => branch.release?.(ending)));
+  }
 }
 
 /** Resolves with whether all branches have ended. */

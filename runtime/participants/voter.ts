@@ -3,9 +3,10 @@
 import type { StoreStep } from "../api/cluster/decisions.js";
 import { AyesError } from "../api/errors.js";
 import type { Ending } from "../api/participants.js";
-import { TIMED_OUT, within } from "../async/deadline.js";
+import { TIMED_OUT, within, withinOrThrow } from "../async/deadline.js";
 import type { KeyBranch } from "./database/adapter.js";
 import { keyBranchOf } from "./database/adapter.js";
+import { PreparingBranch } from "./database/branch.js";
 import { withinText } from "./error-labels.js";
 import { type AnyBranch, prepareBranch, type Vote } from "./method-names.js";
 
@@ -21,6 +22,8 @@ type Options = {
   label: string;
   leftMs(): number;
   note(step: StoreStep["is"]): void;
+  /** Logs that a branch without writes has failed to commit. `error` is undefined after a success. */
+  noteRelease(error: unknown): void;
   /** Writes the keys of the transaction, if this participant holds them. */
   writeKeys: WriteKeysIn | undefined;
 };
@@ -28,10 +31,13 @@ type Options = {
 export class VotingBranch {
   readonly #branch: AnyBranch<unknown>;
   readonly #options: Options;
+  readonly #awaitsDecision: boolean;
 
   constructor(branch: AnyBranch<unknown>, options: Options) {
     this.#branch = branch;
     this.#options = options;
+    this.#awaitsDecision = branch instanceof PreparingBranch && branch.canAwaitDecision;
+    if (branch instanceof PreparingBranch) branch.awaitsDecision = this.#awaitsDecision;
   }
 
   async prepare(): Promise<Vote> {
@@ -55,6 +61,20 @@ export class VotingBranch {
     await this.#leaveToRecovery();
     const detail = `${this.#options.label} did not confirm the commit or rollback ${withinText(END_WITHIN_MS)}`;
     throw new AyesError("store-away", detail);
+  }
+
+  /** Ends a branch that has voted "unchanged", if it has stayed open. Recovery has nothing to do for it, so this never rejects. */
+  async release(ending: Ending | "unknown"): Promise<void> {
+    if (!this.#awaitsDecision) return;
+    const { label, noteRelease } = this.#options;
+    const late = (): Error => new AyesError("store-away", `${label} did not respond ${withinText(END_WITHIN_MS)}`);
+    try {
+      await withinOrThrow(END_WITHIN_MS, this.#branch.end(ending), late);
+      noteRelease(undefined);
+    } catch (error) {
+      await this.#leaveToRecovery();
+      noteRelease(error);
+    }
   }
 
   async #vote(): Promise<Vote> {

@@ -21,6 +21,14 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
 
   abstract ask(statements: readonly Statement[]): Promise<readonly Row[]>;
 
+  /** Sends a statement that has no effect, for a database that ends idle transactions. */
+  protected heartbeat?(): Promise<unknown>;
+
+  /** Restarts the database's timeout for an idle transaction. The next statement of the transaction reports a failure. */
+  keepAlive(): void {
+    if (this.heartbeat && this.#gate.isQuiet) void this.#gate.note(this.heartbeat().catch(() => undefined));
+  }
+
   get wasCalledLate(): boolean {
     return this.#gate.wasCalledLate;
   }
@@ -53,6 +61,10 @@ export abstract class AdapterBranch<Handle, Last extends KeyStatements = readonl
 
 export abstract class PreparingBranch<Handle> extends AdapterBranch<Handle, KeyStatements> {
   isUnacknowledged = false;
+  /** Whether the branch obeys `awaitsDecision`. */
+  readonly canAwaitDecision: boolean = false;
+  /** Is set by a caller that will call `end` after the vote "unchanged", too. The branch then stays open until that call. */
+  awaitsDecision = false;
 
   abstract prepare(): Promise<Vote>;
 

@@ -21,10 +21,27 @@ export class Gate {
   #wasCalledLate = false;
   #failure: unknown;
   #loss: AyesError | undefined;
+  #passed = 0;
+  /** Lets an adapter replace a statement of the function. */
+  replace: ((text: string) => string) | undefined;
 
   constructor(tokens: RegExp) {
     this.#savepoints = new Savepoints(tokens);
     this.undoLog = new UndoLog(tokens);
+  }
+
+  /** How many statements of the function have passed. */
+  get passed(): number {
+    return this.#passed;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Whether the function may send a statement, and waits for none. */
+  get isQuiet(): boolean {
+    return !this.#isClosed && !this.#loss && this.#underWay.size === 0;
   }
 
   /** Whether a call came after the end. */
@@ -74,7 +91,8 @@ export class Gate {
   /** Like `pass`, for a statement that runs later. The caller shows each run to the undo log. */
   prepare(text: string): string {
     this.requireOpen();
-    return this.#savepoints.rewrite(text);
+    this.#passed += 1;
+    return this.#savepoints.rewrite(this.replace?.(text) ?? text);
   }
 
   requireOpen(): void {

@@ -35,6 +35,10 @@ export class MysqlBranch extends PreparingBranch<object> implements DatabaseBran
     return this.#connection.guarded.writes === "something";
   }
 
+  protected override heartbeat(): Promise<unknown> {
+    return this.ask(["do 0"]);
+  }
+
   ask(statements: readonly Statement[]): Promise<readonly Row[]> {
     return this.#connection.send(statements);
   }

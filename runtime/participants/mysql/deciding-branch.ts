@@ -88,6 +88,10 @@ export class MysqlDecidingBranch extends AdapterBranch<object> implements Decidi
     }
   }
 
+  protected override heartbeat(): Promise<unknown> {
+    return this.ask(["do 0"]);
+  }
+
   async end(): Promise<void> {
     const { connection } = this.#parts;
     this.seal();

@@ -19,6 +19,8 @@ export function isPglite(version: string): boolean {
 /** What a server has to change, as the answer to `SETTINGS` tells. */
 export async function findingsOf(database: Database<unknown>, role: Role): Promise<Finding[]> {
   const { rows } = await database.run(SETTINGS);
+  // The pool's role must be known before the application can leave another role on a connection.
+  await database.facts.get();
   const { version, standby, promises, fsync, synchronous, product } = rows[0] ?? {};
   const pglite = isPglite(String(product));
   const { remedy } = database.spares();

@@ -1,7 +1,8 @@
 /**
  * What the adapter needs of any PostgreSQL driver, and how a transaction begins. Each of our texts is a single statement: some
  * libraries take no more at a time. The names of columns are single words: some libraries turn `two_words` into `twoWords`. Booleans
- * are selected as text, because the application can replace the parser of any other type.
+ * are selected as text, because the application can replace the parser of any other type. session/own-statements.ts has the rule for
+ * the settings of a session.
  */
 
 import { AyesError } from "../../api/errors.js";
@@ -9,12 +10,12 @@ import type { BranchOptions, Finding } from "../../api/participants.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
 import type { Row } from "../database/adapter.js";
 import type { Statement } from "../database/fragment.js";
-import { type Fragment, listOf, parameter, q, reusable, trusted } from "../database/fragment.js";
 import { lockMsOf } from "../database/lock-timeout.js";
 import type { Closable, SpareSource } from "../database/reserved-connection.js";
 import type { Gate } from "../database/statement-gate.js";
 import type { Watchdog } from "../database/watchdog.js";
 import { withinText } from "../error-labels.js";
+import type { PoolFacts } from "./session/opening.js";
 
 export type Answer = {
   rows: readonly Readonly<Record<string, unknown>>[];
@@ -22,12 +23,16 @@ export type Answer = {
   command?: string | undefined;
 };
 
-/** `isLazy`: it may begin together with its first statement, which saves a round trip. */
-export type BeginOptions = BranchOptions & { isLazy?: boolean; settings?: Settings };
+/**
+ * `isLazy`: it may begin together with its first statement, which saves a round trip. `isOwn`: no statement of the application will run
+ * in it, so it has the pool's role and our timeouts from the start.
+ */
+export type BeginOptions = BranchOptions & { isLazy?: boolean; isOwn?: boolean; settings?: Settings };
 
 export interface Database<Handle> {
   /** Begins a transaction with these settings. */
   begin(settings: Settings, options: BeginOptions): Promise<Begun<Handle>>;
+  readonly facts: PoolFacts;
   /** Runs a statement outside of any transaction. */
   run(statement: Statement): Promise<Answer>;
   /** Whether there is one connection for all, and nothing ends the wait for a lock: then no prepared transaction may be left in doubt. */
@@ -63,8 +68,17 @@ export type SpareConnection = Closable & {
   readonly processId?: unknown;
 };
 
-/** `connection` is the number of its connection. */
-export type Begun<Handle> = { session: Session<Handle>; connection: number };
+export type Begun<Handle> = {
+  session: Session<Handle>;
+  /** The number of the connection, if the library shows which connection it uses. */
+  connection?: number;
+  /** The pool's role, as the setting `role` has it. */
+  role: string;
+  hasStandby: boolean;
+  settings: Settings;
+  /** Whether the session is known to have that role and exactly these settings. */
+  isPristine: boolean;
+};
 
 /** A connection with a transaction, until one of `commit`, `rollback`, `release` and `drop` gives it back. */
 export interface Session<Handle> {
@@ -73,6 +87,10 @@ export interface Session<Handle> {
   readonly hasWritten: boolean;
   /** Whether it begins together with its first statement. */
   readonly isLazy?: boolean;
+  /** Whether `ask` and `commit` send their statements in one message. */
+  readonly isPipelined?: boolean;
+  /** Whether the server has warned that it stopped waiting for a synchronous standby. Only `pg` shows that warning. */
+  readonly hasLeftStandbyBehind?: boolean;
   /** What all statements of the function pass. */
   readonly gate: Gate;
   /** Runs a statement in the transaction, or after it. */
@@ -87,6 +105,8 @@ export interface Session<Handle> {
   /** Runs statements, in one message where the library can. Resolves with the answer to the last one that has rows. */
   ask(statements: readonly Statement[]): Promise<Answer>;
   rollback(): Promise<void>;
+  /** Has `release` and `drop` run this statement before the pool can lend the connection again. */
+  restoreWith(statement: Statement): void;
   /** Gives the connection back when its transaction is over. */
   release(): Promise<void>;
   /** Sends nothing more, and leaves the connection to the `Watchdog` if it still waits for the server. */
@@ -95,7 +115,7 @@ export interface Session<Handle> {
 
 /** How long a statement outside of any transaction may take. */
 export const ANSWER_MS = 10_000;
-const LONGEST_MS = 2 ** 30;
+export const LONGEST_MS = 2 ** 30;
 
 /** The answer to such a statement. A connection can die silently, and recovery would wait for it forever. */
 export async function answered<T>(answer: Promise<T>, database?: Database<unknown>): Promise<T> {
@@ -112,10 +132,13 @@ export async function beginIn<Handle>(
   options: BeginOptions,
 ): Promise<Begun<Handle>> {
   const leftMs = Math.min(Math.max(1, Math.ceil(options.deadlineMs)), LONGEST_MS);
-  const beginning = database.begin(
-    { ...settingsOf(txn, leftMs), ...options.settings },
-    { ...options, deadlineMs: leftMs },
-  );
+  const beginAs = ({ role }: { role: string }): Promise<Begun<Handle>> =>
+    database.begin(
+      { ...settingsOf(txn, leftMs), ...(options.isOwn && { role }), ...options.settings },
+      { ...options, deadlineMs: leftMs },
+    );
+  const { facts } = database;
+  const beginning = facts.known ? beginAs(facts.known) : facts.get().then(beginAs);
   const begun = await within(leftMs, beginning);
   if (begun !== TIMED_OUT) return begun;
   beginning.then(({ session }) => session.rollback()).catch(() => undefined);
@@ -142,7 +165,7 @@ export async function inTransaction<Result>(
   deadlineMs: number,
   work: (session: Session<unknown>) => Promise<Result>,
 ): Promise<Result> {
-  const { session } = await beginIn(database, txn, { deadlineMs, isolation: "read committed" });
+  const { session } = await beginIn(database, txn, { deadlineMs, isolation: "read committed", isOwn: true });
   const working = work(session).catch(async (error: unknown) => {
     await session.rollback();
     throw error;
@@ -165,7 +188,7 @@ export function rowsOf({ rows }: Answer): readonly Row[] {
 }
 
 /** Numbers a connection by its process and by the start of the server, which may give a process the same id again. */
-const CONNECTION = `((pg_backend_pid()::bigint * 1000003
+export const CONNECTION = `((pg_backend_pid()::bigint * 1000003
   + (extract(epoch from pg_postmaster_start_time()) * 1000000)::bigint) % 16777216)::int::text`;
 /** A frozen process loses its locks this long after its transaction was to end. */
 const STOPPED_MS = 5000;
@@ -196,32 +219,29 @@ function settingsOf(txn: string, leftMs: number): Settings {
   };
 }
 
-/** The first statement of a transaction: it sets all, and numbers the connection. */
-export function opening(settings: Settings): string {
-  const set = Object.entries(settings).map(([name, value]) => `set_config('${name}', '${value}', true)`);
-  return `select ${CONNECTION} as connection, pg_backend_pid()::text as backend, concat(${set.join(", ")}) as settings where ${IS_PRIMARY}`;
+/** The timeouts among the settings of `settingsOf`. */
+export const TIMEOUTS: readonly string[] = ["lock_timeout", "statement_timeout", "idle_in_transaction_session_timeout"];
+
+/** The value of a timeout, which the server shows with a unit. */
+export function millisecondsOf(timeout: string): string {
+  return `(date_part('epoch', current_setting('${timeout}')::interval) * 1000)::integer`;
 }
 
-/** The same for a connection whose number is known. `SET` would add an entry to `pg_stat_statements` for each value. */
-export function shortOpening(settings: Settings): Fragment {
-  const set = Object.entries(settings).map(
-    ([name, value]) => q`set_config('${trusted(name)}', ${parameter(String(value))}, true)`,
-  );
-  return reusable(q`select where concat(${listOf(set)}) is null`);
-}
+/** Restarts the timeout for an idle transaction, and takes no snapshot. */
+export const HEARTBEAT = "show ayes.txn";
+
+export const UNREPLICATED = "the wait for the synchronous standby was cancelled, so a failover could undo the write";
+export const HAS_STANDBY = "current_setting('synchronous_standby_names') <> ''";
+export const SKIPS_STANDBY = "current_setting('synchronous_commit') in ('off', 'local')";
+/** An expression that has the commit wait for its flush and for the synchronous standby. */
+export const REPLICATED = `case when ${SKIPS_STANDBY} then set_config('synchronous_commit', 'on', true) end`;
 
 /** True, and has the commit wait for its flush: a decision that a power cut takes back would leave the other participants committed. */
 export const FLUSHED = `coalesce(case current_setting('synchronous_commit')
   when 'off' then set_config('synchronous_commit', 'on', true) end, '') is not null`;
 
-/** Ends the sessions that wait in a transaction for their client, and have run a statement last that begins like this. */
+/** Ends the sessions that wait in a transaction for their client, and have run a statement last that contains this text. */
 export function endIdle(statement: string): string {
   return `select pg_terminate_backend(pid) as ended from pg_stat_activity
-    where state = 'idle in transaction' and starts_with(query, '${statement.replaceAll("'", "''")}')`;
-}
-
-/** Tells what a transaction has done. Fails after a failed statement, also when the function has caught the error. */
-export function examination(txn: string): string {
-  return `select (coalesce(current_setting('ayes.txn', true), '') = '${txn}')::text as ours,
-    (pg_current_xact_id_if_assigned() is not null)::text as written`;
+    where state = 'idle in transaction' and strpos(query, '${statement.replaceAll("'", "''")}') > 0`;
 }

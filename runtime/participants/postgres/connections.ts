@@ -19,7 +19,7 @@ export class PostgresConnections implements Connections {
   }
 
   transactionOf(given: unknown): ApplicationTransaction {
-    return { ask: askIn(given) };
+    return { ask: askIn(given, this.#database.facts) };
   }
 
   reserve(): Reserved | undefined {

@@ -3,6 +3,7 @@
 import { AyesError, type Why } from "../../api/errors.js";
 import type { BranchOptions, Decision, Ending, Finding } from "../../api/participants.js";
 import { Lazy } from "../../async/lazy.js";
+import { newId } from "../../encoding/ids.js";
 import type { DecidingAdapter } from "../database/adapter.js";
 import {
   checkedId,
@@ -18,7 +19,17 @@ import {
   VERDICT_MS,
 } from "../database/decision-rows.js";
 import { findingsOf } from "./check.js";
-import { beginIn, type Database, endIdle, FLUSHED, inTransaction, onPrimary } from "./connection.js";
+import {
+  beginIn,
+  type Database,
+  endIdle,
+  FLUSHED,
+  HAS_STANDBY,
+  inTransaction,
+  onPrimary,
+  REPLICATED,
+  UNREPLICATED,
+} from "./connection.js";
 import { PostgresConnections } from "./connections.js";
 import { decisionOf, PostgresDecidingBranch } from "./deciding-branch.js";
 import { explain, stateOf } from "./errors.js";
@@ -67,16 +78,20 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
 
   async begin(txn: string, options: BranchOptions): Promise<PostgresDecidingBranch<Handle>> {
     const { table } = await this.#log.get();
-    const { session } = await beginIn(this.#database, txn, { isLazy: true, ...options });
+    const begun = await beginIn(this.#database, txn, { isLazy: true, ...options });
     const verdict = () => this.verdict(txn);
-    return new PostgresDecidingBranch({ session, txn, table, oldestS: this.#oldestS, verdict });
+    return new PostgresDecidingBranch({ begun, txn, table, oldestS: this.#oldestS, verdict });
   }
 
   async verdict(txn: string): Promise<Ending> {
     const { table } = await this.#log.get();
-    const known = await this.#read(table, txn);
+    const known = await this.#rowOf(table, txn);
     if (known === undefined) await this.#ruleOut(table, txn);
-    return outcomeIn(table, txn, known ?? (await this.#read(table, txn)));
+    const { said, hasStandby } = known ?? (await this.#rowOf(table, txn)) ?? {};
+    const outcome = outcomeIn(table, txn, said);
+    // A commit is visible without the standby after a cancelled wait or a restart. The standby has it once it has a later write.
+    if (outcome === "committed" && hasStandby) await this.#ruleOut(table, newId());
+    return outcome;
   }
 
   async decisions(): Promise<Decision[]> {
@@ -113,8 +128,13 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
    * a process that has frozen in the middle of it.
    */
   async #ruleOut(table: string, txn: string): Promise<void> {
-    const insert = `insert into ${table} values (${quotedId(txn)}, 'aborted ' || ${NOW_MS}) on conflict do nothing`;
-    const write = () => inTransaction(this.#database, txn, VERDICT_MS, (session) => session.commit([insert]));
+    const insert = `insert into ${table} select ${quotedId(txn)}, 'aborted ' || ${NOW_MS}
+      where concat(${REPLICATED}) is not null on conflict do nothing`;
+    const write = () =>
+      inTransaction(this.#database, txn, VERDICT_MS, async (session) => {
+        await session.commit([insert]);
+        if (session.hasLeftStandbyBehind) throw new AyesError("unavailable", UNREPLICATED);
+      });
     try {
       await write();
     } catch (error) {
@@ -125,8 +145,13 @@ export class PostgresDecider<Handle> implements DecidingAdapter<Handle> {
   }
 
   async #read(table: string, key: string): Promise<string | undefined> {
-    const { rows } = await this.#database.run(onPrimary(`select said from ${table} where txn = ${quotedId(key)}`));
-    return rows[0] && String(rows[0].said);
+    return (await this.#rowOf(table, key))?.said;
+  }
+
+  async #rowOf(table: string, key: string): Promise<{ said: string; hasStandby: boolean } | undefined> {
+    const query = `select said, (${HAS_STANDBY})::text as standby from ${table} where txn = ${quotedId(key)}`;
+    const [row] = (await this.#database.run(onPrimary(query))).rows;
+    return row && { said: String(row.said), hasStandby: row.standby === "true" };
   }
 
   /** Finds the decision log with its scope, or creates it. */

@@ -7,17 +7,19 @@ import { AdapterBranch, type KeyStatements } from "../database/branch.js";
 import { committedText, DECISIONS_TABLE } from "../database/decision-rows.js";
 import type { Statement } from "../database/fragment.js";
 import { type Fragment, parameter, q, reusable, trusted } from "../database/fragment.js";
-import { type Answer, examination, FLUSHED, rowsOf, type Session } from "./connection.js";
+import { type Answer, type Begun, FLUSHED, HEARTBEAT, rowsOf, type Session } from "./connection.js";
 import { asOneText } from "./dialect.js";
 import { explain, isRefusal, messageOf, requireIntact, stateOf } from "./errors.js";
 import { refusedIn, throwRefusal } from "./refusals.js";
+import { mayBeUnreplicated } from "./session/finishing.js";
+import { OwnStatements } from "./session/own-statements.js";
 
 /** Why the row of the decision was refused. */
 const REFUSALS: Readonly<Record<string, AyesError["why"]>> = {
   "23502": {
     code: "abandoned",
     detail:
-      "the transaction began more than a day ago, or the transaction function ended it with its own COMMIT or ROLLBACK. Statements before such a COMMIT may have been committed",
+      "the transaction began more than a day ago, or the transaction function ended it with its own COMMIT or ROLLBACK. Statements before such a COMMIT may have been committed. RESET ALL causes this error too",
     ...because("ended-early"),
   },
   "23505": { code: "abandoned", detail: "the transaction took so long that recovery in another process aborted it" },
@@ -29,7 +31,7 @@ export function decisionOf(table: string, txn: string): string {
 }
 
 type DecidingParts<Handle> = {
-  session: Session<Handle>;
+  begun: Begun<Handle>;
   txn: string;
   /** Holds the decisions. */
   table: string;
@@ -45,14 +47,16 @@ export class PostgresDecidingBranch<Handle>
 {
   readonly #parts: DecidingParts<Handle>;
   readonly #session: Session<Handle>;
+  readonly #own: OwnStatements;
   #state: "open" | "ending" | "over" = "open";
   /** The answer to the decision that was written before the commit. */
   #foreseen: Promise<Answer> | undefined;
 
   constructor(parts: DecidingParts<Handle>) {
-    super(parts.session);
+    super(parts.begun.session);
     this.#parts = parts;
-    this.#session = parts.session;
+    this.#session = parts.begun.session;
+    this.#own = new OwnStatements(parts.begun);
   }
 
   get isOver(): boolean {
@@ -68,13 +72,17 @@ export class PostgresDecidingBranch<Handle>
   foresee(stores: readonly string[]): void {
     this.seal();
     if (!this.#session.hasWritten) return;
-    this.#foreseen = requireIntact(this.#session.run(this.#decision(stores)), this.#session);
+    this.#foreseen = requireIntact(this.#own.ask([this.#decision(stores)], true), this.#session);
     // The commit tells of it.
     this.#foreseen.catch(() => undefined);
   }
 
   async ask(statements: readonly Statement[]): Promise<readonly Row[]> {
-    return rowsOf(await requireIntact(this.#session.ask(statements), this.#session).catch(throwRefusal));
+    return rowsOf(await requireIntact(this.#own.ask(statements), this.#session).catch(throwRefusal));
+  }
+
+  protected override heartbeat(): Promise<unknown> {
+    return this.#session.run(HEARTBEAT);
   }
 
   async commit(stores: readonly string[]): Promise<"committed" | "unknown"> {
@@ -84,13 +92,20 @@ export class PostgresDecidingBranch<Handle>
       if (this.#foreseen) await this.#foreseen;
       const isWritten = this.appended !== undefined || stores.length > 0;
       const isMissing = !this.#foreseen && (isWritten || (await this.#hasWritten()));
+      const startedAt = performance.now();
       const answer = await requireIntact(
-        this.#session.commit(this.#closing(isMissing ? stores : undefined)),
+        this.#own.commit(this.#closing(isMissing ? stores : undefined), stores.length > 0),
         this.#session,
       );
       this.#state = "over";
       this.appended?.take(rowsOf(answer));
-      return "committed";
+      if (stores.length === 0 || !mayBeUnreplicated(this.#session, { hasStandby: this.#own.hasStandby, startedAt }))
+        return "committed";
+      // The other participants must not commit until the standby has the decision, and the verdict waits for that.
+      return await this.#parts.verdict().then(
+        () => "committed" as const,
+        () => "unknown" as const,
+      );
     } catch (error) {
       if (isRefusal(error) || refusedIn(error)) {
         this.#state = "open";
@@ -121,9 +136,7 @@ export class PostgresDecidingBranch<Handle>
   }
 
   async #hasWritten(): Promise<boolean> {
-    if (this.#session.hasWritten) return true;
-    const { rows } = await requireIntact(this.#session.run(examination(this.#parts.txn)), this.#session);
-    return rows[0]?.written === "true";
+    return this.#session.hasWritten || (await this.#own.examine(false)).hasWritten;
   }
 
   /**

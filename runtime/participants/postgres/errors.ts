@@ -9,7 +9,8 @@ import type { Answer } from "./connection.js";
 
 /** A statement took too long. */
 const TOO_LONG = "57014";
-const LIMIT = "The deadlineMs of a transaction is also the timeout of its statements";
+const LIMIT =
+  "The deadlineMs of a transaction is also the timeout of its statements, unless statement_timeout is shorter";
 
 /** By SQLSTATE, or by how it begins. */
 const DUE_TO_OTHERS: readonly [state: string, code: Why["code"]][] = [
@@ -40,15 +41,18 @@ const OWN_STATE = /^(?:\d\d|F0|HV|P0|XX)[0-9A-Z]{3}$/;
 /** How the names of our prepared statements begin. */
 export const STATEMENT_PREFIX = "ayes_statement_";
 const NO_STATEMENT = "26000";
+/** Is sent in place of a SET TRANSACTION that a query of ours has made impossible. The cast fails, and the transaction is retried. */
+export const TOO_LATE = "select 'ayes retries for SET TRANSACTION'::integer";
 
 export const READ_ONLY = "25006";
+export const NOT_ALLOWED = "42501";
 /** Only a statement can fail like this: the transaction is read-only, or a privilege, a table or a function is missing. */
-const NEVER_OF_COMMITS = [READ_ONLY, "42501", "42P01", "42883"];
+const NEVER_OF_COMMITS = [READ_ONLY, NOT_ALLOWED, "42P01", "42883"];
 const FAILED_BEFORE = "25P02";
 const ENDED_BEFORE = "2D000";
 const AFTER_FAILURE = "To continue after an error, run the statement inside a savepoint";
 const ENDED =
-  "the transaction function ended the transaction with its own COMMIT or ROLLBACK, so its earlier statements may have been committed. Remove that COMMIT or ROLLBACK";
+  "the transaction function ended the transaction with its own COMMIT or ROLLBACK, so its earlier statements may have been committed. Remove that COMMIT or ROLLBACK. RESET ALL causes this error too";
 
 /** Explains an error that is due to others. */
 export function explain(error: unknown): Why | undefined {
@@ -70,6 +74,8 @@ function explainState(error: unknown, state: string): Why | undefined {
   const message = messageOf(error);
   // A function has deallocated our statement. The retry prepares it again.
   if (state === NO_STATEMENT && message.includes(STATEMENT_PREFIX)) return { code: "conflict", detail: message };
+  if (message.includes("ayes retries for SET TRANSACTION"))
+    return { code: "conflict", detail: "the first SET TRANSACTION with this library needs a second attempt" };
   const [, known] = DUE_TO_OTHERS.find(([begin]) => state.startsWith(begin)) ?? [];
   const code = known ?? (ENDS.test(state) && severityOf(error) !== "ERROR" ? "unavailable" : undefined);
   return code && { code, detail: state === TOO_LONG ? `${message}. ${LIMIT}` : message };

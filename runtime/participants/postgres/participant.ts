@@ -1,7 +1,7 @@
 /** PostgreSQL as a participant that prepares transactions, with PREPARE TRANSACTION. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { AyesError } from "../../api/errors.js";
+import { AyesError, asAyesError } from "../../api/errors.js";
 import type { BranchId, BranchOptions, Ending, Finding, PreparedBranch } from "../../api/participants.js";
 import type { PreparingAdapter } from "../database/adapter.js";
 import { branchIn, type NamedBranch } from "../database/branch-name.js";
@@ -9,10 +9,11 @@ import { OLDEST_S } from "../database/decision-rows.js";
 import { AdapterParticipant } from "../database/participant.js";
 import { PostgresBranch } from "./branch.js";
 import { findingsOf } from "./check.js";
-import { type Answer, beginIn, type Database } from "./connection.js";
+import { ANSWER_MS, type Answer, answered, beginIn, type Database, endOrDrop } from "./connection.js";
 import { PostgresDecider } from "./decider.js";
-import { stateOf } from "./errors.js";
+import { isRefusal, stateOf } from "./errors.js";
 import { ANY_PREPARED, CHANGED_TABLES, finish, HOLDERS, listPrepared, ownerOf } from "./prepared-transactions.js";
+import { finishIn } from "./session/finishing.js";
 
 /** The states of a prepared transaction that another connection is resolving, or has resolved. */
 const BUSY_OR_GONE = new Set(["55000", "42704"]);
@@ -35,13 +36,14 @@ export class PostgresParticipant<Handle> extends AdapterParticipant<Handle> impl
   }
 
   async begin(id: BranchId, options: BranchOptions): Promise<PostgresBranch<Handle>> {
-    const { session, connection } = await beginIn(this.#database, id.txn, options);
+    const begun = await beginIn(this.#database, id.txn, options);
+    const { session } = begun;
     if (this.#database.isSingle && (await session.run(ANY_PREPARED)).rows.length > 0) {
       await session.rollback();
       throw new AyesError("unavailable", LEFT_BEHIND, { next: AFTER_RECOVERY });
     }
     const endElsewhere = (ending: Ending) => this.endAcknowledged(id, ending);
-    return new PostgresBranch({ id, session, connection, holding: this.#holding, endElsewhere });
+    return new PostgresBranch({ id, begun, holding: this.#holding, endElsewhere });
   }
 
   async prepared(scope?: string): Promise<PreparedBranch[]> {
@@ -63,6 +65,7 @@ export class PostgresParticipant<Handle> extends AdapterParticipant<Handle> impl
       const found = (await this.#list(scope)).find(({ branch }) => branch.txn === txn && branch.store === store);
       if (!found) return false;
       try {
+        if (found.row.delicate === "true") return await this.#finishInSession(found.branch, ending);
         await this.#database.run(finish(found.branch, ending));
         return true;
       } catch (error) {
@@ -74,6 +77,22 @@ export class PostgresParticipant<Handle> extends AdapterParticipant<Handle> impl
 
   check(): Promise<Finding[]> {
     return findingsOf(this.#database, "prepares");
+  }
+
+  /** Libraries lend a connection only for a transaction, so this begins one and ends it again. */
+  async #finishInSession(branch: NamedBranch, ending: Ending): Promise<boolean> {
+    const { session } = await beginIn(this.#database, branch.txn, { deadlineMs: ANSWER_MS, isOwn: true });
+    try {
+      await answered(session.run("rollback"));
+      const isAcknowledged = await finishIn(session, branch, ending);
+      await answered(session.release());
+      return isAcknowledged;
+    } catch (error) {
+      // A refusal repeats in every scan, and must not cost a connection each time.
+      if (isRefusal(error) || asAyesError(error).code === "store-refused") await endOrDrop(session, session.release());
+      else session.drop();
+      throw error;
+    }
   }
 
   async #list(scope?: string): Promise<{ branch: NamedBranch; row: Answer["rows"][number] }[]> {

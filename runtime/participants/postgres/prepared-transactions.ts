@@ -2,7 +2,7 @@
 
 import type { Ending } from "../../api/participants.js";
 import { type NamedBranch, nameOf } from "../database/branch-name.js";
-import { onPrimary } from "./connection.js";
+import { HAS_STANDBY, onPrimary } from "./connection.js";
 
 /** Marks our advisory locks: "ayes" in ASCII. */
 const OURS = 0x61796573;
@@ -31,12 +31,16 @@ export function finish(branch: NamedBranch, ending: Ending): string {
   return `${ending === "committed" ? "commit" : "rollback"} prepared '${nameOf(branch)}'`;
 }
 
+/** In `pg_prepared_xacts`: only the role that has prepared a transaction, or a superuser, may finish it. */
+export const IS_FOREIGN = "owner <> current_user and current_setting('is_superuser') = 'off'";
+
 // Three plain statements: for a joined one the planner would expect so many rows that it compiles it, which takes a second.
 
-/** Lists the prepared transactions of a scope, or all of ours. */
+/** Lists the prepared transactions of a scope, or all of ours. A `delicate` one needs `finishIn`. */
 export function listPrepared(scope?: string): string {
   const prefix = scope === undefined ? "ayes:" : `ayes:${scope}:`;
-  return onPrimary(`select gid, (extract(epoch from prepared) * 1000)::text as since, owner::text, transaction::text as xid
+  return onPrimary(`select gid, (extract(epoch from prepared) * 1000)::text as since, owner::text, transaction::text as xid,
+      (${IS_FOREIGN} or ${HAS_STANDBY})::text as delicate
     from pg_prepared_xacts where database = current_database() and starts_with(gid, '${prefix}')`);
 }
 

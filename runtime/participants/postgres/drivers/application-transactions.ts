@@ -14,10 +14,14 @@ import { call, hasAll, objectAt, propertyAt } from "../../database/library-objec
 import { runEach } from "../../database/statements.js";
 import { argumentsOf, asOneText } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
+import type { PoolFacts } from "../session/opening.js";
+import { askAsRole, borrowing, GIVE_BACK, hasOtherRole } from "../session/role.js";
 import { runDrizzle } from "./drizzle.js";
 import { loggedText, sendAll } from "./pg-pipeline.js";
 
 type Run = (text: string, parameters?: string[]) => unknown;
+/** Runs the statements as this role. The role is undefined until the pool has provided a connection. */
+type AskAs = (statements: readonly Statement[], role: string | undefined) => ReturnType<Ask>;
 
 /** Fails outside of a transaction block, and then the rest of its message does not run. It assigns no transaction id. */
 const REQUIRE_TRANSACTION = ["savepoint ayes_open", "release savepoint ayes_open"];
@@ -31,28 +35,49 @@ const ENDED =
 const CONFLICTS: readonly unknown[] = ["40001", "40P01"];
 
 const LIBRARIES = {
-  pg: (client) => inPgClient(client, "pg"),
-  "postgres.js": (sql) => inPostgresJs(sql, "postgres.js"),
-  PGlite: (tx) => inPglite(tx, "PGlite"),
+  pg: (client) => together(inPgClient(client, "pg")),
+  "postgres.js": (sql) => together(inPostgresJs(sql, "postgres.js")),
+  PGlite: (tx) => together(inPglite(tx, "PGlite")),
   Drizzle: inDrizzle,
   Kysely: (trx) => {
     const use = kyselyTransaction(trx);
-    return (statements) => use((run) => oneByOne(run)([PROBE_TRANSACTION, ...statements]));
+    // The application's statements wait meanwhile, so they cannot use the role.
+    return (statements, role) =>
+      use(async (run) => {
+        await run(PROBE_TRANSACTION);
+        return together(oneByOne(run))(
+          statements,
+          role !== undefined && (await hasOtherRole(rowsBy(run), role)) ? role : undefined,
+        );
+      });
   },
-  Knex: inKnex,
-  TypeORM: inTypeorm,
+  Knex: (trx) => together(inKnex(trx)),
+  TypeORM: (given) => together(inTypeorm(given)),
   Prisma: inPrisma,
-} satisfies Partial<Record<LibraryName, (given: object) => Ask>>;
+} satisfies Partial<Record<LibraryName, (given: object) => AskAs>>;
 
-export function askIn(given: unknown): Ask {
+export function askIn(given: unknown, facts: PoolFacts): Ask {
   const name = recognize(given, "PostgreSQL", Object.keys(LIBRARIES) as (keyof typeof LIBRARIES)[]);
   const ask = LIBRARIES[name](Object(given));
   return async (statements) => {
     try {
-      return await ask(statements);
+      return await ask(statements, facts.known?.role);
     } catch (error) {
       throw stateOf(error) === NO_TRANSACTION || ENDED.test(messageOf(error)) ? notOpen(name, error) : error;
     }
+  };
+}
+
+/** For a library in which no statement of the application can come between ours. */
+function together(ask: Ask): AskAs {
+  return (statements, role) => ask(role === undefined ? statements : [borrowing(role), ...statements, GIVE_BACK]);
+}
+
+/** For a library that sends one statement at a time. */
+function apart(transaction: object, run: Run): AskAs {
+  return async (statements, role) => {
+    if (role === undefined || !(await hasOtherRole(rowsBy(run), role))) return oneByOne(run)(statements);
+    return (await askAsRole(transaction, rowsBy(run), role, statements)).map((row) => Object.values(row));
   };
 }
 
@@ -87,15 +112,15 @@ function inPglite(tx: object, name: LibraryName): Ask {
 }
 
 /** A transaction of Drizzle does not know whether it has ended, so the driver below it decides. */
-function inDrizzle(tx: object): Ask {
+function inDrizzle(tx: object): AskAs {
   const driver = objectAt(tx, "session", "client");
   const run: Run = (...given) => runDrizzle(tx, ...given);
   const name = libraryNameOf(driver);
-  if (name === "pg") return inDrizzleOverPg(tx, driver);
-  if (name === "postgres.js") return inPostgresJs(driver, "Drizzle", run);
-  if (name === "PGlite") return inPglite(driver, "Drizzle");
+  if (name === "pg") return together(inDrizzleOverPg(tx, driver));
+  if (name === "postgres.js") return together(inPostgresJs(driver, "Drizzle", run));
+  if (name === "PGlite") return together(inPglite(driver, "Drizzle"));
   if (!hasAll(tx, ["rollback"])) throw notATransaction("Drizzle");
-  return oneByOne(run);
+  return apart(tx, run);
 }
 
 function inDrizzleOverPg(tx: object, client: object): Ask {
@@ -128,9 +153,9 @@ function inTypeorm(given: object): Ask {
   };
 }
 
-function inPrisma(tx: object): Ask {
+function inPrisma(tx: object): AskAs {
   if (hasAll(tx, ["$connect"])) throw notATransaction("Prisma");
-  return oneByOne(async (text, parameters = []) => {
+  return apart(tx, async (text, parameters = []) => {
     try {
       return await call(tx, "$queryRawUnsafe", text, ...parameters);
     } catch (error) {
@@ -144,7 +169,11 @@ function inPrisma(tx: object): Ask {
 }
 
 function oneByOne(run: Run): Ask {
-  return (statements) => runEach(statements, async (statement) => rowsIn(await run(...argumentsOf(statement))));
+  return (statements) => runEach(statements, rowsBy(run));
+}
+
+function rowsBy(run: Run): (statement: Statement) => Promise<readonly object[]> {
+  return async (statement) => rowsIn(await run(...argumentsOf(statement)));
 }
 
 /** The check for an open transaction must share its message, so postgres.js and PGlite get literals here. */

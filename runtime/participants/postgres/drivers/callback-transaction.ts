@@ -3,24 +3,28 @@
 import { randomUUID } from "node:crypto";
 import type { BranchOptions } from "../../../api/participants.js";
 import { within } from "../../../async/deadline.js";
-import { parametersOf, type Statement } from "../../database/fragment.js";
+import { parametersOf, q, type Statement, trusted } from "../../database/fragment.js";
 import { Gate } from "../../database/statement-gate.js";
 import { STANDBY } from "../../read-only.js";
 import {
   type Answer,
   answered,
+  type BeginOptions,
   type Begun,
   type Database,
   endOrDrop,
+  IS_PRIMARY,
   LEAVE_STANDBY,
-  opening,
+  rowsOf,
   type SchemaTool,
   type Session,
   type Settings,
   type Spares,
 } from "../connection.js";
-import { argumentsOf, asOneText, TOKENS } from "../dialect.js";
-import { explain, Unproved } from "../errors.js";
+import { argumentsOf, asOneText, TOKENS, USES_SNAPSHOT } from "../dialect.js";
+import { explain, TOO_LATE, Unproved } from "../errors.js";
+import { openingExpression, openingStatements, PoolFacts, type SessionFacts } from "../session/opening.js";
+import { retryAsRole } from "../session/role.js";
 
 /** How a library begins a transaction, and how it runs a text in one, or outside of any. */
 export type Library<Tx extends object> = {
@@ -50,6 +54,9 @@ const PROBE_MS = 200;
 const PROBE_DEADLINE_MS = 10_000;
 /** The bytes of this number are not valid UTF-8. */
 const GARBLED = "-200";
+/** PostgreSQL refuses these statements after any query. */
+const SET_TRANSACTION =
+  /(?:^|;)\s*set\s+(?:local\s+|session\s+)?transaction[^;]*?(?:repeatable|serializable|uncommitted|snapshot|deferrable)/i;
 
 export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   readonly #library: Library<Tx>;
@@ -59,6 +66,9 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   #sharing: Session<Tx> | undefined;
   /** Whether statements must have literals in place of parameters. Undefined until it is known. */
   #isBinary: boolean | undefined;
+  readonly facts: PoolFacts = new PoolFacts((text) => this.run(text));
+  /** Whether the application has shown that the snapshot matters, although the pool's isolation level is read committed. */
+  #avoidsSnapshot = false;
 
   constructor(library: Library<Tx>) {
     this.#library = library;
@@ -67,25 +77,47 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
     this.#isBinary = library.mayBeBinary ? undefined : false;
   }
 
-  async begin(settings: Settings, options: BranchOptions): Promise<Begun<Tx>> {
+  /** Each statement costs a round trip, so a transaction begins with one query unless its snapshot matters. */
+  async begin(settings: Settings, options: BeginOptions): Promise<Begun<Tx>> {
+    const facts = await this.facts.get();
     const share = (session: Session<Tx> | undefined) => {
       if (this.isSingle) this.#sharing = session;
     };
     const session = await CallbackSession.begin(this.#library, options, share, (...given) => this.#send(...given));
+    const begun = { session, settings, role: facts.role, hasStandby: facts.hasStandby, isPristine: false };
+    const { isolation, isOwn = false } = options;
+    const usesSnapshot = isolation === undefined ? facts.usesSnapshot : !isolation.startsWith("read ");
     try {
-      const { rows } = await session.run(opening(settings));
-      return { session, connection: Number(rows[0]?.connection) };
+      if (!isOwn && (usesSnapshot || this.#avoidsSnapshot)) {
+        await openWithoutSnapshot(session, settings, facts);
+        return begun;
+      }
+      const found = await openWithQuery(session, settings, isOwn);
+      if (isOwn || found.snapshot !== "true") {
+        session.gate.replace = this.#noteSetTransaction;
+        return { ...begun, isPristine: found.role === facts.role && !facts.timeouts.some(Boolean) };
+      }
     } catch (error) {
       await session.rollback();
       return this.#fail(error);
     }
+    // The default level of this session has changed since the pool's facts were read.
+    this.#avoidsSnapshot = true;
+    await session.rollback();
+    return this.begin(settings, options);
   }
+
+  readonly #noteSetTransaction = (text: string): string => {
+    if (!SET_TRANSACTION.test(text)) return text;
+    this.#avoidsSnapshot = true;
+    return TOO_LATE;
+  };
 
   /** Sets a variable within a transaction, and checks whether a statement outside of that transaction sees it. */
   async isShared(): Promise<boolean> {
     if (this.isSingle) return false;
     const probe = randomUUID();
-    const { session } = await this.begin({ "ayes.probe": probe }, { deadlineMs: PROBE_DEADLINE_MS });
+    const { session } = await this.begin({ "ayes.probe": probe }, { deadlineMs: PROBE_DEADLINE_MS, isOwn: true });
     const seeing = this.run("select current_setting('ayes.probe', true) as probe");
     // A failure of the query is thrown below, after the transaction has ended.
     await within(PROBE_MS, seeing).catch(() => undefined);
@@ -105,7 +137,9 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   run(statement: Statement): Promise<Answer> {
     const sent = this.#library.describesFirst ? asOneText([statement]) : statement;
     const run: Run = (...given) => this.#library.run(undefined, ...given);
-    return answered(this.#sharing?.run(statement) ?? this.#send(sent, run), this).catch(this.#fail);
+    return answered(this.#sharing?.run(statement) ?? this.#send(sent, run), this)
+      .catch((error: unknown) => retryAsRole(this, statement, error))
+      .catch(this.#fail);
   }
 
   /**
@@ -127,6 +161,24 @@ export class CallbackDatabase<Tx extends object> implements Database<Tx> {
   };
 }
 
+async function openWithQuery(
+  session: Session<unknown>,
+  settings: Settings,
+  isOwn: boolean,
+): Promise<Answer["rows"][number]> {
+  const query = q`select (${trusted(USES_SNAPSHOT)})::text as snapshot, current_setting('role') as role,
+    ${openingExpression(settings, isOwn)} as settings where ${trusted(IS_PRIMARY)}`;
+  return (await session.run(asOneText([query]))).rows[0] ?? {};
+}
+
+/** Every transaction on a standby is read-only, and SHOW takes no snapshot. */
+async function openWithoutSnapshot(session: Session<unknown>, settings: Settings, facts: SessionFacts): Promise<void> {
+  const [[readOnly] = []] = rowsOf(
+    await session.ask([...openingStatements(settings, facts), "show transaction_read_only"]),
+  );
+  if (readOnly === "on") await session.run(`select 1 as one where ${IS_PRIMARY}`);
+}
+
 /** Thrown in the callback to have the library roll back. */
 const ROLLED_BACK = new Error("the transaction was rolled back");
 
@@ -142,6 +194,8 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
   /** Settled when the library has ended the transaction, and has its connection back. */
   readonly #ended: Promise<unknown>;
   #isAborted = false;
+  #restore: Statement | undefined;
+  #releasing: Promise<void> | undefined;
 
   private constructor(
     library: Library<Tx>,
@@ -244,8 +298,19 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
     await this.#ended.catch(() => undefined);
   }
 
-  async release(): Promise<void> {
+  restoreWith(statement: Statement): void {
+    this.#restore = statement;
+  }
+
+  release(): Promise<void> {
+    this.#releasing ??= this.#release();
+    return this.#releasing;
+  }
+
+  async #release(): Promise<void> {
     this.#share(undefined);
+    // This fails only with the connection, which the library then closes.
+    if (this.#restore !== undefined) await this.run(this.#restore).catch(() => undefined);
     // The library sends its COMMIT yet: without a transaction the log of the server would have a warning each time.
     await this.run("begin").catch(() => undefined);
     this.#leave();
@@ -254,7 +319,8 @@ class CallbackSession<Tx extends object> implements Session<Tx> {
 
   /** The library keeps the connection until its rollback is answered. */
   drop(): void {
-    this.#abort();
+    if (this.#restore === undefined) this.#abort();
+    else void this.release();
     this.#alert();
   }
 

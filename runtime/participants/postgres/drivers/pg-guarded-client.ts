@@ -18,8 +18,8 @@ type Submitted = {
   on?(event: "error", listener: () => void): unknown;
 };
 
-/** What begins the transaction, if nothing has yet, and what to do when that fails. */
-export type Opening = { take(): readonly Statement[] | undefined; fail(error: unknown): void };
+/** What begins the transaction before this text, if nothing has yet, and what to do when that fails. */
+export type Opening = { take(text: unknown): readonly Statement[] | undefined; fail(error: unknown): void };
 
 export class GuardedClient<Handle extends object> {
   readonly #gate: Gate;
@@ -44,7 +44,7 @@ export class GuardedClient<Handle extends object> {
     const [asked, ...more] = given;
     const passed = [this.#passed(asked), ...more.map(this.#noting)];
     const opening = this.#opening;
-    const begin = opening?.take();
+    const begin = opening?.take(typeof asked === "string" ? asked : Object(asked).text);
     const answer =
       opening && begin ? sendFirst(client, begin, passed, opening.fail) : Reflect.apply(send, client, passed);
     if (answer instanceof Promise) this.#gate.note(answer).then(this.#look, () => undefined);

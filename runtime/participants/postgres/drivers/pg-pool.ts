@@ -12,15 +12,25 @@ import {
   type Begun,
   type Database,
   endOrDrop,
+  HEARTBEAT,
+  IS_PRIMARY,
   noConnection,
-  opening,
   type Session,
   type Settings,
   type Spares,
-  shortOpening,
 } from "../connection.js";
 import { TOKENS } from "../dialect.js";
-import { READ_ONLY, stateOf } from "../errors.js";
+import { NOT_ALLOWED, READ_ONLY, stateOf } from "../errors.js";
+import {
+  factsIn,
+  openingQuery,
+  openingStatements,
+  PoolFacts,
+  SESSION_FACTS,
+  type SessionFacts,
+  takesSnapshot,
+} from "../session/opening.js";
+import { retryAsRole } from "../session/role.js";
 import { GuardedClient } from "./pg-guarded-client.js";
 import { sendAll } from "./pg-pipeline.js";
 import { PreparedStatements } from "./pg-prepared.js";
@@ -28,14 +38,17 @@ import { closeWhenIdle, watchdogOfPool } from "./pg-watchdog.js";
 import { sparesOf } from "./spare-connections.js";
 
 type Listened = {
-  on(event: "error", listener: () => void): unknown;
-  off(event: "error", listener: () => void): unknown;
+  on(event: "error" | "notice", listener: (said: { routine?: string }) => void): unknown;
+  off(event: "error" | "notice", listener: (said: { routine?: string }) => void): unknown;
 };
 /** What is used of a client. */
 type Client = Listened & { query(text: string): Promise<unknown>; release(isLost?: boolean): void };
 
 type Take = (error: unknown, client?: unknown) => void;
 export type Pool = Partial<Listened> & { connect(take?: Take): unknown; query(text: string): Promise<unknown> };
+
+/** The statements that begin a transaction. They depend on whether the first statement takes the snapshot. */
+type Begin = (takesSnapshot: boolean) => readonly Statement[];
 
 const SESSION = "select pg_backend_pid()::text as session";
 /** How long a pool may take to give a second client. */
@@ -44,7 +57,8 @@ const SECOND_CLIENT_MS = 1000;
 export class PoolDatabase<Handle extends object> implements Database<Handle> {
   readonly #pool: Pool;
   readonly #watchdog: Watchdog | undefined;
-  readonly #numbers = new WeakMap<object, number>();
+  readonly #sessions = new WeakMap<object, SessionFacts>();
+  readonly facts: PoolFacts = new PoolFacts((text) => this.run(text));
 
   /** Without a listener, a server that stops would end the program by the connections that lie in its pool. */
   constructor(pool: Pool) {
@@ -54,30 +68,35 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
     pool.on?.("error", ignore);
   }
 
-  async begin(settings: Settings, { isolation, isLazy }: BeginOptions): Promise<Begun<Handle>> {
+  async begin(settings: Settings, { isolation, isLazy, isOwn = false }: BeginOptions): Promise<Begun<Handle>> {
+    const { role } = this.facts.known ?? (await this.facts.get());
     const client = (await connected(this.#pool)) as Handle & Client;
     const session = new ClientSession<Handle>(client, this.#watchdog);
-    const known = this.#numbers.get(client);
     const level = isolation === undefined ? "" : ` isolation level ${isolation}`;
     try {
-      const begin = [`begin${level}`, known === undefined ? opening(settings) : shortOpening(settings)];
-      if (isLazy && known !== undefined) {
-        session.beginWith(begin);
-        return { session, connection: known };
-      }
-      const { rows } = await session.ask(begin);
-      const connection = known ?? Number(rows[0]?.connection);
-      PreparedStatements.allow(client, rows[0]?.backend);
-      this.#numbers.set(client, connection);
-      return { session, connection };
+      const known = this.#sessions.get(client);
+      const facts = known ?? factsIn(await session.run(`${SESSION_FACTS} where ${IS_PRIMARY}`));
+      if (!known) PreparedStatements.allow(client, facts.backend);
+      this.#sessions.set(client, facts);
+      const begin: Begin = (takesSnapshot) => [
+        `begin${level}`,
+        ...(takesSnapshot ? [openingQuery(settings, isOwn)] : openingStatements(settings, facts)),
+      ];
+      if (isLazy) session.beginWith(begin);
+      else await session.ask(begin(isOwn));
+      return { session, connection: facts.connection, hasStandby: facts.hasStandby, role, settings, isPristine: false };
     } catch (error) {
       session.drop();
       throw error;
     }
   }
 
-  /** A client whose statement fails is closed, because it may be dead or lead to a standby. */
-  async run(statement: Statement): Promise<Answer> {
+  run(statement: Statement): Promise<Answer> {
+    return this.#run(statement).catch((error: unknown) => retryAsRole(this, statement, error));
+  }
+
+  /** A client whose statement fails is closed, because it may be dead or lead to a standby. A missing privilege shows neither. */
+  async #run(statement: Statement): Promise<Answer> {
     const connecting = connected(this.#pool) as Promise<Client>;
     const client = await within(ANSWER_MS, connecting);
     if (client === TIMED_OUT) {
@@ -89,7 +108,8 @@ export class PoolDatabase<Handle extends object> implements Database<Handle> {
       giveBack(client);
       return answerIn(result);
     } catch (error) {
-      closeWhenIdle(client, this.#watchdog, () => giveBack(client, true));
+      if (stateOf(error) === NOT_ALLOWED) giveBack(client);
+      else closeWhenIdle(client, this.#watchdog, () => giveBack(client, true));
       throw error;
     }
   }
@@ -126,9 +146,12 @@ class ClientSession<Handle extends object> implements Session<Handle> {
   readonly #watchdog: Watchdog | undefined;
   readonly #guarded: GuardedClient<Handle>;
   readonly gate = new Gate(TOKENS);
+  readonly isPipelined = true;
   isLazy = false;
+  hasLeftStandbyBehind = false;
   /** How it begins, until it has. */
-  #begin: readonly Statement[] | undefined;
+  #begin: Begin | undefined;
+  #restore: Statement | undefined;
   #isBack = false;
   #isReadOnly = false;
 
@@ -139,8 +162,17 @@ class ClientSession<Handle extends object> implements Session<Handle> {
       this.gate.lose(error);
       this.drop();
     };
-    this.#guarded = new GuardedClient<Handle>(client, this.gate, { take: () => this.#takeBegin(), fail });
+    this.#guarded = new GuardedClient<Handle>(client, this.gate, {
+      take: (text) => this.#takeBegin(takesSnapshot(text)),
+      fail,
+    });
+    client.on("notice", this.#noteWarning);
   }
+
+  /** The message depends on the server's language, and the name of the routine does not. */
+  readonly #noteWarning = ({ routine }: { routine?: string }): void => {
+    this.hasLeftStandbyBehind ||= routine === "SyncRepWaitForLSN";
+  };
 
   get handle(): Handle {
     return this.#guarded.handle;
@@ -151,19 +183,24 @@ class ClientSession<Handle extends object> implements Session<Handle> {
   }
 
   /** Has it begin with the next statement. */
-  beginWith(statements: readonly Statement[]): void {
+  beginWith(begin: Begin): void {
     this.isLazy = true;
-    this.#begin = statements;
+    this.#begin = begin;
   }
 
   run(statement: Statement): Promise<Answer> {
-    return this.ask([statement]);
+    // A transaction that has not begun has no timeout to restart.
+    return statement === HEARTBEAT && this.#begin ? Promise.resolve({ rows: [] }) : this.ask([statement]);
   }
 
   async ask(statements: readonly Statement[]): Promise<Answer> {
     try {
       return answerIn(
-        await sendAll(this.#client, [...(this.#takeBegin() ?? []), ...statements], PreparedStatements.of(this.#client)),
+        await sendAll(
+          this.#client,
+          [...(this.#takeBegin(true) ?? []), ...statements],
+          PreparedStatements.of(this.#client),
+        ),
       );
     } catch (error) {
       this.#isReadOnly ||= stateOf(error) === READ_ONLY;
@@ -171,10 +208,10 @@ class ClientSession<Handle extends object> implements Session<Handle> {
     }
   }
 
-  #takeBegin(): readonly Statement[] | undefined {
+  #takeBegin(takesSnapshot: boolean): readonly Statement[] | undefined {
     const begin = this.#begin;
     this.#begin = undefined;
-    return begin;
+    return begin?.(takesSnapshot);
   }
 
   async commit(last: readonly Statement[] = []): Promise<Answer> {
@@ -199,7 +236,12 @@ class ClientSession<Handle extends object> implements Session<Handle> {
     }
   }
 
+  restoreWith(statement: Statement): void {
+    this.#restore = statement;
+  }
+
   async release(): Promise<void> {
+    if (this.#restore !== undefined && !this.#isBack) await this.run(this.#restore).catch(() => this.drop());
     this.#giveBack();
   }
 
@@ -210,6 +252,7 @@ class ClientSession<Handle extends object> implements Session<Handle> {
   #giveBack(isLost = false): void {
     if (this.#isBack) return;
     this.#isBack = true;
+    this.#client.off("notice", this.#noteWarning);
     this.gate.close();
     if (isLost) closeWhenIdle(this.#client, this.#watchdog, () => giveBack(this.#client, true));
     else giveBack(this.#client);

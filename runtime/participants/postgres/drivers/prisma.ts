@@ -3,6 +3,7 @@
 import type { BranchOptions } from "../../../api/participants.js";
 import { call, objectAt, propertyAt } from "../../database/library-objects.js";
 import type { Gate } from "../../database/statement-gate.js";
+import { LONGEST_MS } from "../connection.js";
 import { passPieces } from "./library-guards.js";
 
 type Operation = { args: unknown; query(args: unknown): Promise<unknown> };
@@ -36,8 +37,8 @@ export function beginPrisma(
   gate: Gate,
 ): unknown {
   const isolationLevel = isolation?.replaceAll(/(?:^| )(\w)/g, (_, letter: string) => letter.toUpperCase());
-  // It would end a transaction by itself after 5 s.
-  const limits = { timeout: 2 * deadlineMs, maxWait: deadlineMs, ...(isolationLevel && { isolationLevel }) };
+  // Prisma would end a transaction by itself after 5 s. Our deadline ends it instead, and does not count the transfers of files.
+  const limits = { timeout: LONGEST_MS, maxWait: deadlineMs, ...(isolationLevel && { isolationLevel }) };
   const $allOperations = async ({ args, query }: Operation) => gate.note(query(passed(args, gate)));
   return call(call(db, "$extends", { query: { $allOperations } }) as object, "$transaction", work, limits);
 }

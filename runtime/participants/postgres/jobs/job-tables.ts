@@ -173,6 +173,7 @@ export class PostgresJobs implements JobTables {
       deadlineMs: TRANSACTION_MS,
       isolation: "read committed",
       isLazy: true,
+      isOwn: true,
       settings: INDEX_PLANS,
     } as const;
     const { session } = await beginIn(this.#database, "jobs", options);
