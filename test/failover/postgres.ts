@@ -1,6 +1,6 @@
 /** PostgreSQL behind an address, alone or with a synchronous streaming standby. */
 
-import { Client, Pool } from "pg";
+import { Client, Pool, type PoolConfig } from "pg";
 import { until } from "../../cli/terminal/polling.js";
 import { postgres } from "../../runtime/client.js";
 import { BreakpointProxy } from "../servers/breakpoint-proxy.js";
@@ -9,10 +9,18 @@ import type { Database, Replicated } from "./replicated.js";
 
 /** A pool has room for every transaction that a test holds at a breakpoint, and for recovery. */
 const POOL_SIZE = 24;
+/** The timeouts of a cautious application. They are shorter than those that Ayes derives from the deadline of an order. */
+const TIMEOUTS: PoolConfig = {
+  statement_timeout: 20_000,
+  lock_timeout: 8000,
+  idle_in_transaction_session_timeout: 40_000,
+};
 
 export class SinglePostgres implements Database {
   readonly statements = { prepare: /prepare transaction/, commitPrepared: /commit prepared/ };
   readonly address: BreakpointProxy;
+  /** Applies to the pools that are created afterwards. */
+  poolOptions: PoolConfig = TIMEOUTS;
   protected primary: PostgresServer;
   readonly #pools: Pool[] = [];
 
@@ -33,7 +41,7 @@ export class SinglePostgres implements Database {
 
   store(role: "prepares" | "decides"): ReturnType<Database["store"]> {
     // `pg` reports here each idle connection that the failover has closed.
-    const pool = new Pool({ ...this.options, max: POOL_SIZE }).on("error", () => undefined);
+    const pool = new Pool({ ...this.options, ...this.poolOptions, max: POOL_SIZE }).on("error", () => undefined);
     this.#pools.push(pool);
     return postgres(pool, { decides: (role === "decides") as false });
   }
@@ -76,6 +84,15 @@ export class ReplicatedPostgres extends SinglePostgres implements Replicated {
 
   killPrimary(): Promise<void> {
     return this.#original.killAll();
+  }
+
+  /** The standby receives nothing more, and commits wait for it. */
+  killStandby(): Promise<void> {
+    return this.#standby.killAll();
+  }
+
+  restartStandby(): Promise<void> {
+    return this.#standby.restart();
   }
 
   moveAddress(): void {

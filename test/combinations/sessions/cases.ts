@@ -17,8 +17,9 @@ export function casesOf(subject: Subject): Case[] {
   const libraries = [...names.slice(first), ...names.slice(0, first)];
   const all = subject.settings.flatMap((setting) => {
     const setters = setting.variables ? (setting.setters ?? subject.setters) : [STEPS];
+    const fitting = libraries.filter((library) => !setting.without?.includes(library));
     return setters.flatMap((setter) =>
-      PATHS.flatMap((path) => libraries.map((library) => ({ setting, setter, path, library }))),
+      PATHS.flatMap((path) => fitting.map((library) => ({ setting, setter, path, library }))),
     );
   });
   return takesAll ? all : cover(all);

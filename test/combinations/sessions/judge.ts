@@ -63,7 +63,8 @@ async function observe<Ran extends Report>(
   try {
     if (!client.begin) throw new Error(`${one.library} has no begin()`);
     const ran = await run({ ...ground, client, steps: [...first, ...one.setting.steps], second });
-    await client.begin(async (tx) => void (await client.run(tx, stage.recordSession)));
+    if (!one.setting.replacedBy?.includes(one.library))
+      await client.begin(async (tx) => void (await client.run(tx, stage.recordSession)));
     return { ...ran, effects: await stage.effects(), prepared: await stage.prepared() };
   } finally {
     await Promise.all(clients.map((opened) => opened.close()));

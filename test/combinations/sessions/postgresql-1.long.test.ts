@@ -1,7 +1,9 @@
 /** Runs shard 1 of the session cases of PostgreSQL. */
 
 import { t } from "../../tap.js";
+import { filterExpectedWarnings } from "../warnings.js";
 import { testSessions } from "./judge.js";
 import { POSTGRES } from "./postgres.js";
 
-testSessions(t, POSTGRES, 1, 1);
+filterExpectedWarnings();
+testSessions(t, POSTGRES, 1, 3);

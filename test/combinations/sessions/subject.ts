@@ -1,5 +1,6 @@
 /** What a kind of database provides for the session cases: its settings, its libraries, and a server to try them on. */
 
+import type { Isolation } from "../../../runtime/api/participants.js";
 import type { ClientOptions, Library } from "../client.js";
 
 /** How the statements of a case reach their commit. */
@@ -31,6 +32,12 @@ export type Setting = {
   variables?: Readonly<Record<string, string>>;
   /** Replaces the subject's `setters`, for variables that not all of them can set. */
   setters?: readonly string[];
+  /** The libraries that have no case with this setting. A comment at the setting gives the reason. */
+  without?: readonly string[];
+  /** The libraries whose pool may replace the connection, so that the session afterwards is not compared. */
+  replacedBy?: readonly string[];
+  /** The option of `t.join`. A plain transaction begins with SET TRANSACTION instead. */
+  isolation?: Isolation;
   steps: readonly Step[];
   /** The plain transaction rolls back after its steps. Ayes aborts during the commit, because it cannot write a key. */
   aborts?: boolean;

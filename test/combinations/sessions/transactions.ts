@@ -3,6 +3,7 @@
 import { until } from "../../../cli/terminal/polling.js";
 import { connect, join, type Store, type Stores } from "../../../runtime/client.js";
 import { jobsOf } from "../../../runtime/jobs/inspection.js";
+import { compact } from "../../../runtime/support/defined-properties.js";
 import { messageOf } from "../../../runtime/support/thrown-values.js";
 import type { Client } from "../client.js";
 import { type Case, READ_KEY, type Stage, type Step } from "./subject.js";
@@ -29,9 +30,11 @@ const OPTIONS = { deadlineMs: 240_000, maxAttempts: 2 };
 const ROLLED_BACK = "rolled back on purpose";
 
 export async function runPlainly(scene: Scene, rollsBack: boolean, last?: (tx: object) => unknown): Promise<Report> {
+  const { isolation } = scene.one.setting;
   const errors: unknown[] = [];
   try {
     await scene.client.begin?.(async (tx) => {
+      if (isolation) await scene.client.run(tx, `set transaction isolation level ${isolation}`);
       await takeSteps(scene, tx, errors);
       await last?.(tx);
       if (rollsBack) throw new Error(ROLLED_BACK);
@@ -63,7 +66,7 @@ export async function runThroughAyes(scene: Scene): Promise<Report & { written: 
   const errors: unknown[] = [];
   const work: Work = async (t) => {
     errors.length = 0;
-    await takeSteps(scene, await t.join("first"), errors, async () => {
+    await takeSteps(scene, await t.join("first", compact({ isolation: one.setting.isolation })), errors, async () => {
       const { value } = await t.get(`${name}/text`);
       if (value !== "no number") errors.push(`t.get returned ${JSON.stringify(value)}`);
     });

@@ -1,0 +1,119 @@
+/** Roles that a plain transaction cannot judge: in recovery, between concurrent statements, and on a connection that keeps its role. */
+
+import { Pool } from "pg";
+import { until } from "../../../../cli/terminal/polling.js";
+import { join, type LogEntry, postgres } from "../../../../runtime/client.js";
+import { newId } from "../../../../runtime/encoding/ids.js";
+import { type Client, HAS_LIBRARIES, type Library } from "../../../combinations/client.js";
+import { kyselyClient, pgClient, postgresJsClient, prismaClient } from "../../../combinations/postgres-clients.js";
+import { skipWithout } from "../../../requirements.js";
+import { NO_POSTGRES, PostgresServer } from "../../../servers/postgres-server.js";
+import { t } from "../../../tap.js";
+
+const LIBRARIES: Readonly<Record<string, Library>> = {
+  pg: pgClient,
+  "postgres.js": postgresJsClient,
+  Kysely: kyselyClient,
+  Prisma: prismaClient,
+};
+const OPTIONS = { deadlineMs: 120_000 };
+const skip = NO_POSTGRES || skipWithout("A client library of npm run examples:install", HAS_LIBRARIES);
+
+t.test("roles", { skip }, async (t) => {
+  const server = await PostgresServer.start();
+  t.teardown(() => server.stop());
+  const home = new Pool(server.options);
+  t.teardown(() => home.end());
+  await home.query("create role web login; create role tenant; create role stranger; grant tenant to web");
+  await home.query("create database shop owner web");
+  const admin = new Pool({ ...server.options, database: "shop" });
+  t.teardown(() => admin.end());
+  await admin.query("create table seen (fact text); grant all on seen to public");
+  const address = { ...server.options, user: "web", database: "shop" };
+  const takeFacts = async (): Promise<string[]> =>
+    (await admin.query("delete from seen returning fact")).rows.map(({ fact }) => fact).sort();
+  const isResolved = async (): Promise<boolean> => (await admin.query("select from pg_prepared_xacts")).rowCount === 0;
+  const decider = postgres(home, { decides: true });
+
+  /** Leaves what a release left that prepared a transaction under the role of its function. Returns the name of the transaction. */
+  const strand = async (role: string, outcome: "committed" | "undecided"): Promise<string> => {
+    const txn = newId();
+    const name = `ayes:${await decider.scope()}:1:${txn}:shop`;
+    if (outcome === "committed") await home.query("insert into ayes_decisions values ($1, 'committed shop')", [txn]);
+    await admin.query(
+      `begin; set local role ${role}; insert into seen values ('${outcome}'); prepare transaction '${name}'`,
+    );
+    return name;
+  };
+
+  for (const [name, library] of Object.entries(LIBRARIES)) {
+    const clientOf = async (decides: boolean): Promise<Client> =>
+      (await library({ address, connections: 1, decides })) as Client;
+    const log = (): void => undefined;
+
+    await t.test(`${name}: recovery finishes what was prepared under another role`, async (t) => {
+      await strand("tenant", "committed");
+      await strand("tenant", "undecided");
+      const client = await clientOf(false);
+      t.teardown(() => client.close());
+      await using _app = await join({ home: decider, shop: client.store() }, { log });
+      await until("both are resolved", isResolved);
+      await client.begin?.(async (tx) => void (await client.run(tx, "insert into seen values (current_user)")));
+      t.same(await takeFacts(), ["committed", "web"], "the connection has its own role again");
+    });
+
+    await t.test(`${name}: statements that run during a read of keys keep the tenant's role`, async (t) => {
+      const client = await clientOf(true);
+      t.teardown(() => client.close());
+      await using app = await join({ shop: client.store() }, { log, aborts: "throw" });
+      const keys = ["a", "b", "c"];
+      for (const key of keys) await app.put(key, `'${key}' ? \\ 👋`);
+      const value = await app.transaction(async (t) => {
+        const tx = await t.join("shop");
+        await client.run(tx, "set local role tenant");
+        const write = async (): Promise<void> => {
+          for (let row = 0; row < 20; row += 1) await client.run(tx, "insert into seen values (current_user)");
+        };
+        const [, ...read] = await Promise.all([write(), ...keys.map(async (key) => (await t.get(key)).value)]);
+        return read;
+      }, OPTIONS);
+      t.same(
+        value,
+        keys.map((key) => `'${key}' ? \\ 👋`),
+      );
+      t.same(await takeFacts(), Array(20).fill("tenant"));
+    });
+  }
+
+  await t.test("recovery gives the statement for a role that the login cannot switch to", async (t) => {
+    const name = await strand("stranger", "committed");
+    const pool = new Pool(address);
+    t.teardown(() => pool.end());
+    const entries: LogEntry[] = [];
+    await using _app = await join(
+      { home: decider, shop: postgres(pool) },
+      { log: (entry) => void entries.push(entry) },
+    );
+    const statement = `commit prepared '${name}'`;
+    await until("the log has the statement", () => entries.some(({ says }) => says.includes(statement)));
+    await admin.query(statement);
+    t.same(await takeFacts(), ["committed"]);
+  });
+
+  await t.test("keys and jobs work on a connection that the application has left with another role", async (t) => {
+    const pool = new Pool({ ...address, max: 1, idleTimeoutMillis: 0 });
+    t.teardown(() => pool.end());
+    await using app = await join(
+      { shop: postgres(pool, { decides: true }) },
+      { log: () => undefined, aborts: "throw" },
+    );
+    await app.put("left", 1);
+    await pool.query("set role tenant");
+    await app.put("left", 2);
+    await app.send("mails", "hello");
+    const received: unknown[] = [];
+    await app.queue("mails").drain((job) => void received.push(job.data));
+    t.same([(await app.get("left")).value, received], [2, ["hello"]]);
+    t.same((await pool.query("select current_user as role")).rows, [{ role: "tenant" }]);
+  });
+});
