@@ -35,7 +35,7 @@ const STEPS: Readonly<Record<Kind, Readonly<Record<Role, Readonly<Record<string,
       work: { text: /insert into sold/ },
       decision: { text: /insert into \S+ select|_ayes_decisions/ },
       commit: { text: /\bcommit\0/ },
-      question: { text: /select said from/, cut: [/\bcommit\0/, "after"] },
+      question: { text: /select said\b/, cut: [/\bcommit\0/, "after"] },
     },
   },
   mariadb: {
