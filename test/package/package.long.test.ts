@@ -68,11 +68,16 @@ t.test("npm runs nothing of it when it is installed, and gives its users what is
   t.notOk("overrides" in manifest, "they count here only");
 });
 
+/** A bundle without the lines that name lmdb's binaries for file tracers. Those lines never run. */
+function codeOf(file: string): string {
+  return readFileSync(file, "utf8").replaceAll(/try \{\s+require\("@lmdb\/[^"]+"\);\s+\} catch \{\}/g, "");
+}
+
 t.test(
   "bundles require no package that is an ES module: its default export would not be where they look",
   async (t) => {
     const bundled = join(ROOT, "dist", "bundled");
-    const texts = readdirSync(bundled).map((name) => readFileSync(join(bundled, name), "utf8"));
+    const texts = readdirSync(bundled).map((name) => codeOf(join(bundled, name)));
     const found = texts.flatMap((text) =>
       [...text.matchAll(/require\("([^."][^"]*)"\)/g)].map(([, name = ""]) => name),
     );
@@ -85,9 +90,7 @@ t.test(
 
 t.test("bundles load no package that only a checkout has", async (t) => {
   const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as Record<string, object>;
-  const texts = paths
-    .filter((path) => /^dist\/bundled\/.*js$/.test(path))
-    .map((path) => readFileSync(join(ROOT, path), "utf8"));
+  const texts = paths.filter((path) => /^dist\/bundled\/.*js$/.test(path)).map((path) => codeOf(join(ROOT, path)));
   const found =
     texts.join("").match(/(?<=(?:\brequire\(|\bimport\(|^import (?:.* from )?)")(@[\w-]+\/)?[\w:-]+/gm) ?? [];
   const declared = { ...manifest.dependencies, ...manifest.peerDependencies };
