@@ -113,7 +113,7 @@ async function runAll(some: readonly string[]): Promise<void> {
     MOST,
   );
   // The examples use the default time limits of other projects' libraries, so examples share only an idle processor.
-  await runConcurrently(some.filter(isExample), availableParallelism(), FEWEST);
+  await runConcurrently(some.filter(isExample), availableParallelism(), 2 * availableParallelism());
 }
 
 /** Runs `fewest` files at a time, and up to `most` files while the processors are idle. */

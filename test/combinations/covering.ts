@@ -35,7 +35,7 @@ const PAIRS_WITH_KEYS: readonly Dimension[][] = [
 ];
 
 /** One configuration of this many runs a scenario. A scenario in a job takes about three times as much processor time. */
-const TURNS = { transaction: 10, "job.transaction": 15, queue: 3 };
+const TURNS = { transaction: 5, "job.transaction": 15, everything: 2, queue: 3 };
 const DEMANDING: Scenario = { number: 0, touches: "everything", ending: "commit", caller: "job.transaction" };
 
 /** Whether Ayes commits a function that touches everything. A refusal would hide what the other values of a configuration do. */
@@ -67,6 +67,8 @@ export function plansOfCi(): Plan[] {
       const called = all.filter((one) => one.caller === caller);
       return sample(called, { stride, first: place % stride });
     });
+    const widest = all.filter(({ touches, caller }) => touches === "everything" && caller === "transaction");
+    own.push(...sample(widest, { stride: TURNS.everything, first: place % TURNS.everything }));
     return { configuration, all, own };
   });
   const staged = new Set(turns.flatMap(({ configuration, own }) => own.flatMap((one) => labelsOf(configuration, one))));
@@ -80,9 +82,9 @@ export function plansOfCi(): Plan[] {
   });
 }
 
-function isAlwaysRun({ number, touches, ending, caller }: Scenario): boolean {
+function isAlwaysRun({ number, touches, ending }: Scenario): boolean {
   // Scenario 0 is the first use of the databases, during which play.ts exhausts the pool for longer.
-  return number === 0 || (touches === "everything" && (caller === "transaction" || ending === "commit"));
+  return number === 0 || (touches === "everything" && ending.startsWith("commit"));
 }
 
 /** Lists what a scenario must meet under every seed. A scenario in a job is expensive, so it has only one label. */
