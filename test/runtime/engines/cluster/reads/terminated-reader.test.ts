@@ -5,7 +5,7 @@ import { createRequire } from "node:module";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 import { attach, open } from "../../../../../runtime/client.js";
 
-const THREADS = 6;
+const THREADS = 3;
 const READS_BEFORE = 20;
 
 async function readForever(): Promise<never> {
