@@ -2,6 +2,7 @@
 
 import { createPool, type Pool, type PoolConnection } from "mysql2/promise";
 import { join, mysql } from "../../../../runtime/client.js";
+import type { MysqlDecider } from "../../../../runtime/participants/mysql/decider.js";
 import { SKIP, startSqlServer } from "../../../servers/sql-servers.js";
 import type { Test } from "../../../tap.js";
 import { t } from "../../../tap.js";
@@ -39,7 +40,7 @@ for (const kind of ["MariaDB", "MySQL"] as const) {
           for (const text of texts) await connection.query(text);
           tx.put("sold", true, { ttlMs: 600_000 });
         }, PATIENT);
-      return { app, pool, run, database, sales: () => database.query("select id from sales") };
+      return { app, db, pool, run, database, sales: () => database.query("select id from sales") };
     };
 
     for (const decides of [true, false]) {
@@ -86,12 +87,11 @@ for (const kind of ["MariaDB", "MySQL"] as const) {
       t.same(await firstRow(pool, "select count(*) from sales"), [1]);
     });
 
-    await t.test("the first key is stored in the pool's database after a function has left it", async (t) => {
-      const { app, database } = await shopOf(t);
-      await app.put("sold", true);
+    await t.test("the decision log is found after a function has left the pool's database", async (t) => {
+      const { app, db } = await shopOf(t);
       await app.transaction(async (tx) => (await tx.join("db")).query("use test"), PATIENT);
-      await app.send("mails", 1);
-      t.equal((await database.query("select 1 from ayes_jobs")).length, 1);
+      const decider = db as object as MysqlDecider;
+      t.equal(await decider.formerScope(), await decider.scope());
     });
 
     await t.test("a batch of jobs may be larger than a packet", async (t) => {
