@@ -77,7 +77,7 @@ function sources({ sources: kinds, defects }: Vocabulary): Arbitrary<SourcePlan>
   const plans = fc.record({
     kind: fc.constantFrom(...kinds),
     size: SIZES,
-    variant: fc.noShrink(fc.noBias(fc.nat(VARIANTS - 1))),
+    variant: fc.nat(VARIANTS - 1),
     chunkBytes: fc.constantFrom(16_384, 1, LIMITS.inlineBytes, CHUNK_BYTES + 1),
     declaresSize: fc.boolean(),
     isShared: fc.boolean(),
@@ -112,4 +112,19 @@ export function filePrograms(vocabulary: Vocabulary): Arbitrary<Step[]> {
       return { calls: together ? calls.filter(isChange) : calls, together, ...(transaction && { transaction }) };
     });
   return fc.array(step, { minLength: 1, maxLength: 5 });
+}
+
+/** The same step without one of its calls, with awaits, with a plain commit, or with a string as one of its sources. */
+export function simplerSteps(step: Step): Step[] {
+  const { calls, together, transaction = "commit" } = step;
+  const withStrings = calls.flatMap((call, index) => {
+    if (call.call !== "write" || call.source.kind === "string") return [];
+    const { defect: _, ...source } = call.source;
+    return [calls.with(index, { ...call, source: { ...source, kind: "string" } })];
+  });
+  return [
+    ...[...calls.map((_, index) => calls.toSpliced(index, 1)), ...withStrings].map((calls) => ({ ...step, calls })),
+    ...(together ? [{ ...step, together: false }] : []),
+    ...(transaction === "commit" ? [] : [{ ...step, transaction: "commit" as const }]),
+  ];
 }

@@ -1,28 +1,20 @@
-/** Pairs each generator with a target and its judge, and shrinks a program that makes them disagree. */
+/** Pairs each generator with a target and its judge. */
 
 import { deepStrictEqual } from "node:assert";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc, { type Arbitrary } from "fast-check";
+import type { Arbitrary } from "fast-check";
 import type { Pool } from "pg";
-import { withinOrThrow } from "../../runtime/async/deadline.js";
-import { deferred } from "../../runtime/async/deferred.js";
 import { type Cluster, connect, join as joinDatabases, open, postgres, type Store } from "../../runtime/client.js";
 import { serve } from "../../runtime/server/http/server.js";
 import { FileJudge, type Place } from "./file-judge.js";
-import { EVERYTHING, filePrograms, type Step } from "./file-programs.js";
+import { EVERYTHING, filePrograms, type Step, simplerSteps } from "./file-programs.js";
 import { attachedFolder, clusterFiles, prompt, type Target } from "./file-targets.js";
 import { keyPrograms, runKeyProgram } from "./key-programs.js";
+import { type Part, part } from "./search.js";
 
-/** `hangMs` is how long a program may take before it counts as hung. */
-export type Run = { seed: number; programs: number; hangMs?: number };
-/** Resolves with a report of the shortest failing program, or with undefined. */
-export type Part = (run: Run) => Promise<string | undefined>;
 export type Parts = { parts: Record<string, Part>; close(): Promise<void> };
-
-const HANG_MS = 100_000;
-const SHRINK_MS = 120_000;
 
 const FOLDER_PROGRAMS = filePrograms({ ...EVERYTHING, calls: ["write", "read", "delete", "list"] }).map((steps) =>
   steps.map((step): Step => ({ transaction: "commit", ...step })),
@@ -35,8 +27,6 @@ const PROMPT_PROGRAMS = filePrograms({
   together: false,
 });
 
-let programCount = 0;
-
 /** Without a pool of `pg`, there is no part for `join`. */
 export async function openParts(pool?: Pool): Promise<Parts> {
   const dir = mkdtempSync(join(tmpdir(), "ayes-test-"));
@@ -48,11 +38,15 @@ export async function openParts(pool?: Pool): Promise<Parts> {
   const connected: Cluster = await connect(serving.url);
   const joined = pool && (await joinDatabases({ db: postgres(pool) }));
   const files = (programs: Arbitrary<Step[]>, place: Place, target: (prefix: string, dir: string) => Target): Part =>
-    part(programs, async (steps, name) => {
-      const own = join(dir, name);
-      await compare(steps, new FileJudge(own, place), target(`${name}/`, own));
-      rmSync(own, { recursive: true });
-    });
+    part(
+      programs,
+      async (steps, name) => {
+        const own = join(dir, name);
+        await compare(steps, new FileJudge(own, place), target(`${name}/`, own));
+        rmSync(own, { recursive: true, force: true });
+      },
+      simplerSteps,
+    );
   const keys = (store: Store): Part => part(keyPrograms, (calls, name) => runKeyProgram(store, name, calls));
   return {
     parts: {
@@ -83,33 +77,4 @@ async function compare(steps: readonly Step[], judge: FileJudge, target: Target)
       { step: index, answers: expected, ending: verdict.ending, tree: verdict.tree },
     );
   }
-}
-
-function part<Program>(
-  programs: Arbitrary<Program[]>,
-  check: (program: Program[], name: string) => Promise<void>,
-): Part {
-  return async ({ seed, programs: numRuns, hangMs = HANG_MS }) => {
-    let failedAt: number | undefined;
-    const property = fc.asyncProperty(programs, async (program) => {
-      if (performance.now() - (failedAt ?? Number.POSITIVE_INFINITY) > SHRINK_MS) return;
-      programCount += 1;
-      const uncaught = deferred();
-      const onUncaught = (error: Error) => uncaught.reject(new Error(`an uncaught exception: ${error.message}`));
-      process.on("uncaughtException", onUncaught);
-      try {
-        const running = Promise.race([check(program, `p${programCount}`), uncaught.promise]);
-        await withinOrThrow(hangMs, running, () => new Error("a call hangs"));
-      } catch (error) {
-        failedAt ??= performance.now();
-        throw error;
-      } finally {
-        process.off("uncaughtException", onUncaught);
-      }
-    });
-    const { failed, counterexample, errorInstance } = await fc.check(property, { seed, numRuns });
-    if (!failed) return undefined;
-    const lines = (counterexample?.[0] ?? []).map((line) => `  ${JSON.stringify(line)}\n`);
-    return `seed ${seed}. The shortest program that fails:\n${lines.join("")}${Object(errorInstance).message}`;
-  };
 }

@@ -9,12 +9,17 @@ const { values } = parseArgs({
     minutes: { type: "string", default: "10" },
     programs: { type: "string", default: "100" },
     "hang-seconds": { type: "string", default: "100" },
+    "keep-going": { type: "boolean", default: false },
     seed: { type: "string" },
     part: { type: "string", multiple: true },
   },
 });
 const until = performance.now() + 60_000 * Number(values.minutes);
-const run = { programs: Number(values.programs), hangMs: 1000 * Number(values["hang-seconds"]) };
+const run = {
+  programs: Number(values.programs),
+  hangMs: 1000 * Number(values["hang-seconds"]),
+  keepsGoing: values["keep-going"],
+};
 
 await withParts(async (parts) => {
   do {
@@ -23,12 +28,11 @@ await withParts(async (parts) => {
       if (!part) throw new Error(`There is no part "${name}". The parts are ${Object.keys(parts).join(", ")}.`);
       const seed = Number(values.seed ?? randomInt(2 ** 31));
       const beganAt = performance.now();
-      const report = await part({ ...run, seed });
+      const reports = await part({ ...run, seed });
       const seconds = Math.round((performance.now() - beganAt) / 1000);
-      console.log(
-        `${name}: ${report ? `FAILED with ${report}` : `seed ${seed}, ${run.programs} programs agree, ${seconds} s`}`,
-      );
-      if (report) process.exitCode = 1;
+      for (const report of reports) console.log(`${name}: FAILED with ${report}`);
+      console.log(`${name}: seed ${seed}, ${reports.length} failures, ${seconds} s`);
+      if (reports.length > 0) process.exitCode = 1;
     }
   } while (values.seed === undefined && !process.exitCode && performance.now() < until);
 });

@@ -2,7 +2,8 @@
 
 import pg from "pg";
 import { NO_POSTGRES, PostgresServer } from "../servers/postgres-server.js";
-import { openParts, type Part } from "./parts.js";
+import { openParts } from "./parts.js";
+import type { Part } from "./search.js";
 
 export async function withParts(work: (parts: Record<string, Part>) => Promise<void>): Promise<void> {
   const server = NO_POSTGRES ? undefined : await PostgresServer.start();
