@@ -27,8 +27,8 @@ const READS: readonly string[] = ["get", "read", "scan"] satisfies Request["kind
 const LONG_READ_MS = 1000;
 const WAITS = "(still waiting: an undecided transaction may have locked the key. `status` lists in-doubt transactions)";
 const FAILED = "(the open transaction has failed, and will write nothing. End it with `rollback` or `commit`)";
-/** Finds the statements that open or end a transaction in a text that cannot be parsed. */
-const TRANSACTION_WORDS = /(?:^|[;\n])\s*(?:ayes>?\s+)?(begin|commit|rollback|abort)\b/gi;
+/** Finds the statements that open or end a transaction in a text that cannot be parsed, also the spelling of SQL. */
+const TRANSACTION_WORDS = /(?:^|[;\n])\s*(?:ayes>?\s+)?(?:(begin|start\s+transaction)|commit|rollback|abort)\b/gi;
 
 type RunnerOptions = {
   /** The prompt itself reports a lost connection. */
@@ -76,7 +76,7 @@ export class Runner {
   refuse(failure: Failure, typed: Typed): Ran {
     this.#printer.fail(failure, typed);
     const last = [...typed.text.matchAll(TRANSACTION_WORDS)].at(-1);
-    this.session.skip(last?.[1]?.toLowerCase() === "begin");
+    this.session.skip(last?.[1] !== undefined);
     this.#announceFailure();
     return { code: EXIT.usage, quit: false };
   }

@@ -55,7 +55,7 @@ async function upload(
     }
     return await traffic.endUpload(id, digest === undefined ? {} : { digest });
   } catch (error) {
-    if (source.isPartlyRead) source.stop(error);
+    if (source.state !== "new") source.stop(error);
     if (id !== undefined) await traffic.dropUpload(id).catch(() => undefined);
     throw error;
   } finally {

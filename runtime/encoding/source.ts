@@ -12,6 +12,7 @@ import { describe, isWellFormed } from "../support/json-shape.js";
 import { CHUNK_BYTES } from "./file-contents.js";
 
 type Stream = Iterable<unknown> | AsyncIterable<unknown>;
+type State = "new" | "reading" | "complete" | "stopped" | "failed";
 type Reader = {
   next(): Promise<{ done?: boolean | undefined; value?: unknown }>;
   /** Ends the stream before its last chunk. `isWaiting` tells whether a call of `next` is pending. */
@@ -33,8 +34,7 @@ export class Source implements AsyncIterable<Uint8Array> {
   /** Rejects the read that is pending. */
   #interrupt: ((reason: unknown) => void) | undefined;
   #size = 0;
-  #state: "new" | "reading" | "complete" | "failed" = "new";
-  readonly #onEnd: (() => void)[] = [];
+  #state: State = "new";
   /** Runs before the first chunk is read. Its result runs after the last chunk, and can refuse the content by rejecting. */
   guard: (() => (size: number) => Promise<void>) | undefined;
 
@@ -59,13 +59,19 @@ export class Source implements AsyncIterable<Uint8Array> {
     return this.#content !== undefined;
   }
 
-  /** Whether a stream has been read to its end. */
-  get isComplete(): boolean {
-    return this.#state === "complete";
+  /** `waiting`: a read is pending. `stopped`: the reader has given up. `failed`: the stream itself has failed. */
+  get state(): State | "waiting" {
+    return this.#state === "reading" && this.#interrupt ? "waiting" : this.#state;
   }
 
-  get isPartlyRead(): boolean {
-    return this.#state === "reading";
+  /** The bytes that a stream has delivered so far. */
+  get size(): number {
+    return this.#size;
+  }
+
+  /** Whether a second `Source` could read the same object from its beginning. */
+  get mayRestart(): boolean {
+    return !this.isInMemory && !isOneShot(Object(this.#given));
   }
 
   /** Whether the buffers that this source has copied still hold the same bytes. A stream always matches itself. */
@@ -97,15 +103,13 @@ export class Source implements AsyncIterable<Uint8Array> {
     this.#interruptWith(reason);
     if (isNodeStream(this.#given)) this.#given.removeListener("readable", ignore);
     if (this.#state !== "reading") return;
-    this.#end("failed");
+    this.#state = "stopped";
     if (this.#reader) handled(this.#reader.cancel(isWaiting));
   }
 
-  /** Resolves with the whole size of a stream, and reads it if nobody has. A stream that has failed halfway has an infinite size. */
-  async measure(): Promise<number> {
-    if (this.#state === "new") await drain(this.#read()).catch(ignore);
-    if (this.#state === "reading") await new Promise<void>((resolve) => this.#onEnd.push(resolve));
-    return this.isComplete || this.#size === 0 ? this.#size : Number.POSITIVE_INFINITY;
+  /** Reads a stream to its end, unless somebody else has begun to. */
+  drain(): void {
+    if (this.#state === "new") handled(drain(this.#read()));
   }
 
   async *#read(): AsyncGenerator<Uint8Array> {
@@ -120,21 +124,27 @@ export class Source implements AsyncIterable<Uint8Array> {
     const verify = this.guard?.();
     try {
       for (let next = await this.#wait(reader.next()); !next.done; next = await this.#wait(reader.next())) {
-        for (const slice of slicesOf(requireBytes(next.value))) {
-          if (this.#size === 0) opened.set(stream, true);
-          this.#size += slice.length;
-          yield Buffer.from(slice);
-          this.#requireRunning();
-        }
+        yield* this.#copiesOf(requireBytes(next.value), stream);
       }
       if (mustDeliver && this.#size === 0) throw usedUp();
       if (verify) await this.#wait(verify(this.#size));
-      this.#end("complete");
+      this.#state = "complete";
     } catch (error) {
+      const hasFailed = this.#state === "reading";
       this.stop(error);
+      if (hasFailed) this.#state = "failed";
       throw error;
     } finally {
       this.stop();
+    }
+  }
+
+  *#copiesOf(chunk: Uint8Array, stream: Stream): Generator<Uint8Array> {
+    for (const slice of slicesOf(chunk)) {
+      if (this.#size === 0) opened.set(stream, true);
+      this.#size += slice.length;
+      yield Buffer.from(slice);
+      this.#requireRunning();
     }
   }
 
@@ -154,13 +164,8 @@ export class Source implements AsyncIterable<Uint8Array> {
     this.#interrupt?.(this.#stopped.reason ?? abandoned());
   }
 
-  #end(state: "complete" | "failed"): void {
-    this.#state = state;
-    for (const notify of this.#onEnd.splice(0)) notify();
-  }
-
   #requireRunning(): void {
-    if (this.isComplete) throw usedUp();
+    if (this.#state === "complete") throw usedUp();
     if (this.#stopped) throw this.#stopped.reason ?? abandoned();
   }
 }
@@ -191,7 +196,15 @@ function* slicesOf(bytes: Uint8Array): Iterable<Uint8Array> {
 function readerOf(stream: Stream): Reader {
   if (isWebStream(stream)) {
     const reader = stream.getReader();
-    return { next: () => reader.read(), cancel: () => reader.cancel() };
+    const release = (): void => reader.releaseLock();
+    return {
+      async next() {
+        const next = await reader.read();
+        if (next.done) release();
+        return next;
+      },
+      cancel: () => reader.cancel().finally(release),
+    };
   }
   const chunks = (async function* () {
     yield* stream;
@@ -225,7 +238,9 @@ function isOneShot(stream: Stream): boolean {
   return isNodeStream(stream) || isWebStream(stream) || "next" in stream;
 }
 
+/** Node knows that only of its own streams. The others show at least that they have ended. */
 function isDisturbed(given: unknown): boolean {
+  if (isNodeStream(given) && (given.readable === false || given.destroyed || Object(given).emittedEnd)) return true;
   return (isNodeStream(given) || isWebStream(given)) && Readable.isDisturbed(given as Readable);
 }
 

@@ -1,5 +1,6 @@
 /** Collections: ids in place of keys, and values of one type, which a schema can check. */
 
+import { isDeepStrictEqual } from "node:util";
 import { afterKey, compareKeys } from "../../actors/data/key-order.js";
 import type { Cluster } from "../api/cluster/cluster.js";
 import {
@@ -23,7 +24,9 @@ import type { ReadOptions, ReadResult, ScanPage, ScanQuery } from "../api/reads.
 import type { ClearOptions, FunctionOptions, Transaction } from "../api/transactions.js";
 import type { WatchEvent, WatchOptions } from "../api/watches.js";
 import { facadeOf, handled } from "../async/handled-promises.js";
+import { decodeValue, encodeValue } from "../encoding/values.js";
 import { describe } from "../support/json-shape.js";
+import { tryOr } from "../support/thrown-values.js";
 import { checkKey } from "../validation/keys.js";
 import { warnOfOptions } from "../validation/options.js";
 import { checkSchema, parsedBy } from "../validation/schemas.js";
@@ -105,7 +108,16 @@ class Layout<T, Input> {
   fitSoon(value: unknown, key: Key): { value: T } | Promise<T> {
     const answer = this.#schema?.["~standard"].validate(value);
     if (!answer || !("then" in answer)) return { value: this.#accept(answer, value, key) };
-    return handled(Promise.resolve(answer).then((later) => this.#accept(later, value, key)));
+    return handled(this.#fitLater(answer, value, key));
+  }
+
+  /** If the caller has changed the value meanwhile, the answer may contain that change. The original value is then validated again. */
+  async #fitLater(answer: PromiseLike<SchemaAnswer<T>>, value: unknown, key: Key): Promise<T> {
+    const encoded = () => tryOr(undefined, () => encodeValue(value));
+    const original = encoded();
+    const later = await answer;
+    if (original === undefined || isDeepStrictEqual(original, encoded())) return this.#accept(later, value, key);
+    return this.fit(decodeValue(original), key);
   }
 
   fitAtOnce(value: unknown, key: Key): T {

@@ -158,6 +158,7 @@ export class EngineStore extends ReadMethods implements Store {
   async close(options?: CloseOptions): Promise<void> {
     return this.jobs.close(checkClose(options), () => {
       this.#isClosed = true;
+      this.#writeOrder.close();
       return this.#engine.close();
     });
   }

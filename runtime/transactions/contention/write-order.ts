@@ -1,19 +1,15 @@
 /**
  * Orders the unconditional writes of one process. Writes to one key or file commit in the order of their calls, so the last one wins.
  * A write whose turn does not come within its deadline is aborted. A write whose key another client has locked waits in that key's queue.
- *
- * A write takes its place at the call, even if it still has to upload a file or validate a value. If that stalls, later writes go
- * ahead after half of their deadline, and the stalled write is aborted when one of them has replaced what it would write.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileKey } from "../../../actors/data/file.js";
-import type { Why } from "../../api/errors.js";
+import { AyesError, type Why } from "../../api/errors.js";
 import { DEFAULT_DEADLINE_MS, LIMITS } from "../../api/limits.js";
 import type { Check, Operation, Result, TransactOptions } from "../../api/operations.js";
 import { CANCELLED, checkSignal, unlessAborted } from "../../async/abort-signals.js";
 import { TIMED_OUT, within } from "../../async/deadline.js";
-import { deferred } from "../../async/deferred.js";
+import { type Deferred, deferred } from "../../async/deferred.js";
 import { newId } from "../../encoding/ids.js";
 import { shownSubject } from "../../encoding/user-keys.js";
 import type { Engine } from "../../engines/engine.js";
@@ -21,17 +17,16 @@ import { retryBackoffMs } from "../../engines/retries.js";
 import { tryOr } from "../../support/thrown-values.js";
 import { checkOptions } from "../../validation/transactions.js";
 import { copiedWrite } from "./copied-write.js";
-import { subjectOf, TurnTaking } from "./turn-taking.js";
+import { type SlowWrite, SlowWrites } from "./slow-writes.js";
+import { TurnTaking } from "./turn-taking.js";
 import { UnknownWrites } from "./unknown-writes.js";
 import { type Place, WriteQueue } from "./write-queue.js";
+import { type Subjects, subjectsOf, subjectsOfKey } from "./write-subjects.js";
 
 type Send = (leftMs: () => number) => Promise<Result>;
 
 type Write = {
-  /** The keys that it changes. */
-  written: readonly string[];
-  /** The same, and the files that it copies. */
-  keys: readonly string[];
+  subjects: Subjects;
   options: TransactOptions;
   /** The number of its first place, which tells the order of the calls. */
   number: number;
@@ -40,18 +35,14 @@ type Write = {
   winner?: string;
 };
 
-/** A write that had no operations yet when it was called. */
-type Slow = { write: Write; since: number; state: "preparing" | "overtaken" | "ready"; onWinner(): void };
-
-/** A write with a short deadline must not cost a healthy write its place. */
-const MIN_STALL_MS = 400;
-
 export class WriteOrder {
   readonly #engine: Engine;
   readonly #isEnabled: boolean;
   readonly #queue = new WriteQueue();
+  readonly #slow = new SlowWrites();
   readonly #unknown: UnknownWrites;
-  readonly #slow = new Map<string, Set<Slow>>();
+  /** The operations that `transactLater` is waiting for. */
+  readonly #preparing = new Set<Deferred<Operation | undefined>>();
 
   /** A server orders nothing, because its writes come from different clients. */
   constructor(engine: Engine, isEnabled = true) {
@@ -70,48 +61,63 @@ export class WriteOrder {
     if (!subjects) return this.#engine.transact(operations, options);
     // Only an engine with queues for keys commits concurrent additions together. In the others they conflict.
     const onlyAdds = this.#engine.capabilities.turns !== undefined && operations.every(({ op }) => op === "add");
-    const write = this.#enter(subjects.written, subjects.keys, options, onlyAdds);
+    const write = this.#enter(subjects, options, onlyAdds);
     return this.#inTurn(write, (leftMs) => this.#commit(operations, options, leftMs));
   }
 
   /** Orders a write of one key that commits in another way. `run` gets the options with the rest of the deadline. */
   run(key: string, options: TransactOptions, run: (options: TransactOptions) => Promise<Result>): Promise<Result> {
     if (!this.#orders(options)) return run(options);
-    return this.#inTurn(this.#enter([key], [key], options), (leftMs) => run(withDeadline(options, leftMs)));
+    return this.#inTurn(this.#enter(subjectsOfKey(key), options), (leftMs) => run(withDeadline(options, leftMs)));
   }
 
-  /** Writes one key as soon as `prepare` has made the operation. The deadline starts then, but the signal applies at once. */
+  /**
+   * Takes a place for one key at once, and writes it when `prepare` has made the operation. The deadline starts only then, but the
+   * signal applies from the beginning.
+   */
   async transactLater(key: string, prepare: () => Promise<Operation>, given?: TransactOptions): Promise<Result> {
-    const { id, signal } = checkOptions(given);
+    const signal = checkOptions(given).signal as AbortSignal | undefined;
     const { options = {} } = copiedWrite([], given) ?? {};
-    const prepared = () => unlessAborted<Operation | undefined>(signal as AbortSignal, prepare(), () => undefined);
-    // An earlier call with the same idempotency key may have committed.
-    const cancelled = (): Result =>
-      id === undefined ? aborted(CANCELLED) : { outcome: "unknown", txn: id, why: CANCELLED };
-    if (signal?.aborted) return cancelled();
-    if (!this.#orders(options)) {
-      const operation = await prepared();
-      return operation ? this.#engine.transact([operation], options) : cancelled();
-    }
-    const write = this.#enter([key], [key], options);
-    const replaced = deferred<undefined>();
-    const slow: Slow = {
-      write,
-      since: performance.now(),
-      state: "preparing",
-      onWinner: () => replaced.resolve(undefined),
+    if (signal?.aborted) return cancelled(options);
+    const prepared = deferred<Operation | undefined>();
+    const start = (): Promise<Operation | undefined> => {
+      this.#preparing.add(prepared);
+      prepare().then(prepared.resolve, prepared.reject);
+      return unlessAborted(signal, prepared.promise, () => undefined).finally(() => this.#preparing.delete(prepared));
     };
-    this.#slow.set(key, (this.#slow.get(key) ?? new Set<Slow>()).add(slow));
+    if (this.#orders(options)) return this.#inOrderLater(key, options, start, () => prepared.resolve(undefined));
+    const operation = await start();
+    return operation ? this.#engine.transact([operation], options) : cancelled(options);
+  }
+
+  /** Rejects the writes that still wait for their content. */
+  close(): void {
+    for (const { reject } of this.#preparing) reject(new AyesError("closed"));
+  }
+
+  async #inOrderLater(
+    key: string,
+    options: TransactOptions,
+    start: () => Promise<Operation | undefined>,
+    giveUp: () => void,
+  ): Promise<Result> {
+    const write = this.#enter(subjectsOfKey(key), options);
+    const { subjects, number, place } = write;
+    const onReplaced = (winner: string): void => {
+      write.winner ??= winner;
+      giveUp();
+    };
+    const slow: SlowWrite = { number, place, since: performance.now(), state: "preparing", onReplaced };
+    const remove = this.#slow.add(slow, subjects);
     try {
-      const operation = await Promise.race([prepared(), replaced.promise]);
-      if (!operation) return write.winner === undefined ? cancelled() : overtaken(write);
-      if (slow.state === "overtaken") write.place = this.#queue.enter([key], false);
+      const operation = await start();
+      if (!operation) return write.winner === undefined ? cancelled(options) : overtaken(write);
+      if (slow.state === "overtaken") write.place = this.#enter(subjects, options).place;
       slow.state = "ready";
-      return await this.#inTurn(write, (leftMs) => this.#commit([operation], options, leftMs));
+      return await this.#inTurn(write, (leftMs) => this.#commit([operation], options, leftMs), remove);
     } finally {
+      remove();
       write.place.leave();
-      const others = this.#slow.get(key);
-      if (others?.delete(slow) && others.size === 0) this.#slow.delete(key);
     }
   }
 
@@ -123,68 +129,53 @@ export class WriteOrder {
     return mayWait && (checks === undefined || (Array.isArray(checks) && checks.length === 0));
   }
 
-  #enter(written: readonly string[], keys: readonly string[], options: TransactOptions, onlyAdds = false): Write {
-    const place = this.#queue.enter(keys, onlyAdds);
-    return { written, keys, options, number: place.number, place };
+  #enter(subjects: Subjects, options: TransactOptions, onlyAdds = false): Write {
+    const own = new Set([...subjects.written, ...subjects.sources]);
+    const folders = [...new Set(subjects.folders)].filter((key) => !own.has(key));
+    const place = onlyAdds ? this.#queue.enter([], [...own]) : this.#queue.enter([...own], folders);
+    return { subjects, options, number: place.number, place };
   }
 
-  async #inTurn(write: Write, send: Send): Promise<Result> {
-    const { deadlineMs = DEFAULT_DEADLINE_MS, signal } = write.options;
-    const until = performance.now() + deadlineMs;
+  /** `onEnd` runs before the next write gets its turn. */
+  async #inTurn(write: Write, send: Send, onEnd?: () => void): Promise<Result> {
+    const { subjects, options, number } = write;
+    const until = performance.now() + (options.deadlineMs ?? DEFAULT_DEADLINE_MS);
     const leftMs = () => until - performance.now();
     try {
       // Without a wait, the write is sent before the call returns, so that it commits even if the store is closed at once.
-      if (write.place.turn || this.#unknown.find(write.keys) !== undefined) {
-        const why = await unlessAborted(signal, this.#wait(write, leftMs), () => CANCELLED);
+      if (write.place.turn || this.#unknown.find(subjects) !== undefined) {
+        const why = await unlessAborted(options.signal, this.#wait(write, leftMs), () => CANCELLED);
         if (why) return aborted(why);
       }
       if (write.winner !== undefined) return overtaken(write);
+      if (this.#slow.hasEarlier(subjects.sources, number)) return aborted(late(write));
       const result = await send(leftMs);
-      if (result.outcome === "unknown") this.#unknown.add(result.txn, write.written);
-      if (result.outcome !== "aborted" && this.#slow.size > 0) this.#replaceEarlier(write, result.txn);
+      if (result.outcome === "unknown") this.#unknown.add(result.txn, subjects.written);
+      if (hasReplaced(result, subjects)) this.#slow.replaceEarlier(subjects.written, number, result.txn);
       return result;
     } finally {
+      onEnd?.();
       write.place.leave();
     }
   }
 
   /** Resolves with the reason if the turn of the write does not come in time. */
   async #wait(write: Write, leftMs: () => number): Promise<Why | undefined> {
-    const { keys, place, options } = write;
+    const { subjects, place, options } = write;
     const isLate = async (ms: number, work: Promise<unknown>) => (await within(ms, work, { ref: false })) === TIMED_OUT;
     if (place.turn && (await isLate(leftMs() / 2, place.turn))) {
       if (options.signal?.aborted) return CANCELLED;
-      this.#overtake(write);
+      this.#slow.overtake(subjects, place);
       if ((await isLate(leftMs(), place.turn)) || leftMs() < 1) return late(write);
     }
-    for (let txn = this.#unknown.find(keys), tries = 1; txn !== undefined; txn = this.#unknown.find(keys)) {
-      const isOver = await within(leftMs(), this.#unknown.lookUp(txn, keys));
+    for (let txn = this.#unknown.find(subjects), tries = 1; txn !== undefined; txn = this.#unknown.find(subjects)) {
+      const isOver = await within(leftMs(), this.#unknown.lookUp(txn));
       if (isOver === true) continue;
       const backoffMs = retryBackoffMs(tries++);
       if (backoffMs >= leftMs() || options.signal?.aborted) return { ...late(write), winner: txn };
       await sleep(backoffMs);
     }
     return undefined;
-  }
-
-  #overtake({ keys, place }: Write): void {
-    for (const slow of keys.flatMap((key) => [...(this.#slow.get(key) ?? [])])) {
-      const isStalled = slow.state === "preparing" && performance.now() - slow.since >= MIN_STALL_MS;
-      if (!isStalled || slow.write.place.number > place.number) continue;
-      slow.state = "overtaken";
-      slow.write.place.leave();
-    }
-  }
-
-  #replaceEarlier({ written, number }: Write, txn: string): void {
-    for (const key of written) {
-      // The set is in the order of the calls.
-      for (const { write, onWinner } of this.#slow.get(key) ?? []) {
-        if (write.number >= number) break;
-        write.winner ??= txn;
-        onWinner();
-      }
-    }
   }
 
   async #commit(operations: Operation[], options: TransactOptions, leftMs: () => number): Promise<Result> {
@@ -199,12 +190,9 @@ export class WriteOrder {
   }
 }
 
-function subjectsOf(operations: readonly Operation[]): Pick<Write, "written" | "keys"> {
-  const keyOf = (path: string) => fileKey(path.normalize());
-  const written = operations.flatMap((one) => ("path" in one ? keyOf(one.path) : (subjectOf(one) ?? [])));
-  const sources = operations.flatMap((one) => (one.op === "copyFile" ? keyOf(one.source) : []));
-  const keys = sources.length + written.length > 1 ? [...new Set([...written, ...sources])] : written;
-  return { written, keys };
+/** A delete that finds no file has also left its path as the caller wants it. Only `files.delete` has a check and no source. */
+function hasReplaced(result: Result, { sources }: Subjects): boolean {
+  return result.outcome !== "aborted" || (result.why.code === "check-failed" && sources.length === 0);
 }
 
 function withChecks(options: TransactOptions | undefined, checks: readonly Check[]): TransactOptions | undefined {
@@ -219,22 +207,26 @@ function aborted(why: Why): Result {
   return { outcome: "aborted", txn: newId(), why };
 }
 
-function late({ keys: [key], options: { deadlineMs = DEFAULT_DEADLINE_MS } }: Write): Why {
+/** An earlier call with the same idempotency key may have committed. */
+function cancelled({ id }: TransactOptions): Result {
+  return id === undefined ? aborted(CANCELLED) : { outcome: "unknown", txn: id, why: CANCELLED };
+}
+
+function late({ subjects, options: { deadlineMs = DEFAULT_DEADLINE_MS } }: Write): Why {
   return {
     code: "conflict",
-    ...shownSubject(key),
+    ...shownSubject(subjects.sources[0] ?? subjects.written[0]),
     detail: `the write waited for earlier writes of this process, which did not finish within ${deadlineMs} ms (deadlineMs)`,
     next: "await the earlier writes, or raise deadlineMs",
   };
 }
 
-function overtaken({ keys: [key], winner = "" }: Write): Result {
-  const detail = "a later write of this process went ahead, because this write was still waiting for its content";
+function overtaken({ subjects, winner = "" }: Write): Result {
   return aborted({
     code: "conflict",
-    ...shownSubject(key),
+    ...shownSubject(subjects.written[0]),
     winner,
-    detail,
+    detail: "a later write of this process went ahead, because this write was still waiting for its content",
     next: "write again only if this content is still wanted",
   });
 }

@@ -2,8 +2,14 @@
 
 import { deferred } from "../../async/deferred.js";
 
-/** The writes of a key that have not left its queue: all of them, and those up to the last one that is no addition. */
-type Latest = { all: Promise<unknown>; alone: Promise<unknown> | undefined };
+/** Writes that take their turn together. `ahead` resolves when the writes in front of them have left. */
+type Group = {
+  isShared: boolean;
+  size: number;
+  ahead: Promise<unknown> | undefined;
+  left: Promise<unknown>;
+  end(): void;
+};
 
 export type Place = {
   /** Later places have higher numbers. */
@@ -15,23 +21,34 @@ export type Place = {
 };
 
 export class WriteQueue {
-  readonly #latest = new Map<string, Latest>();
+  readonly #last = new Map<string, Group>();
   #count = 0;
 
-  /** Writes that only add take their turn together. */
-  enter(keys: readonly string[], onlyAdds: boolean): Place {
-    const { promise: left, resolve: leave } = deferred();
-    const awaited: Promise<unknown>[] = [];
-    for (const key of keys) {
-      const before = this.#latest.get(key);
-      const ahead = onlyAdds ? before?.alone : before?.all;
-      if (ahead) awaited.push(ahead);
-      const all = before ? before.all.then(() => left) : left;
-      const now = { all, alone: onlyAdds ? before?.alone : all };
-      this.#latest.set(key, now);
-      void all.then(() => this.#latest.get(key) === now && this.#latest.delete(key));
-    }
+  /** Writes that share a key wait only for the writes that need that key alone. No key may be given twice. */
+  enter(alone: readonly string[], shared: readonly string[]): Place {
+    const groups = [...alone.map((key) => this.#join(key, false)), ...shared.map((key) => this.#join(key, true))];
+    const awaited = groups.flatMap(({ ahead }) => ahead ?? []);
+    const leave = (): void => {
+      for (const group of groups.splice(0)) {
+        group.size -= 1;
+        if (group.size === 0) group.end();
+      }
+    };
     this.#count += 1;
     return { number: this.#count, turn: awaited.length > 1 ? Promise.all(awaited) : awaited[0], leave };
+  }
+
+  #join(key: string, isShared: boolean): Group {
+    const last = this.#last.get(key);
+    if (isShared && last?.isShared && last.size > 0) {
+      last.size += 1;
+      return last;
+    }
+    const { promise: ended, resolve: end } = deferred();
+    const ahead = last?.left;
+    const group: Group = { isShared, size: 1, ahead, left: ahead ? ahead.then(() => ended) : ended, end };
+    this.#last.set(key, group);
+    void group.left.then(() => this.#last.get(key) === group && this.#last.delete(key));
+    return group;
   }
 }

@@ -1,64 +1,65 @@
-/**
- * Takes over the sources of all attempts of one transaction function.
- *
- * A retry may write a new stream that is fed by a used-up one, as `request.pipe(createGzip())` is. No stream tells that, so the
- * size of a new stream is compared with the size of the stream that an earlier attempt wrote in its place.
- */
+/** Takes over the sources of all attempts of one transaction function, and recognizes those that an earlier attempt has written. */
 
-import { AyesError } from "../../api/errors.js";
 import type { FileSource } from "../../api/files.js";
 import { Source } from "../../encoding/source.js";
 import { isReading } from "./reading.js";
+import { type EarlierStream, guardAgainst } from "./retried-streams.js";
 
-/** Without `folder`, it is a file of the cluster. The path has not been validated yet. */
-type Target = { folder?: string; path: string };
-/** `wasComplete` tells whether the stream had been read to its end before the retry. */
-type Earlier = { source: Source; wasComplete: boolean };
-
-/** What remains of no input: nothing, a deflate stream, a cipher's padding, a gzip stream, and other short headers. */
-const EMPTY_SIZES = [0, 8, 16, 20, 64];
-/** An empty tar archive has this size. Such a stream counts as empty if the earlier one was many times as long. */
-const LONG_HEADER_BYTES = 1024;
-const SHRINK_FACTOR = 16;
+/** Without `folder`, it is a file of the cluster. The path has not been validated yet. `isDeclared`: a size or digest will be checked. */
+type Target = { folder?: string; path: string; isDeclared?: boolean };
+/** An iterable that starts anew has one `Source` for each write of an attempt. `used` counts the writes of the attempt `attempt`. */
+type Known = { sources: Source[]; attempt: number; used: number };
 
 export class FunctionSources {
-  readonly #objects = new WeakMap<object, Source>();
-  readonly #strings = new Map<unknown, Source>();
+  readonly #objects = new WeakMap<object, Known>();
+  readonly #strings = new Map<unknown, Known>();
   readonly #streams: Source[] = [];
   /** The streams of this attempt, in the order of the calls, by target and by their number among the streams of that target. */
   readonly #current = new Map<string, Source>();
-  readonly #earlier = new Map<string, Earlier>();
-  #earlierInOrder: Earlier[] = [];
+  readonly #earlier = new Map<string, EarlierStream>();
+  #earlierInOrder: EarlierStream[] = [];
+  #attempt = 1;
 
   /** Returns the same `Source` for the same stream, and for a string or buffer with unchanged content. */
   take(given: FileSource, target: Target): Source {
-    const isObject = Object(given) === given;
-    const known = isObject ? this.#objects.get(given as object) : this.#strings.get(given);
-    const source = known?.matches(given) ? known : Source.of(given);
-    if (isObject) this.#objects.set(given as object, source);
-    else this.#strings.set(given, source);
+    const { source, isNew } = this.#sourceOf(given);
     if (source.isInMemory) return source;
-    if (source !== known) this.#streams.push(source);
+    if (isNew) this.#streams.push(source);
     // A file of the cluster is always read from its beginning.
     if (isReading(given)) return source;
     const slot = this.#slotOf(target);
+    const atPath = this.#earlier.get(slot);
     // The path of a retry differs if it depends on what the function has read.
-    const earlier = this.#earlier.get(slot) ?? this.#earlierInOrder[this.#current.size];
+    const earlier = atPath ?? this.#earlierInOrder[this.#current.size];
     this.#current.set(slot, source);
-    if (earlier && source !== known) source.guard = () => guardAgainst(earlier, target);
+    if (earlier && isNew && !target.isDeclared)
+      source.guard = () => guardAgainst(earlier, target.path, earlier === atPath);
     return source;
   }
 
   endAttempt(): void {
     for (const [slot, source] of this.#current) {
-      if (!this.#earlier.has(slot)) this.#earlier.set(slot, { source, wasComplete: source.isComplete });
+      if (!this.#earlier.has(slot)) this.#earlier.set(slot, { source, wasComplete: source.state === "complete" });
     }
     this.#earlierInOrder = [...this.#earlier.values()];
     this.#current.clear();
+    this.#attempt += 1;
   }
 
   stop(): void {
     for (const source of this.#streams.splice(0)) source.stop();
+  }
+
+  #sourceOf(given: FileSource): { source: Source; isNew: boolean } {
+    const all = (Object(given) === given ? this.#objects : this.#strings) as Map<unknown, Known>;
+    const known = all.get(given) ?? { sources: [], attempt: this.#attempt, used: 0 };
+    const used = known.attempt === this.#attempt ? known.used : 0;
+    const index = known.sources[0]?.mayRestart && !isReading(given) ? used : 0;
+    const earlier = known.sources[index];
+    const source = earlier?.matches(given) ? earlier : Source.of(given);
+    known.sources[index] = source;
+    all.set(given, { sources: known.sources, attempt: this.#attempt, used: used + 1 });
+    return { source, isNew: source !== earlier };
   }
 
   #slotOf({ folder = "", path }: Target): string {
@@ -67,24 +68,4 @@ export class FunctionSources {
     while (this.#current.has(`${count}:${name}`)) count += 1;
     return `${count}:${name}`;
   }
-}
-
-/** The earlier stream is read at the same time, because a source that is piped into both streams waits for the slower one. */
-function guardAgainst({ source, wasComplete }: Earlier, { path }: Target): (size: number) => Promise<void> {
-  const measuring = source.measure();
-  return async (size) => {
-    const before = await measuring;
-    if (wasComplete ? !isNearlyEmpty(size, before) : size >= before) return;
-    const first = Number.isFinite(before) ? `had ${before} bytes` : "failed halfway";
-    const detail = `the transaction function was retried, and its stream for ${JSON.stringify(path)} seems to be used up: it has ${size} bytes, but the stream of the first attempt ${first}. The file was not written`;
-    throw new AyesError("invalid", detail, {
-      file: path,
-      next: "create the stream before the transaction, or upload it with files.stage() first",
-    });
-  };
-}
-
-function isNearlyEmpty(size: number, before: number): boolean {
-  if (EMPTY_SIZES.some((empty) => size <= empty && empty < before)) return true;
-  return size <= LONG_HEADER_BYTES && before > SHRINK_FACTOR * size;
 }

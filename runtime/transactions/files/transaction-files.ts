@@ -57,7 +57,8 @@ export class AttemptFiles implements TransactionFiles {
   }
 
   async #write(path: string, source: FileSource | StagedContent, options: WriteFileOptions = {}): Promise<void> {
-    const taken = isStaged(source) ? source : this.#stagings.sources.take(source, { path });
+    const isDeclared = (options?.size ?? options?.digest) !== undefined;
+    const taken = isStaged(source) ? source : this.#stagings.sources.take(source, { path, isDeclared });
     warnOfOptions("t.files.write", options, WRITE_FILE_RULES);
     const { path: checked } = rowKey(path);
     const description = describedBy(options);

@@ -34,6 +34,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
   readonly #keepers: readonly Keeper[];
   readonly #entries = new Map<string, Entry>();
   readonly #sweeper: NodeJS.Timeout;
+  #isClosed = false;
 
   /** `keepers` changes. */
   constructor(keepers: readonly Keeper[]) {
@@ -111,6 +112,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     clearInterval(this.#sweeper);
     await Promise.all([...this.#entries.keys()].map((id) => this.dropUpload(id)));
   }
@@ -122,6 +124,7 @@ export class Uploads implements Pick<FileTraffic, "beginUpload" | "upload" | "en
   /** A failed upload cannot go on. */
   #inOrder<T>(id: string, work: (entry: Entry) => Promise<T>): Promise<T> {
     const entry = this.#entries.get(id);
+    if (this.#isClosed) return Promise.reject(new AyesError("closed"));
     if (!entry)
       return Promise.reject(
         new AyesError(

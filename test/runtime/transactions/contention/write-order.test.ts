@@ -60,6 +60,17 @@ t.test("a write that waits or is retried stores what it was given at the call", 
   t.same((await app.get("given", PATIENT)).value, { text: "given" });
 });
 
+t.test("an asynchronous schema stores the value of the call", async (t) => {
+  const schema = {
+    "~standard": { version: 1 as const, vendor: "test", validate: async (value: unknown) => ({ value }) },
+  };
+  const value = { count: 1 };
+  const writing = app.collection("counts", schema).put("a", value, PATIENT);
+  value.count = 2;
+  t.match(await writing, { outcome: "committed" });
+  t.same((await app.get("counts/a", PATIENT)).value, { count: 1 });
+});
+
 t.test("in a function, a delete that reports whether the key existed keeps its place", async (t) => {
   await app.put("session", "old", PATIENT);
   const ended = await app.transaction((t) => {

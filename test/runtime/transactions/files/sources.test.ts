@@ -70,6 +70,20 @@ t.test("an iterable that starts anew can be written again", async (t) => {
   const twice = { [Symbol.iterator]: () => [Buffer.from("again")].values() };
   for (const path of ["first", "second"]) await app.files.write(path, twice, PATIENT);
   t.equal(String(await stored("second")), "again");
+  let text = "";
+  const changing = { [Symbol.iterator]: () => [Buffer.from(text)].values() };
+  await retried(async (t) => {
+    for (text of ["A", "B"]) await t.files.write(text, changing);
+    for (text of ["C", "D"]) await t.folder("site").write(text, changing);
+  });
+  const files = [await stored("A"), await stored("B"), readFileSync(join(site, "C")), readFileSync(join(site, "D"))];
+  t.equal(files.join(""), "ABCD");
+});
+
+t.test("a web stream is unlocked after its write", async (t) => {
+  const stream = new Blob(["new"]).stream();
+  await app.files.write("unlocked", stream, PATIENT);
+  t.equal(stream.locked, false);
 });
 
 t.test("a refused call leaves its stream unread", async (t) => {
@@ -118,11 +132,16 @@ t.test("a retry refuses the rest of a stream whose beginning the first attempt t
 t.test("a retry may write a new stream of another length", async (t) => {
   for (const [first, second] of [
     ["10", "9"],
+    ["x".repeat(67), "x".repeat(55)],
     ["x".repeat(5000), "x".repeat(2000)],
   ]) {
     await retried((t, attempt) => t.files.write("shorter", streamOf((attempt === 1 ? first : second) as string)));
     t.equal(String(await stored("shorter")), second);
   }
+  await retried((t, attempt) =>
+    t.files.write("shorter", streamOf(attempt === 1 ? "first" : ""), { size: 10 - 5 * attempt }),
+  );
+  t.equal((await stored("shorter")).length, 0, "a declared size is believed");
   await app.files.write("original", LARGE, PATIENT);
   await app.transaction(async (t) => {
     const original = await t.files.read("original");
@@ -130,6 +149,24 @@ t.test("a retry may write a new stream of another length", async (t) => {
     if (original.size > 0) await app.files.write("original", "", PATIENT);
   }, PATIENT);
   t.equal((await stored("copy")).length, 0, "a file of the cluster may have become empty");
+});
+
+t.test("a retry commits its stream after the first one has failed or was abandoned", async (t) => {
+  async function* exported(t: Transaction) {
+    yield LARGE;
+    // In the first attempt, this read finds the conflict.
+    yield Buffer.from(String((await t.get("nothing")).value));
+  }
+  await retried((t) => t.files.write("export", exported(t)));
+  t.equal((await stored("export")).length, LARGE.length + "undefined".length);
+  await retried(async (t) => {
+    const stream = new PassThrough();
+    const writing = t.files.write("abandoned", stream);
+    stream.write("head ");
+    stream.end(String((await t.get("nothing")).value));
+    await writing;
+  });
+  t.equal(String(await stored("abandoned")), "head undefined");
 });
 
 t.test("a stream from outside the function reaches every path that it is written to", async (t) => {
@@ -201,11 +238,26 @@ t.test("a stalled write lets later writes of its file go ahead, and is then abor
   t.equal(String(await stored("contested")), "later");
 });
 
-t.test("a write that was passed by a failing call still commits", async (t) => {
+t.test("a write that was passed by a failing call still commits, and no rename takes its old content", async (t) => {
+  await app.files.write("passed", "old", PATIENT);
   const stream = new PassThrough();
   const slow = app.files.write("passed", stream, PATIENT);
-  await t.rejects(app.files.copy("missing", "passed", { deadlineMs: 2000 }), { code: /not-found|conflict/ });
+  const hurried = { deadlineMs: 1000 };
+  await t.rejects(app.files.rename("passed", "final", hurried), { code: "conflict", message: /earlier writes/ });
+  await t.rejects(app.files.copy("missing", "passed", hurried), { code: /^(not-found|conflict|abandoned|timeout)$/ });
+  await t.rejects(app.files.copy("passed", "final", hurried), { code: "conflict", message: /earlier writes/ });
   stream.end("slow");
   await slow;
   t.equal(String(await stored("passed")), "slow");
+});
+
+t.test("closing rejects a write whose source has stalled, and ends the source", async (t) => {
+  const stream = new PassThrough();
+  const begun = deferred();
+  stream.write(LARGE);
+  const writing = app.files.write("stalled", stream, { onProgress: () => begun.resolve() });
+  await begun.promise;
+  await app.close();
+  await t.rejects(writing, { code: "closed" });
+  if (!stream.closed) await new Promise((resolve) => stream.once("close", resolve));
 });
