@@ -43,9 +43,7 @@ export function fateOf({ code, reason, wasUp, everUp, isElsewhere = false, hold,
   // Not the node's fault: once it has been up, it comes back when there is room again. At the start of a cluster it is
   // an error.
   const isPatient = isElsewhere || (everUp && (code === "disk-full" || LACK.test(reason ?? "")));
-  if (code === "disk-full" && !everUp) return { state: "gave-up", reason };
-  // A module is missing from the installation. After the first start, a deployment may only be replacing it.
-  if (code === "invalid" && !everUp && !isElsewhere) return { state: "gave-up", reason };
+  if (!everUp && preventsFirstStart(code, isElsewhere)) return { state: "gave-up", reason };
   if (history.length > LIMIT && !isPatient) {
     const spanMs = (history.at(-1) ?? 0) - (history[0] ?? 0);
     const often = `it failed ${history.length} times in ${Math.ceil(spanMs / 1000)} s. Last failure: ${reason}`;
@@ -53,4 +51,9 @@ export function fateOf({ code, reason, wasUp, everUp, isElsewhere = false, hold,
   }
   // Killed from outside, it left its data as they were.
   return { restartAfterMs: backoffMs(BACKOFF, history.length), scrubbed: wasUp && code === undefined };
+}
+
+/** `invalid` means that a module is missing from the installation. After the first start, a deployment may only be replacing it. */
+function preventsFirstStart(code: ErrorCode | undefined, isElsewhere: boolean): boolean {
+  return code === "disk-full" || (code === "invalid" && !isElsewhere);
 }
