@@ -128,7 +128,7 @@ if (browser) {
     for (const visit of [ann, bob]) {
       await visit.miss(".notice");
       await visit.see(".file pre", hostile);
-      t.notMatch(await visit.texts(".file pre"), /a boat|a garden/);
+      t.notMatch((await visit.texts(".file pre")).join("\n"), /a boat|a garden/);
     }
     await ann.press("Become the coordinator");
     await ann.see(".me", "coordinator");

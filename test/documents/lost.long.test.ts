@@ -67,7 +67,11 @@ t.test("the register", { skip: unless.skip ?? NO_ETCD }, async (t) => {
   await first.put("order", "tea");
   await first.close();
   const later = await open({ data, register: etcd.url("shop") });
-  t.match(await later.put("order", "milk", { deadlineMs: 500 }), { outcome: "unknown" }, "all have promised, and wait");
+  t.match(
+    await later.put("order", "milk", { deadlineMs: 3000 }),
+    { outcome: "unknown" },
+    "all have promised, and wait",
+  );
   await later.close();
   const typed = section("<!-- register -->").map((one) => {
     return { ...one, command: one.command.replace("etcd://127.0.0.1:2379/shop", etcd.url("shop")) };
