@@ -10,7 +10,8 @@ export const DECLINED = "the card was <b>declined</b>";
 
 /** Leaves two keys, the waiting job `later` in `reports`, and the dead-lettered job `order-7` in `mails`. */
 export async function fillShop(app: Shop): Promise<void> {
-  await app.put("orders/7", { total: 70 });
+  // The first write creates the tables, which can exceed the default deadline on a busy machine.
+  await app.put("orders/7", { total: 70 }, { deadlineMs: 60_000 });
   await app.put("secret", "of another team");
   await app.send("reports", null, { id: "later", delayMs: 3_600_000 });
   await app.send("mails", { order: 7 }, { id: "order-7" });
