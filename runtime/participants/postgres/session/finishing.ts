@@ -17,8 +17,8 @@ const CLOCK_MARGIN = 0.9;
 type Wait = { hasStandby: boolean; startedAt: number; timeoutMs?: number };
 
 /**
- * Whether the wait for a standby may have been cancelled. PostgreSQL then reports a success, with
- * a warning that most libraries hide and that `client_min_messages` can suppress.
+ * Whether the wait for a standby may have been cancelled. PostgreSQL then reports a success, with a warning that most
+ * libraries hide and that `client_min_messages` can suppress.
  */
 export function mayBeUnreplicated(session: Session<unknown>, { hasStandby, startedAt, timeoutMs }: Wait): boolean {
   const limitMs = Math.min(UNCANCELLED_MS, timeoutMs || UNCANCELLED_MS) * CLOCK_MARGIN;
@@ -28,9 +28,15 @@ export function mayBeUnreplicated(session: Session<unknown>, { hasStandby, start
 /** Resolves with whether the server has acknowledged the end, so that no failover can undo it. The session must have no transaction. */
 export async function finishIn(session: Session<unknown>, branch: NamedBranch, ending: Ending): Promise<boolean> {
   try {
-    const [found] = (await answered(session.run(adjusting(branch)))).rows;
+    const [found] = (await answered(session.run(stateFor(branch)))).rows;
     if (!found) return false;
-    if (found.adjusted !== "") session.restoreWith(restoring(found));
+    const changes = changesFor(found);
+    if (changes.length > 0) {
+      // This comes first, because the server may make the changes without ever responding.
+      session.restoreWith(restoring(found));
+      const adjusting = `select concat(${changes.join(", ")}) as adjusted where pg_backend_pid() = ${Number(found.backend)}`;
+      await answered(session.run(adjusting));
+    }
     const startedAt = performance.now();
     await answered(session.run(finish(branch, ending)));
     return !mayBeUnreplicated(session, {
@@ -43,14 +49,20 @@ export async function finishIn(session: Session<unknown>, branch: NamedBranch, e
   }
 }
 
-/** Switches to the owner of the prepared transaction, and makes its commit wait for the standby. Selects what the session had before. */
-function adjusting(branch: NamedBranch): string {
-  const before = onPrimary(`select pg_backend_pid()::text as backend, current_setting('role') as role,
+/** Selects the settings of the session, and the owner of the prepared transaction if that is another role. */
+function stateFor(branch: NamedBranch): string {
+  return onPrimary(`select pg_backend_pid()::text as backend, current_setting('role') as role,
       current_setting('synchronous_commit') as durability, ${millisecondsOf("statement_timeout")}::text as timeout,
       (${HAS_STANDBY})::text as standby, case when ${IS_FOREIGN} then owner::text end as owner, (${SKIPS_STANDBY})::text as skips
-    from pg_prepared_xacts where gid = '${nameOf(branch)}' offset 0`);
-  return `select *, concat(case when owner is not null then set_config('role', owner, false) end,
-    case when skips = 'true' and standby = 'true' then set_config('synchronous_commit', 'on', false) end) as adjusted from (${before}) found`;
+    from pg_prepared_xacts where gid = '${nameOf(branch)}'`);
+}
+
+/** The expressions that switch to the owner, and that make the commit wait for the standby. */
+function changesFor({ owner, standby, skips }: Readonly<Record<string, unknown>>): string[] {
+  return [
+    ...(typeof owner === "string" ? [`set_config('role', ${literalOf(owner)}, false)`] : []),
+    ...(standby === "true" && skips === "true" ? ["set_config('synchronous_commit', 'on', false)"] : []),
+  ];
 }
 
 /** A pooler in transaction mode can pass this statement to another session. It then ends the adjusted session, which must not be reused. */
