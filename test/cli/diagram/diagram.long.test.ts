@@ -84,12 +84,16 @@ t.test("why it was aborted, and who won", async (t) => {
   });
   t.notOk(phases.some(({ lane, phase }) => lane === "n2" && phase === "prepared"));
   t.equal(costs.formula?.says.messages, "2n + yes");
-  const results = await Promise.all([cluster.put("b", 1), cluster.put("b", 2)]);
-  const lost = results.find(({ outcome }) => outcome === "aborted");
-  const won = results.find(({ outcome }) => outcome === "committed");
-  if (!lost || !won) return;
-  await until("it is told", async () => (await diagram(cluster, lost.txn)).end.outcome === "aborted");
-  t.equal((await diagram(cluster, lost.txn)).end.winner, won.txn);
+  let [lost, won] = ["", ""];
+  // Plain writes of one process wait for each other, so these ask for a single try.
+  await until("one of two writes loses", async () => {
+    const results = await Promise.all([1, 2].map((value) => cluster.put("b", value, { retry: false })));
+    lost = results.find(({ outcome }) => outcome === "aborted")?.txn ?? "";
+    won = results.find(({ outcome }) => outcome === "committed")?.txn ?? "";
+    return lost !== "" && won !== "";
+  });
+  await until("it is told", async () => (await diagram(cluster, lost)).end.outcome === "aborted");
+  t.equal((await diagram(cluster, lost)).end.winner, won);
 });
 
 t.test("a coordinator that dies with its decision blocks the others, which is told; and how it ends", async (t) => {
