@@ -165,6 +165,14 @@ t.test("a mirror on a disk that ignores case follows a change of case", async (t
   t.same(visibleIn(dir), Object.fromEntries(paths.map((path) => [path, path])));
 });
 
+t.test("a mirror renames only the entry that the disk takes for the new name", onLinux, async (t) => {
+  const before = { "M².txt": "other", "m2.txt": "old", "Maße/a": "other", "masse/a": "old" };
+  const dir = localFolder(t, before, APFS);
+  const paths = ["M2.txt", "Masse/a", "Maße/a"];
+  await cp(await stored(...paths), dir, { recursive: true, delete: true });
+  t.same(visibleIn(dir), Object.fromEntries(paths.map((path) => [path, path])));
+});
+
 t.test("a mirror on a disk that distinguishes case replaces the old folder", onLinux, async (t) => {
   const dir = localFolder(t, { "Images/logo.png": "images/logo.png" });
   t.match(await cp(await stored("images/logo.png"), dir, { recursive: true, delete: true }), {

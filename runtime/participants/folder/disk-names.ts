@@ -68,13 +68,26 @@ export async function aliasesIn(root: string, places: readonly string[]): Promis
       if (listed.has(name)) continue;
       const similar = [...listed].filter((other) => folded(other) === folded(name));
       if (similar.some((other) => other.normalize("NFC") === name.normalize("NFC"))) continue;
-      const [existing = name] = similar;
+      const existing = await entryBehind(join(root, folder), name, similar);
       const other = existing === name ? "the name of another file" : `the existing ${JSON.stringify(existing)}`;
       const why = `this disk does not distinguish ${JSON.stringify(name)} from ${other}`;
       aliases.push({ place: folder + name, existing: folder + existing, why });
     }
   }
   return aliases;
+}
+
+/**
+ * Finds the similar entry that the disk opens under this name, or returns the name itself if that is not certain. `folded` ignores
+ * more than any one disk does, so several entries can be similar: NTFS keeps "Maße" and "masse" apart.
+ */
+async function entryBehind(folder: string, name: string, similar: readonly string[]): Promise<string> {
+  if (similar.length <= 1) return similar[0] ?? name;
+  const inodeOf = async (entry: string): Promise<bigint | undefined> =>
+    (await lstat(join(folder, entry), { bigint: true }).catch(missing))?.ino;
+  const [wanted, ...inodes] = await Promise.all([name, ...similar].map(inodeOf));
+  const [same = name, another] = similar.filter((_, index) => inodes[index] === wanted);
+  return another === undefined ? same : name;
 }
 
 /** This saves the listing of a large folder on a disk that distinguishes case. */
