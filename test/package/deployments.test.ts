@@ -1,7 +1,7 @@
 /** A deployment that finds its packages in an unusual way works, and one that lacks a package names it. */
 
 import { execFile } from "node:child_process";
-import { cpSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { ROOT } from "../documents/pages.js";
@@ -53,6 +53,14 @@ t.test("a missing lmdb is named at the first attempt to start a node", async (t)
   const named =
     /^invalid: Ayes cannot load the package "lmdb" \(Cannot find module 'lmdb'\).*outputFileTracingIncludes/;
   t.match(await linesOf(deployWithoutLmdb(t)), [named, named]);
+});
+
+t.test("a missing module of a node is named at the first attempt to start it", async (t) => {
+  const folder = deployWithoutLmdb(t);
+  const bundles = join(folder, "dist/bundled");
+  for (const name of readdirSync(bundles)) if (name.startsWith("start-and-replay-")) rmSync(join(bundles, name));
+  const named = /^invalid: Ayes cannot load its own modules \(Cannot find module '\.\/start-and-replay-/;
+  t.match(await linesOf(folder), [named, named]);
 });
 
 t.test("under Yarn Plug'n'Play, the nodes and the backup load the hook too", async (t) => {

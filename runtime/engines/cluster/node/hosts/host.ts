@@ -77,6 +77,10 @@ export class NoticeBoard {
     return this.#ready;
   }
 
+  get hasFailed(): boolean {
+    return this.#failure !== undefined;
+  }
+
   /** Keeps the first reason: later ones follow from it. */
   fail(code: ErrorCode | undefined, reason: string): void {
     this.#failure ??= { code, reason: shownText(reason) };

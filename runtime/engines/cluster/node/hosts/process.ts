@@ -1,6 +1,9 @@
 /** Runs a node in a child process, so that a crash is a real one. */
 
-import { fork } from "node:child_process";
+import { execFile, fork } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { missingModule } from "../../../../../storage/missing-module.js";
 import { AyesError } from "../../../../api/errors.js";
 import { childFlags, crashOf, hasAnyField, nodeEnvironment } from "../../../../support/child-programs.js";
 import { programOf } from "../../../../support/entry-files.js";
@@ -11,6 +14,8 @@ import { type Host, type HostEvents, type Notice, NoticeBoard, ROOMY, YOUNG_MB }
 import type { PipeMessage } from "./process-entry.js";
 
 const ENTRY = new URL("./process-entry.js", import.meta.url);
+/** How long the search for a missing module may delay the report of an exit. */
+const DIAGNOSE_WITHIN_MS = 30_000;
 
 export function startProcess(spec: NodeSpec, events: HostEvents): Host {
   const board = new NoticeBoard(events);
@@ -35,13 +40,15 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
     flushSign.close();
     board.exit(error.message, new AyesError("unavailable", `${spec.self} is down`));
   });
-  child.on("exit", (code, signal) => {
+  child.on("exit", async (code, signal) => {
     flushSign.close();
     const crash = crashOf(code, signal);
     const killer = signal ?? crash;
     const reason = killer ? `its process was killed by ${killer}` : `its process exited with code ${code}`;
     // A node reads its whole store when it opens it.
     if (!board.ready && crash) board.fail("damaged-store", `${reason} while reading a damaged page of its storage`);
+    const missing = code === 1 && !board.ready && !board.hasFailed ? await findMissingModule() : undefined;
+    if (missing) board.fail("invalid", missingModule("its own modules", missing).message);
     board.exit(reason, new AyesError("unavailable", `${spec.self} is down`));
   });
   const control = new RemoteControl(
@@ -58,4 +65,19 @@ export function startProcess(spec: NodeSpec, events: HostEvents): Host {
   );
   send({ spec });
   return { kind: "process", pid: child.pid, control, kill: () => child.kill("SIGKILL") };
+}
+
+/**
+ * Returns Node's message if the entry lacks a module. A node cannot report that itself, and its standard error is the
+ * application's. So the entry is run again without a pipe, where it loads its modules and exits.
+ */
+async function findMissingModule(): Promise<string | undefined> {
+  try {
+    const words = [...childFlags(), fileURLToPath(programOf(ENTRY))];
+    const options = { env: nodeEnvironment(), timeout: DIAGNOSE_WITHIN_MS, killSignal: "SIGKILL" } as const;
+    await promisify(execFile)(process.execPath, words, options);
+    return undefined;
+  } catch (error) {
+    return /Cannot find (module|package) '.*/.exec((error as { stderr?: string }).stderr ?? "")?.[0];
+  }
 }
