@@ -74,19 +74,39 @@ t.test("a client that is killed, and one whose connection is closed, leave nothi
   t.equal(kept().length, 3);
 });
 
-t.test("of two uploads of one name each is whole, and the last to commit is there", async (t) => {
+t.test("of two clients' uploads of one name each is whole, and the last to commit is there", async (t) => {
   const { cluster, staged, kept } = await started(t);
+  const serving = await serve(cluster, { port: 0, chaos: false });
+  t.teardown(() => serving.close());
+  const other = await connect(serving.url);
+  t.teardown(() => other.close());
   const [slow, quick] = [randomBytes(3 * MEGABYTE), randomBytes(3 * MEGABYTE)];
   const { source, go } = held(slow);
   const writing = cluster.files.write("name", source);
   await until("it is under way", () => staged().length === 3);
-  committed(t, await cluster.files.write("name", quick));
+  committed(t, await other.files.write("name", quick));
   t.ok((await bytesOf(cluster, "name")).equals(quick));
   go();
   committed(t, await writing);
   t.ok((await bytesOf(cluster, "name")).equals(slow));
   await until("the former one is gone", () => kept().length === 3);
   t.same(staged(), []);
+});
+
+t.test("an upload that is cancelled, or passed by a later write of its process, leaves nothing", async (t) => {
+  const { cluster, staged, kept } = await started(t);
+  const cancel = new AbortController();
+  const cancelled = cluster.files.write("name", held(randomBytes(3 * MEGABYTE)).source, { signal: cancel.signal });
+  await until("it is under way", () => staged().length === 3);
+  cancel.abort();
+  t.match(await cancelled, { outcome: "aborted", why: { code: "cancelled" } });
+  await until("nothing is left of it", () => staged().length === 0);
+  const passed = cluster.files.write("name", held(randomBytes(3 * MEGABYTE)).source);
+  await until("the next one is under way", () => staged().length === 3);
+  const later = await cluster.files.write("name", "later", { deadlineMs: 10_000 });
+  t.match(await passed, { outcome: "aborted", why: { code: "conflict", winner: later.txn } });
+  await until("nothing is left of that either", () => staged().length === 0);
+  t.same(kept(), []);
 });
 
 t.test("a replica that dies in the middle of an upload and is back has it, too", async (t) => {
