@@ -85,7 +85,7 @@ export class PostgresBranch<Handle> extends PreparingBranch<Handle> implements D
       }
       // A transaction without writes can still have notifications to send, and locks that protect the writes of other participants.
       this.#state = this.awaitsDecision ? "unchanged" : "over";
-      if (!this.awaitsDecision) await session.commit();
+      if (!this.awaitsDecision) await this.#own.commitUnchanged();
       return "unchanged";
     } catch (error) {
       this.#state = "over";
@@ -127,7 +127,7 @@ export class PostgresBranch<Handle> extends PreparingBranch<Handle> implements D
   }
 
   async #commitUnchanged(): Promise<void> {
-    await this.#session.commit().catch((error: unknown) => {
+    await this.#own.commitUnchanged().catch((error: unknown) => {
       this.#session.drop();
       throw error;
     });

@@ -41,14 +41,10 @@ const LIBRARIES = {
   Drizzle: inDrizzle,
   Kysely: (trx) => {
     const use = kyselyTransaction(trx);
-    // The application's statements wait meanwhile, so they cannot use the role.
     return (statements, role) =>
       use(async (run) => {
         await run(PROBE_TRANSACTION);
-        return together(oneByOne(run))(
-          statements,
-          role !== undefined && (await hasOtherRole(rowsBy(run), role)) ? role : undefined,
-        );
+        return apart(trx, run)(statements, role);
       });
   },
   Knex: (trx) => together(inKnex(trx)),
@@ -68,7 +64,7 @@ export function askIn(given: unknown, facts: PoolFacts): Ask {
   };
 }
 
-/** For a library in which no statement of the application can come between ours. */
+/** For a library that sends our statements in one message. The server then gives the role back even if the client has timed out. */
 function together(ask: Ask): AskAs {
   return (statements, role) => ask(role === undefined ? statements : [borrowing(role), ...statements, GIVE_BACK]);
 }

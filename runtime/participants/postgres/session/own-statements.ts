@@ -61,6 +61,11 @@ export class OwnStatements {
     return session.commit([...this.#takeOver(isShared), ...last, ...this.#ifSwitched(GIVE_BACK)]);
   }
 
+  /** Commits after an examination that has found no write. The commit runs the queries of cursors WITH HOLD. */
+  commitUnchanged(): Promise<Answer> {
+    return this.#begun.session.commit(this.#hasSwitched ? [GIVE_BACK] : []);
+  }
+
   /** Fails after a failed statement, even if the function has caught the error, and if the function has ended the transaction. */
   async examine(isShared: boolean): Promise<Examination> {
     const { session } = this.#begun;

@@ -34,17 +34,39 @@ export const RUN_DEFERRED = `do $$declare ours text := current_setting('role'); 
   perform set_config('role', current_setting('ayes.role'), true); set constraints all immediate; perform set_config('role', ours, true);
 end if; end$$`;
 
-/** Runs the statement in `ayes.query` as the role in `ayes.as`, and leaves its rows in `ayes.rows`. */
-const RUN_AS_ROLE = `do $$declare theirs text := current_setting('role'); one record; selected json[] := '{}'; begin
-  perform set_config('role', current_setting('ayes.as'), true);
-  if current_setting('ayes.rows') = 'none' then execute current_setting('ayes.query');
-  else for one in execute current_setting('ayes.query') loop selected := array_append(selected, to_json(one)); end loop; end if;
-  perform set_config('role', theirs, true), set_config('ayes.rows', array_to_json(selected)::text, true);
-end$$`;
-const TAKE_ROWS = "select current_setting('ayes.rows') as selected, set_config('ayes.rows', '', true) as cleared";
+/** The names of the variables that hold a statement, the role to run it as, and its rows. */
+type Variables = { query: string; role: string; rows: string };
 
-/** The last call of `askAsRole` in each transaction. Calls take turns, because they share the variables. */
+function variablesOf(slot: number): Variables {
+  return { query: `'ayes.query_${slot}'`, role: `'ayes.as_${slot}'`, rows: `'ayes.rows_${slot}'` };
+}
+
+function runAsRole({ query, role, rows }: Variables): string {
+  return `do $$declare theirs text := current_setting('role'); one record; selected json[] := '{}'; begin
+  perform set_config('role', current_setting(${role}), true);
+  if current_setting(${rows}) = 'none' then execute current_setting(${query});
+  else for one in execute current_setting(${query}) loop selected := array_append(selected, to_json(one)); end loop; end if;
+  perform set_config('role', theirs, true), set_config(${rows}, array_to_json(selected)::text, true);
+end$$`;
+}
+
+/**
+ * Several objects can stand for one transaction, so each running call of `askAsRole` has variables of its own. A session never forgets
+ * the name of a variable. Therefore the slots are reused, and the calls for one object take turns.
+ */
+const takenSlots = new Set<number>();
 const turns = new WeakMap<object, Promise<unknown>>();
+
+async function withVariables<Result>(work: (variables: Variables) => Promise<Result>): Promise<Result> {
+  let slot = 0;
+  while (takenSlots.has(slot)) slot += 1;
+  takenSlots.add(slot);
+  try {
+    return await work(variablesOf(slot));
+  } finally {
+    takenSlots.delete(slot);
+  }
+}
 
 export async function hasOtherRole(run: Run, role: string): Promise<boolean> {
   return (await run(`select 1 as one where current_setting('role') <> ${literalOf(role)}`)).length > 0;
@@ -60,17 +82,20 @@ export function askAsRole(
   role: string,
   statements: readonly Statement[],
 ): Promise<Answer["rows"]> {
-  const ask = async (): Promise<Answer["rows"]> => {
+  const askWith = async (names: Variables): Promise<Answer["rows"]> => {
+    const takeRows = `select current_setting(${names.rows}) as selected, set_config(${names.rows}, '', true) as cleared`;
     let last: Answer["rows"] = [];
     for (const text of statements.map((statement) => asOneText([statement]))) {
-      await run(q`select 1 as one where concat(set_config('ayes.query', ${parameter(text)}, true),
-        set_config('ayes.as', ${parameter(role)}, true), set_config('ayes.rows', ${parameter(HAS_ROWS.test(text) ? "" : "none")}, true)) is null`);
-      await run(RUN_AS_ROLE);
-      const rows: Answer["rows"] = JSON.parse(Reflect.get(Object((await run(TAKE_ROWS))[0]), "selected"));
+      await run(q`select 1 as one where concat(set_config(${trusted(names.query)}, ${parameter(text)}, true),
+        set_config(${trusted(names.role)}, ${parameter(role)}, true),
+        set_config(${trusted(names.rows)}, ${parameter(HAS_ROWS.test(text) ? "" : "none")}, true)) is null`);
+      await run(runAsRole(names));
+      const rows: Answer["rows"] = JSON.parse(Reflect.get(Object((await run(takeRows))[0]), "selected"));
       if (rows.length > 0) last = rows;
     }
     return last;
   };
+  const ask = (): Promise<Answer["rows"]> => withVariables(askWith);
   const asking = (turns.get(transaction) ?? Promise.resolve()).then(ask, ask);
   turns.set(transaction, asking);
   return asking;

@@ -1,6 +1,6 @@
 /** Roles that a plain transaction cannot judge: in recovery, between concurrent statements, and on a connection that keeps its role. */
 
-import { Pool } from "pg";
+import { Client as PgClient, Pool } from "pg";
 import { until } from "../../../../cli/terminal/polling.js";
 import { join, type LogEntry, postgres } from "../../../../runtime/client.js";
 import { newId } from "../../../../runtime/encoding/ids.js";
@@ -83,7 +83,70 @@ t.test("roles", { skip }, async (t) => {
       );
       t.same(await takeFacts(), Array(20).fill("tenant"));
     });
+
+    await t.test(`${name}: a read of a key and a send run side by side under the tenant's role`, async (t) => {
+      const client = await clientOf(true);
+      t.teardown(() => client.close());
+      await using app = await join({ shop: client.store() }, { log, aborts: "throw" });
+      const queue = app.queue<number>("parcels");
+      const numbers = [1, 2, 3, 4];
+      await queue.send(0);
+      for (const number of numbers) await app.put(`parcel/${number}`, number);
+      const read = await app.transaction(async (t) => {
+        const transaction = (await t.join("shop")) as object;
+        await client.run(transaction, "set local role tenant");
+        const values: unknown[] = [];
+        for (const number of numbers) {
+          const [{ value }] = await Promise.all([t.get(`parcel/${number}`), queue.send(number, { transaction })]);
+          values.push(value);
+        }
+        return values;
+      }, OPTIONS);
+      const received: number[] = [];
+      await queue.drain((job) => void received.push(job.data));
+      t.same([read, received.sort()], [numbers, [0, ...numbers]]);
+    });
+
+    await t.test(`${name}: a transaction without writes fills its held cursor as the tenant`, async (t) => {
+      const client = await clientOf(false);
+      t.teardown(() => client.close());
+      await using app = await join({ home: decider, shop: client.store() }, { log, aborts: "throw" });
+      await app.transaction(async (t) => {
+        const tx = await t.join("shop");
+        await client.run(tx, "set local role tenant");
+        await client.run(tx, "declare held cursor with hold for select current_user::text");
+        await t.join("home");
+      }, OPTIONS);
+      const record = `do $$declare held refcursor := 'held'; fact text;
+        begin fetch held into fact; insert into seen values (fact); end$$`;
+      await client.begin?.(async (tx) => void (await client.run(tx, record)));
+      t.same(await takeFacts(), ["tenant"]);
+    });
   }
+
+  await t.test("Kysely: the tenant's role stays after a send whose answer the client has given up on", async (t) => {
+    let isImpatient = false;
+    /** Fails as the option `query_timeout` does: the server runs the statement, and the transaction stays usable. */
+    class Impatient extends PgClient {
+      override query(...given: unknown[]): never {
+        const answer = Reflect.apply(super.query, this, given);
+        const givesUp = isImpatient && /ayes_|^do\b/.test(String(given[0]));
+        return (givesUp ? answer.then(() => Promise.reject(new Error("Query read timeout"))) : answer) as never;
+      }
+    }
+    const client = kyselyClient({ address, connections: 2, decides: true, driver: { Client: Impatient } }) as Client;
+    t.teardown(() => client.close());
+    await using app = await join({ shop: client.store() }, { log: () => undefined, aborts: "throw" });
+    await app.send("letters", "creates the tables");
+    await client.begin?.(async (transaction) => {
+      await client.run(transaction, "set local role tenant");
+      isImpatient = true;
+      await t.rejects(app.queue("letters").send("late", { transaction }), { message: /Query read timeout/ });
+      isImpatient = false;
+      await client.run(transaction, "insert into seen values (current_user)");
+    });
+    t.same(await takeFacts(), ["tenant"]);
+  });
 
   await t.test("recovery gives the statement for a role that the login cannot switch to", async (t) => {
     const name = await strand("stranger", "committed");
