@@ -15,7 +15,7 @@ import { runEach } from "../../database/statements.js";
 import { argumentsOf, asOneText } from "../dialect.js";
 import { messageOf, stateOf } from "../errors.js";
 import type { PoolFacts } from "../session/opening.js";
-import { askAsRole, borrowing, GIVE_BACK, hasOtherRole } from "../session/role.js";
+import { askAsRole, borrowing, GIVE_BACK, hasOtherRole, helpsToSend } from "../session/role.js";
 import { runDrizzle } from "./drizzle.js";
 import { loggedText, sendAll } from "./pg-pipeline.js";
 
@@ -66,13 +66,15 @@ export function askIn(given: unknown, facts: PoolFacts): Ask {
 
 /** For a library that sends our statements in one message. The server then gives the role back even if the client has timed out. */
 function together(ask: Ask): AskAs {
-  return (statements, role) => ask(role === undefined ? statements : [borrowing(role), ...statements, GIVE_BACK]);
+  return (statements, role) =>
+    ask(role === undefined ? statements : [borrowing(role, helpsToSend(role)), ...statements, GIVE_BACK]);
 }
 
 /** For a library that sends one statement at a time. */
 function apart(transaction: object, run: Run): AskAs {
   return async (statements, role) => {
-    if (role === undefined || !(await hasOtherRole(rowsBy(run), role))) return oneByOne(run)(statements);
+    if (role === undefined || !(await hasOtherRole(rowsBy(run), role, helpsToSend(role))))
+      return oneByOne(run)(statements);
     return (await askAsRole(transaction, rowsBy(run), role, statements)).map((row) => Object.values(row));
   };
 }

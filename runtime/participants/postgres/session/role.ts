@@ -1,6 +1,7 @@
 /** Runs our statements as the pool's role in a transaction whose session may have another role. See own-statements.ts for the rule. */
 
 import { parameter, q, reusable, type Statement, trusted } from "../../database/fragment.js";
+import { JOBS_TABLE } from "../../database/jobs/layout.js";
 import { ANSWER_MS, type Answer, type Database, inTransaction } from "../connection.js";
 import { asOneText, literalOf } from "../dialect.js";
 import { NOT_ALLOWED, stateOf } from "../errors.js";
@@ -13,15 +14,29 @@ export const IS_BORROWED = "coalesce(current_setting('ayes.role', true), '') <> 
 const IN_TRANSACTION = "25001";
 const HAS_ROWS = /^\s*(?:select|with)\b|\breturning\b/i;
 
+function differsFrom(role: string): string {
+  return `current_setting('role') <> ${literalOf(role)}`;
+}
+
+/**
+ * The condition for switching in a transaction that the application has begun. That transaction can come from another pool, whose login
+ * may not switch to the role, or may send jobs only with the role that it has now. The role "none" means the login itself.
+ */
+export function helpsToSend(role: string): string {
+  const target = role === "none" ? "session_user" : `to_regrole(quote_ident(${literalOf(role)}))::oid`;
+  return `${differsFrom(role)} and pg_has_role(session_user, ${target}, 'member') and not exists (select from pg_catalog.pg_class
+    where relname = '${JOBS_TABLE}' and has_table_privilege(oid, 'insert') and not has_table_privilege(${target}, oid, 'insert'))`;
+}
+
 /** An expression that switches to the role until `GIVE_BACK` or the end of the transaction. */
-export function borrows(role: string): string {
-  return `case when current_setting('role') <> ${literalOf(role)}
+export function borrows(role: string, condition: string = differsFrom(role)): string {
+  return `case when ${condition}
     then set_config('ayes.role', current_setting('role'), true) || set_config('role', ${literalOf(role)}, true) end`;
 }
 
 /** The same as a statement, which selects no row. It must share a message with `GIVE_BACK`, or else the application could use the role. */
-export function borrowing(role: string): Statement {
-  return reusable(trusted(`select 1 as one where concat(${borrows(role)}) is null`));
+export function borrowing(role: string, condition?: string): Statement {
+  return reusable(trusted(`select 1 as one where concat(${borrows(role, condition)}) is null`));
 }
 
 export const GIVE_BACK: Statement = reusable(
@@ -68,8 +83,8 @@ async function withVariables<Result>(work: (variables: Variables) => Promise<Res
   }
 }
 
-export async function hasOtherRole(run: Run, role: string): Promise<boolean> {
-  return (await run(`select 1 as one where current_setting('role') <> ${literalOf(role)}`)).length > 0;
+export async function hasOtherRole(run: Run, role: string, condition: string = differsFrom(role)): Promise<boolean> {
+  return (await run(`select 1 as one where ${condition}`)).length > 0;
 }
 
 /**

@@ -25,6 +25,7 @@ t.test("roles", { skip }, async (t) => {
   const home = new Pool(server.options);
   t.teardown(() => home.end());
   await home.query("create role web login; create role tenant; create role stranger; grant tenant to web");
+  await home.query("create role gateway login noinherit; create role sender; grant sender to gateway");
   await home.query("create database shop owner web");
   const admin = new Pool({ ...server.options, database: "shop" });
   t.teardown(() => admin.end());
@@ -105,6 +106,32 @@ t.test("roles", { skip }, async (t) => {
       const received: number[] = [];
       await queue.drain((job) => void received.push(job.data));
       t.same([read, received.sort()], [numbers, [0, ...numbers]]);
+    });
+
+    await t.test(`${name}: a transaction of another login sends with the privileges that it has`, async (t) => {
+      const client = (await library({
+        address: { ...address, user: "gateway" },
+        connections: 1,
+        decides: true,
+      })) as Client;
+      t.teardown(() => client.close());
+      // The login lacks the privileges of `web`, and it cannot switch to that role.
+      for (const role of ["none", "web"]) {
+        const pool = new Pool({ ...address, options: `-c role=${role}` });
+        t.teardown(() => pool.end());
+        await using app = await join({ shop: postgres(pool, { decides: true }) }, { log, aborts: "throw" });
+        const queue = app.queue<string>("requests");
+        await queue.send("first");
+        await admin.query("grant all on all tables in schema public to sender");
+        await admin.query("grant all on all sequences in schema public to sender");
+        await client.begin?.(async (transaction) => {
+          await client.run(transaction, "set local role sender");
+          await queue.send("second", { transaction });
+        });
+        const received: string[] = [];
+        await queue.drain((job) => void received.push(job.data));
+        t.same(received.sort(), ["first", "second"], `the pool of Ayes has the role ${role}`);
+      }
     });
 
     await t.test(`${name}: a transaction without writes fills its held cursor as the tenant`, async (t) => {
