@@ -264,7 +264,7 @@ export function isErrorCode(code: unknown): code is ErrorCode {
 }
 
 /** Causes that Ayes treats differently from others with the same code. They are internal, and never leave the process. */
-export type Reason = "standby" | "read-only" | "ended-early" | "lease-lost" | "too-many-reads";
+export type Reason = "standby" | "read-only" | "ended-early" | "lease-lost" | "too-many-reads" | "statement-timeout";
 
 /**
  * How long a transient failure usually lasts. Each caller retries up to the duration that it can wait for.
@@ -301,6 +301,8 @@ export const HANDLING: Readonly<Record<Reason, Handling> & Partial<Record<ErrorC
   "read-only": { lasts: "minutes" },
   // SQL that slips its own COMMIT past an adapter commits what came before it. A retry would commit that again.
   "ended-early": { mayHaveWritten: true },
+  // This is our own limit. When the limit was the application's, its error is thrown as it is.
+  "statement-timeout": { lasts: "moment" },
   "lease-lost": {},
   "too-many-reads": {},
 };

@@ -1,7 +1,7 @@
 /** The branches of one attempt of a transaction function: it begins them, and hands them to a commit or rolls them back. */
 
 import type { StoreStep } from "../api/cluster/decisions.js";
-import { AyesError, type Why } from "../api/errors.js";
+import { AyesError, reasonOf, type Why } from "../api/errors.js";
 import type { BranchId, BranchOptions, DecidingBranch, Isolation, JoinOptions } from "../api/participants.js";
 import { TIMED_OUT, within } from "../async/deadline.js";
 import { compact } from "../support/defined-properties.js";
@@ -24,6 +24,8 @@ import { VotingBranch } from "./voter.js";
 /** Keys are checked under their locks, so each statement must see everything that was committed before it. */
 const LATEST = "read committed";
 const ISOLATIONS: readonly unknown[] = ["read uncommitted", "read committed", "repeatable read", "serializable"];
+/** Our statement timeout expires at most 300 ms before the deadline. A statement that is cancelled earlier has met the application's own limit. */
+const OWN_TIMEOUT_MARGIN_MS = 400;
 
 type Begun = AnyBranch<unknown> | DecidingBranch<unknown>;
 type Joined = { isolation: Isolation | undefined; begun: Promise<Begun> };
@@ -144,7 +146,8 @@ export class Branches {
     const [own] = [...this.#begun].find(([, branch]) => branch.hasFailedWith?.(error)) ?? [];
     for (const name of own === undefined ? this.#joined.keys() : [own]) {
       const why = this.coordinator.explain(name, error);
-      if (why) return why;
+      const isEarly = own !== undefined && this.#leftMs() > OWN_TIMEOUT_MARGIN_MS;
+      if (why) return isEarly && reasonOf(why) === "statement-timeout" ? undefined : why;
     }
     return undefined;
   }

@@ -78,7 +78,8 @@ function explainState(error: unknown, state: string): Why | undefined {
     return { code: "conflict", detail: "the first SET TRANSACTION with this library needs a second attempt" };
   const [, known] = DUE_TO_OTHERS.find(([begin]) => state.startsWith(begin)) ?? [];
   const code = known ?? (ENDS.test(state) && severityOf(error) !== "ERROR" ? "unavailable" : undefined);
-  return code && { code, detail: state === TOO_LONG ? `${message}. ${LIMIT}` : message };
+  if (state !== TOO_LONG) return code && { code, detail: message };
+  return code && { code, detail: `${message}. ${LIMIT}`, ...because("statement-timeout") };
 }
 
 /** The SQLSTATE of an error; undefined when the server has not said one. */

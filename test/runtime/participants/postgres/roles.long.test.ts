@@ -63,6 +63,24 @@ t.test("roles", { skip }, async (t) => {
       t.same(await takeFacts(), ["committed", "web"], "the connection has its own role again");
     });
 
+    await t.test(`${name}: the application's own statement timeout is thrown, and the deadline aborts`, async (t) => {
+      const client = await clientOf(true);
+      t.teardown(() => client.close());
+      await using app = await join({ shop: client.store() }, { log });
+      await app.put("warm", 1, OPTIONS);
+      let attempts = 0;
+      const sleepAfter = (setting: string) => async (t: { join(name: "shop"): Promise<unknown> }) => {
+        attempts += 1;
+        const tx = await t.join("shop");
+        await client.run(tx, setting);
+        await client.run(tx, "select 1 from pg_sleep(100)");
+      };
+      const own = app.transaction(sleepAfter("set local statement_timeout = 200"), OPTIONS);
+      await t.rejects(own, { message: /statement timeout/ });
+      t.equal(attempts, 1);
+      t.match(await app.transaction(sleepAfter("select 1"), { deadlineMs: 700 }), { outcome: "aborted" });
+    });
+
     await t.test(`${name}: statements that run during a read of keys keep the tenant's role`, async (t) => {
       const client = await clientOf(true);
       t.teardown(() => client.close());
