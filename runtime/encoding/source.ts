@@ -96,7 +96,7 @@ export class Source implements AsyncIterable<Uint8Array> {
 
   /**
    * Makes the pending read and all later reads reject, and ends a stream that is partly read. A stream that was never read stays
-   * as it is, so that the caller can still use it. Call this when the source is no longer needed, whatever has happened.
+   * as it is, so that the caller can still use it. Call this after every write, whatever has happened.
    */
   stop(reason?: unknown): void {
     const isWaiting = this.#interrupt !== undefined;
@@ -107,7 +107,7 @@ export class Source implements AsyncIterable<Uint8Array> {
     if (this.#reader) handled(this.#reader.cancel(isWaiting));
   }
 
-  /** Reads a stream to its end, unless somebody else has begun to. */
+  /** Reads a stream to its end, unless a write has begun to read it. */
   drain(): void {
     if (this.#state === "new") handled(drain(this.#read()));
   }

@@ -49,7 +49,7 @@ export class FolderStagings {
     return { name, digest };
   }
 
-  /** When the function has ended for good. What is promised stays. */
+  /** When the function has ended for good. The files of a prepared transaction stay. */
   release(isPromised: (layout: Layout, name: string) => boolean): Promise<unknown> | undefined {
     this.#isOver = true;
     const left = this.#all.filter(({ layout, name }) => !isPromised(layout, name));
