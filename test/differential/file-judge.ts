@@ -3,6 +3,7 @@
  * except for these differences, which the manual describes:
  *
  * 1. Folders are implicit. They come with their first file and go with their last one, and a folder is no file to read or move.
+ *    In an attached folder, a subfolder stays on disk until the commit, and reading or deleting it fails with `path-taken`.
  * 2. A write is atomic. If its source fails, is cancelled or is used up, the old file stays.
  * 3. A name means the same in every Unicode form. A name with an empty segment, `.` or `..` is refused.
  * 4. Outside of a transaction, a copy or rename of a file onto itself is refused.
@@ -111,11 +112,16 @@ export class FileJudge {
       return await this.#call(call, file, target, step);
     } catch (error) {
       const { code = String(error) } = error as NodeJS.ErrnoException;
-      if (code === "EISDIR" && this.#place === "folder") return "folder";
-      return ["ENOENT", "ENOTDIR", "EISDIR"].includes(code) ? "not-found" : code;
+      if (!["ENOENT", "ENOTDIR", "EISDIR"].includes(code)) return code;
+      return (await this.#isFolderOnDisk(file)) ? "folder" : "not-found";
     } finally {
       await prune(this.#files);
     }
+  }
+
+  async #isFolderOnDisk(file: string): Promise<boolean> {
+    const found = await fs.stat(join(this.#committed, relative(this.#files, file))).catch(() => undefined);
+    return this.#place === "folder" && found?.isDirectory() === true;
   }
 
   async #call(call: Call, file: string, target: string, step: Step): Promise<string> {

@@ -97,14 +97,21 @@ async function makeCalls(step: Step, sources: Sources, make: (call: Call) => Pro
 async function transaction(cluster: Cluster, step: Step, callsOf: (t: Transaction) => Make): Promise<Observed> {
   const sources = new Sources();
   const stalled = new AbortController();
-  const source = (plan: SourcePlan) => sources.make(plan, () => stalled.abort());
+  // A stream fills its buffer even if its call was refused. Only a call that waits for it is a reason to cancel.
+  const makeOne = (make: Make, call: Call): Promise<unknown> => {
+    let isPending = true;
+    const source = (plan: SourcePlan) => sources.make(plan, () => isPending && stalled.abort());
+    return make(call, source).finally(() => {
+      isPending = false;
+    });
+  };
   let answers: string[] = [];
   let attempts = 0;
   const work = async (t: Transaction): Promise<void> => {
     attempts += 1;
     const make = callsOf(t);
     if (step.transaction === "retry") await t.get("rival");
-    answers = await makeCalls(step, sources, (call) => make(call, source));
+    answers = await makeCalls(step, sources, (call) => makeOne(make, call));
     if (step.transaction === "abort") t.abort("the program says so");
     if (step.transaction !== "retry") return;
     if (attempts === 1) await cluster.put("rival", 1, PATIENT);
