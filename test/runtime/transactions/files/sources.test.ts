@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { mock } from "node:test";
 import { createGzip, gunzipSync } from "node:zlib";
+import { until } from "../../../../cli/terminal/polling.js";
 import { UPLOAD_IDLE_MS } from "../../../../runtime/api/limits.js";
 import { deferred } from "../../../../runtime/async/deferred.js";
 import { open, type Transaction } from "../../../../runtime/client.js";
@@ -259,5 +260,5 @@ t.test("closing rejects a write whose source has stalled, and ends the source", 
   await begun.promise;
   await app.close();
   await t.rejects(writing, { code: "closed" });
-  if (!stream.closed) await new Promise((resolve) => stream.once("close", resolve));
+  await until("the stream is destroyed", () => stream.destroyed);
 });
