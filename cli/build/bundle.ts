@@ -19,9 +19,9 @@ const VERSIONS = "runtime/support/node-version.js";
 /** What runs together shares its modules. */
 const PROGRAMS = [
   [
-    "runtime/engines/cluster/node/hosts/thread-entry.js",
-    "runtime/engines/cluster/node/hosts/process-entry.js",
-    "runtime/engines/cluster/node/examiner/examiner-entry.js",
+    "runtime/nodes/hosts/thread-entry.js",
+    "runtime/nodes/hosts/process-entry.js",
+    "runtime/engines/cluster/examiner/examiner-entry.js",
     "runtime/engines/cluster/data-folder/open-nodes-entry.js",
   ],
   [SHELL, "cli/prove/bench/worker.js", "cli/prove/simulation/many-worker.js"],

@@ -6,7 +6,7 @@ import type { Output } from "../../actors/protocol.js";
 import type { LogRecord } from "../../actors/record.js";
 import type { NodeId } from "../../actors/transaction.js";
 import type { Moment } from "../../runtime/api/cluster/crash-points.js";
-import type { Faults, Strike } from "../../runtime/engines/cluster/node/fault-plan.js";
+import type { Faults, Strike } from "../../runtime/nodes/instrumentation/fault-plan.js";
 import type { Flag } from "./command.js";
 
 /** A turn with this message comes to the point, or one with this record of a round that the process leads itself. */

@@ -5,10 +5,10 @@ import { createServer, connect as dial, type Server, type Socket } from "node:ne
 import type { Envelope } from "../../actors/message.js";
 import type { Address } from "../../actors/transaction.js";
 import { deferred } from "../../runtime/async/deferred.js";
-import { isEnvelope } from "../../runtime/engines/cluster/node/transport/message-shape.js";
-import { encodeHello, type Hello, readHello } from "../../runtime/engines/cluster/node/transport/socket.js";
-import type { Deliver, Transport } from "../../runtime/engines/cluster/node/transport/transport.js";
-import { encodeFrame, FrameReader } from "../../runtime/engines/transport/frames.js";
+import { encodeFrame, FrameReader } from "../../runtime/network/frames.js";
+import { isEnvelope } from "../../runtime/nodes/transport/message-shape.js";
+import { encodeHello, type Hello, readHello } from "../../runtime/nodes/transport/socket.js";
+import type { Deliver, Transport } from "../../runtime/nodes/transport/transport.js";
 import { type Credentials, dialSecured, listenSecured, requireProof } from "./mutual-tls.js";
 
 type TcpOptions = {

@@ -4,7 +4,7 @@ import type { Message } from "../../actors/message.js";
 import type { LogRecord } from "../../actors/record.js";
 import { REGISTER } from "../../actors/two-phase/register.js";
 import type { Life, Trace } from "../../runtime/api/cluster/tracing.js";
-import { messageText, recordText } from "../../runtime/engines/cluster/node/journal-text.js";
+import { messageText, recordText } from "../../runtime/nodes/instrumentation/journal-text.js";
 import { accountOf, type Costs, castOf } from "./account.js";
 import { type LockBar, locksOf, type PhaseSpan, phasesOf, type WaitBar, waitBar } from "./bars.js";
 import { CLIENT, flushOf, isOutside, type Order, orderOf, type PlayedTrace, type Point } from "./causality.js";

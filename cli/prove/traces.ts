@@ -2,7 +2,7 @@
 
 import type { JournalLine } from "../../runtime/api/cluster/journal.js";
 import type { Life, Trace } from "../../runtime/api/cluster/tracing.js";
-import { cutLine, partOf, subjectsOf } from "../../runtime/engines/cluster/node/trace-filter.js";
+import { cutLine, partOf, subjectsOf } from "../../runtime/nodes/instrumentation/trace-filter.js";
 
 const AFTERMATH_MS = 100;
 

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { ConnectOptions } from "../../runtime/api/connect-options.js";
-import { readCertificates } from "../../runtime/engines/transport/certificates.js";
+import { readCertificates } from "../../runtime/network/certificates.js";
 import type { Command } from "./command.js";
 import { orProblem, Problem } from "./problem.js";
 import { clientSetting, linesFor, readSettings, type Setting } from "./settings-file.js";

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SETTINGS } from "../../actors/timeouts.js";
 import { until } from "../../cli/terminal/polling.js";
-import type { Exit, Host, StartHost } from "../../runtime/engines/cluster/node/hosts/host.js";
-import type { NodeSpec } from "../../runtime/engines/cluster/node/node-spec.js";
+import type { Exit, Host, StartHost } from "../../runtime/nodes/hosts/host.js";
+import type { NodeSpec } from "../../runtime/nodes/node-spec.js";
 import { temporaryFolder } from "../storage/folder.js";
 import type { Test } from "../tap.js";
 

@@ -3,7 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import type { NodeSpec } from "../../runtime/engines/cluster/node/node-spec.js";
+import type { NodeSpec } from "../../runtime/nodes/node-spec.js";
 import type { Test } from "../tap.js";
 
 const INTRUDER = fileURLToPath(new URL("./intruder.js", import.meta.url));

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Message } from "../../actors/message.js";
 import { until } from "../../cli/terminal/polling.js";
-import type { Deliver, Transport } from "../../runtime/engines/cluster/node/transport/transport.js";
+import type { Deliver, Transport } from "../../runtime/nodes/transport/transport.js";
 import type { Test } from "../tap.js";
 import { envelope, Inbox } from "./links.js";
 

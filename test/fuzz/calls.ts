@@ -6,7 +6,7 @@ import { open } from "../../runtime/client.js";
 import { METHODS, type Method } from "../../runtime/engines/calls/table.js";
 import { dial } from "../../runtime/engines/remote/dial.js";
 import { isReply } from "../../runtime/engines/remote/wire-format.js";
-import { encodeFrame } from "../../runtime/engines/transport/frames.js";
+import { encodeFrame } from "../../runtime/network/frames.js";
 import { type Serving, serve } from "../../runtime/server/http/server.js";
 import { type Campaign, demand, type Finding } from "./campaign.js";
 import { standsWell, tidied } from "./health.js";

@@ -16,7 +16,7 @@ import {
   encodeStored,
   packed,
 } from "../../storage/codec.js";
-import { NODES, SETTINGS } from "../runtime/engines/cluster/node/stage.js";
+import { NODES, SETTINGS } from "../runtime/nodes/stage.js";
 import { type Campaign, demand, type Finding, search } from "./campaign.js";
 import { anyDamage, type Damage, damaged } from "./damage.js";
 import { anyText } from "./hostile.js";

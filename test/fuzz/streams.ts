@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import fc, { type Arbitrary } from "fast-check";
-import { encodeFrame, FrameReader } from "../../runtime/engines/transport/frames.js";
+import { encodeFrame, FrameReader } from "../../runtime/network/frames.js";
 import { demand } from "./campaign.js";
 import { anyDamage, type Damage, damaged } from "./damage.js";
 import { anyJson } from "./hostile.js";

@@ -1,7 +1,7 @@
 /** The clock of a staged node. */
 
 import type { Millis } from "../../actors/transaction.js";
-import type { Clock } from "../../runtime/engines/cluster/node/clock.js";
+import type { Clock } from "../../runtime/nodes/clock.js";
 
 const BEYOND_MS = 2000;
 

@@ -33,7 +33,7 @@ import { type Counted, decisionOf, jointOf, requestOf } from "../../actors/two-p
 import { ALWAYS, type Rule, type Validator, validatorText } from "../../actors/validator.js";
 import { parse } from "../../cli/statements/parsing/parse.js";
 import { CRASH_POINTS, type CrashPlan, type CrashPoint } from "../../runtime/api/cluster/crash-points.js";
-import { keyText, rangeText } from "../../runtime/engines/cluster/node/journal-text.js";
+import { keyText, rangeText } from "../../runtime/nodes/instrumentation/journal-text.js";
 import { checkIn, digestOf, letterOf, membersText, operationIn, orderText, valueText } from "./clauses.js";
 import { Reader } from "./reader.js";
 import { type Flight, Stage } from "./stage.js";

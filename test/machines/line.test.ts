@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, connect as dial, type Socket } from "node:net";
 import { until } from "../../cli/terminal/polling.js";
-import { Line } from "../../runtime/engines/transport/connection.js";
+import { Line } from "../../runtime/network/connection.js";
 import { type Test, t } from "../tap.js";
 
 /** Both ends of a connection. */

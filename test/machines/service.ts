@@ -12,7 +12,7 @@ import { readHistory } from "../../cli/prove/history/read.js";
 import { readStores, storeViolations } from "../../cli/prove/torture/stores.js";
 import { until } from "../../cli/terminal/polling.js";
 import type { Status } from "../../runtime/api/cluster/status.js";
-import { type Certificates, readCertificates } from "../../runtime/engines/transport/certificates.js";
+import { type Certificates, readCertificates } from "../../runtime/network/certificates.js";
 import { runAyes, startAyes } from "../cli/ayes.js";
 import type { Test } from "../tap.js";
 import { Laboratory, type Machine } from "./laboratory.js";

@@ -3,9 +3,9 @@
 import type { Mutant } from "./mutants.js";
 
 const LMDB = "storage/lmdb/lmdb.js";
-const LOOP = "runtime/engines/cluster/node/loop.js";
+const LOOP = "runtime/nodes/loop.js";
 const CONTRACT = "test/contract/storage.test.js";
-const TURNS = "test/runtime/engines/cluster/node/loop.test.js";
+const TURNS = "test/runtime/nodes/loop.test.js";
 
 export const CONCLUSION_MUTANTS: readonly Mutant[] = [
   {
@@ -56,16 +56,16 @@ export const CONCLUSION_MUTANTS: readonly Mutant[] = [
   {
     name: "other threads take a key for free before they can read its data",
     test: "test/runtime/engines/cluster/reads/signals.test.js",
-    patches: [{ file: "runtime/engines/cluster/node/signals.js", find: "if (frame !== undefined)", put: "if (true)" }],
+    patches: [{ file: "runtime/nodes/state/signals.js", find: "if (frame !== undefined)", put: "if (true)" }],
   },
   {
     name: "signals: what the only replica writes counts as free",
     test: "test/runtime/engines/cluster/reads/signals.test.js",
-    patches: [{ file: "runtime/engines/cluster/node/signals.js", find: "if (!isNews)", put: "if (true)" }],
+    patches: [{ file: "runtime/nodes/state/signals.js", find: "if (!isNews)", put: "if (true)" }],
   },
   {
     name: "a content goes before the deletion of its file is durable",
-    test: "test/runtime/engines/cluster/node/node-contents.test.js",
-    patches: [{ file: "runtime/engines/cluster/node/node-contents.js", find: " || this.#storage.owes", put: "" }],
+    test: "test/runtime/nodes/node-contents.test.js",
+    patches: [{ file: "runtime/nodes/state/node-contents.js", find: " || this.#storage.owes", put: "" }],
   },
 ];

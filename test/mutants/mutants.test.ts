@@ -35,6 +35,6 @@ for (const name of sample(QUICK, { stride: 5 })) {
 }
 
 t.test("a patch that no longer fits is an error, not a mutant that survived", async (t) => {
-  const patches = [{ file: "runtime/engines/cluster/node/loop.js", find: "this is not there", put: "" }];
+  const patches = [{ file: "runtime/nodes/loop.js", find: "this is not there", put: "" }];
   await t.rejects(examine({ name: "stale", patches }, 1), { message: /0 times/ });
 });

@@ -18,7 +18,7 @@ export type Mutant = {
   workload?: Pick<Choice, "setup" | "faults"> & { rules: string[] };
 };
 
-const LOOP = "runtime/engines/cluster/node/loop.js";
+const LOOP = "runtime/nodes/loop.js";
 const TRANSACTIONS = "actors/transactions.js";
 const LEDGER = "actors/ledger.js";
 const COORDINATOR = "actors/two-phase/coordinator.js";
@@ -28,7 +28,7 @@ const PROMISES = "actors/two-phase/participant-state.js";
 const PENDING_VOTES = "actors/pending-votes.js";
 const VERDICTS = "test/actors/pending-votes.test.js";
 const GOLDEN = "test/golden/golden.test.js";
-const TURNS = "test/runtime/engines/cluster/node/loop.test.js";
+const TURNS = "test/runtime/nodes/loop.test.js";
 const REFUSALS = "test/storage/lmdb-refusals.test.js";
 
 /** `messages` of one kind leave before the commit of their turn. */
@@ -105,7 +105,7 @@ export const MUTANTS: readonly Mutant[] = [
     test: GOLDEN,
     patches: [
       { file: COORDINATOR, find: " && ballot.attempt === env.epoch;", put: ";" },
-      { file: "runtime/engines/cluster/node/mailbox.js", find: "if (epoch < known)\n", put: "if (false)\n" },
+      { file: "runtime/nodes/mailbox.js", find: "if (epoch < known)\n", put: "if (false)\n" },
     ],
   },
   {

@@ -61,7 +61,7 @@ export const REGISTER_MUTANTS: readonly Mutant[] = [
     test: "test/runtime/engines/cluster/decisions/register-link.test.js",
     patches: [
       {
-        file: "runtime/engines/cluster/node/transport/register-link.js",
+        file: "runtime/nodes/transport/register-link.js",
         find: "{ key: mark, changed: this.#mark },",
         put: "",
       },

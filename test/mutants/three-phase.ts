@@ -12,7 +12,7 @@ const GROUP = "actors/three-phase/up-set.js";
 const ELECTION = "actors/three-phase/election.js";
 const CONCLUSION = "actors/three-phase/conclusion.js";
 const GOLDEN = "test/golden/golden.test.js";
-const MAILBOX = "runtime/engines/cluster/node/mailbox.js";
+const MAILBOX = "runtime/nodes/mailbox.js";
 
 const ALARM = "    const again = { ...state, alarmAt: env.now + env.settings.resendAfterMs };";
 

@@ -42,7 +42,7 @@ t.test("only what runs, its types, and what tells of it", async (t) => {
     "dist/bundled/licenses.txt",
     "dist/runtime/client.d.ts",
     "dist/cli/dashboard-page/index.html",
-    "dist/bundled/runtime-engines-cluster-node-hosts-thread-entry.cjs",
+    "dist/bundled/runtime-nodes-hosts-thread-entry.cjs",
   ]) {
     t.ok(paths.includes(needed), needed);
   }

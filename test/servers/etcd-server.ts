@@ -3,8 +3,8 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { etcdAddress } from "../../runtime/engines/etcd/client/address.js";
-import { EtcdClient } from "../../runtime/engines/etcd/client/client.js";
+import { etcdAddress } from "../../runtime/network/etcd/address.js";
+import { EtcdClient } from "../../runtime/network/etcd/client.js";
 import { skipUnlessChosen, skipWithout } from "../requirements.js";
 import { ServerProcess } from "./server-process.js";
 

@@ -4,7 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { readCertificates } from "../../../runtime/engines/transport/certificates.js";
+import { readCertificates } from "../../../runtime/network/certificates.js";
 import { Problem } from "../../terminal/problem.js";
 import { reason } from "../../terminal/values.js";
 import { certify, type Machine, newAuthority, type Signed } from "./authority.js";

@@ -94,7 +94,7 @@ export const stores: Check = {
     if (existsSync(join(folder, "cluster.json"))) readShape(folder, shape);
     else return [{ says: "the data folder has no cluster yet. `ayes up` creates one" }];
     if (owner) return [{ says: "not checked while the cluster is running. Use `ayes verify` instead" }];
-    const { storesThatOpen } = await import("../../../runtime/engines/cluster/node/examiner/examiner.js");
+    const { storesThatOpen } = await import("../../../runtime/engines/cluster/examiner/examiner.js");
     const found = await storesThatOpen(folder);
     const broken = found.flatMap(({ node, problem }) =>
       problem ? [{ says: `${node}: ${problem.message}`, fix: ERRORS[problem.code].next }] : [],

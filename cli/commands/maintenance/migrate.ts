@@ -1,8 +1,8 @@
 /** `ayes migrate`: creates or upgrades the tables in a database, or prints the SQL for that. */
 
 import { AyesError } from "../../../runtime/api/errors.js";
-import { isEtcd } from "../../../runtime/engines/etcd/client/address.js";
 import { isStoreUrl } from "../../../runtime/engines/urls.js";
+import { isEtcd } from "../../../runtime/network/etcd/address.js";
 import type { Migration, MigrationOptions } from "../../../runtime/participants/database/layout.js";
 import { failuresIn, reasonIn } from "../../../runtime/participants/error-causes.js";
 import { jsonLine } from "../../statements/json.js";

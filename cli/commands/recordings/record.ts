@@ -4,7 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { json } from "node:stream/consumers";
 import type { ErrorCode } from "../../../runtime/api/error-codes.js";
 import { AyesError } from "../../../runtime/api/errors.js";
-import { tlsIn } from "../../../runtime/engines/transport/tls-options.js";
+import { tlsIn } from "../../../runtime/network/tls-options.js";
 import { redactUrls } from "../../../runtime/support/redaction.js";
 import { jsonLine } from "../../statements/json.js";
 import { bytesText, counted } from "../../terminal/amounts.js";

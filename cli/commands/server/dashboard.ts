@@ -1,8 +1,8 @@
 /** `ayes dashboard`: serves the dashboard, the HTTP API and the metrics for a database or etcd, until a signal comes. */
 
 import { resolve } from "node:path";
-import { etcdAddress, isEtcd } from "../../../runtime/engines/etcd/client/address.js";
 import { isStoreUrl } from "../../../runtime/engines/urls.js";
+import { etcdAddress, isEtcd } from "../../../runtime/network/etcd/address.js";
 import type { Command } from "../../terminal/command.js";
 import { withCertificates } from "../../terminal/credentials.js";
 import { optionsFor } from "../../terminal/engine.js";

@@ -95,7 +95,7 @@ async function addressOf({ id, listen, port, cert }: ParticipantFlags): Promise<
 }
 
 async function certifiedHost(folder: string, id: string): Promise<string> {
-  const { readCertificates } = await import("../../../runtime/engines/transport/certificates.js");
+  const { readCertificates } = await import("../../../runtime/network/certificates.js");
   const { subjectAltName = "" } = new X509Certificate(readCertificates(folder, id).cert);
   const [, host] = /(?:^|, )(?:DNS|IP Address):([^,]+)/.exec(subjectAltName) ?? [];
   if (host === undefined)

@@ -1,7 +1,7 @@
 /** The clock of a simulated node. It may be wrong, and may step. */
 
 import type { Millis } from "../../../actors/transaction.js";
-import type { Clock } from "../../../runtime/engines/cluster/node/clock.js";
+import type { Clock } from "../../../runtime/nodes/clock.js";
 import type { Agenda } from "./agenda.js";
 
 /** An alarm rings when its instant has certainly come, not a rounding error before. */

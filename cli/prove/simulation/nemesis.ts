@@ -2,8 +2,8 @@
 
 import type { Output } from "../../../actors/protocol.js";
 import type { Address, NodeId } from "../../../actors/transaction.js";
-import type { Strike } from "../../../runtime/engines/cluster/node/fault-plan.js";
-import { FaultPlan } from "../../../runtime/engines/cluster/node/fault-plan.js";
+import type { Strike } from "../../../runtime/nodes/instrumentation/fault-plan.js";
+import { FaultPlan } from "../../../runtime/nodes/instrumentation/fault-plan.js";
 import type { Afterlife, SimulatedCluster } from "./cluster.js";
 import type { Cue, Fault } from "./misfortune.js";
 

@@ -2,7 +2,7 @@
 
 import type { Envelope } from "../../../actors/message.js";
 import type { Address, Millis } from "../../../actors/transaction.js";
-import { isEnvelope } from "../../../runtime/engines/cluster/node/transport/message-shape.js";
+import { isEnvelope } from "../../../runtime/nodes/transport/message-shape.js";
 import type { Agenda } from "./agenda.js";
 import type { Random } from "./random.js";
 

@@ -9,9 +9,9 @@ import type { ClusterAdmin } from "../engine.js";
 import { type Assembly, SERVING_WITHIN_MS } from "./assembly.js";
 import { pausesMs } from "./machines/options.js";
 import { distantParts } from "./multi-machine.js";
-import type { Parts } from "./supervision/parts.js";
-import { waitUntilServing } from "./supervision/serving-replicas.js";
-import { statusOf } from "./supervision/status.js";
+import type { Parts } from "./parts.js";
+import { waitUntilServing } from "./status/serving-replicas.js";
+import { statusOf } from "./status/status.js";
 
 /** `opened` throws once the cluster is closed. `withChaos` also throws unless faults are allowed. */
 export type Guards = { opened(): Assembly; withChaos(): Assembly };

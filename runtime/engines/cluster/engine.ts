@@ -15,8 +15,8 @@ import { Retries } from "../retries.js";
 import { adminOf } from "./admin.js";
 import { Assembly } from "./assembly.js";
 import { pausesMs } from "./machines/options.js";
+import type { Parts } from "./parts.js";
 import type { Runnable } from "./runner.js";
-import type { Parts } from "./supervision/parts.js";
 
 export class EmbeddedEngine implements ClusterEngine {
   readonly name = "a cluster";

@@ -5,13 +5,13 @@ import { Buckets, type Durations } from "../../diagnostics/histogram.js";
 import type { Metric, Sample, Timing } from "../../diagnostics/prometheus.js";
 import type { Tally } from "../../diagnostics/transaction-counts.js";
 import { DOUBT_METRICS, TRANSACTION_METRICS } from "../../diagnostics/transaction-metrics.js";
+import { EventLoopDelay, type Measured } from "../../nodes/instrumentation/node-meter.js";
+import { PHASES } from "../../nodes/instrumentation/phases.js";
+import type { Supervisor } from "../../nodes/supervisor/supervisor.js";
 import { STORE_METRICS } from "../../participants/recovery/metrics.js";
 import { StoreReports } from "../../participants/recovery/reports.js";
 import { VERSION } from "../../support/version.js";
-import { EventLoopDelay, type Measured } from "./node/node-meter.js";
-import { PHASES } from "./node/phases.js";
 import type { VoteCounter } from "./routing/vote-counter.js";
-import type { Supervisor } from "./supervision/supervisor.js";
 
 export type ClusterSeen = {
   status: Status;

@@ -3,12 +3,12 @@
 import type { Cluster } from "../../api/cluster/cluster.js";
 import { REPLACE_RULES, type ReplaceOptions } from "../../api/cluster/nodes.js";
 import { AyesError } from "../../api/errors.js";
+import type { Distance } from "../../nodes/hosts/distance.js";
+import type { Supervisor } from "../../nodes/supervisor/supervisor.js";
 import { warnOfOptions } from "../../validation/options.js";
 import { type Parts, partsFrom, rowOf } from "../calls/table.js";
 import { connectRemote } from "../remote/engine.js";
 import type { RepairService } from "./maintenance/repair-service.js";
-import type { Distance } from "./node/hosts/distance.js";
-import type { Supervisor } from "./supervision/supervisor.js";
 
 /** What needs the stores of all replicas on one machine, and what to do instead. */
 const REFUSALS: Partial<Record<keyof Parts, { detail: string; next: string }>> = {

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { isAbsolute, join, resolve as resolvePath } from "node:path";
 import type { OpenOptions } from "../../api/cluster/open-options.js";
 import { AyesError } from "../../api/errors.js";
+import { makeSocketFolder } from "../../nodes/transport/socket.js";
 import { hasWorkingFolder } from "../../support/child-programs.js";
 import { onExit } from "../../support/on-exit.js";
 import type { ClusterEngine } from "../engine.js";
@@ -15,7 +16,6 @@ import { EmbeddedEngine } from "./engine.js";
 import { checkParticipants, distanceOf, requireSafe } from "./machines/options.js";
 import { prepareRegister, registerPlace } from "./machines/register-setup.js";
 import { requireMounted, requireOneMoment } from "./maintenance/folder-checks.js";
-import { makeSocketFolder } from "./node/transport/socket.js";
 
 export async function openCluster(options: OpenOptions): Promise<ClusterEngine> {
   if (options.detour !== undefined && !(options.chaos && options.hosts === "processes")) {

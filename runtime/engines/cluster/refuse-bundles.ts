@@ -6,10 +6,7 @@ import { existsSync } from "node:fs";
 import { AyesError } from "../../api/errors.js";
 
 /** The files that nodes in threads start from: in a package, and in a checkout. */
-const BEGINNINGS = [
-  "../../../bundled/runtime-engines-cluster-node-hosts-thread-entry.cjs",
-  "./node/hosts/thread-entry.js",
-];
+const BEGINNINGS = ["../../../bundled/runtime-nodes-hosts-thread-entry.cjs", "../../nodes/hosts/thread-entry.js"];
 const BUNDLED =
   "open() does not work when ayes is bundled into another file. Mark the package as external: " +
   'esbuild --packages=external, or serverExternalPackages: ["ayes"] for Next.js. A bundled application can still call connect()';

@@ -9,9 +9,9 @@
 import { asAyesError } from "../../api/errors.js";
 import type { Decision, Ending, Judge } from "../../api/participants.js";
 import { programIn } from "../../encoding/ids.js";
+import type { Answer, EtcdClient } from "../../network/etcd/client.js";
+import type { Action, EtcdEntry } from "../../network/etcd/messages.js";
 import { committedText, decisionIn, newScope } from "../../participants/database/decision-rows.js";
-import type { Answer, EtcdClient } from "./client/client.js";
-import type { Action, EtcdEntry } from "./client/messages.js";
 import type { Life } from "./heartbeat.js";
 import { after, beginnerOf, DECISIONS, decisionOf, PROGRAMS, SCOPE } from "./key-layout.js";
 

@@ -3,9 +3,9 @@
 import { AyesError } from "../../api/errors.js";
 import { shownKey } from "../../encoding/user-keys.js";
 import { decodeValue } from "../../encoding/values.js";
+import type { Answer, EtcdClient } from "../../network/etcd/client.js";
+import type { EtcdEntry, Found } from "../../network/etcd/messages.js";
 import type { CopiedEntry } from "../engine.js";
-import type { Answer, EtcdClient } from "./client/client.js";
-import type { EtcdEntry, Found } from "./client/messages.js";
 import { after, DATA, LATEST } from "./key-layout.js";
 import { endOfLease } from "./leases.js";
 import type { Moment } from "./restore-detection.js";

@@ -6,7 +6,7 @@
 import { SingleFlight } from "../../async/single-flight.js";
 import type { LoopHealth } from "../../diagnostics/outages.js";
 import { namedIds, newProgram, programIn } from "../../encoding/ids.js";
-import type { EtcdClient } from "./client/client.js";
+import type { EtcdClient } from "../../network/etcd/client.js";
 import { PROGRAMS } from "./key-layout.js";
 import { grantLease, revokeLease } from "./leases.js";
 

@@ -1,6 +1,6 @@
 /** Leases of etcd: entries that have one are deleted when it ends, by the clock of etcd. */
 
-import type { EtcdClient } from "./client/client.js";
+import type { EtcdClient } from "../../network/etcd/client.js";
 
 /** A new lease. One that was asked for twice and is not used ends by itself. */
 export async function grantLease(etcd: EtcdClient, seconds: number): Promise<string> {

@@ -3,8 +3,8 @@
 import { isHiddenKey } from "../../../actors/data/key-order.js";
 import { addTo } from "../../../actors/data/value.js";
 import type { ClientOperation, Stored, TxnId, Why } from "../../../actors/transaction.js";
-import type { EtcdClient } from "./client/client.js";
-import type { Action } from "./client/messages.js";
+import type { EtcdClient } from "../../network/etcd/client.js";
+import type { Action } from "../../network/etcd/messages.js";
 import { DATA, DELETED } from "./key-layout.js";
 import { grantLease, type LastingLease, SharedLeases } from "./leases.js";
 import { valueText } from "./values.js";

@@ -6,8 +6,8 @@
 import { randomBytes } from "node:crypto";
 import { asAyesError } from "../../api/errors.js";
 import { positionIn, positionText } from "../../encoding/positions.js";
-import type { EtcdClient } from "./client/client.js";
-import type { Action } from "./client/messages.js";
+import type { EtcdClient } from "../../network/etcd/client.js";
+import type { Action } from "../../network/etcd/messages.js";
 import { LATEST } from "./key-layout.js";
 
 /** A revision, and the mark that stood there. Without a mark it is from a program that wrote none. */

@@ -4,7 +4,7 @@
  */
 
 import type { Stored, Value } from "../../../actors/transaction.js";
-import type { EtcdEntry } from "./client/messages.js";
+import type { EtcdEntry } from "../../network/etcd/messages.js";
 
 const JSON_MARK = "\n";
 const BYTES_MARK = "\t";

@@ -4,7 +4,7 @@
  */
 
 import type { Check, KeyRange } from "../../../actors/transaction.js";
-import type { Condition, EtcdEntry } from "./client/messages.js";
+import type { Condition, EtcdEntry } from "../../network/etcd/messages.js";
 import { after, DATA, DELETED } from "./key-layout.js";
 import { expiryOf, storedIn } from "./values.js";
 

@@ -5,8 +5,8 @@ import type { ConnectOptions } from "../../api/connect-options.js";
 import { isErrorCode } from "../../api/error-codes.js";
 import { AyesError, asAyesError, type Why } from "../../api/errors.js";
 import { type Backoff, backoffMs } from "../../async/backoff.js";
+import type { FrameReader } from "../../network/frames.js";
 import type { Method } from "../calls/table.js";
-import type { FrameReader } from "../transport/frames.js";
 import { type DialedLink, dial } from "./dial.js";
 import { BACKLOG_BYTES, FAREWELL, isReply, type Reply, weigh, writeBatch } from "./wire-format.js";
 

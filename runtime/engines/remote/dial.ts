@@ -7,10 +7,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { isErrorCode } from "../../api/error-codes.js";
 import { AyesError, asAyesError, isTransient } from "../../api/errors.js";
+import { FrameReader } from "../../network/frames.js";
+import { tlsIn } from "../../network/tls-options.js";
 import { compact } from "../../support/defined-properties.js";
 import { isLoopback } from "../../support/loopback.js";
-import { FrameReader } from "../transport/frames.js";
-import { tlsIn } from "../transport/tls-options.js";
 import { isGreeting, LINK_NAME, LINK_PATH, LINK_VERSION } from "./wire-format.js";
 
 const GREETING_TIMEOUT_MS = 5000;

@@ -2,8 +2,8 @@
 
 import type { Duplex } from "node:stream";
 import type { Why } from "../../api/errors.js";
+import { encodeFrame, FRAME_LIMIT_BYTES } from "../../network/frames.js";
 import { METHODS, type Method } from "../calls/table.js";
-import { encodeFrame, FRAME_LIMIT_BYTES } from "../transport/frames.js";
 
 /** The path at which a connection is upgraded to a link. */
 export const LINK_PATH = "/v1/link";

@@ -22,7 +22,7 @@ import {
   weigh,
   writeBatch,
 } from "../../engines/remote/wire-format.js";
-import { encodeFrame, FrameReader } from "../../engines/transport/frames.js";
+import { encodeFrame, FrameReader } from "../../network/frames.js";
 import { ConnectionResources } from "./connection-resources.js";
 import { errorForClient } from "./incidents.js";
 import { patienceOf } from "./protocol/connection-limits.js";

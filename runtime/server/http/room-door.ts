@@ -12,7 +12,7 @@ import { Agent, createServer, request as httpRequest, type IncomingMessage, type
 import { request as httpsRequest, Agent as TlsAgent } from "node:https";
 import type { ConnectOptions } from "../../api/connect-options.js";
 import { AyesError } from "../../api/errors.js";
-import { tlsIn } from "../../engines/transport/tls-options.js";
+import { tlsIn } from "../../network/tls-options.js";
 import { isPrivate } from "../access/network.js";
 import { digestOf } from "../access/secret.js";
 import { Tries } from "../access/tries.js";

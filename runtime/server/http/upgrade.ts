@@ -5,7 +5,7 @@ import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import type { NodeId } from "../../../actors/transaction.js";
 import { LINK_NAME, LINK_PATH } from "../../engines/remote/wire-format.js";
-import { LINE_NAME, Line } from "../../engines/transport/connection.js";
+import { LINE_NAME, Line } from "../../network/connection.js";
 import type { Availability, ServedCluster } from "./availability.js";
 import { refusalOfHead } from "./capacity.js";
 import type { HttpTraffic } from "./http-traffic.js";

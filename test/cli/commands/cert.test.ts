@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { createServer, connect as dial, type TLSSocket } from "node:tls";
 import { certifyAll } from "../../../cli/commands/cert/certificate-folder.js";
 import { machinesIn } from "../../../cli/commands/cert/machine.js";
-import { readCertificates } from "../../../runtime/engines/transport/certificates.js";
+import { readCertificates } from "../../../runtime/network/certificates.js";
 import { newAuthority } from "../../contract/certificates.js";
 import { temporaryFolder } from "../../storage/folder.js";
 import { type Test, t } from "../../tap.js";

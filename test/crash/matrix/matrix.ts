@@ -10,7 +10,7 @@ import { SimulatedCluster } from "../../../cli/prove/simulation/cluster.js";
 import { History } from "../../../cli/prove/simulation/history.js";
 import { Random } from "../../../cli/prove/simulation/random.js";
 import type { Moment } from "../../../runtime/api/cluster/crash-points.js";
-import type { Strike } from "../../../runtime/engines/cluster/node/fault-plan.js";
+import type { Strike } from "../../../runtime/nodes/instrumentation/fault-plan.js";
 
 /**
  * What befalls a node in its n-th turn (those in which nothing happens do not count): of the transaction, where the

@@ -14,7 +14,7 @@ import {
   type Stores,
   type Transaction,
 } from "../../../runtime/client.js";
-import { isEtcd } from "../../../runtime/engines/etcd/client/address.js";
+import { isEtcd } from "../../../runtime/network/etcd/address.js";
 import { report } from "../kill-loop.js";
 import { type Contents, filesIn, nameOf, numberOf, openStores, type Places, textOf, WORKERS } from "./store-load.js";
 import { type Step, StoreSteps } from "./store-steps.js";

@@ -38,9 +38,9 @@ t.test("they are current until something is compiled again", async (t) => {
 t.test("every program has a file to begin with", async (t) => {
   const compiled = new URL("../../../", import.meta.url);
   for (const entry of [
-    "runtime/engines/cluster/node/hosts/thread-entry.js",
-    "runtime/engines/cluster/node/hosts/process-entry.js",
-    "runtime/engines/cluster/node/examiner/examiner-entry.js",
+    "runtime/nodes/hosts/thread-entry.js",
+    "runtime/nodes/hosts/process-entry.js",
+    "runtime/engines/cluster/examiner/examiner-entry.js",
     "cli/main.js",
     "cli/prove/bench/worker.js",
     "cli/prove/simulation/many-worker.js",

@@ -16,14 +16,14 @@ import { AyesError } from "../../../api/errors.js";
 import type { Doubt, DoubtEvidence, Doubts, ForcedOutcome, Order, ResolveOptions } from "../../../api/in-doubt.js";
 import type { Log } from "../../../api/log.js";
 import { shownLocks } from "../../../encoding/user-keys.js";
+import type { Call, NodeDoubts } from "../../../nodes/control.js";
+import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
+import type { FaultInjector } from "../../../nodes/supervisor/fault-injector.js";
+import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { laneOf } from "../../../participants/recovery/reports.js";
 import { compact } from "../../../support/defined-properties.js";
 import { checkOrder } from "../../../validation/heuristic-decisions.js";
 import { checkId } from "../../../validation/transactions.js";
-import type { Call, NodeDoubts } from "../node/control.js";
-import { type Child, callIfUp } from "../supervision/child.js";
-import type { FaultInjector } from "../supervision/fault-injector.js";
-import type { Supervisor } from "../supervision/supervisor.js";
 
 /** What stores outside of the cluster have promised. */
 export type StoreDoubts = {

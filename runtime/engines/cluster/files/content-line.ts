@@ -7,8 +7,8 @@ import { isCount, isOne, isText, optional, record, type Shape } from "../../../.
 import { isErrorCode } from "../../../api/error-codes.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Content } from "../../../encoding/file-contents.js";
-import type { Line } from "../../transport/connection.js";
-import type { Flaw } from "../node/content-examination.js";
+import type { Line } from "../../../network/connection.js";
+import type { Flaw } from "../examiner/content-examination.js";
 import type { Place, Room } from "./keeper.js";
 
 /** What a participant answers. It gives a number to each content that is staged or read. */

@@ -9,7 +9,7 @@ import { clearStaged } from "../../../../storage/contents/staging.js";
 import { AyesError } from "../../../api/errors.js";
 import { deferred } from "../../../async/deferred.js";
 import { CHUNK_BYTES } from "../../../encoding/file-contents.js";
-import type { Line } from "../../transport/connection.js";
+import type { Line } from "../../../network/connection.js";
 import { type Answer, type Ask, type ContentCalls, type Failure, isAsk } from "./content-line.js";
 import { FolderKeeper, type Reading, type Staging } from "./keeper.js";
 

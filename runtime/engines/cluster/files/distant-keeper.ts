@@ -4,9 +4,9 @@ import type { NodeId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
 import { Lazy } from "../../../async/lazy.js";
 import type { Content } from "../../../encoding/file-contents.js";
-import { dialOrExplain } from "../../transport/connection.js";
-import type { Flaw } from "../node/content-examination.js";
-import type { Distance } from "../node/hosts/distance.js";
+import { dialOrExplain } from "../../../network/connection.js";
+import type { Distance } from "../../../nodes/hosts/distance.js";
+import type { Flaw } from "../examiner/content-examination.js";
 import { type ContentCalls, ContentLine } from "./content-line.js";
 import type { Keeper, Place, Reading, Room, Staging } from "./keeper.js";
 

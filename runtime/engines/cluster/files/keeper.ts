@@ -9,7 +9,7 @@ import { ContentReader } from "../../../../storage/contents/content-reader.js";
 import { contentsFolder, stagedFolder } from "../../../../storage/contents/contents.js";
 import { canStage, StagedFile, unstage } from "../../../../storage/contents/staging.js";
 import type { Content } from "../../../encoding/file-contents.js";
-import { type Flaw, flawIn } from "../node/content-examination.js";
+import { type Flaw, flawIn } from "../examiner/content-examination.js";
 
 /** A content on its way to a replica. */
 export type Staging = Pick<StagedFile, "write" | "seal" | "drop">;

@@ -11,7 +11,7 @@ import { AyesError, asAyesError } from "../../../api/errors.js";
 import type { LoopHealth } from "../../../diagnostics/outages.js";
 import type { Content } from "../../../encoding/file-contents.js";
 import { newId } from "../../../encoding/ids.js";
-import type { Host } from "../node/hosts/host.js";
+import type { Host } from "../../../nodes/hosts/host.js";
 import type { Keeper } from "./keeper.js";
 import { VerifiedContent } from "./verified.js";
 

@@ -11,8 +11,8 @@ import type { ReadOptions, ScanQuery, Snapshot, SnapshotQuery } from "../../../a
 import { type Backoff, backoffMs } from "../../../async/backoff.js";
 import { type Deferred, deferred } from "../../../async/deferred.js";
 import { handled } from "../../../async/handled-promises.js";
-import type { Host } from "../node/hosts/host.js";
-import type { Lack, LackPage } from "../node/node-contents.js";
+import type { Host } from "../../../nodes/hosts/host.js";
+import type { Lack, LackPage } from "../../../nodes/state/node-contents.js";
 import type { Mender } from "./mender.js";
 
 export type RestorerOptions = {

@@ -7,10 +7,10 @@ import { MemoryStorage } from "../../../../storage/memory.js";
 import { MemoryDisk } from "../../../../storage/memory-disk.js";
 import type { JournalLine } from "../../../api/cluster/journal.js";
 import type { Heading, Standpoint, StoredRow } from "../../../api/cluster/recording.js";
-import { released } from "../node/journal.js";
-import { ROUTER } from "../node/node-spec.js";
-import { replayAnswers } from "../node/recorded-world.js";
-import { worldOf } from "../node/world.js";
+import { released } from "../../../nodes/instrumentation/journal.js";
+import { replayAnswers } from "../../../nodes/instrumentation/recorded-world.js";
+import { ROUTER } from "../../../nodes/node-spec.js";
+import { worldOf } from "../../../nodes/state/world.js";
 import { textOf } from "../tracing/recording-format.js";
 import { comparableText, upgraded } from "./comparison.js";
 

@@ -8,10 +8,10 @@ import type { Heading, RecordingEntry } from "../../../api/cluster/recording.js"
 import type { Step, Trace, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
 import { AyesError } from "../../../api/errors.js";
 import { shownLocks } from "../../../encoding/user-keys.js";
+import { journalText } from "../../../nodes/instrumentation/journal-text.js";
+import { cutLine, partOf, subjectsOf } from "../../../nodes/instrumentation/trace-filter.js";
 import { checkId } from "../../../validation/transactions.js";
 import { roleOf } from "../data-folder/cluster-file.js";
-import { journalText } from "../node/journal-text.js";
-import { cutLine, partOf, subjectsOf } from "../node/trace-filter.js";
 import { findTraces, summaryOf } from "../tracing/trace-summary.js";
 import { RecordedNode } from "./recorded-node.js";
 import type { History, Past, PastDoubt, PastMoment, PastQuery } from "./types.js";

@@ -4,12 +4,12 @@ import type { Change, NodeId, TxnId } from "../../../../actors/transaction.js";
 import type { StoreHistory } from "../../../../storage/maintenance/history.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { asAyesError } from "../../../api/errors.js";
+import { targetOf } from "../../../nodes/node-spec.js";
 import { readShape } from "../data-folder/cluster-file.js";
 import { requireFree } from "../data-folder/lock-file.js";
+import { storedSpecsOf } from "../data-folder/specs.js";
+import { Examiner } from "../examiner/examiner.js";
 import { requireCluster } from "../maintenance/folder-checks.js";
-import { Examiner } from "../node/examiner/examiner.js";
-import { targetOf } from "../node/node-spec.js";
-import { storedSpecsOf } from "../node/specs.js";
 
 export type ReadStore = { node: NodeId; past: StoreHistory | undefined; problem: string | undefined };
 

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import type { NodeId } from "../../../../actors/transaction.js";
 import { isFile, readText } from "../../../../storage/guard.js";
 import { AyesError } from "../../../api/errors.js";
+import type { Enrolment } from "../../../nodes/hosts/machine.js";
 import { tryOr } from "../../../support/thrown-values.js";
 import { PARTICIPANT_FILE, SHAPE_FILE, writeBeside } from "../data-folder/cluster-file.js";
-import type { Enrolment } from "../node/hosts/machine.js";
 
 /** Undefined in a new folder. Throws `wrong-cluster` for the folder of a whole cluster, or of another node. */
 export function readEnrolment(folder: string, id: string): Enrolment | undefined {

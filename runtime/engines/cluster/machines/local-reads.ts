@@ -1,10 +1,10 @@
 /** Reads at the one replica of this machine, for clients of its participant: also while the coordinator is gone. */
 
 import type { Cluster } from "../../../api/cluster/cluster.js";
+import { PausableClock, SystemClock } from "../../../nodes/clock.js";
+import type { NodeSpec } from "../../../nodes/node-spec.js";
+import { PortTransport } from "../../../nodes/transport/transport.js";
 import { HotKeys } from "../../hot-keys.js";
-import { PausableClock, SystemClock } from "../node/clock.js";
-import type { NodeSpec } from "../node/node-spec.js";
-import { PortTransport } from "../node/transport/transport.js";
 import { Feed } from "../reads/change-feed.js";
 import { Sharing } from "../reads/sharing.js";
 import { Router } from "../routing/router.js";

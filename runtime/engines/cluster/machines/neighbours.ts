@@ -3,10 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Log } from "../../../api/log.js";
-import type { Certificates } from "../../transport/certificates.js";
-import { dialPatiently, type Line, type LineEvents } from "../../transport/connection.js";
-import type { Enrolment } from "../node/hosts/machine.js";
-import type { Child } from "../supervision/child.js";
+import type { Certificates } from "../../../network/certificates.js";
+import { dialPatiently, type Line, type LineEvents } from "../../../network/connection.js";
+import type { Enrolment } from "../../../nodes/hosts/machine.js";
+import type { Child } from "../../../nodes/supervisor/child.js";
 import type { Switchboard } from "./switchboard.js";
 
 export type NeighbourOptions = {

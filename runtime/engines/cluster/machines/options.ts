@@ -5,11 +5,11 @@ import type { Millis, NodeId, ProtocolName } from "../../../../actors/transactio
 import type { OpenOptions } from "../../../api/cluster/open-options.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
+import { type Certificates, readCertificates } from "../../../network/certificates.js";
+import type { Distance } from "../../../nodes/hosts/distance.js";
 import { endpointOf, requireProof } from "../../../validation/machine-addresses.js";
 import { checkNodeId } from "../../../validation/names.js";
-import { type Certificates, readCertificates } from "../../transport/certificates.js";
 import { MOST_NODES } from "../data-folder/cluster-file.js";
-import type { Distance } from "../node/hosts/distance.js";
 
 /** What a service on two machines is told when it asks for three-phase commit. */
 const UNSAFE =

@@ -3,8 +3,8 @@
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
+import { dialPatiently } from "../../../network/connection.js";
 import { checkNodeId } from "../../../validation/names.js";
-import { dialPatiently } from "../../transport/connection.js";
 
 /** Waits until the participant listens, and calls `failed` after each failed attempt to connect. */
 export async function participantName(at: MachineAddress, failed: (reason: string) => void): Promise<NodeId> {

@@ -2,10 +2,10 @@
 
 import type { OpenOptions } from "../../../api/cluster/open-options.js";
 import type { Shape } from "../../../api/cluster/shape.js";
-import { etcdAddress } from "../../etcd/client/address.js";
-import { EtcdClient } from "../../etcd/client/client.js";
-import type { RegisterPlace } from "../node/node-spec.js";
-import { markOf } from "../node/transport/register-link.js";
+import { etcdAddress } from "../../../network/etcd/address.js";
+import { EtcdClient } from "../../../network/etcd/client.js";
+import type { RegisterPlace } from "../../../nodes/node-spec.js";
+import { markOf } from "../../../nodes/transport/register-link.js";
 
 /** Where it is, if there is one. Throws for what is no address of etcd. */
 export function registerPlace({ register: url, registerCa: ca }: OpenOptions): RegisterPlace | undefined {

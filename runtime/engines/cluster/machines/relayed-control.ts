@@ -1,7 +1,7 @@
 /** The control of a node for a coordinator on another machine: what it asks is passed on, unless it is answered before. */
 
-import type { Line } from "../../transport/connection.js";
-import type { NodeControl, NodeDoubts, NodeReport, RemoteControl } from "../node/control.js";
+import type { Line } from "../../../network/connection.js";
+import type { NodeControl, NodeDoubts, NodeReport, RemoteControl } from "../../../nodes/control.js";
 
 type AskNode = (ask: (node: RemoteControl) => Promise<unknown>) => Promise<unknown>;
 type Answers = { [Name in keyof NodeControl]?: (...asked: Parameters<NodeControl[Name]>) => unknown };

@@ -3,10 +3,10 @@
 import { MessageChannel } from "node:worker_threads";
 import type { Address, NodeId } from "../../../../actors/transaction.js";
 import type { Life } from "../../../api/cluster/tracing.js";
-import type { Line } from "../../transport/connection.js";
-import type { Host } from "../node/hosts/host.js";
-import { isEnvelope } from "../node/transport/message-shape.js";
-import { hearFrom, PortSender } from "../node/transport/port.js";
+import type { Line } from "../../../network/connection.js";
+import type { Host } from "../../../nodes/hosts/host.js";
+import { isEnvelope } from "../../../nodes/transport/message-shape.js";
+import { hearFrom, PortSender } from "../../../nodes/transport/port.js";
 
 export class Switchboard {
   readonly #ports = new Map<Address, PortSender>();

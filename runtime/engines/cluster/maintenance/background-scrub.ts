@@ -6,10 +6,10 @@
 import { vouchFor } from "../../../../storage/lmdb/untouched.js";
 import type { ErrorCode } from "../../../api/error-codes.js";
 import { asAyesError } from "../../../api/errors.js";
-import type { Examiners } from "../node/examiner/examiner.js";
-import { type NodeSpec, targetOf } from "../node/node-spec.js";
-import { requireRoom } from "../node/room-for-copy.js";
-import type { Supervisor } from "../supervision/supervisor.js";
+import { type NodeSpec, targetOf } from "../../../nodes/node-spec.js";
+import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import { requireRoom } from "../data-folder/room-for-copy.js";
+import type { Examiners } from "../examiner/examiner.js";
 
 /** Programs that are soon over need not pay for it. */
 const AFTER_MS = 60_000;

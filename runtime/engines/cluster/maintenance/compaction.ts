@@ -12,11 +12,11 @@ import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { adopt } from "../../../../storage/maintenance/store-draft.js";
 import type { Compacted } from "../../../api/cluster/backups.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
-import { Examiner, type Examiners } from "../node/examiner/examiner.js";
-import { type NodeSpec, targetOf } from "../node/node-spec.js";
-import { requireRoom } from "../node/room-for-copy.js";
-import { storedSpecsOf } from "../node/specs.js";
-import type { Supervisor } from "../supervision/supervisor.js";
+import { type NodeSpec, targetOf } from "../../../nodes/node-spec.js";
+import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import { requireRoom } from "../data-folder/room-for-copy.js";
+import { storedSpecsOf } from "../data-folder/specs.js";
+import { Examiner, type Examiners } from "../examiner/examiner.js";
 import { withLockedFolder } from "./folder-checks.js";
 
 /** The copy, in the folder of the node. One that a crash has left is replaced by the next. */

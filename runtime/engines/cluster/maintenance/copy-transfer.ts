@@ -9,8 +9,8 @@ import type { Copy } from "../../../../storage/maintenance/copy.js";
 import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import { flushFolder } from "../../../../storage/system.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
-import type { Line } from "../../transport/connection.js";
-import { Examiner } from "../node/examiner/examiner.js";
+import type { Line } from "../../../network/connection.js";
+import { Examiner } from "../examiner/examiner.js";
 import { draftOf, place } from "./placement.js";
 
 /** The files of a store. That with its identity comes last: before it, a store cannot be opened. */

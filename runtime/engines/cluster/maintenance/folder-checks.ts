@@ -10,11 +10,11 @@ import { COUNTED } from "../../../../actors/two-phase/vote-count.js";
 import { isFile } from "../../../../storage/guard.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
+import { targetOf } from "../../../nodes/node-spec.js";
 import { PARTICIPANT_FILE, readShape, SHAPE_FILE } from "../data-folder/cluster-file.js";
 import { isDoubtfulCopy, lockFolder } from "../data-folder/lock-file.js";
-import { Examiner } from "../node/examiner/examiner.js";
-import { targetOf } from "../node/node-spec.js";
-import { storedSpecsOf } from "../node/specs.js";
+import { storedSpecsOf } from "../data-folder/specs.js";
+import { Examiner } from "../examiner/examiner.js";
 
 /** Throws `no-cluster`; `wrong-cluster` for the folder of a participant. */
 export function requireCluster(folder: string): void {

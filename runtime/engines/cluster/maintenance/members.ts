@@ -3,11 +3,11 @@
 import type { NodeId } from "../../../../actors/transaction.js";
 import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
+import { ROUTER } from "../../../nodes/node-spec.js";
+import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { describe } from "../../../support/json-shape.js";
 import { checkNode } from "../../../validation/requests.js";
 import { isIrreplaceable, MOST_NODES } from "../data-folder/cluster-file.js";
-import { ROUTER } from "../node/node-spec.js";
-import type { Supervisor } from "../supervision/supervisor.js";
 
 export type Members = Pick<Shape, "coordinators" | "replicas">;
 

@@ -10,12 +10,12 @@ import type { NodeId } from "../../../../actors/transaction.js";
 import type { Added } from "../../../api/cluster/nodes.js";
 import type { MachineAddress } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
+import { dialPatiently } from "../../../network/connection.js";
+import type { Distance } from "../../../nodes/hosts/distance.js";
+import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { requireProof } from "../../../validation/machine-addresses.js";
-import { dialPatiently } from "../../transport/connection.js";
 import { moveReplica } from "../data-folder/cluster-file.js";
-import type { Distance } from "../node/hosts/distance.js";
-import { requireOthers } from "../supervision/serving-replicas.js";
-import type { Supervisor } from "../supervision/supervisor.js";
+import { requireOthers } from "../status/serving-replicas.js";
 import { checkMember } from "./members.js";
 import { type RepairParts, repairAway } from "./repair.js";
 

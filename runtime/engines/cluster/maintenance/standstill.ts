@@ -4,10 +4,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { InDoubt } from "../../../../actors/doubt.js";
 import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
 import { AyesError } from "../../../api/errors.js";
+import type { Child } from "../../../nodes/supervisor/child.js";
+import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import type { Barrier } from "../routing/barrier.js";
-import type { Child } from "../supervision/child.js";
-import { requireOthers } from "../supervision/serving-replicas.js";
-import type { Supervisor } from "../supervision/supervisor.js";
+import { requireOthers } from "../status/serving-replicas.js";
 
 /** How long new transactions wait for others to end. Then they go on, and it is tried again. */
 const REST_WITHIN_MS = 2000;

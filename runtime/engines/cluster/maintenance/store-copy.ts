@@ -5,9 +5,9 @@ import type { Identity } from "../../../../storage/guard.js";
 import type { Copied, Copy } from "../../../../storage/maintenance/copy.js";
 import type { Task } from "../../../api/cluster/repair.js";
 import { AyesError, asAyesError } from "../../../api/errors.js";
-import type { Examiner, Examiners } from "../node/examiner/examiner.js";
-import { openServing } from "../supervision/serving-replicas.js";
-import type { Supervisor } from "../supervision/supervisor.js";
+import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import type { Examiner, Examiners } from "../examiner/examiner.js";
+import { openServing } from "../status/serving-replicas.js";
 
 export type StoreCopyOptions = {
   /** Where the copy is made. */

@@ -8,12 +8,12 @@ import type { Target } from "../../../../storage/maintenance/snapshot.js";
 import type { NodeVerdict, Task, Verification } from "../../../api/cluster/repair.js";
 import { asAyesError } from "../../../api/errors.js";
 import { shownEntry, shownText } from "../../../encoding/user-keys.js";
+import { type NodeSpec, targetOf } from "../../../nodes/node-spec.js";
+import type { ContentStatus } from "../../../nodes/state/node-contents.js";
 import { readShape } from "../data-folder/cluster-file.js";
-import type { ContentExamination, FlawedContent } from "../node/content-examination.js";
-import { Examiner } from "../node/examiner/examiner.js";
-import type { ContentStatus } from "../node/node-contents.js";
-import { type NodeSpec, targetOf } from "../node/node-spec.js";
-import { storedSpecsOf } from "../node/specs.js";
+import { storedSpecsOf } from "../data-folder/specs.js";
+import type { ContentExamination, FlawedContent } from "../examiner/content-examination.js";
+import { Examiner } from "../examiner/examiner.js";
 import {
   ADVICE_FOR_RIGHTS,
   adviceFor,
@@ -21,7 +21,7 @@ import {
   adviceForCoordinator,
   adviceForFiles,
   adviceForOdd,
-} from "../supervision/advice.js";
+} from "../status/advice.js";
 import { readRules } from "../validators/validators.js";
 import { behindIn, type UpSet } from "./completeness.js";
 import { withLockedFolder } from "./folder-checks.js";

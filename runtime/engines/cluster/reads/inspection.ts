@@ -6,10 +6,10 @@ import type { LockStatus } from "../../../api/cluster/status.js";
 import { AyesError } from "../../../api/errors.js";
 import type { Key } from "../../../api/operations.js";
 import { shownKey, shownLocks, shownRange, shownRecord } from "../../../encoding/user-keys.js";
+import type { Host } from "../../../nodes/hosts/host.js";
+import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { checkPrefix } from "../../../validation/keys.js";
 import { checkLimit, checkNode } from "../../../validation/requests.js";
-import type { Host } from "../node/hosts/host.js";
-import type { Supervisor } from "../supervision/supervisor.js";
 
 export class Inspection {
   readonly #supervisor: Supervisor;

@@ -6,7 +6,7 @@
  *
  * 1. A replica raises the counts of the keys that it promises before its promise leaves, and lowers them after the
  *    commit that concludes is on disk and can be read. In between it raises the count of changes. The only replica, which
- *    promises nothing, raises them before that commit. (`runtime/engines/cluster/node/loop.ts`)
+ *    promises nothing, raises them before that commit. (`runtime/nodes/loop.ts`)
  * 2. A look takes the count of changes, reads everything from one moment of the data that is not older than that, then
  *    finds the counts of its keys at zero, then finds the count of changes as it was.
  * 3. The moment of the answer is that at which the first of these zeros was found. Take any transaction that writes one
@@ -26,8 +26,8 @@ import { type Seen, see } from "../../../../actors/readers.js";
 import type { Key, NodeId, Position } from "../../../../actors/transaction.js";
 import { SnapshotOvertaken } from "../../../../storage/lmdb/page-reader.js";
 import { StoreReader } from "../../../../storage/reader.js";
+import { placeOf, Signals } from "../../../nodes/state/signals.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
-import { placeOf, Signals } from "../node/signals.js";
 
 export type Readable = { node: NodeId; folder: string; signals: SharedArrayBuffer };
 

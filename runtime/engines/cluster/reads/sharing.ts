@@ -11,11 +11,11 @@ import { AyesError, asAyesError, type Why } from "../../../api/errors.js";
 import type { Key } from "../../../api/operations.js";
 import type { ReadOptions, Snapshot, SnapshotQuery } from "../../../api/reads.js";
 import type { ReadAnswer } from "../../../encoding/results.js";
+import type { StartHost } from "../../../nodes/hosts/host.js";
+import { Signals } from "../../../nodes/state/signals.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
 import { checkScan, checkSnapshot, snapshotOf } from "../../../validation/reads.js";
 import { checkReadOptions } from "../../../validation/requests.js";
-import type { StartHost } from "../node/hosts/host.js";
-import { Signals } from "../node/signals.js";
 import { DirectReads } from "./direct-reads.js";
 import type { Readable } from "./replica-view.js";
 

@@ -7,9 +7,9 @@ import type { Key, Millis, NodeId, TxnId, Why } from "../../../../actors/transac
 import { jointOf, standingOf } from "../../../../actors/two-phase/vote-count.js";
 import type { Result } from "../../../api/operations.js";
 import { newId } from "../../../encoding/ids.js";
+import type { Clock } from "../../../nodes/clock.js";
 import { Bounded } from "../../../support/bounded-map.js";
 import type { Commits, Ending } from "../key-queues/additions.js";
-import type { Clock } from "../node/clock.js";
 import type { Demand, RouterOptions } from "./router.js";
 import type { End, VoteCounter } from "./vote-counter.js";
 

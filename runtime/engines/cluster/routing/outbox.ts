@@ -5,7 +5,7 @@
 
 import type { Message } from "../../../../actors/message.js";
 import type { NodeId } from "../../../../actors/transaction.js";
-import type { Transport } from "../node/transport/transport.js";
+import type { Transport } from "../../../nodes/transport/transport.js";
 
 export type OutboxOptions = { address: string; epoch: number; transport: Transport };
 

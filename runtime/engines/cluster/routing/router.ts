@@ -25,12 +25,12 @@ import {
   refuse,
   resultOf,
 } from "../../../encoding/results.js";
+import type { Clock } from "../../../nodes/clock.js";
+import { DiskLag } from "../../../nodes/state/slow-disks.js";
+import type { Transport } from "../../../nodes/transport/transport.js";
 import type { ReadQuestion } from "../../../validation/reads.js";
 import type { HotKeys } from "../../hot-keys.js";
 import { AdditionLine } from "../key-queues/additions.js";
-import type { Clock } from "../node/clock.js";
-import { DiskLag } from "../node/slow-disks.js";
-import type { Transport } from "../node/transport/transport.js";
 import { Coordinators } from "./coordinators.js";
 import { type AskTerms, type Joinable, jointCommits } from "./joint-commits.js";
 import type { StoreClaims } from "./last-resource-decisions.js";

@@ -16,7 +16,7 @@ import {
   requestOf,
 } from "../../../../actors/two-phase/vote-count.js";
 import { Buckets } from "../../../diagnostics/histogram.js";
-import type { Clock } from "../node/clock.js";
+import type { Clock } from "../../../nodes/clock.js";
 
 /** How a transaction ended; undefined if nobody has said so in time. Where a store decides, a commit says only that all have promised. */
 export type End = (Pick<OutcomeReport, "standing" | "refused"> & Pick<VoteReport, "unfit">) | undefined;

@@ -5,9 +5,9 @@ import { type LogRecord, wayOf } from "../../../../actors/record.js";
 import type { Key, Millis, NodeId, Outcome, ProtocolName, TxnId, Way, Why } from "../../../../actors/transaction.js";
 import type { Step, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
 import { isTurnedAway, shownLocks, shownWhy } from "../../../encoding/user-keys.js";
+import { cutLine } from "../../../nodes/instrumentation/trace-filter.js";
 import { isStoreLane } from "../../../participants/recovery/reports.js";
 import { checkTraceQuery, fitsTraceQuery } from "../../../validation/traces.js";
-import { cutLine } from "../node/trace-filter.js";
 import { titleOf } from "./trace-title.js";
 
 type Findings = {

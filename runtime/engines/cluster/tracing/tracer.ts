@@ -5,7 +5,7 @@ import type { JournalLine } from "../../../api/cluster/journal.js";
 import type { Heading, RecordingEntry, StandpointEntry } from "../../../api/cluster/recording.js";
 import type { Life, Trace, TraceEvent, TraceQuery, TraceSummary, Tracing } from "../../../api/cluster/tracing.js";
 import { AyesError } from "../../../api/errors.js";
-import { isAmong, type TraceFilter } from "../node/trace-filter.js";
+import { isAmong, type TraceFilter } from "../../../nodes/instrumentation/trace-filter.js";
 import { TraceBook, type TraceBookOptions } from "./trace-book.js";
 
 export type TracerOptions = TraceBookOptions & {

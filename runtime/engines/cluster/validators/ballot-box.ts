@@ -11,11 +11,11 @@ import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
 import { type Validator, validatorText } from "../../../../actors/validator.js";
 import type { Ballot, Cast } from "../../../api/cluster/ballots.js";
 import { AyesError } from "../../../api/errors.js";
+import { type Clock, dateBy } from "../../../nodes/clock.js";
 import { Bounded } from "../../../support/bounded-map.js";
 import { checkFlag, checkReason } from "../../../validation/requests.js";
 import { checkId } from "../../../validation/transactions.js";
 import { checkVoter } from "../../../validation/validators.js";
-import { type Clock, dateBy } from "../node/clock.js";
 import { proposalOf } from "./proposal.js";
 
 export type BallotBoxOptions = {

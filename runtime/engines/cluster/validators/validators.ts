@@ -10,12 +10,12 @@ import type { Shape } from "../../../api/cluster/shape.js";
 import { AyesError } from "../../../api/errors.js";
 import { LIMITS } from "../../../api/limits.js";
 import type { ValidatorFunction } from "../../../api/operations.js";
+import type { Clock } from "../../../nodes/clock.js";
+import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
 import { describe } from "../../../support/json-shape.js";
 import { messageOf, truncate } from "../../../support/thrown-values.js";
 import { checkRule, checkVoter } from "../../../validation/validators.js";
 import { writeBeside } from "../data-folder/cluster-file.js";
-import type { Clock } from "../node/clock.js";
-import type { Supervisor } from "../supervision/supervisor.js";
 import { BallotBox } from "./ballot-box.js";
 import { proposalOf } from "./proposal.js";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Damage, Detour } from "../../../../cli/prove/torture/proxy.js";
 import { until } from "../../../../cli/terminal/polling.js";
-import { SocketTransport } from "../../../../runtime/engines/cluster/node/transport/socket.js";
+import { SocketTransport } from "../../../../runtime/nodes/transport/socket.js";
 import { envelope, Inbox } from "../../../contract/links.js";
 import { type Exchange, transportContract } from "../../../contract/transport.js";
 import { temporaryFolder } from "../../../storage/folder.js";

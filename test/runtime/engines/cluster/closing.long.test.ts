@@ -7,7 +7,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { historyOfFolder } from "../../../../runtime/engines/cluster/history/folder-history.js";
 import { t } from "../../../tap.js";
-import { holds } from "./supervision/steps.js";
+import { holds } from "../../nodes/supervisor/steps.js";
 
 const root = mkdtempSync(join(tmpdir(), "ayes-closing-"));
 t.teardown(() => rmSync(root, { recursive: true, force: true }));

@@ -3,8 +3,8 @@
 import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { t } from "../../../tap.js";
+import { holds, letGo } from "../../nodes/supervisor/steps.js";
 import { type Exposed, readExposition, sumOf } from "./exposed.js";
-import { holds, letGo } from "./supervision/steps.js";
 import { COMMITTED } from "./validators/ruled-cluster.js";
 
 const COMMITS = 7;

@@ -2,8 +2,8 @@
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { etcdAddress } from "../../../../runtime/engines/etcd/client/address.js";
-import { EtcdClient } from "../../../../runtime/engines/etcd/client/client.js";
+import { etcdAddress } from "../../../../runtime/network/etcd/address.js";
+import { EtcdClient } from "../../../../runtime/network/etcd/client.js";
 import { newAuthority, serverCertificate } from "../../../contract/certificates.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { t } from "../../../tap.js";

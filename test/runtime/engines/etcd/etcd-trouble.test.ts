@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../../cli/terminal/polling.js";
 import { connect, type EtcdUrl } from "../../../../runtime/client.js";
-import { EtcdClient } from "../../../../runtime/engines/etcd/client/client.js";
+import { EtcdClient } from "../../../../runtime/network/etcd/client.js";
 import { EtcdProxy, TROUBLES } from "../../../servers/etcd-proxy.js";
 import { EtcdServer, NO_ETCD } from "../../../servers/etcd-server.js";
 import { temporaryFolder } from "../../../storage/folder.js";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { until } from "../../../../cli/terminal/polling.js";
-import { encodeFrame, FRAME_LIMIT_BYTES } from "../../../../runtime/engines/transport/frames.js";
+import { encodeFrame, FRAME_LIMIT_BYTES } from "../../../../runtime/network/frames.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { type Test, t } from "../../../tap.js";
 import { linked, rawLink, startLinks } from "./link-session.js";

@@ -7,7 +7,7 @@ import { until } from "../../../../cli/terminal/polling.js";
 import { open } from "../../../../runtime/client.js";
 import { connectLink } from "../../../../runtime/connect-link.js";
 import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
-import { encodeFrame } from "../../../../runtime/engines/transport/frames.js";
+import { encodeFrame } from "../../../../runtime/network/frames.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { contains, t } from "../../../tap.js";
 import { hasNoticed, linked, linkedThroughProxy, passing, rawLink, startLinks } from "./link-session.js";

@@ -7,7 +7,7 @@ import type { Cluster } from "../../../../runtime/api/cluster/cluster.js";
 import type { AyesError } from "../../../../runtime/api/errors.js";
 import { open } from "../../../../runtime/client.js";
 import { connectLink } from "../../../../runtime/connect-link.js";
-import { FrameReader } from "../../../../runtime/engines/transport/frames.js";
+import { FrameReader } from "../../../../runtime/network/frames.js";
 import { type Serving, serve } from "../../../../runtime/server/http/server.js";
 import { FaultProxy } from "../../../servers/fault-proxy.js";
 import { type Test, t } from "../../../tap.js";

@@ -2,7 +2,7 @@
 
 import { request } from "node:http";
 import { LINK_VERSION } from "../../../../runtime/engines/remote/wire-format.js";
-import { encodeFrame } from "../../../../runtime/engines/transport/frames.js";
+import { encodeFrame } from "../../../../runtime/network/frames.js";
 import { serve } from "../../../../runtime/server/http/server.js";
 import { t } from "../../../tap.js";
 import { linked, passing, rawLink, startLinks } from "./link-session.js";

@@ -10,7 +10,7 @@ import type { Validator } from "../../../../../actors/validator.js";
 import type { RowPage } from "../../../../../storage/maintenance/settled-snapshot.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
 import { AyesError } from "../../../../api/errors.js";
-import { encodeFrame, FrameReader } from "../../../transport/frames.js";
+import { encodeFrame, FrameReader } from "../../../../network/frames.js";
 
 /** Raised when an older program could not restore a newer backup. */
 export const BACKUP_FORMAT = 1;

@@ -3,10 +3,10 @@
 import type { Compacted, Keeping } from "../../../../api/cluster/backups.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
 import { Semaphore } from "../../../../async/semaphore.js";
-import type { Examiners } from "../../node/examiner/examiner.js";
-import type { Tasks } from "../../node/tasks.js";
-import { waitUntilServing } from "../../supervision/serving-replicas.js";
-import type { Supervisor } from "../../supervision/supervisor.js";
+import type { Supervisor } from "../../../../nodes/supervisor/supervisor.js";
+import type { Examiners } from "../../examiner/examiner.js";
+import { waitUntilServing } from "../../status/serving-replicas.js";
+import type { Tasks } from "../../tasks.js";
 import { compactNode, oneByOne } from "../compaction.js";
 import { backupOf } from "./backup.js";
 import { BackupWriter } from "./backup-format.js";

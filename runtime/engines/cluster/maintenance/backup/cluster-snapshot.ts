@@ -15,9 +15,9 @@ import type { LogEvidence } from "../../../../../actors/doubt.js";
 import type { NodeId, Outcome, Position, TxnId } from "../../../../../actors/transaction.js";
 import type { Shape } from "../../../../api/cluster/shape.js";
 import { AyesError, asAyesError } from "../../../../api/errors.js";
-import type { Examiner, Examiners } from "../../node/examiner/examiner.js";
-import { openServing, requireServing } from "../../supervision/serving-replicas.js";
-import type { Supervisor } from "../../supervision/supervisor.js";
+import type { Supervisor } from "../../../../nodes/supervisor/supervisor.js";
+import type { Examiner, Examiners } from "../../examiner/examiner.js";
+import { openServing, requireServing } from "../../status/serving-replicas.js";
 
 export type MomentParts = { shape: Shape; supervisor: Supervisor; contents: KeptContents; examiners: Examiners };
 

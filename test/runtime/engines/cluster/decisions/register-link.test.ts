@@ -3,8 +3,8 @@
 import type { Claim, Message } from "../../../../../actors/message.js";
 import { REGISTER } from "../../../../../actors/two-phase/register.js";
 import { until } from "../../../../../cli/terminal/polling.js";
-import { markOf, RegisterLink } from "../../../../../runtime/engines/cluster/node/transport/register-link.js";
-import { PortTransport } from "../../../../../runtime/engines/cluster/node/transport/transport.js";
+import { markOf, RegisterLink } from "../../../../../runtime/nodes/transport/register-link.js";
+import { PortTransport } from "../../../../../runtime/nodes/transport/transport.js";
 import { EtcdServer, NO_ETCD } from "../../../../servers/etcd-server.js";
 import { t } from "../../../../tap.js";
 

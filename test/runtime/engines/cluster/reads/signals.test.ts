@@ -1,7 +1,7 @@
 /** What a replica shows the other threads of its program is never ahead of what they can read. */
 
 import type { LogRecord } from "../../../../../actors/record.js";
-import { placeOf, Signals, SignalWriter } from "../../../../../runtime/engines/cluster/node/signals.js";
+import { placeOf, Signals, SignalWriter } from "../../../../../runtime/nodes/state/signals.js";
 import { concluded, prepared, put } from "../../../../contract/records.js";
 import { t } from "../../../../tap.js";
 

@@ -3,8 +3,8 @@
 import { until } from "../../../../../cli/terminal/polling.js";
 import type { TraceEvent } from "../../../../../runtime/api/cluster/tracing.js";
 import { connect, open } from "../../../../../runtime/client.js";
-import { filtered, isAmong, type TraceFilter } from "../../../../../runtime/engines/cluster/node/trace-filter.js";
 import { Tracer } from "../../../../../runtime/engines/cluster/tracing/tracer.js";
+import { filtered, isAmong, type TraceFilter } from "../../../../../runtime/nodes/instrumentation/trace-filter.js";
 import { serve } from "../../../../../runtime/server/http/server.js";
 import { t } from "../../../../tap.js";
 

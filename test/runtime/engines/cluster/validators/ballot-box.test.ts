@@ -1,8 +1,8 @@
 /** A box of ballots tells nodes what a person answered, and people the time of the day. */
 
 import type { Consider, VerdictReport } from "../../../../../actors/message.js";
-import { PausableClock, SystemClock } from "../../../../../runtime/engines/cluster/node/clock.js";
 import { BallotBox } from "../../../../../runtime/engines/cluster/validators/ballot-box.js";
+import { PausableClock, SystemClock } from "../../../../../runtime/nodes/clock.js";
 import { t } from "../../../../tap.js";
 
 const HELD_MS = 30_000;

@@ -1,0 +1,232 @@
+/** Examines stores through processes of their own, so that a damaged page is an answer and not the end of the program. */
+
+import { fork } from "node:child_process";
+import type { Key, NodeId, TxnId } from "../../../../actors/transaction.js";
+import { unpacked } from "../../../../storage/codec.js";
+import type { Copy } from "../../../../storage/maintenance/copy.js";
+import type { StoreHistory, Wanted } from "../../../../storage/maintenance/history.js";
+import type { Target } from "../../../../storage/maintenance/snapshot.js";
+import { AyesError, asAyesError } from "../../../api/errors.js";
+import { deferred } from "../../../async/deferred.js";
+import { type NodeSpec, targetOf } from "../../../nodes/node-spec.js";
+import { childFlags, crashOf, hasAnyField, nodeEnvironment } from "../../../support/child-programs.js";
+import { programOf } from "../../../support/entry-files.js";
+import { storedSpecsOf } from "../data-folder/specs.js";
+import type { Answers, ExaminerMessage, Order } from "./examiner-entry.js";
+
+const ENTRY = new URL("./examiner-entry.js", import.meta.url);
+
+type Waiting = { onProgress(done: number): void; resolve(answer: unknown): void; reject(error: AyesError): void };
+
+export type ExaminerEvents = {
+  hear(message: ExaminerMessage): void;
+  fail(error: AyesError): void;
+  exit(error: AyesError): void;
+};
+/** The way to an examiner. `isIdle`: no call is under way. */
+export type ExaminerChannel = { send(order: Order): void; close(isIdle: boolean): void };
+export type StartExaminer = (events: ExaminerEvents) => ExaminerChannel;
+
+/** Starts an examiner in a process of this machine. */
+export const examineHere: StartExaminer = ({ hear, fail, exit }) => {
+  let folder = "";
+  const child = fork(programOf(ENTRY), [], {
+    execArgv: childFlags(),
+    env: nodeEnvironment(),
+    serialization: "advanced",
+    // LMDB writes why it ends the process. `reasonOf` says it in plainer words.
+    stdio: ["ignore", "ignore", "ignore", "ipc"],
+  });
+  child.on("message", (message: ExaminerMessage) => {
+    if (hasAnyField(message, "ready", "progress", "done", "failed")) hear(message);
+  });
+  child.on("error", (error) => fail(new AyesError("storage-failed", error.message)));
+  child.on("exit", (code, signal) => exit(reasonOf(folder, code, signal)));
+  return {
+    send: (order) => {
+      if ("open" in order) folder = order.open.folder;
+      child.send(order);
+    },
+    close: (isIdle) => {
+      if (isIdle && child.connected) child.disconnect();
+      else child.kill("SIGKILL");
+    },
+  };
+};
+
+function reasonOf(folder: string, code: number | null, signal: NodeJS.Signals | null): AyesError {
+  const crash = crashOf(code, signal);
+  if (crash) {
+    const detail = `the storage in ${folder} has a damaged page: the process that read it crashed with ${crash}`;
+    return new AyesError("damaged-store", detail);
+  }
+  return new AyesError(
+    "storage-failed",
+    `the process that was checking ${folder} ended unexpectedly (${signal ?? `exit code ${code}`})`,
+  );
+}
+
+export class Examiner {
+  readonly #ready = deferred();
+  readonly #ended = deferred();
+  /** Resolves when the process runs, or has ended. */
+  readonly ready: Promise<void> = this.#ready.promise;
+  readonly ended: Promise<void> = this.#ended.promise;
+  readonly #channel: ExaminerChannel;
+  #waiting: Waiting | undefined;
+  #over: AyesError | undefined;
+
+  constructor(start: StartExaminer = examineHere) {
+    this.#channel = start({
+      hear: (message) => this.#hear(message),
+      fail: (error) => this.#end(error),
+      exit: (error) => {
+        this.#end(error);
+        this.#ended.resolve();
+      },
+    });
+  }
+
+  /** Opens a snapshot in place of the last one. Rejects with what is wrong with the store as a whole. */
+  open(target: Target): Promise<Answers["open"]> {
+    return this.#ask({ open: target }) as Promise<Answers["open"]>;
+  }
+
+  /** `yields`: leaves the processors to others. */
+  examine(onRows: (rows: number) => void = () => undefined, yields = false): Promise<Answers["examine"]> {
+    return this.#ask({ examine: true, yields }, onRows) as Promise<Answers["examine"]>;
+  }
+
+  entries(parts: number[]): Promise<Answers["entries"]> {
+    return this.#ask({ entries: parts }) as Promise<Answers["entries"]>;
+  }
+
+  /** The position at which each key was changed last; 0 where the store does not know. */
+  latest(keys: Key[]): Promise<Answers["latest"]> {
+    return this.#ask({ latest: keys }) as Promise<Answers["latest"]>;
+  }
+
+  async past(wanted: Wanted): Promise<StoreHistory> {
+    return unpacked((await this.#ask({ past: wanted })) as Answers["past"]) as StoreHistory;
+  }
+
+  copy(copy: Copy, onRows: (rows: number) => void): Promise<Answers["copy"]> {
+    return this.#ask({ copy }, onRows) as Promise<Answers["copy"]>;
+  }
+
+  compact(folder: string): Promise<Answers["compact"]> {
+    return this.#ask({ compact: folder }) as Promise<Answers["compact"]>;
+  }
+
+  promised(): Promise<Answers["promised"]> {
+    return this.#ask({ promised: true }) as Promise<Answers["promised"]>;
+  }
+
+  /** The next page of data, until there is none. To be called after `promised`. */
+  settled(committed: TxnId[]): Promise<Answers["settled"]> {
+    return this.#ask({ settled: committed }) as Promise<Answers["settled"]>;
+  }
+
+  /** To be called after `promised`. */
+  remembered(committed: TxnId[]): Promise<Answers["remembered"]> {
+    return this.#ask({ remembered: committed }) as Promise<Answers["remembered"]>;
+  }
+
+  renew(copy: Copy, onRows: (rows: number) => void): Promise<Answers["renew"]> {
+    return this.#ask({ renew: copy }, onRows) as Promise<Answers["renew"]>;
+  }
+
+  needed(): Promise<Answers["needed"]> {
+    return this.#ask({ needed: true }) as Promise<Answers["needed"]>;
+  }
+
+  contents(promised: Key[], onBytes: (bytes: number) => void): Promise<Answers["contents"]> {
+    return this.#ask({ contents: { promised } }, onBytes) as Promise<Answers["contents"]>;
+  }
+
+  /** Runs `work`, and then ends the process. */
+  closeAfter<T>(work: (examiner: Examiner) => Promise<T>): Promise<T> {
+    return work(this).finally(() => this.close());
+  }
+
+  /** Ends the process. The call that is under way rejects with `closed`. */
+  close(): void {
+    const idle = this.#waiting === undefined;
+    this.#end(new AyesError("closed", "the storage check was cancelled"));
+    this.#channel.close(idle);
+  }
+
+  #ask(order: Order, onProgress: (done: number) => void = () => undefined): Promise<unknown> {
+    if (this.#over) return Promise.reject(this.#over);
+    return new Promise((resolve, reject) => {
+      this.#waiting = { onProgress, resolve, reject };
+      this.#channel.send(order);
+    });
+  }
+
+  #hear(message: ExaminerMessage): void {
+    if ("ready" in message) return this.#ready.resolve();
+    const waiting = this.#waiting;
+    if (!waiting) return;
+    if ("progress" in message) return waiting.onProgress(message.progress);
+    this.#waiting = undefined;
+    if ("done" in message) waiting.resolve(message.done);
+    else waiting.reject(new AyesError(message.failed.code, message.failed.message));
+  }
+
+  #end(error: AyesError): void {
+    this.#over ??= error;
+    this.#ready.resolve();
+    this.#waiting?.reject(this.#over);
+    this.#waiting = undefined;
+  }
+}
+
+/** The examiners of one cluster, which end with it. */
+export class Examiners {
+  readonly #running = new Set<Examiner>();
+  #isClosed = false;
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Throws `closed` after `close`. */
+  start(how?: StartExaminer): Examiner {
+    if (this.#isClosed) throw new AyesError("closed");
+    const examiner = new Examiner(how);
+    this.#running.add(examiner);
+    void examiner.ended.then(() => this.#running.delete(examiner));
+    return examiner;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const examiner of this.#running) examiner.close();
+    await Promise.all([...this.#running].map(({ ended }) => ended));
+  }
+}
+
+/** A node's store, and why it cannot be opened, if so. */
+export type Opened = { node: NodeId; problem: AyesError | undefined };
+
+/**
+ * Tries to open all stores of a folder that is not in use, each in a process of its own. Rejects when the description
+ * of the cluster is damaged or of another version.
+ */
+export function storesThatOpen(folder: string): Promise<Opened[]> {
+  return Promise.all(storedSpecsOf(folder).map(attempt));
+}
+
+async function attempt(spec: NodeSpec): Promise<Opened> {
+  const examiner = new Examiner();
+  try {
+    await examiner.ready;
+    await examiner.open(targetOf(spec));
+    return { node: spec.self, problem: undefined };
+  } catch (error) {
+    return { node: spec.self, problem: asAyesError(error) };
+  } finally {
+    examiner.close();
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * Finds the replicas that have all data: only theirs may be copied, or count as right. With membership `all` that
+ * is every one that is up. In an up-set, one that catches up lacks what was committed while it was away.
+ */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { MembershipStatus } from "../../../../actors/membership/view.js";
+import type { NodeId } from "../../../../actors/transaction.js";
+import { AyesError } from "../../../api/errors.js";
+import type { NodeReport } from "../../../nodes/control.js";
+import { targetOf } from "../../../nodes/node-spec.js";
+import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
+import type { Supervisor } from "../../../nodes/supervisor/supervisor.js";
+import type { Examiner } from "../examiner/examiner.js";
+
+/** Finds the `nodes` that have all data, in their order. */
+export async function servingOf(nodes: readonly NodeId[], supervisor: Supervisor): Promise<NodeId[]> {
+  const lives = await Promise.all(nodes.map((node) => servingLife(supervisor.child(node))));
+  return nodes.filter((_, index) => lives[index] !== undefined);
+}
+
+/** Finds the `replicas` that have all data. Rejects with `unavailable`, and what each lacks, when there is none. */
+export async function requireServing(replicas: readonly NodeId[], supervisor: Supervisor): Promise<NodeId[]> {
+  const serving = await servingOf(replicas, supervisor);
+  if (serving.length > 0) return serving;
+  throw new AyesError("unavailable", `no running replica has all the data: ${await lacksOf(replicas, supervisor)}`);
+}
+
+/**
+ * The replicas that hold the data when one is gone. Rejects with `unavailable`, and what the others lack, when there is
+ * none.
+ */
+export async function requireOthers(
+  node: NodeId,
+  replicas: readonly NodeId[],
+  supervisor: Supervisor,
+): Promise<NodeId[]> {
+  const others = replicas.filter((other) => other !== node);
+  const serving = await servingOf(others, supervisor);
+  if (serving.length > 0) return serving;
+  const why = others.length === 0 ? "" : ` (${await lacksOf(others, supervisor)})`;
+  const detail = `no running replica other than ${node} has all the data${why}. Nothing was changed`;
+  throw new AyesError("unavailable", detail, { node });
+}
+
+/**
+ * Opens the data of a replica to be copied. Rejects with `unavailable` unless the replica served all the while: one
+ * that was back in between could be half of a copy itself.
+ */
+export async function openServing(
+  node: NodeId,
+  examiner: Examiner,
+  supervisor: Supervisor,
+): Promise<Awaited<ReturnType<Examiner["open"]>>> {
+  const before = await servingLife(supervisor.child(node));
+  const opened = await examiner.open(targetOf(supervisor.child(node).spec));
+  const after = await servingLife(supervisor.child(node));
+  if (before !== undefined && before === after) return opened;
+  throw new AyesError("unavailable", `${node} does not have all the data at the moment`, { node });
+}
+
+/** Why a replica does not serve, in words; nothing when it does. */
+export async function lackOf(node: NodeId, supervisor: Supervisor): Promise<string | undefined> {
+  const child = supervisor.child(node);
+  const report = await reportOf(child);
+  if (!report) return `${node} is ${child.state === "up" ? "not responding" : child.state}`;
+  const { membership } = report;
+  return membership?.serves === false ? `${node} is catching up: ${waitText(membership)}` : undefined;
+}
+
+/** Explains what a replica that catches up waits for. */
+export function waitText({ waitingFor }: Pick<MembershipStatus, "waitingFor">): string {
+  const names = waitingFor.join(", ");
+  return names
+    ? `it is waiting for ${names}, which may have failed last and so may have newer data`
+    : "it is copying data from another replica";
+}
+
+/** Whether a replica with this report has all data. */
+export function isServing(report: Pick<NodeReport, "membership"> | undefined): boolean {
+  return report !== undefined && report.membership?.serves !== false;
+}
+
+/** The incarnation in which a replica serves; undefined if it does not. */
+async function servingLife(child: Child): Promise<number | undefined> {
+  const { epoch } = child;
+  return isServing(await reportOf(child)) ? epoch : undefined;
+}
+
+async function lacksOf(nodes: readonly NodeId[], supervisor: Supervisor): Promise<string> {
+  return (await Promise.all(nodes.map((node) => lackOf(node, supervisor)))).filter(Boolean).join("; ");
+}
+
+function reportOf(child: Child): Promise<NodeReport | undefined> {
+  return callIfUp(child, (control) => control.inspect(true));
+}
+
+const LOOK_EVERY_MS = 20;
+
+/**
+ * Waits until the replicas of an up-set have agreed which of them serve. Resolves when every node that is up serves or
+ * waits for a person, or when the time is over: a group that lacks the last replica to fail waits for it, and `status`
+ * says so.
+ */
+export async function waitUntilServing(supervisor: Supervisor, withinMs: number): Promise<void> {
+  for (const end = performance.now() + withinMs; performance.now() < end; await sleep(LOOK_EVERY_MS)) {
+    const children = supervisor.children();
+    const away = children.filter(({ state }) => state === "held" || state === "gave-up").map(({ spec }) => spec.self);
+    const mayCome = await Promise.all(children.map((child) => mayComeToServe(child, away)));
+    if (!mayCome.includes(true)) return;
+  }
+}
+
+/** Whether a node catches up, and needs no person for that. */
+async function mayComeToServe(child: Child, away: readonly string[]): Promise<boolean> {
+  const report = await reportOf(child);
+  const { serves = true, waitingFor = [] } = report?.membership ?? {};
+  return !serves && !waitingFor.some((node) => away.includes(node));
+}

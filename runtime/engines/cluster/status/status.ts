@@ -1,0 +1,116 @@
+/** The status of a running cluster: its nodes, and every transaction in doubt with the nodes that it waits for. */
+
+import type { InDoubt } from "../../../../actors/doubt.js";
+import { ALWAYS } from "../../../../actors/validator.js";
+import type { Shape } from "../../../api/cluster/shape.js";
+import type { NodeStatus, Status } from "../../../api/cluster/status.js";
+import { LOST_DATA } from "../../../api/error-codes.js";
+import type { InDoubtStatus } from "../../../api/operations.js";
+import { shownLocks } from "../../../encoding/user-keys.js";
+import { ANSWER_MS, type NodeReport } from "../../../nodes/control.js";
+import type { Host } from "../../../nodes/hosts/host.js";
+import { type Child, callIfUp } from "../../../nodes/supervisor/child.js";
+import { isIrreplaceable, roleOf } from "../data-folder/cluster-file.js";
+import { ADVICE_FOR_RIGHTS, adviceFor, adviceForCoordinator } from "./advice.js";
+import { isServing, waitText } from "./serving-replicas.js";
+
+/** Asks every node that is up. One that does not answer has no details, nor has any with `isBrief`. */
+export async function statusOf(
+  children: readonly Child[],
+  shape: Shape,
+  isPaused: (host: Host) => boolean,
+  isBrief = false,
+): Promise<Pick<Status, "nodes" | "inDoubt" | "forced" | "leader">> {
+  const paused = children.map(({ host }) => host !== undefined && isPaused(host));
+  const reports = await Promise.all(
+    children.map((child, index) => (paused[index] ? undefined : inspect(child, isBrief))),
+  );
+  const nodes = children.map((child, index) => ({
+    ...nodeStatus(child, reports[index], shape),
+    ...nextFor(child, reports[index], { children, reports, shape }),
+    ...(paused[index] && {
+      state: "silent" as const,
+      reason: "it is paused (SIGSTOP)",
+      next: `resume ${child.spec.self}`,
+    }),
+  }));
+  const known = children.flatMap((child, index) =>
+    (reports[index]?.inDoubt ?? []).map((open) => ({ ...open, node: child.spec.self })),
+  );
+  const leader = reports.map((report) => report?.membership?.leader).find((node) => node !== undefined);
+  const forced = children.flatMap((child, index) =>
+    (reports[index]?.forced ?? []).map((order) => ({ ...order, node: child.spec.self })),
+  );
+  const found = { inDoubt: inDoubtStatus(known, Date.now()), ...(forced.length > 0 && { forced }) };
+  return { nodes, ...found, ...(leader !== undefined && { leader }) };
+}
+
+function inspect(child: Child, isBrief: boolean): Promise<NodeReport | undefined> {
+  return callIfUp(child, (control) => control.inspect(isBrief), ANSWER_MS);
+}
+
+function nodeStatus(child: Child, report: NodeReport | undefined, shape: Shape): NodeStatus {
+  const { spec, host, epoch, restarts, armed } = child;
+  const validator = report?.validator ?? spec.validator ?? ALWAYS;
+  return {
+    id: spec.self,
+    role: roleOf(spec.self, shape),
+    host: spec.machine !== undefined ? "machine" : spec.sockets === "" ? "thread" : "process",
+    pid: host?.pid,
+    epoch,
+    restarts,
+    ...stateOf(child, report),
+    ...(armed && armed.host === host && { armed: armed.at }),
+    ...(validator.rule !== "always" && { validator }),
+    ...(report?.details && { details: report.details }),
+  };
+}
+
+/** The state of a node. A replica that catches up names those it waits for; a slow disk is no silence. */
+function stateOf({ state, reason, host }: Child, report: NodeReport | undefined): Pick<NodeStatus, "state" | "reason"> {
+  const excuse = state === "up" && !report ? host?.control.excuse : undefined;
+  if (excuse !== undefined) return { state, reason: excuse };
+  const membership = report?.membership;
+  if (state === "up" && membership?.serves === false) return { state: "catching-up", reason: waitText(membership) };
+  return { state: state === "up" && !report ? "silent" : state, ...(reason !== undefined && { reason }) };
+}
+
+/** All nodes with their reports. */
+type Seen = { children: readonly Child[]; reports: readonly (NodeReport | undefined)[]; shape: Shape };
+
+/** Advice for a node that does not come back, or does not serve, by itself. */
+function nextFor({ spec, state, code }: Child, report: NodeReport | undefined, seen: Seen): Pick<NodeStatus, "next"> {
+  const { children, reports, shape } = seen;
+  const isReplica = ({ spec: { self } }: Child) => shape.replicas.includes(self);
+  const held = children.filter((child) => child.state === "held" && isReplica(child)).map((child) => child.spec.self);
+  const awaited = report?.membership?.waitingFor.find((node) => held.includes(node));
+  if (awaited !== undefined) return { next: `restart ${awaited}` };
+  if (state !== "gave-up") return {};
+  if (code === "not-writable") return { next: ADVICE_FOR_RIGHTS };
+  if (isIrreplaceable(spec.self, shape)) return { next: adviceForCoordinator(spec.self) };
+  const complete = children.some((child, index) => isReplica(child) && isServing(reports[index]));
+  const advice = adviceFor(spec.self, { complete, held });
+  const isMisplaced = complete && code !== "damaged-store" && LOST_DATA.some((lost) => lost === code);
+  return { next: isMisplaced ? `put the folder of ${spec.self} back if you have it. Otherwise ${advice}` : advice };
+}
+
+/** Joins the reports of all nodes: one entry for each transaction. */
+function inDoubtStatus(known: readonly (InDoubt & { node: string })[], now: number): InDoubtStatus[] {
+  const byTransaction = new Map<string, Omit<InDoubtStatus, "keys"> & { keys: string[] }>();
+  for (const { txn, node, phase, at, writes, reads, waitingFor } of known) {
+    const entry = byTransaction.get(txn) ?? { txn, ageMs: 0, keys: [], waitingFor: [], phases: {} };
+    byTransaction.set(txn, {
+      txn,
+      ageMs: Math.max(entry.ageMs, Math.round(now - at)),
+      keys: [...new Set([...entry.keys, ...writes, ...reads])],
+      waitingFor: [...new Set([...entry.waitingFor, ...waitingFor])],
+      phases: { ...entry.phases, [node]: phase },
+    });
+  }
+  return [...byTransaction.values()]
+    .map((entry) => {
+      const { keys, files } = shownLocks(entry.keys);
+      return { ...entry, keys, ...(files.length > 0 && { files }) };
+    })
+    .sort((left, right) => right.ageMs - left.ageMs);
+}

@@ -1,0 +1,245 @@
+/**
+ * Lines between machines: frames both ways over one connection, which both ends watch. A line is lost when the other end
+ * has ended it or says nothing for some seconds; then it is dialled again.
+ */
+
+import { request as requestPlain } from "node:http";
+import { request as requestTls } from "node:https";
+import type { Duplex } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { PeerCertificate } from "node:tls";
+import { type Fields, isNumber, isOne, isText, record } from "../../actors/shape.js";
+import type { Millis, NodeId } from "../../actors/transaction.js";
+import type { MachineAddress } from "../api/cluster/shape.js";
+import { AyesError } from "../api/errors.js";
+import { type Backoff, backoffMs } from "../async/backoff.js";
+import { messageOf } from "../support/thrown-values.js";
+import { endpointOf } from "../validation/machine-addresses.js";
+import type { Certificates } from "./certificates.js";
+import { encodeFrame, FrameReader } from "./frames.js";
+
+/** Where a machine listens for lines, by the header `upgrade`. */
+export const LINE_PATH = "/v1/line";
+export const LINE_NAME = "ayes-line";
+/** The version of the frames. Raised when older machines would misread what is said. */
+const VERSION = 2;
+
+/** Who dials whom, in the first frame. */
+export type Greeting = { version: number; cluster: string; source: NodeId; target: NodeId };
+const GREETING: Fields<Greeting> = { version: isOne(VERSION), cluster: isText, source: isText, target: isText };
+const isGreeting = record(GREETING) as (frame: unknown) => frame is Greeting;
+
+/** Each second both ends ask for the time of the other one. That shows too that they are there. */
+type Tick = { tick: Millis };
+type Tock = { tock: Millis; here: Millis };
+const isTick = record<Tick>({ tick: isNumber }) as (frame: unknown) => frame is Tick;
+const isTock = record<Tock>({ tock: isNumber, here: isNumber }) as (frame: unknown) => frame is Tock;
+
+/** Why the other end ends the line. */
+type Refusal = { refused: { code: string; message: string } };
+const isRefusal = record<Refusal>({
+  refused: record<Refusal["refused"]>({ code: isText, message: isText }),
+}) as (frame: unknown) => frame is Refusal;
+
+/** Frames that wait for a machine that does not read. Beyond it, they are lost. */
+const BACKLOG_BYTES = 64 * 1024 * 1024;
+const TICK_MS = 1000;
+/** After so many ticks without a word a line is lost. Ticks are counted, so that a busy machine does not blame the other. */
+const QUIET_TICKS = 5;
+const ANSWER_WITHIN_MS = 5000;
+const BACKOFF: Backoff = { firstMs: 50, maxMs: 1000 };
+
+export type LineEvents = {
+  hear(frame: unknown): void;
+  /** Called once. `refused`: the other end does not want this line, for this reason. */
+  end(reason: string, refused?: Refusal["refused"]): void;
+};
+
+export class Line {
+  readonly #socket: Duplex;
+  readonly #reader = new FrameReader();
+  readonly #ticker: NodeJS.Timeout;
+  #events: LineEvents | undefined;
+  /** What came before there was anybody to hear it. */
+  #early: unknown[] = [];
+  readonly #now: () => Millis;
+  #quiet = 0;
+  /** The shortest time from a tick to its tock, by which the clocks were compared. */
+  #awayMs = Number.POSITIVE_INFINITY;
+  /** How far the clock of the other machine is behind ours. */
+  behindMs: Millis = 0;
+  #reason: string | undefined;
+  #refused: Refusal["refused"] | undefined;
+
+  constructor(socket: Duplex, head: Buffer, now: () => Millis = Date.now) {
+    this.#socket = socket;
+    this.#now = now;
+    this.#ticker = setInterval(() => this.#tick(), TICK_MS).unref();
+    socket.on("error", (error) => this.end(error.message));
+    socket.on("end", () => socket.end());
+    socket.on("close", () => this.#close());
+    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
+    if (head.length > 0) this.#receive(head);
+  }
+
+  /** Begins to tell what arrives. */
+  open(events: LineEvents): void {
+    this.#events = events;
+    this.send({ tick: this.#now() });
+    for (const frame of this.#early.splice(0)) this.#hear(frame);
+    if (this.#socket.destroyed) this.#close();
+  }
+
+  send(frame: unknown): void {
+    if (this.#socket.writable && this.#socket.writableLength < BACKLOG_BYTES) this.#socket.write(encodeFrame(frame));
+  }
+
+  /** Tells the other end why it is not wanted, and ends the line. */
+  refuse(error: Pick<AyesError, "code" | "message">): void {
+    const { code, message } = error;
+    this.send({ refused: { code, message } });
+    this.#reason ??= message;
+    this.#socket.end();
+  }
+
+  end(reason: string): void {
+    this.#reason ??= reason;
+    this.#socket.destroy();
+  }
+
+  #tick(): void {
+    this.#quiet += 1;
+    if (this.#quiet > QUIET_TICKS) this.end(`the other machine sent nothing for ${(QUIET_TICKS * TICK_MS) / 1000} s`);
+    else this.send({ tick: this.#now() });
+  }
+
+  #receive(chunk: Buffer): void {
+    this.#quiet = 0;
+    try {
+      for (const frame of this.#reader.push(chunk)) {
+        if (this.#events) this.#hear(frame);
+        else this.#early.push(frame);
+      }
+    } catch (error) {
+      this.end(`the other machine sent an invalid message: ${messageOf(error)}`);
+    }
+  }
+
+  #hear(frame: unknown): void {
+    if (isTick(frame)) this.send({ tock: frame.tick, here: this.#now() });
+    else if (isTock(frame)) this.#compare(frame);
+    else if (isRefusal(frame)) this.#refused = frame.refused;
+    else this.#events?.hear(frame);
+  }
+
+  #compare({ tock, here }: Tock): void {
+    const now = this.#now();
+    if (now - tock > this.#awayMs) return;
+    this.#awayMs = now - tock;
+    this.behindMs = Math.round((tock + now) / 2 - here);
+  }
+
+  #close(): void {
+    clearInterval(this.#ticker);
+    const events = this.#events;
+    this.#events = undefined;
+    events?.end(this.#refused?.message ?? this.#reason ?? "the other machine closed the connection", this.#refused);
+  }
+}
+
+/** The other end of a line, and how this machine proves who it is. */
+export type Dialled = {
+  at: MachineAddress;
+  /** With more than who dials whom, if the other end knows what to do with it. */
+  greeting: Omit<Greeting, "version">;
+  certificates: Certificates | undefined;
+};
+
+/** Dials until there is an answer, or `signal` ends it. A function is asked each time: the other end may move. */
+export async function dialPatiently(
+  asked: Dialled | (() => Dialled),
+  { signal, failed }: { signal: AbortSignal; failed?(reason: string): void },
+): Promise<Line> {
+  for (let failures = 1; ; failures += 1) {
+    const dialled = typeof asked === "function" ? asked() : asked;
+    try {
+      return await dialLine(dialled, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      failed?.(`${dialled.greeting.target} cannot be reached at ${dialled.at}: ${reasonOf(error)}`);
+      await sleep(backoffMs(BACKOFF, failures), undefined, { signal });
+    }
+  }
+}
+
+/** Like `dialPatiently`. The message of the rejection is the last failure, or `fallback` if no attempt has failed. */
+export function dialOrExplain(dialled: Dialled, signal: AbortSignal, fallback: string): Promise<Line> {
+  let reason = fallback;
+  const dialling = dialPatiently(dialled, { signal, failed: (latest) => (reason = latest) });
+  return dialling.catch(() => Promise.reject(new Error(reason)));
+}
+
+function dialLine({ at, greeting, certificates }: Dialled, signal: AbortSignal): Promise<Line> {
+  const { host, port } = endpointOf(at);
+  return new Promise((resolve, reject) => {
+    const attempt = (certificates ? requestTls : requestPlain)({
+      host,
+      port,
+      path: LINE_PATH,
+      agent: false,
+      signal,
+      timeout: ANSWER_WITHIN_MS,
+      headers: { connection: "Upgrade", upgrade: LINE_NAME },
+      ...(certificates && proofOf(certificates, greeting.target)),
+    });
+    attempt.once("upgrade", (_, socket, head) => {
+      socket.setTimeout(0);
+      socket.setNoDelay(true);
+      const line = new Line(socket, head);
+      line.send({ version: VERSION, ...greeting });
+      resolve(line);
+    });
+    attempt.once("response", (response) => {
+      response.destroy();
+      reject(new Error(`the server at that address is not an Ayes participant (HTTP status ${response.statusCode})`));
+    });
+    attempt.once("timeout", () => attempt.destroy(new Error("the connection timed out")));
+    attempt.on("error", reject);
+    attempt.end();
+  });
+}
+
+/** An address proves nothing: the certificate has to name the node that is dialled. */
+function proofOf({ ca, cert, key }: Certificates, target: NodeId) {
+  const checkServerIdentity = (_host: string, shown: PeerCertificate) => flawOf(shown, target);
+  return { ca, cert, key, minVersion: "TLSv1.3", checkServerIdentity } as const;
+}
+
+/** Why a certificate does not prove that its bearer is this node. */
+export function flawOf({ subject }: Pick<PeerCertificate, "subject">, node: NodeId): Error | undefined {
+  const named = subject?.CN;
+  return named === node
+    ? undefined
+    : new Error(`its certificate was issued for ${JSON.stringify(named)}, not for ${node}`);
+}
+
+/** Reads the first frame of a line. */
+export function readGreeting(frame: unknown): Greeting {
+  if (isGreeting(frame)) return frame;
+  throw new AyesError(
+    "other-version",
+    `the other machine did not send a valid handshake for version ${VERSION} of the protocol between Ayes machines`,
+  );
+}
+
+function reasonOf(error: unknown): string {
+  const { message, code } = error as NodeJS.ErrnoException;
+  if (code === "ECONNREFUSED") return "nothing is listening there (connection refused)";
+  if (code === "ECONNRESET" || code === "EPROTO")
+    return `${message}. Check that both machines were started with --cert, or both without it`;
+  if (/SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code ?? "")) {
+    return "its certificate was signed by a different certificate authority. The --cert folders of all machines must come from the same authority";
+  }
+  const [first] = error instanceof AggregateError ? (error.errors as Error[]) : [];
+  return message || first?.message || "the connection failed";
+}

@@ -1,0 +1,163 @@
+/**
+ * The control plane: what a supervisor asks of a node beside its mailbox. Every call ends at the latest when the node
+ * does.
+ */
+
+import type { MessagePort } from "node:worker_threads";
+import { type Endpoint, expose, type Remote, transfer, wrap } from "comlink";
+import type { Digest } from "../../actors/data/file.js";
+import type { InDoubt, LogEvidence } from "../../actors/doubt.js";
+import type { ForcedOrder } from "../../actors/forced.js";
+import type { HeldLocks } from "../../actors/locks.js";
+import type { MembershipStatus } from "../../actors/membership/view.js";
+import type { Order } from "../../actors/message.js";
+import type { LogRecord } from "../../actors/record.js";
+import type { Address, Key, NodeId, TxnId } from "../../actors/transaction.js";
+import type { Rule, Validator } from "../../actors/validator.js";
+import type { CrashPlan, CrashPoint } from "../api/cluster/crash-points.js";
+import type { NodeDetails } from "../api/cluster/status.js";
+import type { StepPlan } from "../api/cluster/stepping.js";
+import { AyesError } from "../api/errors.js";
+import { TIMED_OUT, within } from "../async/deadline.js";
+import type { Measured } from "./instrumentation/node-meter.js";
+import type { HeldAtNode } from "./instrumentation/stepper.js";
+import type { TraceFilter } from "./instrumentation/trace-filter.js";
+import type { ContentStatus, LackPage } from "./state/node-contents.js";
+import { excuseOf, type FlushSignReader } from "./state/slow-disks.js";
+import type { LinkFaults } from "./transport/transport.js";
+
+/** How long a node may take to answer, and how often as long again while its disk is slow. */
+export const ANSWER_MS = 2000;
+const PATIENCE = 5;
+
+/** Calls that a node answers. No protocol rests on them. */
+export interface NodeControl {
+  /** `isBrief`: without details, for which it has to count its keys. */
+  inspect(isBrief?: boolean): NodeReport;
+  measured(): Measured;
+  /** Begins to report how long each phase of each transaction takes. */
+  time(): void;
+  locks(): HeldLocks[];
+  log(limit: number): LogRecord[];
+  keys(prefix: string, limit: number): Promise<Key[]>;
+  /** Contents that files need and this replica does not have, from a page on. */
+  lacking(start?: Key): LackPage;
+  /** Replaces a lost or damaged content by what was staged. False when it is not needed. */
+  mend(digest: Digest): boolean;
+  /** Whether a content is needed, and here. */
+  contentStatus(digest: Digest): ContentStatus;
+  /** Keeps contents of files that are not needed any more, or stops keeping them. */
+  keepContents(keepsAll: boolean): void;
+  /** Whether no transaction is under way here nor can begin, because that node is down. */
+  restsWithout(node: NodeId): boolean;
+  /** Makes durable what is over, and lists what is undecided or not acknowledged. */
+  settle(): InDoubt[];
+  /** Reports that an incarnation of another node is up or has ended. Resolves when the node has taken it in. */
+  peer(node: NodeId, up: boolean, epoch: number): Promise<void>;
+  /** Links the node to a peer that has just started (threads only). */
+  link(peer: Address, port: MessagePort): void;
+  /** Sets the rule for later votes. */
+  validate(rule: Rule | Validator): void;
+  /** Replaces the faults of all links: what the node sends is lost or late on these, and on no others. */
+  setLinkFaults(links: LinkFaults): void;
+  arm(plan: (CrashPlan & { at: CrashPoint }) | undefined): void;
+  /** Begins to hold messages and commits as the plan says, or lets all go. */
+  step(plan: StepPlan | undefined): void;
+  /** Lists the first messages and commits that are held, and counts all. */
+  held(limit: number): { held: HeldAtNode[]; count: number };
+  /** Lets go of one that is held. False when it is not held, or another one has to go first. */
+  release(number: number): boolean;
+  /** Discards a held message. Returns false if the message is not held. */
+  drop(number: number): boolean;
+  /** Moves the paused clock forward, and runs the timeouts that expire. */
+  advance(ms: number): void;
+  /** Crashes between two turns. */
+  crash(): void;
+  /** Stops in order: what is pending becomes durable, and the store is closed. */
+  stop(): void;
+  /** Sends as much of the journal to the supervisor as the filter lets pass; nothing without one. */
+  listen(filter: TraceFilter | undefined): void;
+  doubts(): NodeDoubts;
+  evidenceOf(txns: readonly TxnId[]): LogEvidence[];
+  /** Carries out an order, if that is possible, before it answers. */
+  obey(order: Order): void;
+  /** Records of a transaction that are still in the log, oldest first. */
+  records(txn: TxnId): LogRecord[];
+}
+
+export type NodeReport = {
+  details?: NodeDetails;
+  validator: Validator;
+  inDoubt: InDoubt[];
+  membership: MembershipStatus | undefined;
+  forced: ForcedOrder[];
+};
+
+/** Transactions in doubt or forced, and how many readers wait for each. */
+export type NodeDoubts = { inDoubt: InDoubt[]; forced: ForcedOrder[]; waiters: [TxnId, number][] };
+
+/** A two-way channel for plain data: a message port or the pipe to a process. */
+export type ControlPort = {
+  post(message: unknown, transferred?: readonly MessagePort[]): void;
+  listen(listener: (message: unknown) => void): void;
+};
+
+/** Serves a node's control at its end of the channel. */
+export function exposeControl(control: NodeControl, port: ControlPort): void {
+  expose(control, endpoint(port));
+}
+
+/** A call on a node. */
+export type Call<T> = (control: Remote<NodeControl>) => Promise<T>;
+
+/** The supervisor's end of the control plane. */
+export class RemoteControl {
+  readonly #remote: Remote<NodeControl>;
+  readonly #exited: Promise<never>;
+  readonly #flushSign: Pick<FlushSignReader, "read"> | undefined;
+
+  /** `exited` rejects when the node is gone: a call to a dead node would otherwise never settle. */
+  constructor(port: ControlPort, exited: Promise<never>, flushSign?: Pick<FlushSignReader, "read">) {
+    this.#remote = wrap<NodeControl>(endpoint(port));
+    this.#exited = exited;
+    this.#flushSign = flushSign;
+  }
+
+  /** Why the node does not answer, if its disk is the reason. */
+  get excuse(): string | undefined {
+    return this.#flushSign && excuseOf(this.#flushSign.read(), Date.now());
+  }
+
+  /**
+   * Rejects with `unavailable` when the node ends first or does not answer in time. Without a deadline, a node with a
+   * slow disk gets more time.
+   */
+  async call<T>(work: Call<T>, deadlineMs?: number): Promise<T> {
+    const answering = Promise.race([work(this.#remote), this.#exited]);
+    for (let patience = deadlineMs === undefined ? PATIENCE : 0; ; patience -= 1) {
+      const answer = await within(deadlineMs ?? ANSWER_MS, answering);
+      if (answer !== TIMED_OUT) return answer;
+      const { excuse } = this;
+      if (excuse === undefined || patience === 0)
+        throw new AyesError("unavailable", `the node did not respond${excuse ? `: ${excuse}` : ""}`);
+    }
+  }
+
+  /** Passes a port on to the node; here it cannot be used any more. */
+  link(peer: Address, port: MessagePort): Promise<void> {
+    return this.call((control) => control.link(peer, transfer(port, [port as never])));
+  }
+}
+
+/** Adapts a channel to what comlink expects: the events of a browser. */
+function endpoint(port: ControlPort): Endpoint {
+  return {
+    postMessage: (message: unknown, transferred?: unknown) => port.post(message, transferred as MessagePort[]),
+    addEventListener: (_type: string, listener: unknown) => {
+      port.listen((data) => (listener as (event: { data: unknown }) => void)({ data }));
+    },
+    removeEventListener: () => {
+      // The channel ends with the node.
+    },
+  };
+}

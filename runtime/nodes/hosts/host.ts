@@ -1,0 +1,95 @@
+/** Hosts: a thread or a process in which a node runs, and what it reports. */
+
+import type { JournalLine } from "../../api/cluster/journal.js";
+import type { StandpointEntry } from "../../api/cluster/recording.js";
+import type { ErrorCode } from "../../api/error-codes.js";
+import type { LogEntry } from "../../api/log.js";
+import { deferred } from "../../async/deferred.js";
+import { handled } from "../../async/handled-promises.js";
+import { shownText } from "../../encoding/user-keys.js";
+import type { RemoteControl } from "../control.js";
+import type { TimedPhase } from "../instrumentation/phases.js";
+import type { NodeSpec } from "../node-spec.js";
+
+export type Exit = { code: ErrorCode | undefined; reason: string };
+
+/** What a node reports about its work. The host and the supervisor only pass it on. */
+export type Report =
+  | { notice: "journal"; line: JournalLine }
+  /** For a recording: the state from which the turns go on. */
+  | { notice: "recorded"; entry: StandpointEntry }
+  /** Phases of transactions that have ended, if they were asked for. */
+  | { notice: "phases"; phases: TimedPhase[] }
+  /** An entry for the operator's log. */
+  | { notice: "log"; entry: LogEntry };
+
+/** Everything that a node sends without being asked. */
+export type Notice =
+  Report | { notice: "ready"; epoch: number } | { notice: "failed"; code: ErrorCode; message: string };
+
+export type HostEvents = {
+  ready(epoch: number): void;
+  exit(exit: Exit): void;
+  /** The machine of the node cannot be reached. It is tried again. */
+  away?(reason: string): void;
+  report(report: Report): void;
+};
+
+/** A node that runs or starts. */
+export interface Host {
+  readonly kind: "thread" | "process" | "machine";
+  readonly pid: number | undefined;
+  readonly control: RemoteControl;
+  /** Ends the node at once: by SIGKILL, or by ending its thread. One on another machine is only let go. */
+  kill(): void;
+}
+
+/** Starts a node. `events.exit` is called exactly once, also when the node never became ready. */
+export type StartHost = (spec: NodeSpec, events: HostEvents) => Host;
+
+/** Memory for new objects: most live for one transaction and should die before the garbage collector looks at them. */
+export const YOUNG_MB = 96;
+/** The flag of V8 by which half of the memory for new objects begins with 8 MiB. From 1 MiB it hardly grows. */
+export const ROOMY = "--min-semi-space-size=8";
+
+/** Passes the notices of a node on as events, and keeps the reason that it gave before it ended. */
+export class NoticeBoard {
+  readonly #exited = deferred<never>();
+  readonly exited: Promise<never> = handled(this.#exited.promise);
+  readonly #events: HostEvents;
+  #failure: Exit | undefined;
+  #ready = false;
+  #over = false;
+
+  constructor(events: HostEvents) {
+    this.#events = events;
+  }
+
+  take(notice: Notice): void {
+    if (notice.notice === "ready") {
+      this.#ready = true;
+      this.#events.ready(notice.epoch);
+    } else if (notice.notice === "failed") this.fail(notice.code, notice.message);
+    else this.#events.report(notice);
+  }
+
+  get ready(): boolean {
+    return this.#ready;
+  }
+
+  get hasFailed(): boolean {
+    return this.#failure !== undefined;
+  }
+
+  /** Keeps the first reason: later ones follow from it. */
+  fail(code: ErrorCode | undefined, reason: string): void {
+    this.#failure ??= { code, reason: shownText(reason) };
+  }
+
+  exit(reason: string, error: Error): void {
+    if (this.#over) return;
+    this.#over = true;
+    this.#exited.reject(error);
+    this.#events.exit(this.#failure ?? { code: undefined, reason });
+  }
+}

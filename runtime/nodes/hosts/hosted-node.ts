@@ -1,0 +1,335 @@
+/** Runs a node in its host: puts store, core, loop and control together, the same in a thread and in a process. */
+
+import type { MessagePort } from "node:worker_threads";
+import type { Digest } from "../../../actors/data/file.js";
+import { FIRST_KEY, prefixRange } from "../../../actors/data/key-order.js";
+import type { InDoubt, LogEvidence } from "../../../actors/doubt.js";
+import type { HeldLocks } from "../../../actors/locks.js";
+import type { Order } from "../../../actors/message.js";
+import type { Node } from "../../../actors/node.js";
+import type { LogRecord } from "../../../actors/record.js";
+import type { Address, Key, NodeId, TxnId } from "../../../actors/transaction.js";
+import type { Rule, Validator } from "../../../actors/validator.js";
+import { FolderContents } from "../../../storage/contents/contents.js";
+import type { Storage } from "../../../storage/storage.js";
+import type { CrashPlan, CrashPoint, Moment } from "../../api/cluster/crash-points.js";
+import type { NodeDetails } from "../../api/cluster/status.js";
+import type { StepPlan } from "../../api/cluster/stepping.js";
+import { asAyesError } from "../../api/errors.js";
+import type { LogEntry } from "../../api/log.js";
+import { positionText } from "../../encoding/positions.js";
+import { PausableClock, SystemClock } from "../clock.js";
+import type { NodeControl, NodeDoubts, NodeReport } from "../control.js";
+import { FaultPlan } from "../instrumentation/fault-plan.js";
+import { Journal } from "../instrumentation/journal.js";
+import type { Measured, NodeMeter } from "../instrumentation/node-meter.js";
+import { type HeldAtNode, Stepper } from "../instrumentation/stepper.js";
+import { SteppingGate } from "../instrumentation/stepping-gate.js";
+import type { TraceFilter } from "../instrumentation/trace-filter.js";
+import { Loop } from "../loop.js";
+import type { NodeSpec } from "../node-spec.js";
+import { type ContentStatus, type LackPage, NodeContents } from "../state/node-contents.js";
+import type { SignalWriter } from "../state/signals.js";
+import { type Deliver, FaultyTransport, type LinkFaults, type Transport } from "../transport/transport.js";
+import { Arrivals } from "./arrivals.js";
+import type { Notice } from "./host.js";
+import { JournalReporter } from "./journal-reporter.js";
+
+/** Services that differ between a thread and a process. */
+export type HostServices = {
+  /** Memory, or an open file, for `FlushSign`. */
+  flushSign: SharedArrayBuffer | number;
+  openStorage(spec: NodeSpec): Storage;
+  /** The transport, ready to be reached. */
+  openTransport(deliver: Deliver, epoch: number): Promise<Transport> | Transport;
+  /** Makes the control reachable for the supervisor. */
+  serve(control: NodeControl): void;
+  notify(notice: Notice): void;
+  /** Crashes on purpose, as suddenly as the host can. */
+  die(moment: Moment): void;
+  /** Ends with 0 when stopped, with 1 after a failure that the supervisor knows. */
+  exit(code: number): void;
+  link(transport: Transport, peer: Address, port: MessagePort): void;
+};
+
+/** The source of orders: a person, through the program that has the cluster open. */
+const OPERATOR = "operator";
+
+export function fail(error: unknown, host: HostServices): void {
+  const { code, message } = asAyesError(error);
+  host.notify({ notice: "failed", code, message });
+  host.exit(1);
+}
+
+type NodeParts = {
+  spec: NodeSpec;
+  host: HostServices;
+  storage: Storage;
+  core: Node;
+  signals: SignalWriter | undefined;
+  meter: NodeMeter;
+};
+
+export class HostedNode implements NodeControl {
+  readonly #parts: NodeParts;
+  readonly #core: Node;
+  readonly #storage: Storage;
+  readonly #meter: NodeMeter;
+  readonly #faults = new FaultPlan();
+  readonly #journal = new Journal();
+  readonly #reporter: JournalReporter;
+  readonly #contents: NodeContents | undefined;
+  readonly #clock = new PausableClock(new SystemClock());
+  readonly #gate = new SteppingGate();
+  #loop: Loop | undefined;
+  #arrivals: Arrivals | undefined;
+  #stepper: Stepper | undefined;
+  #transport: Transport | undefined;
+  #links: FaultyTransport | undefined;
+
+  constructor(parts: NodeParts) {
+    const { spec, host, storage, core, meter } = parts;
+    this.#parts = parts;
+    this.#storage = storage;
+    this.#core = core;
+    this.#meter = meter;
+    this.#reporter = new JournalReporter(this.#journal, host.notify);
+    if (!spec.replicas.includes(spec.self)) return;
+    this.#contents = new NodeContents(new FolderContents(spec.folder), storage, core, spec.keepsContents);
+  }
+
+  /** Links the node to the others, and lets its first turn begin. */
+  async open(nodes: NodeId[]): Promise<void> {
+    const { spec, host, storage, core, signals, meter } = this.#parts;
+    const deliver: Deliver = (envelope) => {
+      meter.diskLag.hear(envelope);
+      this.#arrivals?.receive(envelope);
+    };
+    const transport = await host.openTransport(deliver, storage.epoch);
+    this.#transport = transport;
+    this.#links = new FaultyTransport(await this.#withRegister(transport, deliver), spec.links);
+    this.#loop = new Loop({
+      self: spec.self,
+      nodes,
+      core,
+      storage,
+      signals,
+      flushes: meter.flushes,
+      diskLag: meter.diskLag,
+      transport: meter.diskLag.reporting(this.#links),
+      clock: this.#clock,
+      gate: this.#gate,
+      faults: this.#faults,
+      journal: this.#journal,
+      contents: this.#contents,
+      exact: true,
+      crash: (moment) => host.die(moment),
+      fail: (error) => fail(error, host),
+    });
+    this.#arrivals = new Arrivals(this.#loop);
+    this.#stepper = new Stepper(this.#loop, this.#gate, this.#clock);
+    if (spec.step) this.#stepper.step(spec.step);
+    this.listen(spec.traceFilter);
+    this.#loop.start();
+  }
+
+  async #withRegister(others: Transport, deliver: Deliver): Promise<Transport> {
+    const { spec, host } = this.#parts;
+    const { register: place, cluster, self, coordinators } = spec;
+    if (place === undefined) return others;
+    const log = (entry: LogEntry) => host.notify({ notice: "log", entry });
+    // Few clusters have a register, and all nodes would start later.
+    const { RegisterLink } = await import("../transport/register-link.js");
+    return new RegisterLink({ place, cluster, self, coordinates: coordinators.includes(self), log }, others, deliver);
+  }
+
+  inspect(isBrief = false): NodeReport {
+    this.#catchUp();
+    const core = this.#core;
+    const report = {
+      validator: core.validator,
+      inDoubt: core.inDoubt(),
+      forced: core.forced(),
+      membership: core.membership(),
+    };
+    return isBrief ? report : { ...report, details: this.#details() };
+  }
+
+  #details(): NodeDetails {
+    const { counts = NOTHING_YET, mailboxSize: mailbox = 0, flushedAt } = this.#loop ?? {};
+    const position = positionText(this.#parts.spec.cluster, this.#core.positions.frontier);
+    const flushes = { ...this.#meter.flushTimes, ...(flushedAt !== undefined && { flushedAt }) };
+    return { mailbox, ...this.#core.sizes(), position, ...this.#storage.stats(), ...counts, ...flushes };
+  }
+
+  measured(): Measured {
+    return this.#meter.measured(this.#storage.room());
+  }
+
+  time(): void {
+    this.#meter.tellPhases((phases) => this.#parts.host.notify({ notice: "phases", phases }));
+  }
+
+  locks(): HeldLocks[] {
+    this.#catchUp();
+    return this.#core.locks();
+  }
+
+  log(limit: number): LogRecord[] {
+    this.#catchUp();
+    return newestOf(this.#storage, limit);
+  }
+
+  /** A commit may still be on its way here. Until then its keys are locked, so this waits for them a little. */
+  async keys(prefix: string, limit: number): Promise<Key[]> {
+    await unlocked(this.#core, () => this.#catchUp());
+    return keysIn(this.#storage, prefix, limit);
+  }
+
+  lacking(start?: Key): LackPage {
+    this.#catchUp();
+    return this.#contents?.lacking(start) ?? { lacking: [] };
+  }
+
+  mend(digest: Digest): boolean {
+    this.#catchUp();
+    return this.#contents?.mend(digest) ?? false;
+  }
+
+  contentStatus(digest: Digest): ContentStatus {
+    this.#catchUp();
+    return this.#contents?.status(digest) ?? { needed: false, here: false };
+  }
+
+  keepContents(keepsAll: boolean): void {
+    this.#catchUp();
+    this.#contents?.keepAll(keepsAll);
+  }
+
+  restsWithout(node: NodeId): boolean {
+    this.#catchUp();
+    return this.#core.restsWithout(node);
+  }
+
+  settle(): InDoubt[] {
+    this.#catchUp();
+    this.#loop?.flush();
+    return this.#core.inDoubt();
+  }
+
+  async peer(node: NodeId, up: boolean, epoch: number): Promise<void> {
+    if (!up) this.#meter.diskLag.forget(node);
+    await this.#arrivals?.peer(node, up, epoch);
+  }
+
+  link(peer: Address, port: MessagePort): void {
+    if (this.#transport) this.#parts.host.link(this.#transport, peer, port);
+  }
+
+  validate(rule: Rule | Validator): void {
+    this.#core.validate(rule);
+  }
+
+  setLinkFaults(links: LinkFaults): void {
+    this.#links?.setFaults(links);
+  }
+
+  arm(plan: (CrashPlan & { at: CrashPoint }) | undefined): void {
+    this.#faults.arm(plan);
+  }
+
+  step(plan: StepPlan | undefined): void {
+    this.#stepper?.step(plan);
+  }
+
+  held(limit: number): { held: HeldAtNode[]; count: number } {
+    return this.#stepper?.held(limit) ?? { held: [], count: 0 };
+  }
+
+  release(number: number): boolean {
+    return this.#stepper?.release(number) ?? false;
+  }
+
+  drop(number: number): boolean {
+    return this.#gate.drop(number);
+  }
+
+  advance(ms: number): void {
+    this.#stepper?.advance(ms);
+  }
+
+  crash(): void {
+    this.#loop?.halt(false);
+    this.#parts.host.die("after-release");
+  }
+
+  stop(): void {
+    this.#loop?.halt(true);
+    this.#links?.close();
+    this.#storage.close();
+    this.#parts.host.exit(0);
+  }
+
+  /** Takes in what has arrived, so that the answer is up to date, and makes durable what it shows. */
+  #catchUp(): void {
+    this.#loop?.turn();
+    if (this.#storage.owes) this.#loop?.flush();
+  }
+
+  listen(filter: TraceFilter | undefined): void {
+    const loop = this.#loop;
+    if (!loop) return;
+    const own = { self: this.#parts.spec.self, core: this.#core, storage: this.#storage };
+    const source = () => ({ ...own, turn: loop.counts.turns, lazy: loop.lazy, at: Date.now() });
+    loop.between(() => this.#reporter.report(filter, source));
+  }
+
+  doubts(): NodeDoubts {
+    this.#catchUp();
+    return { inDoubt: this.#core.inDoubt(), forced: this.#core.forced(), waiters: [...this.#core.waiters()] };
+  }
+
+  evidenceOf(txns: readonly TxnId[]): LogEvidence[] {
+    this.#catchUp();
+    return txns.map((txn) => this.#core.evidenceOf(txn));
+  }
+
+  /** The turn that follows makes it durable. */
+  obey(order: Order): void {
+    this.#loop?.receive({ source: OPERATOR, target: this.#parts.spec.self, epoch: 1, seq: 0, bodies: [order] });
+    this.#catchUp();
+  }
+
+  records(txn: TxnId): LogRecord[] {
+    this.#catchUp();
+    return [...this.#storage.replay()].filter((record) => "txn" in record && record.txn === txn);
+  }
+}
+
+/** How often `keys` looks for locked keys, a millisecond apart. */
+const LISTING_TRIES = 20;
+const NOTHING_YET = { turns: 0, messages: 0, forcedWrites: 0, flushes: 0 };
+
+export function newestOf(storage: Storage, limit: number): LogRecord[] {
+  const newest: LogRecord[] = [];
+  for (const record of storage.replay()) {
+    newest.push(record);
+    if (newest.length > limit) newest.shift();
+  }
+  return newest;
+}
+
+/** Keys in order; without a prefix, the keys of clients. */
+export function keysIn(storage: Storage, prefix: string, limit: number): Key[] {
+  const range = prefix === "" ? { start: FIRST_KEY } : prefixRange(prefix);
+  return storage.scan(range, limit).map(({ key }) => key);
+}
+
+/** Waits until no key is locked, for some milliseconds at most. */
+export async function unlocked(core: Node, catchUp: () => void): Promise<void> {
+  catchUp();
+  for (let tries = 0; tries < LISTING_TRIES && core.sizes().locks > 0; tries += 1) {
+    await new Promise((resolve) => setTimeout(resolve, 1));
+    catchUp();
+  }
+}

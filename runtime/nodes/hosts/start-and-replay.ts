@@ -1,0 +1,39 @@
+/** Starts a node: opens its storage, replays its write-ahead log, and then serves. */
+
+import { REGISTER } from "../../../actors/two-phase/register.js";
+import { NodeMeter } from "../instrumentation/node-meter.js";
+import { TimedNode } from "../instrumentation/phases.js";
+import { type NodeSpec, ROUTER } from "../node-spec.js";
+import { Signals, SignalWriter } from "../state/signals.js";
+import { fail, HostedNode, type HostServices } from "./hosted-node.js";
+import { replayReport } from "./replay-report.js";
+
+/** A failure is reported to the supervisor, and the node ends. */
+export async function runNode(spec: NodeSpec, host: HostServices): Promise<void> {
+  try {
+    const meter = new NodeMeter(spec.self, host.flushSign, (entry) => host.notify({ notice: "log", entry }));
+    const storage = host.openStorage(spec);
+    const { self, coordinators, replicas, founders, settings, validator } = spec;
+    const nodes = [...new Set([...coordinators, ...replicas])];
+    const { epoch, reach } = storage;
+    const register = spec.register && REGISTER;
+    const options = { self, nodes, replicas, founders, epoch, reach, settings, validator, register, judge: ROUTER };
+    const core = new TimedNode(options, meter.phases);
+    const signals = spec.signals && new SignalWriter(new Signals(spec.signals));
+    let records = 0;
+    for (const record of storage.replay()) {
+      records += 1;
+      core.replay(record);
+      signals?.note(record);
+    }
+    if (epoch > 1) for (const entry of replayReport(core, spec, records)) host.notify({ notice: "log", entry });
+    signals?.after(false, storage.frame, core);
+    const node = new HostedNode({ spec, host, storage, core, signals, meter });
+    if (spec.timed) node.time();
+    await node.open(nodes);
+    host.serve(node);
+    host.notify({ notice: "ready", epoch });
+  } catch (error) {
+    fail(error, host);
+  }
+}

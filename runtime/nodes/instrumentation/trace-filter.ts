@@ -1,0 +1,107 @@
+/** Filters the journal of a node for traces: a share of all transactions, with long values cut. */
+
+import { Hash } from "../../../actors/data/hash.js";
+import type { Message } from "../../../actors/message.js";
+import type { Event } from "../../../actors/protocol.js";
+import type { LogRecord } from "../../../actors/record.js";
+import type { Check, Operation, TxnId } from "../../../actors/transaction.js";
+import type { JournalLine } from "../../api/cluster/journal.js";
+
+/**
+ * `whole`: all lines as they are. `recorded`: all, after a standpoint. `share`: this part of all transactions, cut to
+ * size.
+ */
+export type TraceFilter = "whole" | "recorded" | { share: number };
+
+const TEXT_MOST = 200;
+const ITEMS_MOST = 50;
+const HASHES = 2 ** 53;
+
+/** The part of a line that passes, if there is one. */
+export function filtered(line: JournalLine, filter: TraceFilter): JournalLine | undefined {
+  if (filter === "whole" || filter === "recorded") return line;
+  const shown = shownIn(line, filter.share);
+  const part = shown.size > 0 && partOf(line, (txn) => txn !== undefined && shown.has(txn));
+  return part ? cutLine(part) : undefined;
+}
+
+/** Every turn passes here during a trace, and hardly any is shown: so nothing is built before it is needed. */
+function shownIn({ inputs, records, messages }: JournalLine, share: number): Set<TxnId> {
+  const shown = new Set<TxnId>();
+  const look = (txn: TxnId | undefined) => {
+    if (txn !== undefined && isAmong(txn, share)) shown.add(txn);
+  };
+  for (const event of inputs) look(txnIn(event));
+  for (const { record } of records) look(subjectOf(record));
+  for (const { body } of messages) look(subjectOf(body));
+  return shown;
+}
+
+/** Cuts long texts, bytes and lists in a line. The result is for people, not to be run again. */
+export function cutLine(line: JournalLine): JournalLine {
+  const { inputs, records, messages } = line;
+  return { ...line, inputs: inputs.map(cutInput), records: records.map(cut), messages: messages.map(cut) };
+}
+
+/** The request to the coordinator keeps all keys, as the only one of many copies. */
+function cutInput(event: Event): Event {
+  if (event.kind !== "message" || event.body.kind !== "begin") return cut(event);
+  const { operations, checks } = event.body;
+  const body = { ...cut(event.body), operations: operations.map(cutEntry), checks: checks.map(cutEntry) };
+  return { ...event, body };
+}
+
+function cutEntry<Entry extends Operation | Check>(entry: Entry, index: number): Entry {
+  if (index < ITEMS_MOST) return cut(entry);
+  return "value" in entry ? { ...entry, value: "…" } : entry;
+}
+
+/** Whether a transaction belongs to this share of all. Every node answers alike. */
+export function isAmong(txn: TxnId, share: number): boolean {
+  return share >= 1 || new Hash().text(txn).digest() < share * HASHES;
+}
+
+/** The part of a line that is about these transactions. */
+export function partOf(journal: JournalLine, isMeant: (txn: TxnId | undefined) => boolean): JournalLine | undefined {
+  const { whole: _, ...line } = journal;
+  const inputs = line.inputs.filter((event) => isMeant(txnIn(event)));
+  const records = line.records.filter(({ record }) => isMeant(subjectOf(record)));
+  const messages = line.messages.filter(({ body }) => isMeant(subjectOf(body)));
+  if (inputs.length + records.length + messages.length === 0) return undefined;
+  // A reported crash belongs to no transaction, but it may be the cause of this step.
+  const causes = line.inputs.filter((event) => (event.kind === "peer" ? !event.up : isMeant(txnIn(event))));
+  return { ...line, inputs: causes, records, messages, keys: [] };
+}
+
+/** The transactions that a line is about. */
+export function subjectsOf({ inputs, records, messages }: JournalLine): Set<TxnId> {
+  const subjects = [
+    ...inputs.map(txnIn),
+    ...records.map(({ record }) => subjectOf(record)),
+    ...messages.map(({ body }) => subjectOf(body)),
+  ];
+  return new Set(subjects.filter((txn) => txn !== undefined));
+}
+
+function txnIn(event: Event): TxnId | undefined {
+  return event.kind === "message" ? subjectOf(event.body) : undefined;
+}
+
+function subjectOf(said: Message | LogRecord): TxnId | undefined {
+  return "txn" in said ? said.txn : undefined;
+}
+
+function cut<T>(data: T): T {
+  return cutAny(data) as T;
+}
+
+function cutAny(data: unknown): unknown {
+  if (typeof data === "string") return data.length > TEXT_MOST ? `${data.slice(0, TEXT_MOST)}…` : data;
+  if (typeof data !== "object" || data === null) return data;
+  if (data instanceof Uint8Array) return `${data.length} bytes`;
+  if (Array.isArray(data)) return data.slice(0, ITEMS_MOST).map(cutAny);
+  // Part of a key would be another key.
+  return Object.fromEntries(
+    Object.entries(data).map(([name, value]) => [name, name === "key" ? value : cutAny(value)]),
+  );
+}

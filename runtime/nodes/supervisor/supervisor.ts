@@ -1,0 +1,336 @@
+/**
+ * Keeps nodes running: starts each one again when it ends (one-for-one, with back-off and a bound), and reports to the
+ * others which are up.
+ */
+
+import type { MessagePort } from "node:worker_threads";
+import type { NodeId } from "../../../actors/transaction.js";
+import { type CrashPlan, VOTE_NO } from "../../api/cluster/crash-points.js";
+import type { Life } from "../../api/cluster/tracing.js";
+import { AyesError } from "../../api/errors.js";
+import type { Call } from "../control.js";
+import type { Exit, Host, Report, StartHost } from "../hosts/host.js";
+import type { TraceFilter } from "../instrumentation/trace-filter.js";
+import type { NodeSpec } from "../node-spec.js";
+import {
+  type Child,
+  type ChildRecord,
+  callIfUp,
+  disarm,
+  isDying,
+  isOptional,
+  isRunning,
+  lifeOf,
+  listenTo,
+  newChild,
+  returnOf,
+} from "./child.js";
+import { FailureDetector } from "./failure-detector.js";
+import { fateOf, withDeath } from "./restart-policy.js";
+
+export type SupervisorOptions = {
+  start: StartHost;
+  /** Called when a node begins or ceases to serve. */
+  peer(node: NodeId, up: boolean): void;
+  /** Makes a link between a node and the router; absent where links are dialled. */
+  linkRouter?(node: NodeId): MessagePort;
+  router: string;
+  /** Called with each new incarnation, to be remembered outside of the node's folder. */
+  epoch?(node: NodeId, epoch: number): void;
+  report?(report: Report, node: NodeId): void;
+  /** Called when the state of a node changes. */
+  life?(life: Life): void;
+};
+
+/**
+ * Ends `keepDown`: with `start` the node starts, without it stays as it was before. `scrubbed`: its store was just
+ * made.
+ */
+export type Release = (start: boolean, scrubbed?: boolean) => Promise<void>;
+
+const STOP_MS = 3000;
+/** How long a start may take. It may read the whole store, about a million rows in some seconds. */
+const START_MS = 10 * 60_000;
+
+export class Supervisor {
+  readonly #options: SupervisorOptions;
+  readonly #children = new Map<NodeId, ChildRecord>();
+  readonly #detector = new FailureDetector();
+  #traceFilter: TraceFilter | undefined;
+  #stopping = false;
+
+  constructor(options: SupervisorOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Starts all nodes. Resolves when all serve. Rejects, with all stopped, when one cannot, unless `canWait` accepts
+   * those that failed.
+   */
+  async start(specs: readonly NodeSpec[], canWait: (failed: readonly Child[]) => boolean = () => false): Promise<void> {
+    for (const spec of specs) this.#children.set(...newChild(spec));
+    for (const child of this.#children.values()) this.#launch(child);
+    await Promise.all([...this.#children.values()].map((child) => this.#settled(child)));
+    await this.#detector.heard();
+    const lacking = [...this.#children.values()].filter((child) => child.state !== "up");
+    const [failed] = lacking;
+    if (!failed || canWait(lacking)) return;
+    await this.stop();
+    throw new AyesError(failed.code ?? "unavailable", failed.reason ?? `${failed.spec.self} did not start`, {
+      node: failed.spec.self,
+    });
+  }
+
+  children(): Child[] {
+    return [...this.#children.values()];
+  }
+
+  /** Throws `no-such-node`. */
+  child(node: NodeId): Child {
+    return this.#child(node);
+  }
+
+  host(node: NodeId): Host | undefined {
+    const child = this.#child(node);
+    return child.state === "up" ? child.host : undefined;
+  }
+
+  /** Calls a node. Resolves with undefined if the node is not up, or the call fails. Throws `no-such-node`. */
+  ask<T>(node: NodeId, call: Call<T>): Promise<T | undefined> {
+    return callIfUp(this.#child(node), call);
+  }
+
+  /** Sets how much of their journals nodes send, also those that start later. */
+  listen(filter: TraceFilter | undefined): void {
+    this.#traceFilter = filter;
+    for (const { host, state } of this.#children.values()) if (host && state === "up") listenTo(host, filter);
+  }
+
+  /** Changes what a node starts with, and tells it if it serves. */
+  async configure(node: NodeId, change: Partial<NodeSpec>, tell: Call<void>): Promise<void> {
+    const child = this.#child(node);
+    child.spec = { ...child.spec, ...change };
+    if (child.state === "starting") await this.#settled(child);
+    const host = this.host(node);
+    await host?.control.call(tell).catch((error: unknown) => {
+      // A node that has died meanwhile starts with it.
+      if (child.host === host) throw error;
+    });
+  }
+
+  /** Crashes a node at once, or at a point that the plan names. */
+  async crash(node: NodeId, plan: CrashPlan): Promise<void> {
+    const child = this.#child(node);
+    const host = this.host(node);
+    if (!host)
+      throw new AyesError(
+        "unavailable",
+        `${node} cannot be crashed, because it is not up (its state is ${child.state})`,
+        { node },
+      );
+    const { at } = plan;
+    if (at === VOTE_NO) return host.control.call((control) => control.validate({ rule: "no-next" }));
+    child.hold = plan.restart === false ? "it was told to stay down until it is restarted" : undefined;
+    if (at !== undefined) {
+      child.armed = { at, host };
+      const armed = host.control.call((control) => control.arm({ ...plan, at }));
+      // A busy node may crash before its answer leaves: that is what was asked for.
+      return armed.catch((error: unknown) => {
+        if (child.host === host) throw error;
+      });
+    }
+    const gone = child.gone.wait();
+    if (host.kind === "process") host.kill();
+    else await host.control.call((control) => control.crash()).catch(() => host.kill());
+    await gone;
+  }
+
+  /**
+   * Starts a node that is down, and waits until it serves; one that is up will not crash any more, if it was to. `scrubbed`:
+   * its store need not be checked.
+   */
+  async restart(node: NodeId, scrubbed = false): Promise<void> {
+    const child = this.#child(node);
+    if (child.keeper !== undefined)
+      throw new AyesError("unavailable", `${node} cannot be restarted while it is ${child.keeper}`, { node });
+    if (child.state === "up" && !(await isDying(child))) return disarm(child);
+    child.hold = undefined;
+    child.history = [];
+    if (!child.host && child.state !== "starting") this.#launch(child, scrubbed);
+    await this.#settled(child);
+    await this.#detector.heard();
+    if (this.host(node) === undefined) {
+      throw new AyesError(child.code ?? "unavailable", child.reason ?? `${node} did not start`, { node });
+    }
+  }
+
+  /** Ends a node, if it runs, and keeps it down until the returned function is called. */
+  async keepDown(node: NodeId, keeper: string): Promise<Release> {
+    const child = this.#child(node);
+    if (child.keeper !== undefined) throw new AyesError("unavailable", `${node} is already ${child.keeper}`, { node });
+    const { state, reason, code, host } = child;
+    clearTimeout(child.timer);
+    Object.assign(child, { keeper, hold: `it is ${keeper}` });
+    if (host) {
+      const gone = child.gone.wait();
+      host.kill();
+      await gone;
+    }
+    // Its last failure is not that of its next start.
+    Object.assign(child, { state: "held", reason: child.hold, code: undefined });
+    return async (start, scrubbed = false) => {
+      child.keeper = undefined;
+      if (this.#stopping) return;
+      if (start || (state !== "held" && state !== "gave-up")) await this.restart(node, scrubbed);
+      else Object.assign(child, { state, reason, code });
+    };
+  }
+
+  /**
+   * Keeps a node down while `work` gives it new storage, and then starts it. If `work` fails, the node stays as it was
+   * before. `scrubbed`: the new storage need not be checked.
+   */
+  async replaceStorage<T>(node: NodeId, keeper: string, work: () => Promise<T>, scrubbed = true): Promise<T> {
+    const release = await this.keepDown(node, keeper);
+    const result = await work().catch(async (error: unknown) => {
+      await release(false);
+      throw error;
+    });
+    await release(true, scrubbed);
+    return result;
+  }
+
+  /** Adds and starts a node whose store was just made. Resolves when it serves; rejects when it is known not to. */
+  async add(spec: NodeSpec): Promise<void> {
+    const [node, child] = newChild(spec);
+    this.#children.set(node, child);
+    this.#launch(child, true);
+    await this.restart(node);
+  }
+
+  /** Removes a node that is kept down. */
+  remove(node: NodeId): void {
+    const child = this.#child(node);
+    clearTimeout(child.timer);
+    this.#children.delete(node);
+    this.#options.life?.(lifeOf({ ...child, state: "stopped", reason: "it was removed" }));
+  }
+
+  /** Stops all nodes in order, and by force those that do not stop. */
+  async stop(): Promise<void> {
+    this.#stopping = true;
+    await Promise.all([...this.#children.values()].map((child) => this.#stop(child)));
+  }
+
+  /** Starts a node. Its store is checked first, unless it is `scrubbed`: only this node has had it since the last check. */
+  #launch(child: ChildRecord, scrubbed = false): void {
+    clearTimeout(child.timer);
+    child.hold = undefined;
+    // A node on another machine runs on: it is only dialled.
+    const state = child.spec.machine !== undefined && child.epoch !== undefined ? "down" : "starting";
+    const isNews = child.state !== "down" || state !== "down";
+    child.state = state;
+    if (isNews && !isOptional(child)) this.#options.life?.(lifeOf(child));
+    child.traceFilter = this.#traceFilter;
+    child.host = this.#options.start(
+      { ...child.spec, scrubbed, traceFilter: child.traceFilter },
+      {
+        ready: (epoch) => this.#onReady(child, epoch),
+        exit: (exit) => this.#onExit(child, exit),
+        away: (reason) => this.#onAway(child, reason),
+        report: (report) => this.#options.report?.(report, child.spec.self),
+      },
+    );
+    if (child.host.kind !== "machine") child.timer = setTimeout(() => child.host?.kill(), START_MS);
+  }
+
+  /** The machine of a node does not answer yet. Nobody waits for it, unless its store has still to be made. */
+  #onAway(child: ChildRecord, reason: string): void {
+    const isNews = child.state !== "down";
+    Object.assign(child, { state: "down", reason });
+    if (isNews) this.#options.life?.(lifeOf(child));
+    if (isOptional(child)) child.settled.wakeAll();
+  }
+
+  /** Links come before the report that a node is up, so that no message is lost. */
+  #onReady(child: ChildRecord, epoch: number): void {
+    const { host } = child;
+    clearTimeout(child.timer);
+    // There is a store now. If it is missing later, promises are lost, and it must not be made anew.
+    const spec = { ...child.spec, create: false, sinceEpoch: epoch };
+    const reason = returnOf(child, epoch);
+    Object.assign(child, { spec, epoch, state: "up", reason: undefined, code: undefined });
+    this.#options.epoch?.(spec.self, epoch);
+    this.#options.life?.(lifeOf({ ...child, reason }));
+    if (!host) return;
+    // Stops a node that was asked to stop before it could hear that.
+    if (this.#stopping) return void host.control.call((control) => control.stop()).catch(() => undefined);
+    if (this.#traceFilter !== child.traceFilter) listenTo(host, this.#traceFilter);
+    const routerPort = this.#options.linkRouter?.(spec.self);
+    if (routerPort) void host.control.link(this.#options.router, routerPort).catch(() => undefined);
+    for (const other of this.#children.values()) {
+      if (other === child) continue;
+      if (isRunning(child) && isRunning(other)) this.#detector.introduce(child, other);
+      else this.#detector.report(host, other, false);
+    }
+    this.#options.peer(spec.self, true);
+    child.settled.wakeAll();
+  }
+
+  #onExit(child: ChildRecord, { code, reason }: Exit): void {
+    const node = child.spec.self;
+    const wasUp = child.state === "up";
+    Object.assign(child, { host: undefined, state: this.#stopping ? "stopped" : "down", reason, code });
+    if (wasUp) {
+      this.#options.peer(node, false);
+      for (const other of this.#children.values())
+        if (other.state === "up" && other.host) this.#detector.report(other.host, child, false);
+    }
+    clearTimeout(child.timer);
+    child.gone.wakeAll();
+    if (!this.#stopping) this.#recover(child, wasUp);
+    this.#options.life?.(lifeOf(child));
+    if (wasUp || child.state !== "down" || isOptional(child)) child.settled.wakeAll();
+  }
+
+  #recover(child: ChildRecord, wasUp: boolean): void {
+    child.history = withDeath(child.history, wasUp, performance.now());
+    const isElsewhere = child.spec.machine !== undefined;
+    const fate = fateOf({ ...child, wasUp, isElsewhere, everUp: child.epoch !== undefined });
+    if ("state" in fate) {
+      Object.assign(child, fate);
+      return;
+    }
+    if (!isElsewhere) child.restarts += 1;
+    child.timer = setTimeout(() => this.#launch(child, fate.scrubbed), fate.restartAfterMs);
+  }
+
+  async #stop(child: ChildRecord): Promise<void> {
+    clearTimeout(child.timer);
+    const { host } = child;
+    if (!host) {
+      child.state = "stopped";
+      return;
+    }
+    const gone = child.gone.wait();
+    const force = setTimeout(() => host.kill(), STOP_MS);
+    if (host.kind === "machine") host.kill();
+    else void host.control.call((control) => control.stop()).catch(() => undefined);
+    await gone;
+    clearTimeout(force);
+  }
+
+  /** Resolves when the node serves, or is known not to. */
+  #settled(child: ChildRecord): Promise<void> {
+    return child.state === "starting" || child.state === "down" ? child.settled.wait() : Promise.resolve();
+  }
+
+  #child(node: NodeId): ChildRecord {
+    const child = this.#children.get(node);
+    if (child) return child;
+    throw new AyesError(
+      "no-such-node",
+      `there is no node ${node}. The nodes are ${[...this.#children.keys()].join(", ")}`,
+    );
+  }
+}
