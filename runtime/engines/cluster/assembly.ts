@@ -221,6 +221,7 @@ export class Assembly {
       spans: this.#spans,
       barrier: this.#barrier,
       ballots: () => this.validators.ballots,
+      onBegin: () => this.tracing.noteBegin(),
       isWatched: () => this.stepping.isOn || this.faults.isArmed,
       mayCount: () => distance === undefined && remembers && this.faults.none && !this.tracing.isOn && !isTraced(),
       expirer: () => this.expirer,
@@ -235,7 +236,6 @@ export class Assembly {
       heading: () => headingOf(shape, settings),
       always: trace,
       whole: journal,
-      begun: () => this.runner.begun,
       listen: (filter) => this.supervisor.listen(filter),
       records: (node, txn) => this.inspection.records(node, txn),
     });

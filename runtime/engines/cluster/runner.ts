@@ -33,6 +33,8 @@ export type RunnerOptions = {
   files: FileService;
   tally: Tally;
   spans: Spans;
+  /** Is called for each transaction, before anything is sent to a node. */
+  onBegin(): void;
   /** Whether a person may want to see both phases of a commit. */
   isWatched(): boolean;
   /** VOTE1. Whether the program may count votes itself. */
@@ -49,15 +51,9 @@ export class Runner {
   readonly #options: RunnerOptions;
   /** Transactions on which only the votes were asked for. */
   readonly #held = new Set<string>();
-  #begun = 0;
 
   constructor(options: RunnerOptions) {
     this.#options = options;
-  }
-
-  /** The number of transactions so far. */
-  get begun(): number {
-    return this.#begun;
   }
 
   /** Throws for bad input. */
@@ -109,7 +105,7 @@ export class Runner {
     const isCleared = operations[0]?.op === "expire" || (id !== undefined && this.#held.has(id));
     const clearing = isCleared ? undefined : expirer.clear(asked);
     if (clearing) await clearing;
-    if (!firstPhase) this.#begun += 1;
+    if (!firstPhase) this.#options.onBegin();
     const expires = operations.some(mayExpire);
     const stamped = expires ? { ...asked, operations: expirer.stamp(operations) } : asked;
     const begin = (txn: string) =>

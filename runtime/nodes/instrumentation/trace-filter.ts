@@ -3,7 +3,7 @@
 import { Hash } from "../../../actors/data/hash.js";
 import type { Message } from "../../../actors/message.js";
 import type { Event } from "../../../actors/protocol.js";
-import type { LogRecord } from "../../../actors/record.js";
+import type { Append, LogRecord } from "../../../actors/record.js";
 import type { Check, Operation, TxnId } from "../../../actors/transaction.js";
 import type { JournalLine } from "../../api/cluster/journal.js";
 
@@ -73,6 +73,21 @@ export function partOf(journal: JournalLine, isMeant: (txn: TxnId | undefined) =
   return { ...line, inputs: causes, records, messages, keys: [] };
 }
 
+/** Splits a line into the result of `partOf` for each of its transactions. It reads the line once, however many there are. */
+export function splitByTransaction(journal: JournalLine): Map<TxnId, JournalLine> {
+  const { whole: _, ...line } = journal;
+  const parts = new Map<TxnId, JournalLine & { inputs: Event[]; records: Append[] }>();
+  for (const txn of subjectsOf(line)) parts.set(txn, { ...line, inputs: [], records: [], messages: [], keys: [] });
+  const partFor = (txn: TxnId | undefined) => (txn === undefined ? undefined : parts.get(txn));
+  for (const event of line.inputs) {
+    if (event.kind !== "peer") partFor(txnIn(event))?.inputs.push(event);
+    else if (!event.up) for (const { inputs } of parts.values()) inputs.push(event);
+  }
+  for (const append of line.records) partFor(subjectOf(append.record))?.records.push(append);
+  for (const message of line.messages) partFor(subjectOf(message.body))?.messages.push(message);
+  return parts;
+}
+
 /** The transactions that a line is about. */
 export function subjectsOf({ inputs, records, messages }: JournalLine): Set<TxnId> {
   const subjects = [
@@ -96,7 +111,8 @@ function cut<T>(data: T): T {
 }
 
 function cutAny(data: unknown): unknown {
-  if (typeof data === "string") return data.length > TEXT_MOST ? `${data.slice(0, TEXT_MOST)}…` : data;
+  // `join` copies the characters. A slice or a template would keep the whole text in memory.
+  if (typeof data === "string") return data.length > TEXT_MOST ? [data.slice(0, TEXT_MOST), "…"].join("") : data;
   if (typeof data !== "object" || data === null) return data;
   if (data instanceof Uint8Array) return `${data.length} bytes`;
   if (Array.isArray(data)) return data.slice(0, ITEMS_MOST).map(cutAny);

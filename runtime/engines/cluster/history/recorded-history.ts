@@ -9,7 +9,7 @@ import type { Step, Trace, TraceQuery, TraceSummary } from "../../../api/cluster
 import { AyesError } from "../../../api/errors.js";
 import { shownLocks } from "../../../encoding/user-keys.js";
 import { journalText } from "../../../nodes/instrumentation/journal-text.js";
-import { cutLine, partOf, subjectsOf } from "../../../nodes/instrumentation/trace-filter.js";
+import { cutLine, splitByTransaction } from "../../../nodes/instrumentation/trace-filter.js";
 import { checkId } from "../../../validation/transactions.js";
 import { roleOf } from "../data-folder/cluster-file.js";
 import { findTraces, summaryOf } from "../tracing/trace-summary.js";
@@ -53,10 +53,10 @@ class RecordedHistory implements History {
     this.#ids = [...new Set([...heading.coordinators, ...heading.replicas, ...told])];
     for (const entry of entries) {
       if (entry.kind !== "turn") continue;
-      for (const txn of subjectsOf(entry.line)) {
+      for (const [txn, part] of splitByTransaction(entry.line)) {
         const lines = this.#lines.get(txn);
-        if (lines) lines.push(entry.line);
-        else this.#lines.set(txn, [entry.line]);
+        if (lines) lines.push(part);
+        else this.#lines.set(txn, [part]);
       }
     }
     this.#fold(entries.length);
@@ -111,11 +111,7 @@ class RecordedHistory implements History {
   }
 
   #steps(txn: TxnId): Step[] {
-    const lines = this.#lines.get(txn) ?? [];
-    return lines.flatMap((line) => {
-      const part = partOf(line, (subject) => subject === txn);
-      return part ? [cutLine(part)] : [];
-    });
+    return (this.#lines.get(txn) ?? []).map(cutLine);
   }
 
   #lineAt(step: number): JournalLine | undefined {

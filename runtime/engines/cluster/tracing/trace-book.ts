@@ -7,7 +7,8 @@ import type { Millis, NodeId, TxnId } from "../../../../actors/transaction.js";
 import type { JournalLine } from "../../../api/cluster/journal.js";
 import type { Life, Step, Trace, TraceQuery, TraceSummary } from "../../../api/cluster/tracing.js";
 import { AyesError } from "../../../api/errors.js";
-import { cutLine, partOf, subjectsOf } from "../../../nodes/instrumentation/trace-filter.js";
+import { cutLine, splitByTransaction } from "../../../nodes/instrumentation/trace-filter.js";
+import { heapBytesOf } from "../../../support/heap-size.js";
 import { checkId } from "../../../validation/transactions.js";
 import { textOf } from "./recording-format.js";
 import { livesIn, TraceFile } from "./trace-file.js";
@@ -25,8 +26,8 @@ export type TraceBookOptions = {
 
 /** Transactions that are kept. */
 const KEPT_MOST = 5000;
-/** Keys of all of them: an import has a thousand in each. */
-const KEYS_MOST = 1_000_000;
+/** The memory for all their steps. A put on three replicas takes about 12 kB, and a batch of an import a hundred times as much. */
+const MAX_BYTES = 32 * 2 ** 20;
 const LIVES_MOST = 1000;
 /** Steps that are kept of a transaction, from its beginning and its end: one in doubt goes on asking. */
 const STEPS_MOST = 300;
@@ -42,7 +43,7 @@ export class TraceBook {
   readonly #kept = new Map<TxnId, Step[]>();
   /** How many steps of the middle were dropped, of those that had too many. */
   readonly #omitted = new Map<TxnId, number>();
-  #keys = 0;
+  #bytes = 0;
   #lives: Life[] = [];
 
   constructor(options: TraceBookOptions) {
@@ -55,16 +56,15 @@ export class TraceBook {
   }
 
   /** Takes a line of a journal, and returns its steps: one for each transaction in it. */
-  take(line: JournalLine): { txn: TxnId; step: Step; isNew: boolean }[] {
-    return [...subjectsOf(line)].flatMap((txn) => {
-      const part = partOf(line, (subject) => subject === txn);
-      return part ? [this.keep(txn, line.whole ? cutLine(part) : part)] : [];
-    });
+  take(line: JournalLine, isTraced: (txn: TxnId) => boolean = () => true): { txn: TxnId; step: Step }[] {
+    const parts = [...splitByTransaction(line)].filter(([txn]) => isTraced(txn));
+    return parts.map(([txn, part]) => this.keep(txn, line.whole ? cutLine(part) : part));
   }
 
-  keep(txn: TxnId, step: Step): { txn: TxnId; step: Step; isNew: boolean } {
+  keep(txn: TxnId, step: Step): { txn: TxnId; step: Step } {
     this.#file?.write({ txn, step });
-    return { txn, step, isNew: this.#add(txn, step) };
+    this.#add(txn, step);
+    return { txn, step };
   }
 
   live(life: Life): void {
@@ -118,24 +118,22 @@ export class TraceBook {
     return { txn, source, nodes, steps: [...steps], lives, ...(omitted !== undefined && { omitted }) };
   }
 
-  /** Returns whether the transaction is new here. */
-  #add(txn: TxnId, step: Step): boolean {
+  #add(txn: TxnId, step: Step): void {
     const steps = this.#kept.get(txn);
     if (!steps) this.#kept.set(txn, [step]);
     else if (steps.push(step) > STEPS_MOST) {
-      this.#keys -= keysIn(steps.splice(STEPS_MOST / 2, 1));
+      this.#bytes -= heapBytesOf(steps.splice(STEPS_MOST / 2, 1)[0]);
       this.#omitted.set(txn, (this.#omitted.get(txn) ?? 0) + 1);
     }
-    this.#keys += keysIn([step]);
-    if (this.#kept.size > KEPT_MOST || this.#keys > KEYS_MOST) this.#forgetOldest();
-    return steps === undefined;
+    this.#bytes += heapBytesOf(step);
+    while (this.#kept.size > KEPT_MOST || (this.#bytes > MAX_BYTES && this.#kept.size > 0)) this.#forgetOldest();
   }
 
   #forgetOldest(): void {
     const [oldest] = this.#kept;
     if (!oldest) return;
     const [txn, steps] = oldest;
-    this.#keys -= keysIn(steps);
+    for (const step of steps) this.#bytes -= heapBytesOf(step);
     this.#kept.delete(txn);
     this.#omitted.delete(txn);
   }
@@ -153,7 +151,7 @@ export class TraceBook {
     }
     this.#kept.clear();
     this.#omitted.clear();
-    this.#keys = 0;
+    this.#bytes = 0;
     const beginOf = (steps: Map<string, Step>) => [...steps.values()][0]?.at ?? 0;
     const sorted = [...all].sort(([, one], [, other]) => beginOf(one) - beginOf(other));
     for (const [txn, steps] of sorted) for (const step of steps.values()) this.#add(txn, step);
@@ -193,12 +191,4 @@ function withLogs(heard: readonly Step[], logged: readonly Step[]): readonly Ste
     ...logged.filter(({ node, records }) => !records.some((record) => known.has(nameOf(node, record)))),
     ...heard,
   ];
-}
-
-/** Counts the keys that steps keep beyond the first of each list. */
-function keysIn(steps: readonly Step[]): number {
-  const requests = steps.flatMap(({ inputs }) =>
-    inputs.flatMap((event) => (event.kind === "message" ? event.body : [])),
-  );
-  return requests.reduce((sum, body) => sum + (body.kind === "begin" ? body.operations.length : 0), 0);
 }

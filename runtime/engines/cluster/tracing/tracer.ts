@@ -16,8 +16,6 @@ export type TracerOptions = TraceBookOptions & {
   /** Receives a recording from the beginning. */
   record: ((entry: RecordingEntry) => void) | undefined;
   heading(): Heading;
-  /** The number of transactions so far. */
-  begun(): number;
   listen(filter: TraceFilter | undefined): void;
 };
 
@@ -30,6 +28,13 @@ const SHOWN = 25;
 const PACE_MS = 500;
 /** New transactions within a pace that lead to a new look at the rate at once. */
 const BURST = (FEW * PACE_MS) / 1000;
+/** A burst begins within microseconds, so its rate is measured over at least this time. */
+const MIN_PACE_MS = 50;
+/**
+ * When the nodes report on this many transactions within a pace, those count as load although they began earlier. They are the rest of
+ * a burst, or are in doubt.
+ */
+const BACKLOG = 500;
 
 export class Tracer implements Tracing {
   readonly #options: TracerOptions;
@@ -37,10 +42,10 @@ export class Tracer implements Tracing {
   #recorder: Recorder | undefined;
   readonly #observers = new Set<(event: TraceEvent) => void>();
   readonly #pacer: NodeJS.Timeout;
-  #begun = 0;
   #pacedAt = performance.now();
-  /** New transactions since then. */
-  #fresh = 0;
+  /** The transactions that have begun since then, and those that the nodes have reported on. */
+  #begun = 0;
+  readonly #reported = new Set<TxnId>();
   /** Transactions a second, recently. */
   #rate = 0;
   #share = 0;
@@ -65,11 +70,19 @@ export class Tracer implements Tracing {
     this.#observers.clear();
   }
 
+  /** Counts a transaction before it is sent to the nodes, so that they stop tracing before a burst reaches them. */
+  noteBegin(): void {
+    this.#begun += 1;
+    if (this.#begun * this.#share > BURST) this.#pace();
+  }
+
   hear(line: JournalLine): void {
     this.#options.whole?.(line);
     this.#recorder?.line(line);
     if (this.#share === 0) return;
-    for (const kept of this.#book.take(line)) this.#show(kept);
+    // The line is whole during a recording, and it can be older than the latest change of the share.
+    const share = this.#share;
+    for (const kept of this.#book.take(line, (txn) => isAmong(txn, share))) this.#show(kept);
   }
 
   /** Takes what a program tells of a store, if its transaction is traced. */
@@ -139,9 +152,8 @@ export class Tracer implements Tracing {
     return recorder;
   }
 
-  #show({ txn, step, isNew }: ReturnType<TraceBook["keep"]>): void {
-    if (isNew) this.#fresh += 1;
-    if (isNew && this.#fresh > BURST) this.#pace();
+  #show({ txn, step }: ReturnType<TraceBook["keep"]>): void {
+    if (this.#reported.add(txn).size > BACKLOG) this.#pace();
     this.#tell({ kind: "step", txn, step });
   }
 
@@ -150,11 +162,14 @@ export class Tracer implements Tracing {
   }
 
   #pace(): void {
-    const [begun, now] = [this.#options.begun(), performance.now()];
-    const rate = ((begun - this.#begun) * 1000) / Math.max(1, now - this.#pacedAt);
+    const now = performance.now();
+    const isBacklog = this.#reported.size > BACKLOG && this.#share > 0;
+    const count = Math.max(this.#begun, isBacklog ? this.#reported.size / this.#share : 0);
+    const rate = (count * 1000) / Math.max(MIN_PACE_MS, now - this.#pacedAt);
     // The rate falls slowly: after a short rest, the next burst would be traced as a whole.
     this.#rate = Math.max(rate, this.#rate / 2);
-    [this.#begun, this.#pacedAt, this.#fresh] = [begun, now, 0];
+    [this.#begun, this.#pacedAt] = [0, now];
+    this.#reported.clear();
     this.#adjust();
   }
 

@@ -3,6 +3,7 @@
 import { streamSSE } from "hono/streaming";
 import type { TraceEvent, TraceQuery, Tracing } from "../../../api/cluster/tracing.js";
 import { compact } from "../../../support/defined-properties.js";
+import { heapBytesOf } from "../../../support/heap-size.js";
 import { checkId } from "../../../validation/transactions.js";
 import { noteStream } from "../http-traffic.js";
 import { ok } from "../protocol/answers.js";
@@ -12,7 +13,7 @@ import { fromQuery, type Route } from "../route.js";
 /** Events are sent in batches, so that a page is not woken for each. */
 const BATCH_MS = 100;
 /** A slow reader misses events, so that they do not fill the memory. */
-const BACKLOG_MOST = 5000;
+const BACKLOG_BYTES = 4 * 2 ** 20;
 const FIELDS = ["limit", "olderThanMs", "id", "key", "node", "outcome", "reason", "internal"];
 const HEARTBEAT_MS = 15_000;
 
@@ -56,12 +57,16 @@ function traceQueryOf(request: Request): TraceQuery {
 /** Streams events until the reader leaves. `missed` tells how many were dropped because it was too slow. */
 function liveEvents(request: Request, tracing: Pick<Tracing, "observe">): Response {
   let events: TraceEvent[] = [];
+  let bytes = 0;
   let missed = 0;
   let isOver = false;
   // Throws for a token that may not see traces, so it comes before the stream has begun with status 200.
   const end = tracing.observe((event) => {
-    if (events.length < BACKLOG_MOST) events.push(event);
-    else missed += 1;
+    if (bytes >= BACKLOG_BYTES) missed += 1;
+    else {
+      events.push(event);
+      bytes += heapBytesOf(event);
+    }
   });
   noteStream(request.env.incoming, () => {
     isOver = true;
@@ -71,7 +76,7 @@ function liveEvents(request: Request, tracing: Pick<Tracing, "observe">): Respon
     const heart = setInterval(() => void stream.write(": alive\n\n"), HEARTBEAT_MS).unref();
     while (!stream.aborted && !isOver) {
       const [batch, lost] = [events, missed];
-      [events, missed] = [[], 0];
+      [events, bytes, missed] = [[], 0, 0];
       if (batch.length > 0) await stream.writeSSE({ data: JSON.stringify(batch) });
       if (lost > 0) await stream.writeSSE({ event: "missed", data: String(lost) });
       await stream.sleep(BATCH_MS);

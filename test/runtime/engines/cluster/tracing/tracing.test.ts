@@ -132,7 +132,6 @@ t.test("a share is the same at all nodes, and its size is about right", async (t
 });
 
 t.test("under load only a share is shown, and none without an observer", async (t) => {
-  let begun = 0;
   const filters: (TraceFilter | undefined)[] = [];
   const shares: number[] = [];
   const tracer = new Tracer({
@@ -142,13 +141,12 @@ t.test("under load only a share is shown, and none without an observer", async (
     whole: undefined,
     record: undefined,
     heading: () => t.fail("nobody records") as never,
-    begun: () => begun,
     listen: (filter) => filters.push(filter),
     records: async () => [],
   });
   t.teardown(() => tracer.close());
   const load = setInterval(() => {
-    begun += 100;
+    for (let count = 0; count < 100; count += 1) tracer.noteBegin();
   }, 5);
   tracer.begin();
   t.same(filters, [{ share: 1 }]);

@@ -1,0 +1,81 @@
+/** Tracing under a burst: its work grows linearly, it stops before the nodes are flooded, and its memory has a bound. */
+
+import type { Event } from "../../../../../actors/protocol.js";
+import type { JournalLine } from "../../../../../runtime/api/cluster/journal.js";
+import { open } from "../../../../../runtime/client.js";
+import { TraceBook } from "../../../../../runtime/engines/cluster/tracing/trace-book.js";
+import { Tracer } from "../../../../../runtime/engines/cluster/tracing/tracer.js";
+import { partOf, splitByTransaction } from "../../../../../runtime/nodes/instrumentation/trace-filter.js";
+import { t } from "../../../../tap.js";
+
+const OPTIONS = { folder: undefined, nodes: () => ["c1", "n1"], records: async () => [] };
+
+function lineWith(inputs: Event[], messages: JournalLine["messages"] = []): JournalLine {
+  return { node: "c1", epoch: 1, turn: 1, at: 1, inputs, records: [], keys: [], messages, flushed: true };
+}
+
+function ack(txn: string): Event {
+  return { kind: "message", source: "n1", body: { kind: "ack", txn } };
+}
+
+t.test("a turn is read a fixed number of times, however many transactions it has", async (t) => {
+  let reads = 0;
+  const counted = (event: Event): Event =>
+    new Proxy(event, {
+      get(target, name) {
+        reads += 1;
+        return Reflect.get(target, name);
+      },
+    });
+  const inputs = Array.from({ length: 500 }, (_, n) => counted(ack(`t${n}`)));
+  t.equal(new TraceBook(OPTIONS).take(lineWith(inputs)).length, 500);
+  t.ok(reads <= 20 * 500, `${reads} reads`);
+});
+
+t.test("each transaction gets its own part of a turn, with the crashes in their place", async (t) => {
+  const peer = (up: boolean): Event => ({ kind: "peer", node: "n2", up, epoch: 1 });
+  const answer = { target: "n1", body: { kind: "ack", txn: "c" } } as const;
+  const line = lineWith([ack("a"), peer(false), ack("b"), peer(true), { kind: "alarm" }, ack("a")], [answer]);
+  t.same(
+    [...splitByTransaction(line)],
+    ["a", "b", "c"].map((txn) => [txn, partOf(line, (subject) => subject === txn)]),
+  );
+});
+
+t.test("large transactions displace older traces", async (t) => {
+  const book = new TraceBook(OPTIONS);
+  const operations = Array.from({ length: 1000 }, (_, n) => ({ op: "del", key: `${n}`.padEnd(1000) }) as const);
+  for (let n = 0; n < 100; n += 1) {
+    const request = { txn: `t${n}`, request: n, operations, checks: [], deadlineMs: 1 };
+    book.take(lineWith([{ kind: "message", source: "client", body: { kind: "begin", protocol: "2pc", ...request } }]));
+  }
+  const kept = await book.traces();
+  t.equal(kept[0]?.txn, "t99");
+  t.ok(kept.length > 20 && kept.length < 34, `${kept.length} traces of 1 MB each`);
+});
+
+t.test("tracing stops when the nodes report on a backlog, although no transaction begins", async (t) => {
+  const heading = () => t.fail("nothing is recorded") as never;
+  const listen = (): void => undefined;
+  const tracer = new Tracer({ ...OPTIONS, always: true, whole: undefined, record: undefined, heading, listen });
+  t.teardown(() => tracer.close());
+  tracer.begin();
+  for (let turn = 0; turn < 20; turn += 1)
+    tracer.hear(lineWith(Array.from({ length: 500 }, (_, n) => ack(`t${turn}-${n}`))));
+  t.equal(tracer.isOn, false);
+  t.ok((await tracer.traces({ limit: 5000 })).length <= 2000);
+});
+
+t.test("the share falls before a burst is sent to the nodes", async (t) => {
+  const cluster = await open({ temporary: true, replicas: 1, trace: true });
+  t.teardown(() => cluster.close());
+  let share = 1;
+  cluster.tracing.observe((event) => {
+    if (event.kind === "share") share = event.share;
+  });
+  const puts = Array.from({ length: 1000 }, (_, n) => cluster.put(`key/${n}`, n, { deadlineMs: 60_000 }));
+  // No message of a node can arrive while only microtasks run.
+  for (let tick = 0; tick < 100; tick += 1) await undefined;
+  t.ok(share < 1, `the share is ${share}`);
+  t.same(new Set((await Promise.all(puts)).map(({ outcome }) => outcome)), new Set(["committed"]));
+});
