@@ -53,7 +53,8 @@ async function databasesFor({ name, code }: Program): Promise<NodeJS.ProcessEnv>
     const { host, user } = postgres.options;
     for (const [database, statement] of [
       [postgres.options.database, `create database "${name}"`],
-      [name, "create table orders (id serial primary key, item text)"],
+      // A reader of the README has no tables yet.
+      [name, /^readme/i.test(name) ? "select 1" : "create table orders (id serial primary key, item text)"],
     ] as const) {
       const client = new Client({ host, user, database });
       await client.connect();
